@@ -8,8 +8,7 @@ use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
 /// The crates whose manifests and `src` directories are hashed.
-const CRATES: [&str; 17] = [
-    "crates/audit",
+const CRATES: [&str; 21] = [
     "broker-core",
     "crates/client",
     "crates/codecs",
@@ -17,13 +16,18 @@ const CRATES: [&str; 17] = [
     "highwater",
     "crates/import",
     "crates/live",
-    "crates/matrix",
     "crates/play",
     "crates/render",
     "reports",
     "crates/server",
     "crates/shell",
     "sim",
+    "sim/checkers",
+    "sim/history",
+    "sim/scenario",
+    "sim/search",
+    "sim/story",
+    "sim/world",
     "crates/supervisor",
     "crates/wire",
 ];

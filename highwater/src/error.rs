@@ -2,9 +2,9 @@
 
 use std::fmt;
 
+use scenario::LoadError;
 use sim::runner::RunError;
-use sim::scenario::LoadError;
-use sim::world::Crash;
+use world::Crash;
 
 /// The reason why a scenario could not be loaded or run.
 ///

@@ -6,13 +6,13 @@ use std::ops::RangeInclusive;
 use std::path::Path;
 use std::sync::Arc;
 
+use scenario::ScenarioFile;
+use scenario::program::ProgramHost;
+use scenario::text::{shell_quote, shell_quote_path};
+use search::explain;
 use serde_json::Value;
-use sim::explain;
 use sim::runner::{self, Outcome, RunOptions};
-use sim::scenario::program::ProgramHost;
-use sim::scenario::{self, ScenarioFile};
-use sim::text::{shell_quote, shell_quote_path};
-use sim::world::program::function::Function;
+use world::program::function::Function;
 
 use crate::function::{self, Context};
 use crate::{Error, ErrorKind, Report, ScenarioBuilder, Sweep, source};

@@ -3,17 +3,17 @@
 use std::fmt::Write;
 use std::path::Path;
 
-use sim::mutants::{self, Mutant};
-use sim::scenario::nearest::nearest;
-use sim::scenario::{Scenario, ScenarioFile};
-use sim::text::shell_quote;
+use scenario::mutants::{self, Mutant};
+use scenario::nearest::nearest;
+use scenario::text::shell_quote;
+use scenario::{Scenario, ScenarioFile};
 
 use crate::{Error, ErrorKind, builtin};
 
 /// Returns the path and text of a built-in scenario, or of one that `highwater explore` generates.
 pub fn by_name(name: &str) -> Option<(String, String)> {
     let built_in = builtin::find(name).map(|(path, text)| (path, text.to_owned()));
-    built_in.or_else(|| sim::explore::text_by_name(name).map(|text| (format!("{name}.json"), text)))
+    built_in.or_else(|| search::explore::text_by_name(name).map(|text| (format!("{name}.json"), text)))
 }
 
 /// Returns the help line for a name that is not a built-in scenario.
@@ -60,7 +60,7 @@ pub fn arguments(variant: Option<&str>, overrides: &[String], mutants: &[String]
         let _ = write!(line, " --variant {}", shell_quote(variant));
     }
     for change in overrides {
-        let _ = write!(line, " --set {}", shell_quote(&sim::secrets::hide(change)));
+        let _ = write!(line, " --set {}", shell_quote(&scenario::secrets::hide(change)));
     }
     for mutant in mutants {
         let _ = write!(line, " --mutant {}", shell_quote(mutant));

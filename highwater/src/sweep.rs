@@ -24,7 +24,7 @@ impl Sweep {
     pub(crate) fn run(scenario: &Prepared, seeds: RangeInclusive<u64>) -> Result<Sweep, Error> {
         let runs = (seeds.end() - seeds.start()).saturating_add(1);
         // The sweep of the command line would install a handler for Ctrl-C in the host process.
-        let threads = sim::sweep::pool::threads(0).map_err(|error| {
+        let threads = search::sweep::pool::threads(0).map_err(|error| {
             Error::new(ErrorKind::Internal, format!("error: cannot start the threads of a sweep: {error}"))
         })?;
         // Seeds above an error are skipped: a function that blocks costs each of them seconds and a thread.

@@ -134,7 +134,7 @@ fn a_running_cluster_is_imported_with_its_topics_and_groups() {
         let output = highwater(dir.path(), &line);
         assert!(output.status.success(), "{line}: {output:?}");
     }
-    let document = sim::scenario::load(&dir.path().join("shop.json")).unwrap().document(None, &[]).unwrap();
+    let document = scenario::load(&dir.path().join("shop.json")).unwrap().document(None, &[]).unwrap();
     assert_eq!(document["topics"][0]["assignment"].as_array().map(Vec::len), Some(2), "{document:#}");
     assert_eq!(document["topics"][0]["config"], json!({ "retention.ms": 7200000 }));
     assert_eq!(document["clients"]["member-of-billing"]["consumer"]["topics"], json!(["orders"]));

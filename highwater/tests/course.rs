@@ -4,7 +4,6 @@ use std::path::{Path, PathBuf};
 
 use reports::Verdict;
 use sim::runner::{self, RunOptions};
-use sim::scenario;
 
 fn exercises() -> Vec<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/course");

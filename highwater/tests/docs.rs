@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use regex::Regex;
 use reports::Verdict;
 use sim::runner::{self, RunOptions};
-use sim::scenario;
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the crate is inside the workspace").to_owned()
@@ -69,14 +68,9 @@ fn sources() -> String {
         }
     }
     let mut all = String::new();
-    for part in [
-        "crates/wire/src",
-        "crates/codecs/src",
-        "broker-core/src",
-        "crates/client/src",
-        "reports/src",
-        "sim/src",
-    ] {
+    for part in
+        ["crates/wire/src", "crates/codecs/src", "broker-core/src", "crates/client/src", "reports/src", "sim"]
+    {
         collect(&root().join(part), &mut all);
     }
     all

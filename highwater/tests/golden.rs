@@ -13,9 +13,9 @@ use client::command::dump_log::{DumpOptions, dump};
 use client::command::{CommandProcess, CommandSpec};
 use codecs::StdCodecs;
 use rand_core::SeedableRng;
-use sim::scenario::LOG_DIR;
-use sim::world::*;
+use scenario::LOG_DIR;
 use wire::sorted::SortedMap;
+use world::*;
 
 const BROKERS: [i32; 3] = [1, 2, 3];
 const CONTROLLERS: [i32; 3] = [101, 102, 103];

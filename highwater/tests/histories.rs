@@ -5,9 +5,8 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use sim::checkers::jepsen::{History, Options, SubVia, check};
+use checkers::jepsen::{History, Options, SubVia, check};
 use sim::runner::{RunOptions, run};
-use sim::scenario;
 
 fn data() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/histories")

@@ -3,7 +3,7 @@
 
 use std::process::{Command, Output};
 
-use sim::world::rng::derive;
+use world::rng::derive;
 
 const NODES: [&str; 4] = ["broker-1", "broker-2", "broker-3", "controller-101"];
 

@@ -6,8 +6,8 @@ use std::path::Path;
 use std::process::{Command, Output, Stdio};
 use std::sync::Arc;
 
+use scenario::program::ProgramHost;
 use serde_json::{Value, json};
-use sim::scenario::program::ProgramHost;
 
 const HIGHWATER: &str = env!("CARGO_BIN_EXE_highwater");
 
@@ -174,7 +174,7 @@ fn default_port_leads_each_instance_to_its_own_proxy() {
         app["instances"] = json!(2);
         let steps = ["app.1", "app.2"].map(|name| expect(json!({ "client": name, "printed": "done" })));
         let text = scenario(json!({ "app": { "program": app } }), json!(steps)).to_string();
-        let mut file = sim::scenario::parse(Path::new("s.json"), text).unwrap();
+        let mut file = scenario::parse(Path::new("s.json"), text).unwrap();
         file.program_host = Some(Arc::new(ProgramHost::new(Path::new(HIGHWATER), Path::new("."))));
         file.variant(None).unwrap()
     };

@@ -7,8 +7,8 @@
 use std::path::Path;
 use std::time::Duration;
 
+use scenario::{Scenario, load};
 use sim::runner::{RunOptions, run};
-use sim::scenario::{Scenario, load};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

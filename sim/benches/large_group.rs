@@ -10,10 +10,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use sim::runner::build;
+use scenario::load;
+use sim::build;
 use sim::runner::{RunFailure, ScenarioRunner};
-use sim::scenario::load;
-use sim::world;
 use wire::sans_io::Nanos;
 
 #[global_allocator]

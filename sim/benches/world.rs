@@ -12,11 +12,11 @@ use std::sync::Arc;
 use broker_core::disk::Disk;
 use broker_core::io::{Input, Listener, Output, Outputs};
 use bytes::Bytes;
-use sim::world::{
-    Between, Machine, MachineFactory, ProcSpec, ProcessFactory, SimTime, WorkCost, World, WorldSpec, run,
-};
 use wire::Rope;
 use wire::sans_io::{Endpoint, Instant, Nanos, Now};
+use world::{
+    Between, Machine, MachineFactory, ProcSpec, ProcessFactory, SimTime, WorkCost, World, WorldSpec, run,
+};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

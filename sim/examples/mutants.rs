@@ -4,14 +4,14 @@
 //! [NAME …]`
 //!
 //! The scenarios in `scenarios/explore` are swept in turn, starting at seed 1, until the mutant's checker
-//! (see `sim/src/mutants/catalogue.rs`) fires or the budget is used up. With `--silence N`, the scenarios are
+//! (see `sim/scenario/src/mutants/catalogue.rs`) fires or the budget is used up. With `--silence N`, the scenarios are
 //! swept over seeds 1 to N without a mutant, and no checker may fire.
 #![cfg(feature = "mutants")]
 
 use std::process::ExitCode;
 
-use sim::hunt::{self, Hunt};
-use sim::mutants::Mutant;
+use scenario::mutants::Mutant;
+use search::hunt::{self, Hunt};
 
 fn main() -> ExitCode {
     let (mut budget, mut jobs, mut write, mut names) = (60.0, 2, false, Vec::new());

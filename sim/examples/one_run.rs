@@ -5,8 +5,8 @@
 
 use std::path::Path;
 
+use scenario::load;
 use sim::runner::{RunOptions, run};
-use sim::scenario::load;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -1,28 +1,12 @@
-//! The simulator: its world, the scenario format, the runner and the checkers.
+//! The runner: what the steps of a scenario mean, in the simulator and on real nodes.
 //!
-//! [`world`] is a seeded world in virtual time: hosts, processes, links, disks and clocks. madsim drives it
-//! or, in a build without `--cfg madsim`, a built-in event loop.
+//! Start reading at [`runner::run`]. [`build`] makes the world of a scenario, [`runner`] executes its phases, and
+//! [`observer`] passes every event to the checkers, the timeline and the film.
 //!
-//! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.
+//! This crate and those in the folders beside it are internal to Highwater, and have no stable API. The crate
+//! `highwater` has the library API.
 
-mod checker_names;
-pub mod checkers;
-pub mod coverage;
-pub mod diagnostic;
-pub mod edn;
-pub mod explain;
-pub mod explore;
-pub mod film;
-#[cfg(feature = "mutants")]
-pub mod hunt;
-pub mod intercept;
-pub mod mutants;
-pub mod outage;
+pub mod build;
+pub mod observer;
 pub mod runner;
-pub mod scenario;
-pub mod secrets;
-pub mod shrink;
-pub mod sweep;
-pub mod text;
 pub mod tools;
-pub mod world;

@@ -7,7 +7,6 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use serde_json::Value;
 use sim::runner::{self, Outcome, RunOptions};
-use sim::scenario;
 use wire::sorted::{SortedMap, SortedSet};
 
 /// Number of rows in the catalogue.
@@ -190,7 +189,7 @@ fn explanation_gaps(name: &str) -> Vec<String> {
     let scenario = document.variant(None).unwrap_or_else(|e| panic!("{e}"));
     let options = RunOptions::of_seed(7);
     let Outcome { mut report, findings, .. } = runner::run(&scenario, &options).unwrap();
-    sim::explain::explain(&scenario, &options, &findings, &mut report, false).unwrap();
+    search::explain::explain(&scenario, &options, &findings, &mut report, false).unwrap();
     let mut missing = Vec::new();
     for violation in &report.violations {
         let what = format!("{name}: {} on {}", violation.name, violation.subject);

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use reports::{RunReport, Verdict};
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions, chaos};
-use sim::scenario;
+use sim::runner::steps::chaos;
+use sim::runner::{self, RunOptions};
 
 fn scenarios() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios")
@@ -232,7 +232,7 @@ fn swarm_finding_is_explained_with_the_drawn_cluster() {
     let scenario = file.variant(None).unwrap();
     let options = RunOptions::of_seed(1);
     let runner::Outcome { mut report, findings, .. } = runner::run(&scenario, &options).unwrap();
-    sim::explain::explain(&scenario, &options, &findings, &mut report, false).unwrap();
+    search::explain::explain(&scenario, &options, &findings, &mut report, false).unwrap();
     let violation = &report.violations[0];
     let rows = &violation.analysis.as_ref().unwrap().rows;
     assert_eq!(rows.last().unwrap().at_seconds, violation.at_seconds);

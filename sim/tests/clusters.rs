@@ -2,12 +2,13 @@
 
 use std::path::Path;
 
+use history::film::document::FilmMetadata;
 use reports::{RunReport, Verdict};
+use scenario::Scenario;
+use search::shrink;
 use serde_json::{Value, json};
-use sim::film::document::FilmMetadata;
-use sim::runner::{self, Outcome, RunOptions, chaos};
-use sim::scenario::{self, Scenario};
-use sim::shrink;
+use sim::runner::steps::chaos;
+use sim::runner::{self, Outcome, RunOptions};
 
 /// Two small clusters with equal node ids and topics, changed by the keys of `more`.
 fn two_clusters(more: Value) -> Value {
@@ -150,7 +151,7 @@ fn a_loss_is_found_explained_and_filmed_in_its_own_cluster() {
     );
     assert!(report.clients["shop"].lost > 0 && report.clients["other"].lost == 0);
 
-    sim::explain::explain(&scenario, &options, &findings, &mut report, false).unwrap();
+    search::explain::explain(&scenario, &options, &findings, &mut report, false).unwrap();
     let analysis =
         report.violations.iter().find(|v| v.name == "lost-write").unwrap().analysis.as_ref().unwrap();
     assert!(analysis.rows.iter().any(|row| row.actor == "dc2-broker-1"), "{:?}", analysis.rows);
@@ -158,7 +159,7 @@ fn a_loss_is_found_explained_and_filmed_in_its_own_cluster() {
     assert_eq!(analysis.remedy.as_ref().unwrap().settings, ["shop: acks=all"]);
 
     let metadata = FilmMetadata { program: "test", scenario: &scenario, text: "", set: &[], report: &report };
-    let film: Value = serde_json::from_str(&film.unwrap().to_json(&metadata)).unwrap();
+    let film: Value = serde_json::from_str(&story::film_to_json(&film.unwrap(), &metadata)).unwrap();
     assert_eq!((&film["clusters"], film["nodes"].as_array().unwrap().len()), (&json!(["dc1", "dc2"]), 6));
     let facts = film["facts"].as_array().unwrap();
     let fenced = facts.iter().find(|fact| fact["kind"] == "fenced").unwrap();

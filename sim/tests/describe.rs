@@ -5,7 +5,6 @@
 use std::path::Path;
 
 use sim::runner::{self, RunOptions};
-use sim::scenario;
 
 const HEADER: &str = "Topic: purchases\tTopicId: ID\tPartitionCount: 3\tReplicationFactor: 3\tConfigs: min.insync.replicas=2\n";
 

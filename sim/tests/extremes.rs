@@ -1,9 +1,9 @@
 //! Strings and numbers at the limits of their ranges either work or are rejected, and never cause a panic.
 
 use reports::Verdict;
+use scenario::Scenario;
 use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
-use sim::scenario::{self, Scenario};
 
 /// Builds a small scenario with one value overridden.
 fn with(pointer: &str, value: Value) -> Result<Scenario, String> {

@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 use reports::Verdict;
 use serde_json::Value;
 use sim::runner::{self, RunOptions};
-use sim::scenario;
 
 fn scenario_paths() -> Vec<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/faults");

@@ -2,15 +2,14 @@
 
 use std::path::Path;
 
+use history::film::document::FilmMetadata;
+use history::film::fact::FactKind;
+use history::film::{Fate, Film, Message};
 use reports::RunReport;
 use serde_json::Value;
-use sim::film::document::FilmMetadata;
-use sim::film::fact::FactKind;
-use sim::film::{Fate, Film, Message};
 use sim::runner::{self, RunOptions};
-use sim::scenario;
-use sim::world::SimTime;
 use wire::sorted::SortedSet;
+use world::SimTime;
 
 /// Runs a lab, and returns its report and its film with the delta-encoded columns decoded.
 fn filmed(lab: &str, seed: u64) -> (RunReport, Value) {
@@ -29,7 +28,7 @@ pub(crate) fn filmed_with(lab: &str, seed: u64, set: &[String]) -> (RunReport, V
     let text = |outcome: &runner::Outcome| {
         let report = &outcome.report;
         let about = FilmMetadata { program: "test", scenario: &scenario, text: &file.text, set: &[], report };
-        outcome.film.as_ref().expect("a film was requested").to_json(&about)
+        story::film_to_json(outcome.film.as_ref().expect("a film was requested"), &about)
     };
     let told = text(&outcome);
     assert!(told == text(&run(true)), "the same run has the same film");

@@ -3,11 +3,10 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use history::film::document::FilmMetadata;
 use regex::Regex;
 use serde_json::Value;
-use sim::film::document::FilmMetadata;
 use sim::runner::{self, RunOptions};
-use sim::scenario;
 
 /// Together, the films of these labs have every key that the page reads.
 const LABS: [&str; 4] =
@@ -19,7 +18,7 @@ fn film_of(lab: &str) -> Value {
     let scenario = sheet.variant(None).unwrap();
     let options = RunOptions::of_seed(7);
     let mut outcome = runner::run(&scenario, &RunOptions { film: true, ..options.clone() }).unwrap();
-    sim::explain::explain(&scenario, &options, &outcome.findings, &mut outcome.report, false).unwrap();
+    search::explain::explain(&scenario, &options, &outcome.findings, &mut outcome.report, false).unwrap();
     let about = FilmMetadata {
         program: "test",
         scenario: &scenario,
@@ -27,7 +26,7 @@ fn film_of(lab: &str) -> Value {
         set: &[],
         report: &outcome.report,
     };
-    serde_json::from_str(&outcome.film.as_ref().unwrap().to_json(&about)).unwrap()
+    serde_json::from_str(&story::film_to_json(outcome.film.as_ref().unwrap(), &about)).unwrap()
 }
 
 /// Adds every key at any depth, with the TypeScript name of its value's type.

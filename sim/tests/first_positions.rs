@@ -3,7 +3,6 @@
 use reports::{OutageKind, OutageReport};
 use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
-use sim::scenario;
 
 /// Runs a producer and a consumer with these further keys, and returns the group's resets with their remedies.
 fn resets(mut consumer: Value, steps: Value) -> Vec<OutageReport> {
@@ -21,7 +20,7 @@ fn resets(mut consumer: Value, steps: Value) -> Vec<OutageReport> {
     let scenario = scenario::parse("t.json".as_ref(), document.to_string()).unwrap().variant(None).unwrap();
     let options = RunOptions::of_seed(1);
     let mut report = runner::run(&scenario, &options).unwrap().report;
-    sim::outage::try_remedies(&scenario, &options, &mut report, false).unwrap();
+    search::try_remedies(&scenario, &options, &mut report, false).unwrap();
     report.outages.into_iter().filter(|outage| outage.kind == OutageKind::Reset).collect()
 }
 

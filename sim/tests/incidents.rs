@@ -4,7 +4,6 @@ use std::path::{Path, PathBuf};
 
 use reports::{OutageReport, RunReport, Verdict};
 use sim::runner::{self, RunOptions};
-use sim::scenario;
 
 fn folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/incidents")

@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use reports::{RunReport, Verdict};
+use scenario::{LoadError, Scenario};
 use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
-use sim::scenario::{self, LoadError, Scenario};
 
 fn load(steps: Value) -> Result<Scenario, LoadError> {
     let file = json!({

@@ -4,11 +4,10 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use sim::runner::build;
+use scenario::{Scenario, Step, Target, Verb};
+use sim::build;
 use sim::runner::script::NoScript;
 use sim::runner::{RunFailure, ScenarioRunner};
-use sim::scenario::{self, Scenario, Step, Target, Verb};
-use sim::world;
 
 /// Steps that exist only for demonstration, as their notes say: the lab and the step's action.
 const DEMONSTRATION_STEPS: &[(&str, &str)] = &[

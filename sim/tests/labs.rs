@@ -5,10 +5,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 use reports::Verdict;
-use sim::runner::{self, RunOptions, build};
+use scenario::{Client, ClientKind, Scenario};
+use sim::build;
+use sim::runner::{self, RunOptions};
 use sim::runner::{RunFailure, ScenarioRunner};
-use sim::scenario::{self, Client, ClientKind, Scenario};
-use sim::world;
 
 fn load_lab(name: &str) -> scenario::ScenarioFile {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../scenarios/labs/{name}.json"));

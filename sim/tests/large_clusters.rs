@@ -1,9 +1,9 @@
 //! Clusters beyond Kafka's limit of 10,000 records in a controller batch, and the reports of large runs.
 
 use reports::{RunReport, Verdict};
+use scenario::Scenario;
 use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
-use sim::scenario::{self, Scenario};
 
 fn load(file: &Value) -> Result<Scenario, String> {
     let scenario_file = scenario::parse("large.json".as_ref(), file.to_string());

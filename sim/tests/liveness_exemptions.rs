@@ -5,15 +5,15 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use reports::Verdict;
+use scenario::Scenario;
+use search::explore::excuse::{self, LivenessExemption, Subject};
 use serde_json::{Value, json};
-use sim::explore::excuse::{self, LivenessExemption, Subject};
+use sim::observer::group_history::GroupHistory;
 use sim::runner::ScenarioRunner;
-use sim::runner::group_history::GroupHistory;
+use sim::runner::environment::view::SimView;
 use sim::runner::script::Script;
-use sim::runner::view::SimView;
 use sim::runner::{self, RunOptions};
-use sim::scenario::{self, Scenario};
-use sim::world::World;
+use world::World;
 
 /// Queries the exemptions of the given subjects after the last step.
 #[derive(Clone, Default)]

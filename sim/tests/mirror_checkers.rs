@@ -5,7 +5,6 @@ use std::path::Path;
 use reports::{RunReport, Verdict};
 use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
-use sim::scenario;
 
 /// Returns two clusters of one node each, with a mirror of `orders` and no other client.
 fn document(properties: Value) -> Value {

@@ -4,7 +4,6 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
-use sim::scenario;
 
 const PROPERTIES: &str = "clusters = dc1, dc2
 dc1.bootstrap.servers = dc1:9092

@@ -5,7 +5,6 @@ use std::path::Path;
 use reports::Verdict;
 use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
-use sim::scenario;
 
 /// Runs steps on a cluster, and asserts that they pass.
 fn play(cluster: &Value, topics: &Value, clients: &Value, steps: &Value) {

@@ -1,9 +1,9 @@
 //! What an operator does to a cluster: rolling restarts, racks, nodes that join or move, supervisors and poisoned records.
 
 use reports::{RunReport, Verdict};
+use scenario::Scenario;
 use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
-use sim::scenario::{self, Scenario};
 
 /// Returns a scenario with one broker and a producer, in which the keys of `changes` are replaced.
 fn document(changes: Value) -> String {

@@ -1,10 +1,10 @@
 //! Outages: each kind is found, its causes end at the right step or setting, and remedies are tried.
 
 use reports::{OutageKind, OutageReport, RunReport, Verdict};
+use scenario::Scenario;
+use search::sweep::outages::OutageDistribution;
 use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
-use sim::scenario::{self, Scenario};
-use sim::sweep::outages::OutageDistribution;
 
 /// Returns a scenario with two brokers and a producer. Objects in `changes` are merged into it.
 fn load(changes: Value) -> Scenario {
@@ -71,7 +71,7 @@ fn a_killed_leader_stalls_its_producer_for_the_session_and_stop_is_the_remedy() 
     let scenario = load(json!({ "steps": [{ "wait": "2s" }, { "kill": "broker-1" }, { "wait": "12s" }] }));
     let options = RunOptions::of_seed(1);
     let mut report = runner::run(&scenario, &options).unwrap().report;
-    sim::outage::try_remedies(&scenario, &options, &mut report, false).unwrap();
+    search::try_remedies(&scenario, &options, &mut report, false).unwrap();
     let found = outage(&report, OutageKind::Stalled, &["leader_session", "down", "step"], "kill broker-1");
     let slowest = report.clients["shop"].latency_ms.unwrap()[2] / 1e3;
     assert!((found.seconds() - slowest).abs() < 0.05 && found.ended, "{found:?}, {slowest}");

@@ -4,7 +4,6 @@
 use std::path::Path;
 
 use sim::runner::{self, RunOptions};
-use sim::scenario;
 
 /// Digest of `highwater run stop-broker-1 --seed 7`.
 const PINNED: &str = "b32bbb4034b6001e9f1a0f0eb598f71cad";

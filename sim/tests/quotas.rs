@@ -6,7 +6,6 @@ use std::path::Path;
 use reports::{RunReport, Verdict};
 use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
-use sim::scenario;
 
 /// Bytes per second.
 const QUOTA: f64 = 10_240.0;

@@ -5,7 +5,6 @@ use std::path::Path;
 use reports::{RunReport, Verdict};
 use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
-use sim::scenario;
 
 /// Runs the steps once two consumers with this `group.protocol` share a topic.
 fn run(protocol: &str, steps: &[Value]) -> RunReport {

@@ -4,10 +4,11 @@ use std::path::Path;
 use std::sync::Arc;
 
 use reports::Verdict;
+use scenario::Scenario;
 use serde_json::{Value, json};
-use sim::runner::{self, RunFailure, RunOptions, ScenarioRunner, build};
-use sim::scenario::{self, Scenario};
-use sim::world::{self, World};
+use sim::build;
+use sim::runner::{self, RunFailure, RunOptions, ScenarioRunner};
+use world::World;
 
 fn parse(mut document: Value) -> Scenario {
     document["title"] = json!("Resources");

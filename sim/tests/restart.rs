@@ -3,8 +3,7 @@
 use reports::{RunReport, Verdict};
 use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
-use sim::scenario;
-use sim::world::Runtime;
+use world::Runtime;
 
 /// Runs the steps with a producer that restarts after two seconds, in both runtimes.
 fn run(steps: Value) -> RunReport {

@@ -4,8 +4,7 @@
 use std::path::Path;
 
 use sim::runner::{self, RunOptions};
-use sim::scenario;
-use sim::world::Runtime;
+use world::Runtime;
 
 #[test]
 fn every_lab_has_one_digest_in_both_runtimes() {

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use sim::scenario::{self, ClientKind, LoadError, Subject, Verb};
+use scenario::{ClientKind, LoadError, Subject, Verb};
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")

@@ -5,7 +5,6 @@ use std::path::Path;
 use reports::{RunReport, Verdict};
 use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
-use sim::scenario;
 
 fn run(cluster: &Value, clients: &Value, steps: &Value) -> RunReport {
     let file = json!({

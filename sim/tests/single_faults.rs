@@ -5,10 +5,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 use reports::{RunReport, Verdict};
-use sim::runner::hostile::{Counts, Hostile};
-use sim::runner::{self, RunOptions, build};
+use sim::build;
+use sim::build::hostile::{Counts, Hostile};
+use sim::runner::{self, RunOptions};
 use sim::runner::{RunFailure, ScenarioRunner};
-use sim::{scenario, world};
 
 fn run(scenario: &scenario::Scenario, seed: u64) -> RunReport {
     let options = RunOptions::of_seed(seed);
@@ -137,7 +137,7 @@ fn hostile_client_uses_every_attack() {
     })
     .unwrap();
     let counts = counts.unwrap();
-    assert_eq!(counts.sent.len(), sim::scenario::Attack::ALL.len(), "{counts:?}");
+    assert_eq!(counts.sent.len(), scenario::Attack::ALL.len(), "{counts:?}");
     assert!(counts.responses > 100 && counts.closed > 100, "{counts:?}");
 }
 

@@ -4,7 +4,6 @@
 use reports::{RunReport, Verdict};
 use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
-use sim::scenario;
 
 fn run(document: &Value) -> RunReport {
     let scenario_json =

@@ -5,7 +5,6 @@ use std::path::Path;
 use reports::Verdict;
 use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
-use sim::scenario;
 
 /// Builds a scenario that moves 500 KB from broker-1 to broker-3.
 fn scenario(throttle: &str, expected_output: &[&str]) -> Value {

@@ -6,7 +6,6 @@ use std::path::Path;
 use reports::CommandOutput;
 use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
-use sim::scenario;
 
 const BROKERS: &str = "broker-1:9092,broker-2:9092,broker-3:9092";
 

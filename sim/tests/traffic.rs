@@ -4,7 +4,6 @@ use std::path::Path;
 
 use reports::RunReport;
 use sim::runner::{self, RunOptions};
-use sim::scenario;
 
 #[test]
 fn report_is_the_same_on_the_fast_and_general_path() {

@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use reports::Verdict;
+use scenario::ClientKind;
 use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
-use sim::scenario::{self, ClientKind};
 
 fn document(value: &Value) -> Value {
     json!({

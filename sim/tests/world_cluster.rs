@@ -12,11 +12,11 @@ use broker_core::node::{NewCluster, NodeState};
 use client::ClientEvent;
 use client::mutant::Mutants;
 use client::workload::{ProducerClient, ProducerSpec, Rate};
-use sim::world::*;
 use wire::frame::encode_request;
 use wire::messages::{CreateTopicsRequest, create_topics_request::CreatableTopic};
 use wire::sans_io::{Endpoint, Instant, Nanos, Now};
 use wire::sorted::SortedMap;
+use world::*;
 
 const BROKERS: [i32; 3] = [1, 2, 3];
 

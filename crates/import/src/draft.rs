@@ -4,8 +4,8 @@
 use std::fmt::Write;
 use std::path::Path;
 
+use scenario::{Diagnostic, LoadError};
 use serde_json::Value;
-use sim::scenario::{self, Diagnostic, LoadError};
 
 use super::cluster::{AddedController, Cluster, Node};
 use super::model::{Group, Inventory, Remark, Remarks, ServerAlias, Setting};

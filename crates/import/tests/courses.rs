@@ -25,8 +25,8 @@ fn read(names: &[&str]) -> (String, Result<Imported, import::ImportError>) {
 fn import_and_run(names: &[&str]) -> String {
     let (texts, imported) = read(names);
     let scenario = imported.unwrap_or_else(|e| panic!("{e}")).scenario;
-    let scenario_file = sim::scenario::parse(Path::new("imported.json"), scenario.clone())
-        .expect("the imported scenario parses");
+    let scenario_file =
+        scenario::parse(Path::new("imported.json"), scenario.clone()).expect("the imported scenario parses");
     let scenario_file = scenario_file.variant(None).expect("the default variant exists");
     let report =
         runner::run(&scenario_file, &RunOptions::of_seed(1)).expect("the imported scenario runs").report;

@@ -121,7 +121,7 @@ proptest! {
         let source = Source { name, text: &text };
         match import(&[source], &Options { files: &others, profiles: &[] }) {
             Ok(imported) => {
-                let loaded = sim::scenario::parse(Path::new("imported.json"), imported.scenario.clone());
+                let loaded = scenario::parse(Path::new("imported.json"), imported.scenario.clone());
                 prop_assert!(loaded.is_ok(), "{text}\n{}\n{:?}", imported.scenario, loaded.err());
             }
             Err(why) => prop_assert!(!why.message.is_empty() && !why.help.is_empty()),

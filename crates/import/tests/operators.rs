@@ -17,7 +17,7 @@ fn imported(files: &[(&str, &str)]) -> Result<Imported, String> {
 }
 
 fn document(imported: &Imported) -> Value {
-    let file = sim::scenario::parse(Path::new("imported.json"), imported.scenario.clone()).unwrap();
+    let file = scenario::parse(Path::new("imported.json"), imported.scenario.clone()).unwrap();
     file.document(None, &[]).unwrap()
 }
 

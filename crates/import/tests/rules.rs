@@ -12,7 +12,7 @@ fn imported(count: usize, files: &[(&str, &str)], profiles: &[String]) -> Import
 }
 
 fn document(imported: &Imported) -> Value {
-    let file = sim::scenario::parse(Path::new("imported.json"), imported.scenario.clone()).unwrap();
+    let file = scenario::parse(Path::new("imported.json"), imported.scenario.clone()).unwrap();
     file.document(None, &[]).unwrap()
 }
 

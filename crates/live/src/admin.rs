@@ -8,10 +8,10 @@ use client::admin::{Admin, AdminResult, NewPartitions, NewTopic, ResultMap, Topi
 use client::config::AdminConfig;
 use client::io::{Input, Output, Outputs};
 use rand_core::SeedableRng;
+use scenario::{LAB, Topic, TopicRequest, topic_requests};
 use server::Clock;
 use server::client::{ClientDriver, Machine};
 use server::network::Network;
-use sim::scenario::{LAB, Topic, TopicRequest, topic_requests};
 use wire::Codecs;
 use wire::sans_io::{Endpoint, Instant, Now};
 use wire::sorted::SortedMap;

@@ -1,8 +1,8 @@
 //! The capabilities of real nodes.
 
-use sim::diagnostic::Diagnostic;
-use sim::runner::capabilities::{self, Capabilities, Capability, Unsupported};
-use sim::scenario::Scenario;
+use scenario::Scenario;
+use scenario::diagnostic::Diagnostic;
+use sim::runner::environment::capabilities::{self, Capabilities, Capability, Unsupported};
 
 /// The implementation of Kafka that the nodes run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,8 +82,7 @@ mod tests {
                    {steps}
                  ] }}"#
         );
-        let scenario =
-            sim::scenario::parse(Path::new("t.json"), text.clone()).unwrap().variant(None).unwrap();
+        let scenario = scenario::parse(Path::new("t.json"), text.clone()).unwrap().variant(None).unwrap();
         [NodeKind::Highwater, NodeKind::ApacheKafka].map(|nodes| {
             let problem = check(&scenario, nodes, &text).err()?;
             Some(text[problem.span].trim_matches('"').to_owned())

@@ -6,15 +6,15 @@ use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 
 use client::Input;
+use scenario::LAB;
 use server::client::{ClientDriver, ClientHandle, ClientOutput};
 use server::network::Network;
 use server::proxy::ProxyClient;
-use sim::runner::capabilities::Unsupported;
+use sim::runner::environment::capabilities::Unsupported;
 use sim::runner::environment::{EnvironmentError, ProcessAction};
-use sim::scenario::LAB;
-use sim::world::program::StateDir;
-use sim::world::rng::derive_seed;
-use sim::world::{
+use world::program::StateDir;
+use world::rng::derive_seed;
+use world::{
     ClientBoot, ClientFactory, ProcEvent, ProcId, ProcSpec, ProcState, ProcessFactory, ProgramSpec,
     SimEventKind,
 };
@@ -239,7 +239,7 @@ impl ClientProcess {
             match RunningProgram::start(&Launch { proc, spec, state_dir, proxy, default_ports, events }) {
                 Ok(program) => program,
                 Err(error) => {
-                    let (name, command) = (self.spec.name.clone(), spec.program.command[0].clone());
+                    let (name, command) = (self.spec.name.clone(), spec.command[0].clone());
                     self.control.emit(ProcEvent::OpenFailed { reason: error.to_string() });
                     self.start_error = Some(StartError::Command { name, command, error });
                     return Ok(());

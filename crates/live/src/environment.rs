@@ -7,17 +7,18 @@ use std::time::Duration;
 use bytes::Bytes;
 use client::{ClientEvent, Input, TopicPartition};
 use reports::Tone;
+use scenario::Scenario;
 use server::Clock;
 use server::network::Fault;
-use sim::intercept::Control;
-use sim::runner::capabilities::{self, Capabilities, Capability, Unsupported};
+use sim::build;
+use sim::runner::environment::capabilities::{self, Capabilities, Capability, Unsupported};
 use sim::runner::environment::{
     ConditionInputs, Environment, EnvironmentError, NetworkChange, ProcessAction,
 };
-use sim::runner::{RunFailure, ScenarioRunner, build};
-use sim::scenario::{self, Scenario};
-use sim::world::{ProcId, ProcSpec, ProcessFactory, SimEvent, SimEventKind, SimTime};
+use sim::runner::{RunFailure, ScenarioRunner};
 use wire::sorted::SortedMap;
+use world::intercept::Control;
+use world::{ProcId, ProcSpec, ProcessFactory, SimEvent, SimEventKind, SimTime};
 
 use crate::admin::AdminSession;
 use crate::clients::ClientContext;

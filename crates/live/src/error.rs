@@ -3,10 +3,10 @@
 use std::io;
 use std::path::PathBuf;
 
+use sim::build::BuildError;
 use sim::runner::RunError;
-use sim::runner::build::BuildError;
-use sim::runner::capabilities::UnsupportedFeature;
 use sim::runner::environment::EnvironmentError;
+use sim::runner::environment::capabilities::UnsupportedFeature;
 
 /// The reason why a scenario cannot run on real nodes.
 #[derive(Debug, thiserror::Error)]

@@ -5,12 +5,13 @@ use std::sync::Arc;
 
 use broker_core::event::Event;
 use broker_core::node::NewCluster;
+use scenario::Scenario;
 use server::network::Network;
 use server::{Cluster, NodeError, NodeFailure, NodeSpec, Observer, Phase};
+use sim::build;
+use sim::observer::narrator;
 use sim::runner::environment::EnvironmentError;
-use sim::runner::{build, narrator};
-use sim::scenario::Scenario;
-use sim::world::{ProcId, SimEventKind};
+use world::{ProcId, SimEventKind};
 
 use crate::nodes::{NodeState, Nodes};
 use crate::processes::EventSender;

@@ -12,11 +12,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
+use scenario::{NodeDef, Scenario, node_config};
 use server::network::Network;
 use server::single::random_id;
-use sim::runner::capabilities::{Capabilities, Capability};
 use sim::runner::environment::EnvironmentError;
-use sim::scenario::{NodeDef, Scenario, node_config};
+use sim::runner::environment::capabilities::{Capabilities, Capability};
 use tempfile::TempDir;
 use wire::sans_io::Endpoint;
 

@@ -36,10 +36,10 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use reports::RunReport;
+use scenario::Scenario;
 use sim::runner::environment::{ConditionInputs, Environment};
 use sim::runner::handle::Handle;
 use sim::runner::{RunOptions, ScenarioRunner};
-use sim::scenario::Scenario;
 
 pub use capabilities::{NodeKind, check};
 use environment::LiveEnvironment;

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use scenario::Direction;
 use server::network::{Fault, Network};
-use sim::runner::capabilities::{self, Capabilities, Capability, Unsupported};
+use sim::runner::environment::capabilities::{self, Capabilities, Capability, Unsupported};
 use sim::runner::environment::{Links, NetworkChange};
-use sim::scenario::Direction;
 
 /// Applies a change. `set` changes the fault of the links from its first hosts to its second.
 pub(crate) fn apply(

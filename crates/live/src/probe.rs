@@ -5,13 +5,14 @@ use std::sync::Arc;
 
 use client::TopicPartition;
 use client::admin::AdminResult;
+use scenario::{Client, ClientKind, NodeDef, Scenario};
+use sim::build;
+use sim::observer::logs::LogContent;
 use sim::runner::environment::ClusterProbe;
-use sim::runner::evaluate::View;
-use sim::runner::logs::LogContent;
-use sim::runner::{RunFailure, ScenarioRunner, build};
-use sim::scenario::{Client, ClientKind, NodeDef, Scenario};
-use sim::world::{ProcId, ProcState, SimTime};
+use sim::runner::steps::evaluate::View;
+use sim::runner::{RunFailure, ScenarioRunner};
 use wire::sorted::SortedSet;
+use world::{ProcId, ProcState, SimTime};
 
 use crate::admin::{AdminSession, SHORT_TIMEOUTS};
 use crate::environment::LiveEnvironment;

@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 
 use client::Input;
+use scenario::{LAB, Scenario};
 use server::Clock;
 use sim::runner::RunFailure;
-use sim::runner::capabilities::Unsupported;
+use sim::runner::environment::capabilities::Unsupported;
 use sim::runner::environment::{EnvironmentError, ProcessAction};
-use sim::scenario::{LAB, Scenario};
-use sim::world::rng::derive;
-use sim::world::{
+use world::rng::derive;
+use world::{
     ProcEvent, ProcId, ProcSpec, ProcState, ProcessFactory, SimEvent, SimEventKind, SimTime, Unsynced,
     VerbError,
 };

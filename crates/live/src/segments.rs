@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
-use sim::runner::logs::LogContent;
+use sim::observer::logs::LogContent;
 use wire::Rope;
 use wire::batch::Batches;
 use wire::sorted::SortedMap;

@@ -8,7 +8,7 @@ use client::admin::{
 use client::config::Isolation;
 use client::error::ClientError;
 use sim::runner::environment::ConditionInputs;
-use sim::runner::evaluate::QuorumView;
+use sim::runner::steps::evaluate::QuorumView;
 use wire::sans_io::Now;
 use wire::sorted::{SortedMap, SortedSet};
 

@@ -7,14 +7,14 @@ use std::io;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex};
 
+use scenario::Scenario;
 use server::network::Network;
 use server::proxy::{self, ClientSpec, Filter, Observation, Proxy, ProxyClient, ProxyError};
-use sim::intercept::{self, ConnKey, Control, Interceptor, Signal};
-use sim::runner::build;
+use sim::build;
 use sim::runner::environment::ProcessAction;
-use sim::scenario::Scenario;
-use sim::world::{ProcId, ProgramEvent, SimEventKind, SimTime};
 use wire::sans_io::{ConnId, Endpoint, Instant};
+use world::intercept::{self, ConnKey, Control, Interceptor, Signal};
+use world::{ProcId, ProgramEvent, SimEventKind, SimTime};
 
 use crate::clients::ClientControl;
 use crate::lock;

@@ -2,14 +2,14 @@
 
 use broker_core::event::PartitionState;
 use client::TopicPartition;
+use scenario::Target;
+use sim::observer::stats::ClientStats;
 use sim::runner::ScenarioRunner;
 use sim::runner::TargetError;
 use sim::runner::environment::ClusterProbe;
-use sim::runner::evaluate::{GroupState, GroupUnavailable, QuorumView, View};
-use sim::runner::stats::ClientStats;
-use sim::scenario::Target;
-use sim::world::ProcState;
+use sim::runner::steps::evaluate::{GroupState, GroupUnavailable, QuorumView, View};
 use wire::sorted::{SortedMap, SortedSet};
+use world::ProcState;
 
 use crate::environment::LiveEnvironment;
 

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use include_dir::{Dir, include_dir};
+use scenario::ScenarioFile;
 use serde_json::{Value, json};
-use sim::scenario::ScenarioFile;
 
 static BUILT_IN: [(&str, Dir<'_>); 2] = [
     ("labs", include_dir!("$CARGO_MANIFEST_DIR/../../scenarios/labs")),

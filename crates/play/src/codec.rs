@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-use sim::scenario::{ClientKind, Scenario, Step};
+use scenario::{ClientKind, Scenario, Step};
 
 use crate::error::{RequestError, line_and_column};
 
@@ -32,7 +32,7 @@ pub fn check(scenario: &Scenario, text: &str, path: &Path) -> Result<(), Request
     let span = value.or_else(|| text.find(name)).map(|at| at..at + name.len());
     let rendered = match &span {
         Some(span) => {
-            let problem = sim::diagnostic::Diagnostic::new(span.clone(), *reason).help(help);
+            let problem = scenario::diagnostic::Diagnostic::new(span.clone(), *reason).help(help);
             problem.render(&path.display().to_string(), text, false)
         }
         None => format!("error: {name}: {reason}\n  = help: {help}"),
@@ -82,7 +82,7 @@ mod tests {
 
     fn checked(text: &str) -> Result<(), RequestError> {
         let path = Path::new("lab.json");
-        let file = sim::scenario::parse(path, text.to_owned()).unwrap_or_else(|e| panic!("{e}"));
+        let file = scenario::parse(path, text.to_owned()).unwrap_or_else(|e| panic!("{e}"));
         check(&file.variant(None).unwrap(), text, path)
     }
 

@@ -2,9 +2,9 @@
 
 use std::any::Any;
 
+use scenario::LoadError;
 use serde_json::json;
 use sim::runner::RunError;
-use sim::scenario::LoadError;
 
 #[derive(Debug)]
 pub enum RequestError {

@@ -1,8 +1,8 @@
 //! What a user does in a session: lines for the shell, clicks, and forms, which become commands.
 
+use scenario::text::shell_quote;
 use serde::Deserialize;
 use shell::{Act, Reply, Shell};
-use sim::text::shell_quote;
 
 /// Virtual time that passes after a click, in nanoseconds, so that its first effects are in the picture.
 const AFTER_CLICK: u64 = 100_000_000;

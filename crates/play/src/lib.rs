@@ -15,8 +15,8 @@ mod work;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use scenario::ScenarioFile;
 use serde::de::DeserializeOwned;
-use sim::scenario::ScenarioFile;
 
 use catalog::Catalog;
 use error::RequestError;

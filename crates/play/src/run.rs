@@ -3,14 +3,14 @@
 use std::fmt::Write;
 use std::sync::Arc;
 
+use history::film::document::FilmMetadata;
 use reports::Verdict;
+use scenario::text::shell_quote;
+use scenario::{Scenario, ScenarioFile};
 use serde::Deserialize;
 use serde_json::Value;
-use sim::film::document::FilmMetadata;
 use sim::runner::handle::Handle;
 use sim::runner::{self, RunOptions};
-use sim::scenario::{self, Scenario, ScenarioFile};
-use sim::text::shell_quote;
 
 use crate::error::RequestError;
 use crate::{Platform, Simulator, codec};
@@ -60,11 +60,14 @@ impl Simulator {
             return Err(RequestError::Stopped);
         }
         if request.explain != Some(false) {
-            sim::explain::explain(&scenario, &options, &outcome.findings, &mut outcome.report, false)?;
+            search::explain::explain(&scenario, &options, &outcome.findings, &mut outcome.report, false)?;
         }
         let film = outcome.film.take().expect("the options request a film");
         let (program, text, set) = (&self.program, &request.text, &request.set);
-        Ok(film.to_json(&FilmMetadata { program, scenario: &scenario, text, set, report: &outcome.report }))
+        Ok(story::film_to_json(
+            &film,
+            &FilmMetadata { program, scenario: &scenario, text, set, report: &outcome.report },
+        ))
     }
 
     pub(crate) fn parse(&self, name: &str, text: &str) -> Result<ScenarioFile, RequestError> {
@@ -101,7 +104,7 @@ impl Simulator {
             let _ = write!(line, " --variant {}", shell_quote(variant));
         }
         for change in &request.set {
-            let _ = write!(line, " --set {}", shell_quote(&sim::secrets::hide(change)));
+            let _ = write!(line, " --set {}", shell_quote(&scenario::secrets::hide(change)));
         }
         line
     }

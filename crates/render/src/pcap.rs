@@ -11,20 +11,20 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use etherparse::PacketBuilder;
+use history::film::Film;
 use pcap_file::pcapng::PcapNgWriter;
 use pcap_file::pcapng::blocks::enhanced_packet::{EnhancedPacketBlock, EnhancedPacketOption};
 use pcap_file::pcapng::blocks::interface_description::{
     InterfaceDescriptionBlock, InterfaceDescriptionOption,
 };
 use pcap_file::pcapng::blocks::name_resolution::{Ipv4Record, NameResolutionBlock, Record};
-use sim::film::Film;
-use sim::world::time::WALL_EPOCH_MS;
-use sim::world::{CapturedFrame, SimTime};
 use wire::codec::Reader;
 use wire::frame::{RequestHeader, ResponseHeader};
 use wire::schema::{Schema, json};
 use wire::sorted::SortedMap;
 use wire::{ApiKey, Rope};
+use world::time::WALL_EPOCH_MS;
+use world::{CapturedFrame, SimTime};
 
 /// Maximum payload of a packet, as in a capture with TCP segmentation offload.
 const MAX_SEGMENT_BYTES: usize = 32_768;

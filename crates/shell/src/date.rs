@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 /// The wall clock before there is a cluster, in Unix milliseconds.
-pub const WALL_START_MS: i64 = sim::world::time::WALL_EPOCH_MS;
+pub const WALL_START_MS: i64 = world::time::WALL_EPOCH_MS;
 
 /// Formats a wall-clock time in Unix milliseconds with a format of this crate's own.
 pub fn format_time(ms: i64, format: &str) -> String {

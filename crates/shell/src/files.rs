@@ -90,7 +90,7 @@ impl PartialEq for Files {
 impl Default for Files {
     fn default() -> Files {
         let configs = CONFIG_FILES.map(|(name, text)| (format!("{HOME}/config/{name}"), text.to_owned()));
-        let tools = sim::scenario::tools().into_iter().map(|tool| {
+        let tools = scenario::tools().into_iter().map(|tool| {
             (format!("{HOME}/bin/{tool}.sh"), format!("# {tool} comes with this shell: type its name\n"))
         });
         let dirs = ["/", "/opt", HOME, "/opt/kafka/bin", "/opt/kafka/config", "/opt/kafka/logs", "/tmp"];

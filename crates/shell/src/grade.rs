@@ -8,13 +8,13 @@
 
 use std::sync::Arc;
 
-use sim::runner::build;
-use sim::runner::evaluate;
-use sim::runner::view::SimView;
+use scenario::{Client, ClientKind, Command, Expect, Pattern, Scenario, Step, Target, VerbKind};
+use sim::build;
+use sim::runner::environment::view::SimView;
+use sim::runner::steps::evaluate;
 use sim::runner::{RunFailure, ScenarioRunner};
-use sim::scenario::{Client, ClientKind, Command, Expect, Pattern, Scenario, Step, Target, VerbKind};
-use sim::world::{self, ProcId, ProcState, Runtime, Simulation, World};
 use wire::sorted::SortedSet;
+use world::{ProcId, ProcState, Runtime, Simulation, World};
 
 /// Interval at which the next goal is checked, in nanoseconds.
 const POLL_INTERVAL: u64 = 100_000_000;

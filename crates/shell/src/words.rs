@@ -3,7 +3,7 @@
 /// Returns the Kafka tool that `word` refers to, ignoring directory and extension.
 pub fn kafka_tool(word: &str) -> Option<String> {
     let name = command_name(word);
-    sim::scenario::tools().contains(&name).then(|| name.to_owned())
+    scenario::tools().contains(&name).then(|| name.to_owned())
 }
 
 /// Strips the directory and a `.sh` or `.bat` extension from a command name.
@@ -16,5 +16,5 @@ pub fn command_name(word: &str) -> &str {
 pub fn parse_duration(text: &str) -> Option<u64> {
     let with_unit =
         if text.ends_with(|c: char| c.is_ascii_digit()) { format!("{text}s") } else { text.to_owned() };
-    sim::scenario::units::duration(&with_unit).map(|span| span.0)
+    scenario::units::duration(&with_unit).map(|span| span.0)
 }

@@ -52,7 +52,7 @@ fn check(shell: &mut Shell, lines: &[(&str, &str)]) {
 fn assert_replays(shell: &mut Shell) {
     let reply = shell.line("save lab.json");
     let (name, text) = reply.files.into_iter().next().unwrap_or_else(|| panic!("{}", reply.text));
-    let file = sim::scenario::parse(Path::new(&name), text).unwrap_or_else(|error| panic!("{error}"));
+    let file = scenario::parse(Path::new(&name), text).unwrap_or_else(|error| panic!("{error}"));
     let scenario = file.variant(None).expect("the session is valid");
     let outcome =
         sim::runner::run(&scenario, &sim::runner::RunOptions::of_seed(7)).expect("the session runs");

@@ -1,9 +1,9 @@
 //! Finds the answer to a scenario's question, for the terminal.
 
 use reports::{Answer, Verdict};
-use sim::film::story::Story;
+use scenario::Scenario;
 use sim::runner::{self, Outcome, RunOptions};
-use sim::scenario::Scenario;
+use story::Story;
 
 /// A larger run gets no answer, since filming it would delay its report.
 const MAX_FRAMES: u64 = 100_000;

@@ -5,14 +5,14 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use ::audit::show::Summary;
-use ::audit::{Audit, Fault, Findings, Subject};
 use clap::Args;
 use reports::Verdict;
+use scenario::text::{shell_quote, shell_quote_path};
+use scenario::{Duration, ScenarioFile, units};
+use search::audit::show::Summary;
+use search::audit::{Audit, Fault, Findings, Subject};
+use search::sweep::pool::{self, StopReason};
 use sim::runner::{self, RunOptions};
-use sim::scenario::{self, Duration, ScenarioFile, units};
-use sim::sweep::pool::{self, StopReason};
-use sim::text::{shell_quote, shell_quote_path};
 
 use super::ci::CiArgs;
 use super::sweep::{Seeds, parse_budget, parse_seeds, progress_bar};
@@ -151,7 +151,7 @@ fn explained_run(
 ) -> Result<(scenario::Scenario, runner::Outcome), String> {
     let scenario = file.variant(None).map_err(|error| error.to_string())?;
     let mut outcome = runner::run(&scenario, options).map_err(|error| format!("error: {error}"))?;
-    sim::explain::explain(&scenario, options, &outcome.findings, &mut outcome.report, false)
+    search::explain::explain(&scenario, options, &outcome.findings, &mut outcome.report, false)
         .map_err(|error| format!("error: {error}"))?;
     Ok((scenario, outcome))
 }
@@ -199,7 +199,7 @@ fn run_faults(
         let (fault, seed) =
             (faults[(number % faults.len() as u64) as usize], first_seed + number / faults.len() as u64);
         let scenario = shared.file(&shared.faults[fault]).and_then(|file| file.variant(None));
-        let measured = ::audit::measure(&shared, &scenario.map_err(|error| error.to_string())?, seed);
+        let measured = search::audit::measure(&shared, &scenario.map_err(|error| error.to_string())?, seed);
         measured.map(|run| (fault, seed, run)).map_err(|error| format!("error: {error}"))
     };
     let (mut findings, bar) = (Findings::new(audit.max_outage.as_secs_f64()), progress_bar(args.json, count));

@@ -7,9 +7,9 @@ use clap::{Args, ValueEnum};
 
 use super::json;
 use super::usage_error;
-use sim::checkers::jepsen::{self, Case, FoundAnomaly, History, Key, Options, SubVia, Verdict};
-use sim::scenario::nearest::nearest;
-use sim::text;
+use checkers::jepsen::{self, Case, FoundAnomaly, History, Key, Options, SubVia, Verdict};
+use scenario::nearest::nearest;
+use scenario::text;
 
 /// Exit code for an anomaly that is not allowed.
 const ANOMALY_FOUND: u8 = 3;

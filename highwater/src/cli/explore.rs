@@ -12,14 +12,14 @@ use reports::{Verdict, terminal::WIDTH};
 use super::shrink::shrink_generated;
 use super::sweep::{Seeds, parse_budget, parse_seeds};
 use super::{INTERRUPTED, json, usage_error};
-use sim::explore::findings::{self, Finding, Findings, Run};
-use sim::explore::name;
-use sim::explore::size::LARGE;
+use scenario::text::shell_quote_path;
+use search::explore::findings::{self, Finding, Findings, Run};
+use search::explore::name;
+use search::explore::size::LARGE;
+use search::shrink::{Limits, Progress};
+use search::sweep::pool::{self, StopReason};
+use search::sweep::totals::severity;
 use sim::runner;
-use sim::shrink::{Limits, Progress};
-use sim::sweep::pool::{self, StopReason};
-use sim::sweep::totals::severity;
-use sim::text::shell_quote_path;
 
 /// Options of `highwater explore`.
 #[derive(Args, Debug)]
@@ -267,9 +267,9 @@ fn cannot_write(path: &Path, e: &std::io::Error) -> String {
 
 #[cfg(test)]
 mod tests {
+    use search::shrink::reduce::{Target, attempt};
+    use search::sweep::summary::RunSummary;
     use serde_json::json;
-    use sim::shrink::reduce::{Target, attempt};
-    use sim::sweep::summary::RunSummary;
 
     use super::*;
 

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use sim::film::document::FilmMetadata;
+use history::film::document::FilmMetadata;
+use scenario::Scenario;
 use sim::runner::Outcome;
-use sim::scenario::Scenario;
 use wire::{Codecs, Compression};
 
 use super::record;
@@ -51,7 +51,7 @@ pub fn text(scenario: &Scenario, text: &str, set: &[String], outcome: &Outcome) 
     let drawn = scenario.drawn(outcome.report.seed).map_err(|problem| format!("error: {problem}"))?;
     let about =
         FilmMetadata { program: &record::build(), scenario: &drawn, text, set, report: &outcome.report };
-    Ok(film.to_json(&about))
+    Ok(story::film_to_json(&film, &about))
 }
 
 /// Writes an output file.

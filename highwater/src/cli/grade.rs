@@ -4,7 +4,7 @@ use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use sim::scenario::{Scenario, ScenarioFile};
+use scenario::{Scenario, ScenarioFile};
 
 use super::{load, out, usage_error};
 use crate::builtin;
@@ -56,9 +56,8 @@ pub fn grade_in_shell(exercise: shell::grade::Exercise<'_>, session: &str) -> Re
     let text = exercise.text.or(built_in).ok_or_else(|| {
         format!("error: {}: there is no such exercise\n  = help: name one such as exercise-4", exercise.name)
     })?;
-    let parse = |path: &Path, text: &str| {
-        read(&sim::scenario::parse(path, text.to_owned()).map_err(|e| e.to_string())?)
-    };
+    let parse =
+        |path: &Path, text: &str| read(&scenario::parse(path, text.to_owned()).map_err(|e| e.to_string())?);
     let ((exercise, _), (session, seed)) = (parse(&path, text)?, parse(Path::new("session.json"), session)?);
     let seed = seed.ok_or("error: this file is not a saved session")?;
     let grade = shell::grade(&exercise, &session, seed).map_err(|error| format!("error: {error}"))?;

@@ -1,10 +1,10 @@
 //! The JSON documents of `check`, `explore` and `shrink`. Users' scripts read them, so keys are only ever added.
 
+use checkers::jepsen::{Case, History, KeyName, Verdict};
+use search::explore::findings::{self, Run};
+use search::shrink::Progress;
 use serde::Serialize;
 use serde_json::Value;
-use sim::checkers::jepsen::{Case, History, KeyName, Verdict};
-use sim::explore::findings::{self, Run};
-use sim::shrink::Progress;
 
 /// Serializes a document without line breaks.
 pub fn to_line(document: &impl Serialize) -> String {

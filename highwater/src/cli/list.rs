@@ -3,8 +3,6 @@
 use std::fmt::Write;
 use std::path::Path;
 
-use sim::scenario;
-
 use crate::{builtin, source};
 
 /// Folders of `scenarios/` with their headings, in the order of the list.

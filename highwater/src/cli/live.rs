@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use live::NodeKind;
 use reports::RunReport;
+use scenario::{Scenario, ScenarioFile};
 use sim::runner::handle::Handle;
-use sim::scenario::{Scenario, ScenarioFile};
 
 use super::run::RunArgs;
 use super::wait;

@@ -4,12 +4,12 @@ use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use ::matrix::cells::{Acks, Axes};
-use ::matrix::{Cell, measure, show};
 use clap::{Args, ValueEnum};
-use sim::scenario::{ClientKind, ScenarioFile};
-use sim::sweep::plan::{self, Plan};
-use sim::sweep::pool::{self, StopReason};
+use scenario::{ClientKind, ScenarioFile};
+use search::matrix::cells::{Acks, Axes};
+use search::matrix::{Cell, measure, show};
+use search::sweep::plan::{self, Plan};
+use search::sweep::pool::{self, StopReason};
 
 use super::sweep::{Seeds, parse_budget, parse_seeds};
 use super::{INTERRUPTED, UNFINISHED, apply, load, out, usage_error};

@@ -48,7 +48,7 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
 
-use sim::scenario::{self, LoadError, Scenario, ScenarioFile};
+use scenario::{LoadError, Scenario, ScenarioFile};
 
 use crate::{Error, ErrorKind, source};
 
@@ -168,7 +168,7 @@ Then:
 /// Runs the command line of this process.
 pub fn main() -> ExitCode {
     let arguments = kafka::arguments();
-    if matches!(&arguments[..], [_, only] if only == scenario::program::SUPERVISE_ARGUMENT) {
+    if matches!(&arguments[..], [_, only] if only == world::program::SUPERVISE_ARGUMENT) {
         return supervisor::serve();
     }
     hangup::keep_ignored();
@@ -230,7 +230,7 @@ pub fn main() -> ExitCode {
             code
         }
     };
-    sim::world::program::StateDir::remove_all();
+    world::program::StateDir::remove_all();
     ExitCode::from(out::finish(code))
 }
 

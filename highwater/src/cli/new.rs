@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 
 use super::{out, usage_error};
-use sim::text::shell_quote_path;
+use scenario::text::shell_quote_path;
 
 /// Options of `highwater new`.
 #[derive(Args, Debug)]
@@ -179,8 +179,7 @@ mod tests {
         for (brokers, controllers) in [(2, 1), (3, 1), (5, 3)] {
             for fault in Fault::value_variants() {
                 let text = scenario(brokers, controllers, *fault);
-                let sheet =
-                    sim::scenario::parse(Path::new("my.json"), text).unwrap_or_else(|e| panic!("{e}"));
+                let sheet = scenario::parse(Path::new("my.json"), text).unwrap_or_else(|e| panic!("{e}"));
                 let sheet = sheet.variant(None).expect("the base variant is valid");
                 let report = runner::run(&sheet, &RunOptions::of_seed(1)).expect("the scenario runs").report;
                 assert_eq!(

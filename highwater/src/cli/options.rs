@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use reports::condense::{self, MAX_ITEMS};
+use scenario::Scenario;
 use sim::runner;
-use sim::scenario::Scenario;
 
 /// Returns a line for each effective option. A setting that many topics, nodes or clients share is one line.
 pub fn lines(scenario: &Scenario) -> Vec<String> {

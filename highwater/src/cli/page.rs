@@ -5,8 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 
 use super::{files, film, load, out, usage_error};
-use sim::explain;
-use sim::film::story;
+use search::explain;
 use sim::runner::{self, RunOptions};
 use wire::{Codecs, Compression};
 
@@ -106,8 +105,11 @@ fn read_film(path: &Path) -> Option<Result<String, String>> {
 fn record_film(path: &Path, args: &PageArgs) -> Result<String, String> {
     let (file, seed) = (args.programs.grant(load(path)?), args.seed);
     let scenario = file.variant(None).map_err(|error| error.to_string())?;
-    let reproduce =
-        format!("highwater run {} --seed {seed}{}", sim::text::shell_quote_path(path), scenario.allow_flag());
+    let reproduce = format!(
+        "highwater run {} --seed {seed}{}",
+        scenario::text::shell_quote_path(path),
+        scenario.allow_flag()
+    );
     let options = RunOptions { film: true, reproduce, ..RunOptions::of_seed(seed) };
     let run_error = |error: runner::RunError| format!("error: {}: {error}", path.display());
     let mut outcome = runner::run(&scenario, &options).map_err(run_error)?;

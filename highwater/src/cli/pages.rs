@@ -3,13 +3,13 @@
 use std::path::{Path, PathBuf};
 
 use reports::ci::{Outcome, Suite};
+use scenario::ScenarioFile;
+use search::explain;
+use search::sweep::plan::Plan;
+use search::sweep::summary::RunSummary;
+use search::sweep::totals::SweepTotals;
 use serde_json::{Value, json};
-use sim::explain;
 use sim::runner::{self, RunError, RunOptions};
-use sim::scenario::ScenarioFile;
-use sim::sweep::plan::Plan;
-use sim::sweep::summary::RunSummary;
-use sim::sweep::totals::SweepTotals;
 use wire::sorted::SortedSet;
 
 use super::{apply, film};
@@ -81,7 +81,7 @@ pub fn write(
 
 /// Renders the page of a run. If it is too large, the frames, which make up half of a film, are omitted.
 pub fn render_page(
-    scenario: &sim::scenario::Scenario,
+    scenario: &scenario::Scenario,
     text: &str,
     set: &[String],
     outcome: &mut runner::Outcome,

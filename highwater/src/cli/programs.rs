@@ -4,9 +4,9 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use clap::Args;
+use scenario::ScenarioFile;
+use scenario::program::ProgramHost;
 use serde_json::Value;
-use sim::scenario::ScenarioFile;
-use sim::scenario::program::ProgramHost;
 
 /// The option of all commands that can run programs.
 #[derive(Args, Clone, Copy, Debug, Default)]

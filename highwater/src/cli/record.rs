@@ -7,9 +7,9 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use sim::scenario::{self, LoadError, ScenarioFile};
-use sim::world::digest::{Checkpoint, DigestTrail};
-use sim::world::time::SimTime;
+use scenario::{LoadError, ScenarioFile};
+use world::digest::{Checkpoint, DigestTrail};
+use world::time::SimTime;
 
 use super::programs::Permission;
 
@@ -169,7 +169,9 @@ mod tests {
             .encode_utf16()
             .flat_map(u16::to_le_bytes)
             .collect();
-        for text in [text.replace('\n', "\r\n"), format!("{text}\n\n"), sim::text::decode(utf16).unwrap()] {
+        for text in
+            [text.replace('\n', "\r\n"), format!("{text}\n\n"), scenario::text::decode(utf16).unwrap()]
+        {
             assert_eq!(Record::parse(&text), Ok(record()));
         }
     }

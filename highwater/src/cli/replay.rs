@@ -6,8 +6,8 @@ use clap::Args;
 use reports::Verdict;
 
 use super::{programs::Permission, record::Record, run::show, usage_error};
+use scenario::text;
 use sim::runner::{self, RunOptions};
-use sim::text;
 
 /// Options of `highwater replay`.
 #[derive(Args, Debug)]

@@ -13,11 +13,11 @@ use super::live::{self, LiveArgs};
 use super::{files, film, load_file, out, record, wait};
 use crate::{Error, source};
 use render::svg;
-use sim::explain;
+use scenario::Scenario;
+use scenario::text::shell_quote_path;
+use search::explain;
 use sim::runner::handle::Handle;
 use sim::runner::{self, Outcome, RunError, RunOptions};
-use sim::scenario::Scenario;
-use sim::text::shell_quote_path;
 
 /// Options of `highwater run`.
 #[derive(Args, Debug)]
@@ -164,7 +164,7 @@ fn run_and_explain(args: &RunArgs, scenario: &Scenario, options: &RunOptions) ->
         let (findings, report) = (&outcome.findings, &mut outcome.report);
         explain::explain(scenario, options, findings, report, args.verify_remedy)?;
         if args.verify_remedy || wants_outage_remedies(args, report) {
-            sim::outage::try_remedies(scenario, options, report, args.verify_remedy)?;
+            search::try_remedies(scenario, options, report, args.verify_remedy)?;
         }
     }
     Ok(outcome)

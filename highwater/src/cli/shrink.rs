@@ -14,12 +14,12 @@ use super::changes::Changes;
 use super::record::Record;
 use super::sweep::parse_budget;
 use super::{INTERRUPTED, apply, files, json, load, out, programs, replay, usage_error};
-use sim::explore;
-use sim::runner::chaos;
-use sim::scenario::program::ProgramHost;
-use sim::shrink::{self, CandidateRun, Goal, Limits, Progress, Shrunk, Target, reduce};
-use sim::sweep::pool;
-use sim::text::{self, shell_quote, shell_quote_path};
+use scenario::program::ProgramHost;
+use scenario::text::{self, shell_quote, shell_quote_path};
+use search::explore;
+use search::shrink::{self, CandidateRun, Goal, Limits, Progress, Shrunk, Target, reduce};
+use search::sweep::pool;
+use sim::runner::steps::chaos;
 
 /// A result with more steps than this is hard to read, so a hint is printed.
 const MAX_READABLE_STEPS: usize = 10;
@@ -169,7 +169,7 @@ fn origin(args: &ShrinkArgs) -> Result<Origin, String> {
     let document = file.document(args.variant.as_deref(), &overrides).map_err(|e| e.to_string())?;
     let variant = args.variant.as_ref().map_or(String::new(), |v| format!(" --variant {}", shell_quote(v)));
     let sets: String =
-        overrides.iter().map(|s| format!(" --set {}", shell_quote(&sim::secrets::hide(s)))).collect();
+        overrides.iter().map(|s| format!(" --set {}", shell_quote(&scenario::secrets::hide(s)))).collect();
     let flag = scenario.allow_flag();
     Ok(Origin {
         name: file.name,

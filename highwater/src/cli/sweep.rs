@@ -15,15 +15,15 @@ use super::ci::CiArgs;
 use super::pages::{self, Page};
 use super::{INTERRUPTED, UNFINISHED, files, load_file, out, usage_error};
 use crate::{Error, ErrorKind, source};
+use scenario::text::shell_quote;
+use scenario::{ScenarioFile, units};
+use search::sweep::merge::{self, Merged};
+use search::sweep::plan::{self, Plan};
+use search::sweep::pool::{self, StopReason};
+use search::sweep::show::{self, SweepInfo};
+use search::sweep::summary::RunSummary;
+use search::sweep::totals::SweepTotals;
 use sim::runner;
-use sim::scenario::{ScenarioFile, units};
-use sim::sweep::merge::{self, Merged};
-use sim::sweep::plan::{self, Plan};
-use sim::sweep::pool::{self, StopReason};
-use sim::sweep::show::{self, SweepInfo};
-use sim::sweep::summary::RunSummary;
-use sim::sweep::totals::SweepTotals;
-use sim::text::shell_quote;
 
 /// Options of `highwater sweep`.
 #[derive(Args, Debug)]
@@ -287,7 +287,7 @@ fn tail(
     info: &SweepInfo,
     pages: &[Page],
 ) -> serde_json::Map<String, Value> {
-    let mut tail = sim::sweep::json::tail(plan, totals, info);
+    let mut tail = search::sweep::json::tail(plan, totals, info);
     if args.html.is_some() {
         tail.insert("pages".to_owned(), pages.iter().map(|page| page.to_json(plan)).collect());
     }

@@ -7,7 +7,7 @@ use clap::Args;
 use control::Token;
 use control::simulator::Respond;
 use play::{Call, Platform, Simulator};
-use sim::scenario::ScenarioFile;
+use scenario::ScenarioFile;
 
 use super::{load, out, programs, record, usage_error};
 

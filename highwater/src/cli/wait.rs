@@ -6,8 +6,8 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget};
+use search::sweep::pool;
 use sim::runner::{handle::Handle, stopwatch};
-use sim::sweep::pool;
 
 /// Interval at which ^C is checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -6,9 +6,9 @@ use std::time::{Duration, UNIX_EPOCH};
 use std::{fmt, io};
 
 use client::config::{ConfigError, ConsumerConfig, ProducerConfig, Settings};
-use sim::world::program::function::Process;
 use supervisor::protocol::Output;
 use wire::sans_io::Endpoint;
+use world::program::function::Process;
 
 use super::driver::SharedIo;
 use super::{Consumer, KafkaError, Producer, Stream};
@@ -39,7 +39,7 @@ impl Context {
 
     /// Returns a value of the client's `env` in the scenario.
     pub fn env(&self, name: &str) -> Option<&str> {
-        self.process.spec().program.env.get(name).map(String::as_str)
+        self.process.spec().env.get(name).map(String::as_str)
     }
 
     /// Returns all brokers, such as `broker-1:9092,broker-2:9092`.

@@ -14,10 +14,10 @@ use std::task::{Poll, Waker};
 use bytes::Bytes;
 use client::{Input, Output, Outputs};
 use rand_core::SeedableRng;
-use sim::world::program::function::Process;
-use sim::world::program::{Chunk, FrameBuffer};
 use supervisor::protocol::{self, ExitStatus, SocketError, SocketId};
 use wire::sans_io::{ConnError, ConnId, Endpoint, Instant, Now};
+use world::program::function::Process;
+use world::program::{Chunk, FrameBuffer};
 
 const SIGTERM: i32 = 15;
 

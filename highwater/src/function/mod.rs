@@ -64,7 +64,7 @@ mod stream;
 use std::fmt::Display;
 use std::sync::Arc;
 
-use sim::world::program::function::{Driver, Function, Main};
+use world::program::function::{Driver, Function, Main};
 
 pub use consumer::{Consumer, GroupMetadata};
 pub use context::Context;

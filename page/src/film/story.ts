@@ -1,4 +1,4 @@
-/** The key `story` of a film: its sentences, stops and causes, which `sim/src/film/story` derives. */
+/** The key `story` of a film: its sentences, stops and causes, which `sim/story` derives. */
 
 import type { Column } from "./format.ts";
 

@@ -67,7 +67,7 @@ pub extern "C" fn play() {
 #[expect(unsafe_code, reason = "exports need unmangled names")]
 #[unsafe(no_mangle)]
 pub extern "C" fn schema() {
-    ANSWER.set(sim::scenario::format::schema().to_string().into_bytes());
+    ANSWER.set(scenario::format::schema().to_string().into_bytes());
 }
 
 /// Responds with the built-in labs and anomalies: `[{folder, name, text}]`.

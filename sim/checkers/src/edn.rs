@@ -8,7 +8,7 @@
 use std::fmt::Write;
 use std::ops::Range;
 
-use crate::diagnostic::Diagnostic;
+use scenario::diagnostic::Diagnostic;
 
 /// Maximum nesting depth of forms. Real input, whether handwritten or generated, stays far below it.
 pub const MAX_DEPTH: usize = 64;

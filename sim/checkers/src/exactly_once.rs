@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use broker_core::event::TopicPartition;
 
-use super::{Checker, Observation};
+use crate::{Checker, Observation};
 
 /// Maximum number of ranges kept for a partition. A consumer that rewinds does not go back far.
 const MAX_RANGES: usize = 1_000;
@@ -48,7 +48,8 @@ impl ExactlyOnce {
             );
             let expired =
                 self.expired.get(&(group.clone(), partition.clone())).is_some_and(|end| next <= end);
-            violation = Some((partition.clone(), Checker::ExactlyOnce.observed_at(next - 1, text), expired));
+            violation =
+                Some((partition.clone(), Observation::at(Checker::ExactlyOnce, next - 1, text), expired));
         }
         violation
     }

@@ -17,12 +17,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use broker_core::event::{Event, GroupAssignment, TopicPartition};
+use scenario::{Client, ClientKind, Scenario};
 use wire::sorted::{SortedMap, SortedSet};
+use world::{ProcId, SimTime};
 
-use super::exactly_once::ExactlyOnce;
-use super::{Checker, Detail, ExemptionKind, Violation};
-use crate::scenario::{Client, ClientKind, Scenario};
-use crate::world::{ProcId, SimTime};
+use crate::exactly_once::ExactlyOnce;
+use crate::{Checker, Detail, ExemptionKind, Observation, Violation};
 
 #[derive(Clone, Debug, Default)]
 struct Group {
@@ -432,7 +432,7 @@ impl Groups {
                 "The committed offset of group {name} went back from {from} to {to}, although nobody had asked for that."
             );
             let detail = Detail::Group { group: name.clone(), since, previous: Some(from) };
-            let observation = Checker::CommittedOffsetMonotonic.observed_at(to, text).with(detail);
+            let observation = Observation::at(Checker::CommittedOffsetMonotonic, to, text).with(detail);
             let violation = observation.on_partition(&partition.topic, partition.partition);
             self.violations.push(match exemption {
                 Some(kind) => violation.allowed_by(kind),
@@ -465,8 +465,7 @@ impl Groups {
         detail: Detail,
         exemption: Option<ExemptionKind>,
     ) {
-        let violation = Checker::SingleOwnerPerGeneration
-            .observed(text)
+        let violation = Observation::new(Checker::SingleOwnerPerGeneration, text)
             .with(detail)
             .on_partition(&at.topic, at.partition);
         self.violations.push(match exemption {
@@ -488,7 +487,7 @@ fn group_of(client: &Client) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checkers::Cause;
+    use crate::Cause;
 
     fn tp(partition: i32) -> TopicPartition {
         TopicPartition::new("t", partition)

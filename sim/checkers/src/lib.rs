@@ -3,25 +3,34 @@
 //!
 //! A checker reports a [`Violation`]. It counts as a broken guarantee unless there is [`evidence`] that
 //! exempts its record. [`suite::Checkers`] owns the checkers and the evidence.
+//!
+//! Start reading at `suite/mod.rs`, and at `suite/exemptions` for what is not guaranteed. Checkers see events and
+//! `&World`, and never change a run.
 
+// Each module imports only those of earlier groups.
 pub mod authorization;
-pub mod evidence;
-pub mod exactly_once;
+mod edn;
 mod exemption_kind;
-pub mod groups;
 pub mod history;
 pub mod incarnations;
+pub mod mistake;
+
+pub mod evidence;
 pub mod jepsen;
 pub mod mirror;
-pub mod positions;
-pub mod program;
-pub mod quorum;
-pub mod replicas;
-pub mod storage;
-pub mod suite;
 pub mod transactions;
 mod violation;
 
-pub use crate::checker_names::Checker;
+pub mod exactly_once;
+pub mod positions;
+pub mod program;
+pub mod replicas;
+
+pub mod groups;
+pub mod quorum;
+
+pub mod suite;
+
 pub use exemption_kind::ExemptionKind;
+pub use scenario::Checker;
 pub use violation::{Cause, Detail, Observation, Subject, Violation};

@@ -16,8 +16,8 @@ use std::collections::BTreeMap;
 use client::{PolledRecord, SubmittedMessage};
 use wire::sans_io::Instant;
 
-use super::history::{History, Message, PartitionIndex};
-use super::{Cause, Checker, Detail, Violation};
+use crate::history::{History, Message, PartitionIndex};
+use crate::{Cause, Checker, Detail, Observation, Violation};
 
 type ClientPartition = (usize, PartitionIndex);
 
@@ -93,13 +93,13 @@ impl Positions {
         let (topic, partition) = history.name(at);
         let observation = if next <= last {
             let text = format!("A consumer of {topic}-{partition} got offset {last}, and then {next} again.");
-            backward.observed_at(next, text)
+            Observation::at(backward, next, text)
         } else {
             let Some(skipped) = history.first_message_between(at, last + 1, next, matters) else { return };
             let text = format!(
                 "A consumer of {topic}-{partition} got offset {last}, and then {next}. Offset {skipped} holds a message that it never got."
             );
-            skip.observed_at(skipped, text)
+            Observation::at(skip, skipped, text)
         };
         self.violations
             .push(observation.with(Detail::Poll { client, last, next }).on_partition(&topic, partition));
@@ -161,8 +161,9 @@ impl Positions {
         );
         let message = |number: u64| Message { client: producer, number: number as u32 };
         let detail = Detail::Order { message: message(first), other: (message(number), offset) };
-        let violation =
-            Checker::NonmonotonicSend.observed_at(base, text).with(detail).on_partition(&topic, partition);
+        let violation = Observation::at(Checker::NonmonotonicSend, base, text)
+            .with(detail)
+            .on_partition(&topic, partition);
         // A reused offset means that the log was truncated. If the offsets increase instead, later messages
         // were appended first.
         let cause = if base > offset { Cause::Reordered } else { Cause::Unknown };

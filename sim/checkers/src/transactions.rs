@@ -17,9 +17,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Checker;
-use super::history::{FinalRead, History, PartitionIndex};
-use crate::world::SimTime;
+use world::SimTime;
+
+use crate::Checker;
+use crate::history::{FinalRead, History, PartitionIndex};
 
 /// The kind of consumer that reads a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -412,7 +413,7 @@ impl OpenTransactions {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checkers::history::History;
+    use crate::history::History;
 
     const COMPLETE_READ: FinalRead = FinalRead { start: 0, end: 100, complete: true };
 

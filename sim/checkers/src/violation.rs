@@ -5,12 +5,13 @@
 
 use std::sync::Arc;
 
-use super::Checker;
-use super::exemption_kind::ExemptionKind;
-use super::history::Message;
-use super::program::Mistake;
-use super::transactions::Outcome;
-use crate::world::SimTime;
+use world::SimTime;
+
+use crate::Checker;
+use crate::exemption_kind::ExemptionKind;
+use crate::history::Message;
+use crate::program::Mistake;
+use crate::transactions::Outcome;
 
 /// The partition, quorum, broker or program that a finding concerns.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -139,19 +140,17 @@ pub struct Violation {
     pub text: String,
 }
 
-impl Checker {
+impl Observation {
     /// Creates an observation that is not tied to a single record.
-    pub fn observed(self, text: String) -> Observation {
-        Observation { checker: self, offset: None, detail: Detail::None, text }
+    pub fn new(checker: Checker, text: String) -> Observation {
+        Observation { checker, offset: None, detail: Detail::None, text }
     }
 
     /// Creates an observation about the record at `offset`.
-    pub fn observed_at(self, offset: i64, text: String) -> Observation {
-        Observation { checker: self, offset: Some(offset), detail: Detail::None, text }
+    pub fn at(checker: Checker, offset: i64, text: String) -> Observation {
+        Observation { checker, offset: Some(offset), detail: Detail::None, text }
     }
-}
 
-impl Observation {
     /// Adds the facts that identify the record, node or client.
     pub fn with(self, detail: Detail) -> Observation {
         Observation { detail, ..self }

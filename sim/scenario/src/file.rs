@@ -5,12 +5,14 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::program::ProgramHost;
-use super::settings::NodeConfigs;
-use super::tree::{self, Tree};
-use super::{Scenario, build, format, nearest, settings, swarm};
+use crate::Scenario;
 use crate::diagnostic::Diagnostic;
+use crate::format::program::ProgramHost;
+use crate::format::settings::NodeConfigs;
+use crate::format::{self, build, settings, swarm};
 use crate::secrets;
+use crate::syntax::nearest;
+use crate::syntax::tree::{self, Tree};
 use crate::text::{self, ReadError};
 
 /// Default help for an invalid `--set`.
@@ -68,7 +70,8 @@ pub fn load(path: &Path) -> Result<ScenarioFile, LoadError> {
         .to_owned(),
         why: e.to_string(),
     })?;
-    let text = super::value_templates::inline_files(path, &text).map_err(|e| invalid(path, &text, e))?;
+    let text =
+        crate::format::value_templates::inline_files(path, &text).map_err(|e| invalid(path, &text, e))?;
     parse(path, text)
 }
 
@@ -266,7 +269,7 @@ impl ScenarioFile {
                 &self.node_configs,
                 &mut configs,
             )?;
-            super::limits::check(&root, other.as_ref().unwrap_or(&scenario))?;
+            crate::limits::check(&root, other.as_ref().unwrap_or(&scenario))?;
         }
         scenario.swarm = swarm::swarm(root, &scenario, &self.text, &self.variants)?;
         Ok((scenario, configs))

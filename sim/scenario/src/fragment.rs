@@ -6,12 +6,13 @@ use std::ops::Range;
 
 use wire::sorted::SortedSet;
 
-use super::format::TOPIC;
-use super::names::Names;
-use super::step::{STEP, steps};
-use super::tree::{self, Entry, Kind, Tree};
-use super::{Scenario, Step, Topic, Verb, build};
 use crate::diagnostic::Diagnostic;
+use crate::format::TOPIC;
+use crate::format::build;
+use crate::format::names::Names;
+use crate::format::step::{STEP, steps};
+use crate::syntax::tree::{self, Entry, Kind, Tree};
+use crate::{Scenario, Step, Topic, Verb};
 
 /// The maximum number of steps in one fragment, with its repetitions expanded.
 const MAX_STEPS: u64 = 10_000;
@@ -154,11 +155,11 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use crate::scenario::Target;
+    use crate::Target;
 
     fn scenario() -> Scenario {
         let text = r#"{ "title": "t", "cluster": { "brokers": 2 }, "steps": [] }"#;
-        crate::scenario::parse(Path::new("t.json"), text.to_owned()).unwrap().variant(None).unwrap()
+        crate::parse(Path::new("t.json"), text.to_owned()).unwrap().variant(None).unwrap()
     }
 
     /// Returns the place of the mistake in some steps, as `pointer line:column`.
@@ -188,7 +189,7 @@ mod tests {
     fn place_of_a_mistake_in_damaged_steps_points_at_a_value() {
         let valid =
             r#"[{"cut":{"between":[["é/~"],"rest"]}},{"repeat":{"times":2,"steps":[{"kill":"broker-1"}]}}]"#;
-        let (scenario, mut rng) = (scenario(), crate::world::rng::derive(1, "fragments"));
+        let (scenario, mut rng) = (scenario(), world::rng::derive(1, "fragments"));
         for _ in 0..2_000 {
             let mut chars: Vec<char> = valid.chars().collect();
             let [from, to] = [(); 2].map(|()| rng.below(chars.len() as u64) as usize);

@@ -3,61 +3,55 @@
 //! [`load`] reads and validates a file before anything runs. An error gives the file, line and column, what
 //! was found, what was expected, and the most similar valid word. `ScenarioFile::variant` then returns the
 //! scenario with a variant applied.
+//!
+//! Start reading at `file.rs`, which loads a file, and `format/model.rs`, which has [`Scenario`]. `syntax` parses JSON
+//! with positions and checks it against a schema. [`mod@format`] has the schema, the types and the reader of every key.
 
-mod acls;
-mod addresses;
-mod attack;
-mod build;
-mod clusters;
-mod end;
-mod file;
-pub mod format;
-pub mod fragment;
-mod limits;
-mod mirror;
-mod model;
-mod names;
-pub mod nearest;
-mod placement;
-mod poison;
-pub mod program;
-mod properties;
-mod read;
-pub mod reference;
-pub mod schema;
-mod security;
-mod setting_changes;
-mod settings;
-mod step;
-mod swarm;
-mod syntax_hints;
-mod topic_requests;
-pub mod tree;
+// Each module imports only those of earlier groups.
+mod checker_names;
+mod event_names;
+pub mod secrets;
+pub mod text;
 pub mod units;
-mod value_templates;
-mod values;
-mod verbs;
 
-pub use acls::Authorization;
-pub(crate) use addresses::advertise;
-pub use attack::Attack;
-pub use clusters::{ClusterId, ClusterLink, Placement};
-pub use end::{ExpectedViolation, ExpectedViolations, Finally};
+pub mod diagnostic;
+pub mod mutants;
+
+mod syntax;
+
+pub mod format;
+
+pub mod fragment;
+pub mod reference;
+mod topic_requests;
+
+mod limits;
+
+mod file;
+
+pub use checker_names::{Checker, HISTORY_ANOMALIES};
+pub use diagnostic::Diagnostic;
+pub use event_names::event_names;
 pub use file::{LoadError, ScenarioFile, load, parse};
-pub use mirror::MirrorSpec;
-pub(crate) use model::same_dir;
-pub use model::*;
-pub use names::{LAB, RESERVED, Target};
-pub use placement::MoveError;
-pub use properties::{BROKER_PORT, CONTROLLER_PORT, node_config};
-pub use security::{ADMIN_USER, BROKER_USER, NODE_USER, Security, UserLogin};
-pub use setting_changes::SettingChanges;
-pub use step::{Step, parse_step};
-pub use swarm::Swarm;
+pub use format::acls::Authorization;
+pub use format::addresses::advertise;
+pub use format::attack::Attack;
+pub use format::clusters::{ClusterId, ClusterLink, Placement};
+pub use format::end::{ExpectedViolation, ExpectedViolations, Finally};
+pub use format::mirror::MirrorSpec;
+pub use format::model::*;
+pub use format::names::{LAB, RESERVED, Target};
+pub use format::placement::MoveError;
+pub use format::program;
+pub use format::properties::{BROKER_PORT, CONTROLLER_PORT, node_config};
+pub use format::security::{ADMIN_USER, BROKER_USER, NODE_USER, Security, UserLogin};
+pub use format::setting_changes::SettingChanges;
+pub use format::step::{Step, parse_step};
+pub use format::swarm::Swarm;
+pub use format::value_templates::{ValueFileError, read_value_lines};
+pub use format::verbs::*;
+pub use syntax::{nearest, schema, tree};
 pub use topic_requests::{TopicRequest, topic_requests};
 pub use units::{Duration, DurationRange};
-pub use value_templates::{ValueFileError, read_value_lines};
-pub use verbs::*;
 
-pub use crate::diagnostic::Diagnostic;
-pub use crate::world::{After, CorruptionTarget, Direction, FaultKind, Unsynced};
+pub use world::{After, CorruptionTarget, Direction, FaultKind, Unsynced};

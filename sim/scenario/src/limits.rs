@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::settings::find_setting;
-use super::topic_requests::MAX_RECORDS;
-use super::tree::Tree;
-use super::{ClientKind, Scenario, TopicRequest, node_config, topic_requests};
 use crate::diagnostic::Diagnostic;
+use crate::format::settings::find_setting;
+use crate::syntax::tree::Tree;
+use crate::topic_requests::MAX_RECORDS;
+use crate::{ClientKind, Scenario, TopicRequest, node_config, topic_requests};
 
 /// A topic that a broker creates in one request when a client first needs a coordinator.
 struct InternalTopic {
@@ -36,7 +36,7 @@ const INTERNAL_TOPICS: [InternalTopic; 2] = [
     },
 ];
 
-pub(super) fn check(root: &Tree, scenario: &Scenario) -> Result<(), Diagnostic> {
+pub(crate) fn check(root: &Tree, scenario: &Scenario) -> Result<(), Diagnostic> {
     INTERNAL_TOPICS.iter().try_for_each(|topic| internal_topic_fits(root, scenario, topic))?;
     names_do_not_collide(root, scenario)
 }

@@ -2,8 +2,8 @@
 
 use std::fmt::Write as _;
 
-use super::format::SCENARIO;
-use super::schema::{Object, Schema};
+use crate::format::SCENARIO;
+use crate::syntax::schema::{Object, Schema};
 
 const HEADER: &str = "\
 # The scenario format

@@ -7,10 +7,10 @@
 
 use std::ops::Range;
 
-use super::Topic;
+use crate::Topic;
 
 /// Maximum number of records that the controller writes for one request.
-pub(super) const MAX_RECORDS: usize = 10_000;
+pub(crate) const MAX_RECORDS: usize = 10_000;
 /// Maximum size of a metadata log batch, without its header.
 const MAX_BYTES: usize = (8 << 20) - 61;
 /// An upper bound of a record's size without its names, values and replicas.

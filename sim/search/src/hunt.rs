@@ -9,11 +9,10 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use reports::{RunReport, Verdict};
-
-use crate::mutants::catalogue::{CATALOGUE, Entry, UNPROVEN};
-use crate::mutants::{Mutant, add_override};
-use crate::runner::{self, RunOptions};
-use crate::scenario::{self, Cluster, Scenario};
+use scenario::mutants::catalogue::{CATALOGUE, Entry, UNPROVEN};
+use scenario::mutants::{Mutant, add_override};
+use scenario::{Cluster, Scenario};
+use sim::runner::{self, RunOptions};
 
 /// The exploration scenarios, in the order in which they are tried.
 pub const SCENARIOS: [&str; 10] = [
@@ -90,7 +89,8 @@ impl HuntResult {
 /// Returns the path of an exploration scenario.
 pub fn path(name: &str) -> PathBuf {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .parent()
+        .ancestors()
+        .nth(2)
         .expect("the crate's directory is inside the workspace");
     root.join(format!("scenarios/explore/{name}.json"))
 }

@@ -4,11 +4,11 @@
 //! finds anything new.
 
 use reports::{OutageCause, OutageKind, OutageReport, RemedyReport, RunReport, Verdict};
+use scenario::{Client, ClientKind, Duration, RollUntil, Scenario, Step, Verb};
+use sim::runner::{self, RunError, RunOptions};
 use wire::sorted::SortedMap;
 
 use crate::explain::trial::{fault_recurred, paced};
-use crate::runner::{self, RunError, RunOptions};
-use crate::scenario::{Client, ClientKind, Duration, RollUntil, Scenario, Step, Verb};
 
 /// The number of runs for all outages together, unless the effort is unlimited.
 const MAX_TRIALS: usize = 4;

@@ -1,12 +1,16 @@
 //! Builds the world for a scenario: hosts, nodes with their configuration, and clients.
 
+pub mod hostile;
+
 use std::sync::Arc;
 
 use broker_core::config::{ConfigError, NodeConfig};
 use broker_core::io::Listener;
 use broker_core::node::NewCluster;
 use broker_core::raft::{ReplicaKey, VoterNode, VoterSet};
+use checkers::authorization::AuthorizedAccess;
 use client::command::CommandSpec;
+use client::mirror::Mirror;
 use client::workload::{
     AdminClient, AdminSpec, Assignment, Commit, ConsumerClient, ConsumerSpec, From as ClientFrom, Names,
     Poison, ProducerClient, ProducerSpec, Rate, ReaderClient, ReaderSpec, TransactionalClient,
@@ -14,23 +18,23 @@ use client::workload::{
 };
 use client::{Process, TopicPartition};
 use rand_core::SeedableRng;
-use wire::Uuid;
-use wire::sans_io::{Endpoint, Nanos};
-use wire::sorted::SortedMap;
-
-use super::hostile::{Hostile, HostileSpec};
-use crate::checkers::authorization::AuthorizedAccess;
-use crate::mutants;
-use crate::scenario::{
+use scenario::MirrorSpec;
+use scenario::mutants;
+use scenario::{
     Attack, BOOTSTRAP_SERVERS, BROKER_PORT, CONTROLLER_PORT, Client, ClientKind, Cluster, DurationRange, LAB,
     LinkSettings, NodeDef, Scenario, StartPosition, node_config,
 };
-use crate::world::net::{Port, is_localhost};
-use crate::world::rng::derive;
-use crate::world::{
+use wire::Uuid;
+use wire::sans_io::{Endpoint, Nanos};
+use wire::sorted::SortedMap;
+use world::net::{Port, is_localhost};
+use world::rng::derive;
+use world::{
     Between, ClientBoot, ClientFactory, ClientStartError, DiskSpec, LinkSpec, MachineFactory, NodeSetup,
     ProcSpec, ProcessFactory, ProgramCode, ProgramSpec, Sites, VerbError, World, WorldSpec,
 };
+
+use crate::build::hostile::{Hostile, HostileSpec};
 
 /// The reason why a scenario's node cannot be set up.
 #[derive(Debug, thiserror::Error)]
@@ -101,7 +105,7 @@ fn sites(scenario: &Scenario) -> Sites {
 }
 
 /// Returns the hosts in a cluster's data centre.
-pub(super) fn hosts_at<'a>(
+pub(crate) fn hosts_at<'a>(
     scenario: &'a Scenario,
     cluster: &'a Cluster,
 ) -> impl Iterator<Item = String> + 'a {
@@ -112,7 +116,7 @@ pub(super) fn hosts_at<'a>(
 /// Adds the nodes of `scenario.cluster`. Returns the ports that they publish, each with its host and port.
 fn add_nodes(world: &mut World, scenario: &Scenario, seed: u64) -> Result<Vec<(u16, Port)>, BuildError> {
     let cost = &scenario.cluster.host;
-    let recovery_rate = cost.recovery.unwrap_or(crate::world::disk::DEFAULT_RECOVERY_RATE);
+    let recovery_rate = cost.recovery.unwrap_or(world::disk::DEFAULT_RECOVERY_RATE);
     world.set_disk_spec(DiskSpec { fsync: nanos_range(cost.fsync), recovery_rate, ..DiskSpec::default() });
     let cluster = NewCluster { id: id_of_cluster(seed, &scenario.cluster).to_text(), voters: None };
     let voters = initial_voters(scenario, seed);
@@ -150,7 +154,7 @@ fn add_nodes(world: &mut World, scenario: &Scenario, seed: u64) -> Result<Vec<(u
 /// Returns each port that a node advertises at `localhost`, paired with the port of its listener. Compose
 /// files define such a listener for the machine that runs the containers, and publish its port there. In the
 /// simulation that machine is the lab host.
-pub(super) fn published_ports(config: &NodeConfig) -> impl Iterator<Item = (u16, u16)> {
+pub(crate) fn published_ports(config: &NodeConfig) -> impl Iterator<Item = (u16, u16)> {
     config.advertised.iter().filter(|advertised| is_localhost(&advertised.endpoint.host)).filter_map(
         |advertised| {
             let listener = config.listeners.iter().find(|listener| listener.name == advertised.name)?;
@@ -242,7 +246,7 @@ pub fn bootstrap(scenario: &Scenario) -> Vec<Endpoint> {
 }
 
 /// Returns the endpoints of the selected brokers, ordered by id.
-pub(super) fn broker_endpoints(scenario: &Scenario, selects: impl Fn(&NodeDef) -> bool) -> Vec<Endpoint> {
+pub(crate) fn broker_endpoints(scenario: &Scenario, selects: impl Fn(&NodeDef) -> bool) -> Vec<Endpoint> {
     let port = |node: &NodeDef| {
         let given = |config: &SortedMap<String, String>| config.contains_key("listeners");
         if !given(&scenario.cluster.config) && !given(&node.config) {
@@ -274,7 +278,7 @@ pub fn process_factory(
         ClientKind::Hostile { rate, count, targets, sends } => {
             ProcessFactory::Machine(hostile_factory(scenario, *rate, *count, targets, sends))
         }
-        ClientKind::Mirror(spec) => ProcessFactory::Client(super::mirror::factory(scenario, client, spec)),
+        ClientKind::Mirror(spec) => ProcessFactory::Client(mirror_factory(scenario, client, spec)),
         ClientKind::Program(program) => {
             let index = client.processes().iter().position(|name| name == process).unwrap_or(0);
             let code = match program.is_function() {
@@ -282,7 +286,9 @@ pub fn process_factory(
                 false => scenario.program_host.clone().map(ProgramCode::Command),
             };
             ProcessFactory::Program(Arc::new(ProgramSpec {
-                program: (**program).clone(),
+                command: program.command.clone(),
+                dir: program.dir.clone(),
+                env: program.env.clone(),
                 instance: index as u32 + 1,
                 code: code.expect("a run begins only if its programs are allowed"),
                 brokers: bootstrap(scenario),
@@ -480,13 +486,13 @@ pub fn transactional_id(client: &Client, process: &str) -> Option<String> {
 }
 
 /// Returns a consumer's commit mode. A consumer without a group never commits.
-fn commit_mode(commit: crate::scenario::Commit, in_group: bool) -> Commit {
+fn commit_mode(commit: scenario::Commit, in_group: bool) -> Commit {
     match commit {
         _ if !in_group => Commit::None,
-        crate::scenario::Commit::Auto => Commit::Auto,
-        crate::scenario::Commit::Before => Commit::Before,
-        crate::scenario::Commit::After => Commit::After,
-        crate::scenario::Commit::None => Commit::None,
+        scenario::Commit::Auto => Commit::Auto,
+        scenario::Commit::Before => Commit::Before,
+        scenario::Commit::After => Commit::After,
+        scenario::Commit::None => Commit::None,
     }
 }
 
@@ -530,4 +536,15 @@ pub fn reader(scenario: &Scenario, topics: &[String], in_full: &[String]) -> Pro
     // A host of its own is behind no cut, so a data centre that is still isolated can be read.
     let name = scenario.cluster.host_name("final-reader");
     ProcSpec::client(&name, if scenario.has_named_clusters() { &name } else { LAB }, factory)
+}
+
+/// Returns the factory of a mirror's process, which has the client mutants of all its clusters.
+fn mirror_factory(scenario: &Scenario, client: &Client, spec: &MirrorSpec) -> ClientFactory {
+    let config = spec.config(scenario, client.login.as_ref());
+    let named: Vec<_> =
+        client.clusters.iter().flat_map(|id| scenario.cluster_by_id(*id).mutants.clone()).collect();
+    let mutants = mutants::client_mutants(&named);
+    Arc::new(move |boot| {
+        Ok(Process::Mirror(Box::new(Mirror::new(config.clone(), mutants, client::Rng::from_seed(boot.seed)))))
+    })
 }

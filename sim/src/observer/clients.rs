@@ -1,17 +1,17 @@
 //! Statistics of the scenario's clients.
 
+use checkers::history::PartitionIndex;
+use checkers::suite::Checkers;
 use client::event::TransactionEnd;
 use client::{ClientEvent, FailureOutcome};
+use scenario::Scenario;
 use wire::sorted::SortedSet;
+use world::{ProcEvent, SimEventKind, SimTime};
 
 use super::subscriber::{ClusterChange, Observed, Subscriber};
 use super::{ClientRole, Role};
-use crate::checkers::history::PartitionIndex;
-use crate::checkers::suite::Checkers;
-use crate::runner::groups::Processing;
-use crate::runner::stats::ClientStats;
-use crate::scenario::Scenario;
-use crate::world::{ProcEvent, SimEventKind, SimTime};
+use crate::observer::groups::Processing;
+use crate::observer::stats::ClientStats;
 
 /// The statistics of all clients and of their processes.
 #[derive(Clone)]

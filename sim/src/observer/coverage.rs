@@ -10,10 +10,8 @@ use std::collections::BTreeMap;
 use broker_core::event::Event;
 use client::ClientEvent;
 use reports::coverage;
-use strum::VariantNames;
+use world::ProcEvent;
 use xxhash_rust::xxh3::xxh3_64;
-
-use crate::world::ProcEvent;
 
 /// Size of the cache of recently seen event names.
 const RECENT: usize = 64;
@@ -38,14 +36,6 @@ impl Default for Coverage {
             state: 0,
         }
     }
-}
-
-/// Returns the names of all event kinds, sorted.
-pub fn kinds() -> Vec<&'static str> {
-    let mut kinds: Vec<&'static str> = [Event::VARIANTS, ClientEvent::VARIANTS].concat();
-    kinds.sort_unstable();
-    kinds.dedup();
-    kinds
 }
 
 impl Coverage {
@@ -147,7 +137,10 @@ mod tests {
 
     #[test]
     fn kinds_are_the_event_names() {
-        assert!(kinds().contains(&"LogTruncated") && kinds().contains(&"GroupJoined"));
+        assert!(
+            scenario::event_names().contains(&"LogTruncated")
+                && scenario::event_names().contains(&"GroupJoined")
+        );
         let name: &'static str = (&fenced(1)).into();
         assert_eq!(name, "BrokerFenced");
     }

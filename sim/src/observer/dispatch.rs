@@ -1,12 +1,12 @@
 //! Takes events from the world, and passes them to the subscribers and to the state of the cluster.
 
 use broker_core::event::Event;
+use checkers::suite::Nodes;
 use reports::{CHECKER, Tone};
+use world::{ProcId, SimEvent, SimEventKind, SimTime, World};
 
 use super::subscriber::{Observed, Subscriber, for_each_subscriber};
 use super::{Observer, ProcessInfo, Role};
-use crate::checkers::suite::Nodes;
-use crate::world::{ProcId, SimEvent, SimEventKind, SimTime, World};
 
 impl Observer {
     /// Dispatches the world's pending events. Returns true if there was one besides traffic.

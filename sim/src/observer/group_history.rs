@@ -1,7 +1,7 @@
 //! The sequences of events by which Kafka's own consumer groups stop reading or keep rebalancing.
 //!
 //! `explore` waives an expectation on a group only if the run shows such a sequence for that group
-//! (`sim/src/explore/excuse/`). Other runs do not record this history. Its size does not grow with virtual time.
+//! (`sim/search/src/explore/excuse/`). Other runs do not record this history. Its size does not grow with virtual time.
 
 use std::sync::Arc;
 
@@ -11,10 +11,9 @@ use broker_core::event::{Event, PartitionState, SESSION_EXPIRED, TopicPartition}
 use client::ClientEvent;
 use client::consumer::Consumer;
 use client::event::{TransactionEnd, WarningKind};
+use scenario::{Client, ClientKind, Scenario};
 use wire::sorted::{SortedMap, SortedSet};
-
-use crate::scenario::{Client, ClientKind, Scenario};
-use crate::world::{SimEvent, SimEventKind, SimTime, World};
+use world::{SimEvent, SimEventKind, SimTime, World};
 
 /// An event counts as the cause of a rebalance that begins at most this long after it, in nanoseconds.
 const CAUSE_WINDOW: u64 = 10_000_000_000;
@@ -123,7 +122,7 @@ impl GroupHistory {
     }
 
     /// Records an event of the process `name`.
-    pub(super) fn record(
+    pub(crate) fn record(
         &mut self,
         world: Option<&World>,
         sim_event: &SimEvent,
@@ -227,7 +226,7 @@ impl GroupHistory {
     }
 
     /// Forgets the commits of a topic that was deleted.
-    pub(super) fn topic_deleted(&mut self, topic: &str) {
+    pub(crate) fn topic_deleted(&mut self, topic: &str) {
         for group in self.groups.values_mut() {
             group.acknowledged.retain(|partition, _| &*partition.topic != topic);
         }

@@ -8,10 +8,9 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC, partition_for};
+use checkers::history::PartitionIndex;
 use client::{Polled, TopicPartition};
-
-use crate::checkers::history::PartitionIndex;
-use crate::scenario::{ClientKind, Scenario};
+use scenario::{ClientKind, Scenario};
 
 /// The records of one poll and one partition, while they are being processed.
 #[derive(Clone, Debug)]
@@ -246,8 +245,9 @@ impl CoordinatorKeys {
 
 #[cfg(test)]
 mod tests {
+    use checkers::history::History;
+
     use super::*;
-    use crate::checkers::history::History;
 
     fn polled(from_ms: u64, per_record_ms: u64, offsets: std::ops::Range<i64>) -> Polled {
         let message = client::MessageId { client: client::MessageId::FOREIGN, number: 0 };

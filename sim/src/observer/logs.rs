@@ -4,6 +4,7 @@
 //! wait for a client, so it inspects the files instead.
 
 use bytes::Bytes;
+use checkers::mirror::LogRecord;
 use client::workload::{Names, identify_record};
 use client::{MessageId, PolledRecord};
 use codecs::StdCodecs;
@@ -11,8 +12,6 @@ use wire::Rope;
 use wire::batch::{Batch, Batches, ControlRecord};
 use wire::sorted::SortedMap;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
-
-use crate::checkers::mirror::LogRecord;
 
 /// Upper bound for the decompressed size of any batch in a scenario.
 const MAX_BATCH_BYTES: usize = 256 << 20;

@@ -4,19 +4,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use checkers::Violation;
+use checkers::evidence::Exemption;
+use checkers::mirror::traffic::{Moves, Reads, Writes};
+use checkers::mirror::{Checkpoint, Journal};
 use client::mirror::{Flow, FlowConfig, Level, MirrorConfig, MirrorEvent, MirrorEventKind, is_own_topic};
 use client::{ClientEvent, SubmittedMessage, TopicPartition};
 use reports::{MirrorReport, Tone};
+use scenario::{ClusterId, Scenario};
 use wire::sorted::SortedMap;
+use world::{ProcId, SimEventKind, SimTime};
 
 use super::subscriber::{Observed, Subscriber};
 use super::{ClientRole, Observer, Role};
-use crate::checkers::Violation;
-use crate::checkers::evidence::Exemption;
-use crate::checkers::mirror::traffic::{Moves, Reads, Writes};
-use crate::checkers::mirror::{Checkpoint, Journal};
-use crate::scenario::{ClusterId, Scenario};
-use crate::world::{ProcId, SimEventKind, SimTime};
 
 /// A partition of one cluster.
 pub type Place = (ClusterId, TopicPartition);
@@ -297,7 +297,7 @@ impl Observer {
     }
 
     /// Adds findings to a cluster's checkers and to the timeline.
-    pub(in crate::runner) fn add_findings(
+    pub(crate) fn add_findings(
         &mut self,
         at: SimTime,
         cluster: ClusterId,

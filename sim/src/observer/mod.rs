@@ -3,52 +3,64 @@
 //! [`ClusterState`] is what the metadata log has committed. Checkers, client statistics, timeline, film, EDN history and
 //! the recordings for explanations each implement `Subscriber`; `subscriber.rs` lists them. Nothing here changes the world.
 
-mod checkers;
 mod clients;
 mod cluster;
+mod coverage;
+pub(crate) mod damage;
 mod dispatch;
-pub(super) mod mirrors;
+pub(crate) mod export;
+mod findings;
+pub mod group_history;
+pub mod groups;
+pub mod intercepts;
+pub mod logs;
+pub(crate) mod mirrors;
+pub mod narrator;
 mod node_events;
 mod outages;
 mod polled;
+pub mod program_health;
 mod programs;
 mod recorders;
 pub mod recording;
+pub mod restarts;
 mod roles;
 mod selection;
+pub mod session_log;
+pub mod stats;
 mod subscriber;
 mod timeline;
 
 use std::sync::Arc;
 
+use checkers::history::{FinalRead, PartitionIndex};
+use checkers::suite::{Checkers, ClientInfo};
+use checkers::transactions::OpenTransactions;
 use client::workload::Names;
+use history::ClusterState;
+use history::film::{Film, Recorder};
+use history::outage::Outages;
 use reports::Tone;
+use scenario::{ClusterId, Scenario};
 use wire::sorted::SortedSet;
+use world::{ProcId, SimEvent, SimTime, World};
 
-use super::damage::DamageEvents;
-use super::export::Export;
-use super::group_history::GroupHistory;
-use super::intercepts::Intercepts;
-use super::logs::LogContent;
-use super::program_health::ProgramHealth;
-use super::restart::Restarts;
-use super::session_log::SessionLog;
-use super::stats::ClientStats;
-use crate::checkers::history::{FinalRead, PartitionIndex};
-use crate::checkers::suite::{Checkers, ClientInfo};
-use crate::checkers::transactions::OpenTransactions;
-use crate::coverage::Coverage;
-use crate::film::{Film, Recorder};
-use crate::outage::Outages;
-use crate::scenario::{ClusterId, Scenario};
-use crate::world::{ProcId, SimEvent, SimTime, World};
 pub use clients::Clients;
-pub use cluster::ClusterState;
+use coverage::Coverage;
+use damage::DamageEvents;
+use export::Export;
+use group_history::GroupHistory;
+use intercepts::Intercepts;
+use logs::LogContent;
 use node_events::NodeEvents;
+use program_health::ProgramHealth;
 use programs::ProgramVerdicts;
 use recorders::Consoles;
 use recording::Recording;
+use restarts::Restarts;
 use selection::ParkedCluster;
+use session_log::SessionLog;
+use stats::ClientStats;
 pub use timeline::Timeline;
 
 /// A process's name and its role in the scenario.
@@ -135,13 +147,13 @@ pub struct Observer {
     pub restarts: Restarts,
     pub intercepts: Intercepts,
     pub programs: ProgramHealth,
-    pub(super) verdicts: Option<Box<ProgramVerdicts>>,
+    pub(crate) verdicts: Option<Box<ProgramVerdicts>>,
     /// Present if the scenario has several clusters.
-    pub(super) mirrors: Option<Box<mirrors::Mirrors>>,
+    pub(crate) mirrors: Option<Box<mirrors::Mirrors>>,
     /// Name and partition of each node's events since the last step that changed something.
     pub node_events: NodeEvents,
     /// The events after which a partition or a transaction may not recover by itself.
-    pub(super) damage: DamageEvents,
+    pub(crate) damage: DamageEvents,
     /// Recorded only if a script sets it.
     pub group_history: Option<Box<GroupHistory>>,
     /// History for external checkers, if requested.

@@ -160,7 +160,7 @@ pub fn node_event(event: &Event) -> Option<(String, Tone)> {
 }
 
 /// Describes the removal of the member with the `client.id` `name`.
-pub(super) fn member_left(group: &str, name: &str, reason: &str) -> (String, Tone) {
+pub(crate) fn member_left(group: &str, name: &str, reason: &str) -> (String, Tone) {
     (format!("group {group}: {name} is out: {reason}"), Tone::Bad)
 }
 

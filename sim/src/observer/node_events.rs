@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use wire::TopicPartition;
 use wire::sorted::SortedMap;
+use world::SimEventKind;
 
 use super::Role;
 use super::subscriber::{Observed, Subscriber};
-use crate::runner::narrator;
-use crate::world::SimEventKind;
+use crate::observer::narrator;
 
 /// A partition and the name of an event. The partition's index comes first, since it decides most comparisons cheaply.
 type NamedEvent = (Option<(i32, Arc<str>)>, &'static str);

@@ -2,11 +2,11 @@
 
 use client::ClientEvent;
 use client::mirror::MirrorEventKind;
+use history::outage::Outages;
+use world::{SimEventKind, SimTime};
 
 use super::subscriber::{Observed, Subscriber};
 use super::{ClientRole, Role};
-use crate::outage::Outages;
-use crate::world::{SimEventKind, SimTime};
 
 impl Subscriber for Outages {
     fn on_event(&mut self, event: &Observed<'_>) {

@@ -2,11 +2,11 @@
 
 use broker_core::event::{PartitionState, TopicPartition};
 use wire::sorted::SortedMap;
+use world::SimTime;
 
 use super::Observer;
 use super::subscriber::{ClusterChange, Subscriber, for_each_subscriber};
-use crate::runner::narrator;
-use crate::world::SimTime;
+use crate::observer::narrator;
 
 impl Observer {
     /// Replaces the states of all partitions by those that a broker has returned. With `write_timeline`, changes become

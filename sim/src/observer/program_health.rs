@@ -10,8 +10,8 @@ use supervisor::protocol::Notice;
 use wire::sans_io::Nanos;
 use wire::sorted::{SortedMap, SortedSet};
 
-use crate::scenario::Scenario;
-use crate::world::{ProcEvent, ProgramEvent, SimEvent, SimEventKind, SimTime};
+use scenario::Scenario;
+use world::{ProcEvent, ProgramEvent, SimEvent, SimEventKind, SimTime};
 
 /// The number of lines of standard error that a message quotes, and the characters of each.
 const STDERR_LINES: usize = 12;
@@ -101,13 +101,13 @@ pub enum ProgramProblem {
 
 impl ProgramProblem {
     /// Returns whether a program that had connected has crashed.
-    pub(super) fn is_crash(&self) -> bool {
+    pub(crate) fn is_crash(&self) -> bool {
         matches!(self, ProgramProblem::Crashed { .. } | ProgramProblem::CrashLoop { .. })
     }
 }
 
 impl ProgramHealth {
-    pub(super) fn new(scenario: &Scenario) -> ProgramHealth {
+    pub(crate) fn new(scenario: &Scenario) -> ProgramHealth {
         let mut health = ProgramHealth::default();
         for (client, program) in scenario.programs() {
             let (restarts, has_delivery) = (client.restart.is_some(), program.delivery.is_some());
@@ -130,7 +130,7 @@ impl ProgramHealth {
         self.processes.is_empty()
     }
 
-    pub(super) fn record(&mut self, name: &str, event: &SimEvent) {
+    pub(crate) fn record(&mut self, name: &str, event: &SimEvent) {
         let Some(health) = self.processes.get_mut(name) else { return };
         let problem = match &event.kind {
             SimEventKind::Proc(change) => health.on_process_event(name, event.at, change),
@@ -152,7 +152,7 @@ impl ProgramHealth {
 
     /// Returns the first problem of a run that has ended. `sees_listeners` is false where a program's listening sockets
     /// cannot be observed. There, any program without `delivery` may be a server for one that has connected.
-    pub(super) fn final_problem(&self, sees_listeners: bool) -> Option<ProgramProblem> {
+    pub(crate) fn final_problem(&self, sees_listeners: bool) -> Option<ProgramProblem> {
         let hidden_servers = !sees_listeners && self.processes.values().any(|health| health.connected);
         let problem = |(name, health): (&String, &Health)| {
             // An instance may be a standby, or may have been killed before it could connect.
@@ -166,7 +166,7 @@ impl ProgramHealth {
     }
 
     /// Describes each limit of the supervisor that a program has met, and its crashes.
-    pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
+    pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
         self.processes.iter().flat_map(|(name, health)| health.warnings(name))
     }
 
@@ -176,7 +176,7 @@ impl ProgramHealth {
     }
 
     /// Returns whether a process is a program. A program may exit at any time.
-    pub(super) fn contains(&self, process: &str) -> bool {
+    pub(crate) fn contains(&self, process: &str) -> bool {
         self.processes.contains_key(process)
     }
 }

@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use checkers::program::Programs;
+use checkers::suite::{Checkers, FinalEvidence};
 use client::ClientEvent;
 use reports::ProgramReport;
+use scenario::Scenario;
 use wire::TopicPartition;
+use world::{SimEventKind, SimTime};
 
 use super::subscriber::{Observed, Subscriber};
 use super::{Clients, Observer, Role};
-use crate::checkers::program::Programs;
-use crate::checkers::suite::{Checkers, FinalEvidence};
-use crate::scenario::Scenario;
-use crate::world::{SimEventKind, SimTime};
 
 /// The state of the verdict on programs. A scenario without programs has none.
 #[derive(Clone)]

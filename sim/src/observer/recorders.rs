@@ -2,18 +2,18 @@
 //! and the shell.
 
 use client::ClientEvent;
+use history::film::{ProcessEvent, Recorder};
 use wire::sorted::SortedMap;
+use world::{ProcEvent, ProcId, SimEventKind, SimTime};
 
 use super::recording::Recording;
 use super::subscriber::{Observed, Subscriber};
 use super::{ClientRole, Console, Role};
-use crate::coverage::Coverage;
-use crate::film::{ProcessEvent, Recorder};
-use crate::runner::export::Export;
-use crate::runner::program_health::ProgramHealth;
-use crate::runner::restart::Restarts;
-use crate::runner::session_log::SessionLog;
-use crate::world::{ProcEvent, ProcId, SimEventKind, SimTime};
+use crate::observer::coverage::Coverage;
+use crate::observer::export::Export;
+use crate::observer::program_health::ProgramHealth;
+use crate::observer::restarts::Restarts;
+use crate::observer::session_log::SessionLog;
 
 pub type Consoles = SortedMap<ProcId, Console>;
 

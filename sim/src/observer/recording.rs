@@ -6,11 +6,10 @@
 use std::sync::Arc;
 
 use broker_core::event::{BatchMark, ChangeReason, Event, PartitionState};
+use checkers::Subject;
 use client::ClientEvent;
-
-use crate::checkers::Subject;
-use crate::scenario::ClusterId;
-use crate::world::{ProcEvent, SimEventKind, SimTime};
+use scenario::ClusterId;
+use world::{ProcEvent, SimEventKind, SimTime};
 
 /// Selects the events that a recording keeps.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,9 +1,10 @@
 //! Registers the role of each process with the observer. The process belongs to the selected cluster.
 
+use checkers::suite::ClientInfo;
+use scenario::{Client, ClientKind};
+use world::{ProcId, ProcState, World};
+
 use super::{ClientRole, Observer, OffsetReset, ProcessInfo, Role};
-use crate::checkers::suite::ClientInfo;
-use crate::scenario::{Client, ClientKind};
-use crate::world::{ProcId, ProcState, World};
 
 impl Observer {
     fn register(&mut self, proc: ProcId, name: &str, role: Role, offset_reset: Option<OffsetReset>) {

@@ -5,14 +5,16 @@
 
 use std::mem::swap;
 
+use checkers::suite::{Checkers, Finding, Nodes};
+use history::ClusterState;
+use scenario::{ClusterId, Scenario};
+use world::{ProcId, World};
+
+use super::Observer;
 use super::programs::ProgramVerdicts;
-use super::{ClusterState, Observer};
-use crate::checkers::suite::{Checkers, Finding, Nodes};
-use crate::runner::damage::DamageEvents;
-use crate::runner::group_history::GroupHistory;
-use crate::runner::groups::Processing;
-use crate::scenario::{ClusterId, Scenario};
-use crate::world::{ProcId, World};
+use crate::observer::damage::DamageEvents;
+use crate::observer::group_history::GroupHistory;
+use crate::observer::groups::Processing;
 
 /// The fields of an [`Observer`] that each cluster has for itself, while that cluster is not selected.
 #[derive(Clone)]
@@ -52,7 +54,7 @@ impl Observer {
     }
 
     /// Makes the observer's fields those of a cluster. Steps use `ScenarioRunner::select`.
-    pub(in crate::runner) fn select(&mut self, id: ClusterId) {
+    pub(crate) fn select(&mut self, id: ClusterId) {
         let Some(parked) = self.parked.iter_mut().find(|parked| parked.id == id) else { return };
         swap(&mut self.selected, &mut parked.id);
         swap(&mut self.cluster, &mut parked.cluster);
@@ -105,7 +107,7 @@ impl Observer {
     }
 
     /// Returns the cluster that the programs use, or any cluster if there are none.
-    pub(in crate::runner) fn cluster_of_programs(&self) -> ClusterId {
+    pub(crate) fn cluster_of_programs(&self) -> ClusterId {
         self.parked.iter().find(|parked| parked.verdicts.is_some()).map_or(self.selected, |parked| parked.id)
     }
 

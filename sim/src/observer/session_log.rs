@@ -6,8 +6,7 @@ use std::collections::BTreeMap;
 
 use client::ClientEvent;
 use client::event::WarningKind;
-
-use crate::world::{ProcId, SimTime};
+use world::{ProcId, SimTime};
 
 /// Further warnings are dropped until the buffered ones are taken.
 const MAX_WARNINGS: usize = 10_000;
@@ -33,7 +32,7 @@ pub struct SessionLog {
 
 impl SessionLog {
     /// Records an event of a command (`is_tool`) or of one of the scenario's clients.
-    pub(super) fn record(&mut self, at: SimTime, proc: ProcId, is_tool: bool, event: &ClientEvent) {
+    pub(crate) fn record(&mut self, at: SimTime, proc: ProcId, is_tool: bool, event: &ClientEvent) {
         match event {
             ClientEvent::Warning { kind, text } if is_tool && self.warnings.len() < MAX_WARNINGS => {
                 self.warnings.push(LoggedWarning { at, proc, kind: kind.clone(), text: text.clone() });

@@ -71,7 +71,7 @@ impl Default for ClientStats {
 
 impl ClientStats {
     /// Records that the client ended with an error.
-    pub(super) fn end(&mut self, message: &str, illegal_state: bool) {
+    pub(crate) fn end(&mut self, message: &str, illegal_state: bool) {
         (self.fatal_error, self.ended_in_illegal_state) = (Some(message.to_owned()), illegal_state);
     }
 

@@ -1,13 +1,13 @@
 //! The interface between the [`Observer`](super::Observer) and everything that consumes the events of a run.
 
 use broker_core::event::{PartitionState, TopicPartition};
+use checkers::suite::Nodes;
 use client::ClientEvent;
+use history::ClusterState;
+use world::{ProcId, SimEvent, SimTime, World};
 
-use super::cluster::ClusterState;
 use super::{ClientRole, ProcessInfo};
-use crate::checkers::suite::Nodes;
-use crate::runner::damage::PartitionKey;
-use crate::world::{ProcId, SimEvent, SimTime, World};
+use crate::observer::damage::PartitionKey;
 
 /// A consumer of the events of a run. It never changes the world.
 ///
@@ -121,7 +121,7 @@ macro_rules! for_each_subscriber {
             $observer.restarts,
             $observer.outages,
             $observer.programs,
-            $crate::runner::observer::programs::ProgramWatcher {
+            $crate::observer::programs::ProgramWatcher {
                 verdicts: &mut $observer.verdicts,
                 clients: &mut $observer.clients,
                 checkers: &mut $observer.checkers,
@@ -134,7 +134,7 @@ macro_rules! for_each_subscriber {
     (@each $subscriber:ident, $call:expr; $($each:expr),*) => {{
         $({
             let $subscriber = &mut $each;
-            let $subscriber = $crate::runner::observer::subscriber::opaque($subscriber);
+            let $subscriber = $crate::observer::subscriber::opaque($subscriber);
             $call;
         })*
     }};

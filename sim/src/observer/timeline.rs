@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use broker_core::event::{Event, TopicPartition};
 use reports::{TimelineEntry, Tone};
+use scenario::Scenario;
 use wire::sorted::{SortedMap, SortedSet};
+use world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
 
 use super::Role;
 use super::subscriber::{Observed, Subscriber};
-use crate::runner::groups::CoordinatorKeys;
-use crate::runner::narrator;
-use crate::scenario::Scenario;
-use crate::world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
+use crate::observer::groups::CoordinatorKeys;
+use crate::observer::narrator;
 
 /// The timeline of a run, and the state that suppresses repeated entries.
 #[derive(Clone)]
@@ -165,7 +165,7 @@ impl Timeline {
         } else {
             format!(
                 "{label}: {}",
-                reports::plain::sanitize_line(&crate::secrets::hide(line).trim_end().replace('\t', "  "))
+                reports::plain::sanitize_line(&scenario::secrets::hide(line).trim_end().replace('\t', "  "))
             )
         };
         Some((text, Tone::Plain))
@@ -185,7 +185,7 @@ impl Timeline {
     }
 
     /// Marks the end of the last step. From here on, the orderly exit of a client has the tone [`Tone::Closing`].
-    pub(in crate::runner) fn begin_closing(&mut self) {
+    pub(crate) fn begin_closing(&mut self) {
         self.closing = Some(Closing::default());
     }
 

@@ -5,9 +5,10 @@
 
 use std::sync::Arc;
 
+use scenario::{Client, ClientKind, ClusterId, Expect, Placement, Scenario, Subject};
+
 use super::environment::ClusterProbe;
 use super::{RunFailure, ScenarioRunner};
-use crate::scenario::{Client, ClientKind, ClusterId, Expect, Placement, Scenario, Subject};
 
 impl ScenarioRunner {
     pub fn selected(&self) -> ClusterId {

@@ -2,9 +2,10 @@
 
 use std::fmt::{self, Display};
 
+use scenario::Duration;
+use world::WorldError;
+
 use super::TargetError;
-use crate::scenario::Duration;
-use crate::world::WorldError;
 
 /// The reason why a run ended early. The variant decides the verdict; the text only goes into the report.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -1,9 +1,10 @@
 //! Halts a simulated run at given instants, so that a test can inspect its state there. A halt can delay a polled
 //! expectation by one interval, so the test must compare the digest with that of a plain run.
 
+use world::{SimTime, Simulation, World};
+
 use super::environment::{ConditionInputs, Environment};
 use super::{RunFailure, ScenarioRunner};
-use crate::world::{SimTime, Simulation, World};
 
 type Inspect = Box<dyn FnMut(&ScenarioRunner, &World) + Send + Sync>;
 

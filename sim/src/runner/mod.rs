@@ -2,78 +2,47 @@
 //!
 //! [`run`] does this in the simulator, where the result is a function of the scenario and the seed.
 //!
+//! Each phase has a folder: `startup`, then [`steps`], then [`finish`], which also builds the report.
+//!
 //! [`ScenarioRunner`] defines what each step means, and is the same in every [`Environment`](environment::Environment).
-//! An environment only provides primitives. The simulated one is in `simulated.rs`; the crate `live` has real nodes.
+//! An environment only provides primitives. The simulated one is in `environment/simulated.rs`; the crate `live` has real nodes.
 
-pub mod build;
-pub mod capabilities;
-pub mod chaos;
 mod clusters;
-pub mod command;
-pub mod damage;
 pub mod determinism;
 pub mod environment;
-pub mod evaluate;
-mod expectation;
-mod export;
 mod failure;
-mod fault_history;
-mod final_read;
-mod finish;
-mod finish_programs;
-#[cfg(madsim)]
-mod functions;
-pub mod group_history;
-pub mod groups;
+pub mod finish;
 mod halts;
 pub mod handle;
-mod host_faults;
-pub mod hostile;
-mod intercepts;
-pub mod liveness;
-pub mod logs;
-mod members;
 mod mirror;
-pub mod narrator;
-mod network_faults;
-pub mod observer;
-pub mod program_health;
-mod progress;
-mod reconfigure;
-mod report;
-pub mod restart;
-mod roll;
+mod outages;
+mod restart;
 mod scenario_runner;
 pub mod script;
 mod session_film;
-pub mod session_log;
-mod simulated;
 mod startup;
-pub mod stats;
-mod steps;
+pub mod steps;
 mod target;
-mod topic_maker;
-pub mod view;
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
+use checkers::suite::Finding;
+use history::film::Film;
 use reports::RunReport;
+use scenario::diagnostic::Diagnostic;
+use scenario::program::ProgramsNotAllowed;
+use scenario::{Duration, Scenario};
+use world::{DigestTrail, ProgramError, Runtime, SimTime, World, WorldError};
 
-use crate::checkers::suite::Finding;
-use crate::diagnostic::Diagnostic;
-use crate::film::Film;
-use crate::runner::observer::recording::Recording;
-use crate::scenario::program::ProgramsNotAllowed;
-use crate::scenario::{Duration, Scenario};
-use crate::world::{self, DigestTrail, ProgramError, Runtime, SimTime, World, WorldError};
-use build::BuildError;
+use crate::build::BuildError;
+use crate::observer::recording::Recording;
 pub use failure::{RunFailure, StepFailure};
+pub use finish::report::effective_options;
 use handle::Handle;
-pub use intercepts::{Intercepts, uses_intercepts};
-pub use report::effective_options;
 pub use scenario_runner::{PlannedStep, ScenarioRunner, StepListener};
 use script::{NoScript, Script};
+pub use steps::intercepts::uses_intercepts;
 pub use target::TargetError;
 
 /// The options of a run. The default is seed 0 with all checkers and no optional output.
@@ -182,7 +151,7 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
     let scenario = Arc::new(scenario);
     let mut runner = ScenarioRunner::with_options(scenario.clone(), options);
     let elapsed = stopwatch();
-    let mut world = build::world(&scenario, options.seed)?;
+    let mut world = crate::build::world(&scenario, options.seed)?;
     if world.has_functions() && options.runtime == Runtime::Plain {
         return Err(RunError::NeedsMadsim);
     }

@@ -1,79 +1,12 @@
 //! The key `restart` of a client or a node: starts a process again after it was killed or has failed, as a service manager does.
-//!
-//! The rules are those of systemd's `Restart=on-failure`. A process stays down if it exits with 0, or was asked to stop.
-//! A supervisor cannot restore power.
 
 use reports::Tone;
-use wire::sans_io::Nanos;
-use wire::sorted::{SortedMap, SortedSet};
+use scenario::Client;
+use world::SimTime;
 
 use super::environment::{ClusterProbe, ConditionInputs, Environment};
 use super::target::process_named;
 use super::{RunFailure, ScenarioRunner};
-use crate::scenario::{Client, NodeDef, Scenario};
-use crate::world::{ProcEvent, SimTime};
-
-/// The restarts that are pending.
-#[derive(Clone, Debug, Default)]
-pub struct Restarts {
-    /// The delay of each process that is restarted.
-    delays: SortedMap<String, Nanos>,
-    /// The processes whose current incarnation was asked to stop.
-    stopping: SortedSet<String>,
-    due: SortedMap<String, SimTime>,
-}
-
-impl Restarts {
-    pub(super) fn new(scenario: &Scenario) -> Restarts {
-        let mut restarts = Restarts::default();
-        for client in &scenario.clients {
-            let Some(delay) = client.restart else { continue };
-            restarts.delays.extend(client.processes().into_iter().map(|name| (name, Nanos(delay.0))));
-        }
-        let delay_of = |node: &NodeDef| Some((node.name.clone(), Nanos(node.restart?.0)));
-        restarts.delays.extend(scenario.all_nodes().filter_map(delay_of));
-        restarts
-    }
-
-    pub(super) fn on_process_event(&mut self, at: SimTime, name: &str, event: &ProcEvent) {
-        let Some(delay) = self.delays.get(name) else { return };
-        match event {
-            ProcEvent::Started { .. } => {
-                self.stopping.remove(name);
-                self.due.remove(name);
-            }
-            ProcEvent::AskedToStop => _ = self.stopping.insert(name.to_owned()),
-            ProcEvent::Exited { code: 0 } => {}
-            ProcEvent::Exited { .. }
-            | ProcEvent::Killed
-            | ProcEvent::Halted { .. }
-            | ProcEvent::OpenFailed { .. }
-                if !self.stopping.contains(name) =>
-            {
-                self.due.insert(name.to_owned(), at + *delay);
-            }
-            _ => {}
-        }
-    }
-
-    /// Returns whether a process has the key `restart`.
-    pub fn applies_to(&self, process: &str) -> bool {
-        self.delays.contains_key(process)
-    }
-
-    /// Returns whether a process is down and will be started again.
-    pub fn is_pending(&self, process: &str) -> bool {
-        self.due.contains_key(process)
-    }
-
-    pub(super) fn cancel(&mut self, process: &str) {
-        self.due.remove(process);
-    }
-
-    fn next_due(&self) -> Option<SimTime> {
-        self.due.values().min().copied()
-    }
-}
 
 impl ScenarioRunner {
     /// Lets time pass as [`Environment::advance`] does. It also restarts processes, and fails as soon as a program does.
@@ -84,7 +17,7 @@ impl ScenarioRunner {
         inputs: &ConditionInputs,
         mut done: impl FnMut(&ScenarioRunner, &E::Probe) -> bool,
     ) -> Result<bool, RunFailure> {
-        if self.observer.restarts.delays.is_empty() && self.observer.programs.is_empty() {
+        if self.observer.restarts.is_unused() && self.observer.programs.is_empty() {
             return env.advance(self, deadline, inputs, done);
         }
         self.advance_with_restarts(env, deadline, inputs, &mut done)
@@ -140,7 +73,7 @@ impl ScenarioRunner {
 
     /// Returns whether a process must be restarted now. If so, the restart is no longer pending, and in the timeline.
     fn take_due_restart<E: Environment>(&mut self, env: &E, name: &str, now: SimTime) -> bool {
-        if self.observer.restarts.due.get(name).is_none_or(|due| *due > now) {
+        if !self.observer.restarts.is_due(name, now) {
             return false;
         }
         self.observer.restarts.cancel(name);

@@ -4,22 +4,22 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
+use checkers::Checker;
 use reports::{StepReport, Tone, VerbKind};
+use scenario::{ClusterId, Scenario, Step, Target, Verb};
 use wire::sans_io::Nanos;
 use wire::sorted::{SortedMap, SortedSet};
+use world::SimTime;
+use world::rng::{SimRng, derive};
 
-use super::chaos::Scheduled;
 use super::environment::{ConditionInputs, Environment};
-use super::export::Export;
 use super::halts::Halts;
 use super::handle::Handle;
-use super::observer::Observer;
 use super::script::{NoScript, Script};
+use super::steps::chaos::Scheduled;
 use super::{RunFailure, RunOptions};
-use crate::checkers::Checker;
-use crate::scenario::{ClusterId, Scenario, Step, Target, Verb};
-use crate::world::SimTime;
-use crate::world::rng::{SimRng, derive};
+use crate::observer::Observer;
+use crate::observer::export::Export;
 
 /// A step after all repetitions were expanded.
 #[derive(Clone, Debug)]
@@ -87,7 +87,7 @@ pub struct ScenarioRunner {
     pub(super) stalled_clients: Vec<String>,
     pub(super) max_clock_skew: u64,
     /// The edits of the settings of nodes by `start` steps, in order.
-    pub(super) setting_changes: Vec<(String, crate::scenario::SettingChanges)>,
+    pub(super) setting_changes: Vec<(String, scenario::SettingChanges)>,
     /// The latest address of each node that a `start` step has given one.
     pub(super) addresses: SortedMap<String, String>,
     /// The nodes that start later, and that no step has started yet.
@@ -325,7 +325,7 @@ impl ScenarioRunner {
     /// Adds the line of the current step to the timeline.
     pub(super) fn log_step(&mut self, now: SimTime, step: &Step, text: String) {
         let text = if matches!(step.verb, Verb::Command(_) | Verb::Type(_)) {
-            crate::secrets::hide(&text).into_owned()
+            scenario::secrets::hide(&text).into_owned()
         } else {
             text
         };

@@ -2,8 +2,9 @@
 
 use std::fmt;
 
+use world::World;
+
 use super::ScenarioRunner;
-use crate::world::World;
 
 /// Extends and inspects a run. `P` is the [`ClusterProbe`](super::environment::ClusterProbe) of the environment.
 pub trait Script<P = World>: Send {

@@ -1,10 +1,10 @@
 //! The film of a run that is still in progress, for an interactive session.
 
+use history::film::Film;
 use reports::RunReport;
+use world::World;
 
 use super::ScenarioRunner;
-use crate::film::Film;
-use crate::world::World;
 
 impl ScenarioRunner {
     /// Records a film that clones of this runner continue. Call it before [`begin`](Self::begin).

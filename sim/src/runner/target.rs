@@ -2,11 +2,12 @@
 
 use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC, partition_for};
 use broker_core::event::PartitionState;
+use scenario::{Client, ClusterId, NodeDef, Target};
+use world::ProcId;
 
+use super::ScenarioRunner;
 use super::environment::ClusterProbe;
-use super::{ScenarioRunner, build};
-use crate::scenario::{Client, ClusterId, NodeDef, Target};
-use crate::world::ProcId;
+use crate::build;
 
 /// The reason why a target selects no process at the moment.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -2,10 +2,10 @@
 
 use serde::Serialize;
 
-use super::curve::Count;
-use super::input::Reason;
-use super::run::{Skipped, Status};
-use super::spans::Micros;
+use crate::curve::Count;
+use crate::input::Reason;
+use crate::run::{Skipped, Status};
+use crate::spans::Micros;
 
 /// A statement about a subject at a time. Brokers of a partition are given by id, other processes by name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, strum::IntoStaticStr, strum::VariantNames)]

@@ -1,6 +1,6 @@
 //! Numbers that change too often for a claim of their own for each value.
 
-use super::spans::{Micros, Span};
+use crate::spans::{Micros, Span};
 
 /// A number over time, as pairs of a time and the value from then on. It is 0 before the first pair.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -9,7 +9,7 @@ pub struct Curve(Vec<(Micros, i64)>);
 /// An index into the curves of a run. A claim has one in place of a number that keeps changing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 pub struct Count {
-    pub(super) curve: usize,
+    pub(crate) curve: usize,
 }
 
 impl Curve {

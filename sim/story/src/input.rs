@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use history::film::document::FORMAT;
 use serde::Deserialize;
 
-use super::spans::Micros;
-use crate::film::document::FORMAT;
+use crate::spans::Micros;
 
 /// The reason why a text is not a usable film.
 #[derive(Debug, thiserror::Error)]
@@ -23,7 +23,7 @@ pub enum FilmError {
 }
 
 #[derive(Debug, Deserialize)]
-pub(super) struct Document {
+pub(crate) struct Document {
     pub film: u64,
     pub scenario: Scenario,
     pub digest: String,
@@ -72,7 +72,7 @@ pub(super) struct Document {
 }
 
 #[derive(Debug, Deserialize)]
-pub(super) struct Scenario {
+pub(crate) struct Scenario {
     pub title: String,
     pub seed: u64,
     #[serde(default)]
@@ -100,7 +100,7 @@ pub struct Client {
 }
 
 #[derive(Debug, Deserialize)]
-pub(super) struct Partition {
+pub(crate) struct Partition {
     pub topic: String,
     pub partition: i32,
     #[serde(default)]
@@ -154,7 +154,7 @@ pub struct GroupFailover {
 }
 
 #[derive(Debug, Deserialize)]
-pub(super) struct Step {
+pub(crate) struct Step {
     pub index: usize,
     pub verb: String,
     pub held: Option<bool>,
@@ -162,7 +162,7 @@ pub(super) struct Step {
 }
 
 #[derive(Debug, Deserialize)]
-pub(super) struct Violation {
+pub(crate) struct Violation {
     pub name: String,
     pub promised: bool,
     pub at_seconds: f64,
@@ -193,7 +193,7 @@ pub struct HostFault {
 }
 
 #[derive(Debug, Deserialize)]
-pub(super) struct Voters {
+pub(crate) struct Voters {
     pub at: Micros,
     #[serde(default)]
     pub cluster: String,
@@ -333,7 +333,7 @@ pub struct Member {
 
 /// Delta-encoded columns, by name.
 #[derive(Debug, Default, Deserialize)]
-pub(super) struct Table(BTreeMap<String, Vec<i64>>);
+pub(crate) struct Table(BTreeMap<String, Vec<i64>>);
 
 /// No time or offset of a run is larger, and sums of a few such numbers cannot overflow.
 const MAX_NUMBER: i64 = 1 << 53;

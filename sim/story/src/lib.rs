@@ -1,6 +1,7 @@
 //! What a film says about its run: headlines, turning points, stops and chains of causes.
 //!
-//! They are derived here once, and stored in the film. The page looks them up; the SVG and the terminal call this module.
+//! They are derived here once, and stored in the film. The page looks them up; the SVG and the terminal call this crate.
+//! Start reading at [`Story`].
 //!
 //! 1. `input` reads the film's JSON document, so a film of an earlier build gets a story too.
 //! 2. [`run`] reconstructs the state over time.
@@ -18,15 +19,16 @@ mod outcome;
 pub mod run;
 pub mod spans;
 mod stored;
+mod subject;
 mod text;
 mod why;
 pub mod words;
 
+use history::film::Film;
+use history::film::document::FilmMetadata;
 use reports::{Answer, ReplicaPhase, RibbonRow, RunReport};
+use scenario::Scenario;
 
-use super::Film;
-use super::document::FilmMetadata;
-use crate::scenario::Scenario;
 pub use claim::Claim;
 pub use headline::Headline;
 use headline::{Narrator, Point};
@@ -34,22 +36,18 @@ use input::Document;
 pub use input::{Client, FilmError, HostFault, Link, Reason};
 use run::{ReplicaState, Run, Status};
 use spans::Micros;
+pub use subject::Subject;
 pub use why::{Cause, Chain};
-
-/// What a picture and its headline are about. Each has an index into the partitions, groups or quorums of a [`Run`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Subject {
-    Isr(usize),
-    Logs(usize),
-    Transactions(usize),
-    Quorum(usize),
-    Group(usize),
-}
 
 /// The statements about a run.
 #[derive(Debug)]
 pub struct Story {
     pub run: Run,
+}
+
+/// Writes a film with its story: one JSON object on one line.
+pub fn film_to_json(film: &Film, metadata: &FilmMetadata<'_>) -> String {
+    add_to(film.to_json_without_story(metadata)).expect("a film that this build has written can be read")
 }
 
 /// Adds the story to the document of a film that has none.

@@ -1,11 +1,12 @@
 //! The claims about a whole run, which hold at its end.
 
-use super::claim::Claim;
-use super::run::{Run, Topic};
-use super::{Subject, curve::Count};
+use crate::Subject;
+use crate::claim::Claim;
+use crate::curve::Count;
+use crate::run::{Run, Topic};
 
 /// Returns what was lost, refused, duplicated, repeated or missed, each with its subject.
-pub(super) fn outcome(run: &Run) -> Vec<(Subject, Claim)> {
+pub(crate) fn outcome(run: &Run) -> Vec<(Subject, Claim)> {
     let happened = |count: &Count| run.value(*count, run.end) > 0;
     let mut claims = Vec::new();
     for partition in run.created_partitions().filter(|partition| happened(&partition.lost)) {
@@ -36,7 +37,7 @@ pub(super) fn outcome(run: &Run) -> Vec<(Subject, Claim)> {
 }
 
 /// Returns the duplicates that the final read has found, if there was one.
-pub(super) fn duplicates(run: &Run, topic: &Topic) -> Option<Claim> {
+pub(crate) fn duplicates(run: &Run, topic: &Topic) -> Option<Claim> {
     let result = |name: &String| run.results.clients.get(name).map(|result| result.duplicated);
     let messages: i64 = topic.producers.iter().map(result).sum::<Option<i64>>()?;
     // The figures are those of a producer, so they are the topic's only if it wrote to no other.
@@ -48,6 +49,6 @@ pub(super) fn duplicates(run: &Run, topic: &Topic) -> Option<Claim> {
 }
 
 /// Returns true if the run has ended with a read of its topics.
-pub(super) fn was_read(run: &Run) -> bool {
+pub(crate) fn was_read(run: &Run) -> bool {
     run.failure.is_none() && run.processes.iter().any(|it| it.name.ends_with("final-reader"))
 }

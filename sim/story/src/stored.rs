@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::claim::Claim;
-use super::curve::Count;
-use super::input::Kind;
-use super::run::Owner;
-use super::spans::Micros;
-use super::text::Part;
-use super::why::Cause;
-use super::{Story, Subject};
+use crate::claim::Claim;
+use crate::curve::Count;
+use crate::input::Kind;
+use crate::run::Owner;
+use crate::spans::Micros;
+use crate::text::Part;
+use crate::why::Cause;
+use crate::{Story, Subject};
 
 #[derive(Serialize)]
 struct Stored {
@@ -126,7 +126,7 @@ impl Tables {
 
 impl Story {
     /// Returns the value of the key `story`.
-    pub(super) fn to_json(&self) -> String {
+    pub(crate) fn to_json(&self) -> String {
         let mut tables = Tables::default();
         let subjects = self.subjects();
         let stored = Stored {
@@ -223,7 +223,7 @@ impl Story {
         const AT_ONCE: Micros = 50_000;
         let facts = &self.run.facts;
         let notes = facts.iter().enumerate().filter(|(_, fact)| matches!(fact.kind, Kind::Note));
-        let note = |(index, note): (usize, &super::input::Fact)| {
+        let note = |(index, note): (usize, &crate::input::Fact)| {
             let next = facts[index..].iter().find(|fact| match &fact.kind {
                 Kind::Step { verb } => !matches!(&**verb, "wait" | "expect" | "command" | "type"),
                 Kind::Partition { .. } | Kind::Left { .. } | Kind::Assigned { .. } | Kind::Elected => {

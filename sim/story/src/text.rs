@@ -2,12 +2,12 @@
 
 use serde::Serialize;
 
-use super::claim::Claim;
-use super::curve::Count;
-use super::input::Reason;
-use super::run::{Run, Skipped, Status};
-use super::spans::Micros;
-use super::words::{self, count, is_or_are, list, plural, short_list};
+use crate::claim::Claim;
+use crate::curve::Count;
+use crate::input::Reason;
+use crate::run::{Run, Skipped, Status};
+use crate::spans::Micros;
+use crate::words::{self, count, is_or_are, list, plural, short_list};
 
 /// A part of a sentence.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -66,7 +66,7 @@ impl Claim {
         self.parts().into_iter().map(text).collect()
     }
 
-    pub(super) fn parts(&self) -> Vec<Part> {
+    pub(crate) fn parts(&self) -> Vec<Part> {
         use Claim::*;
         match self {
             Unreplicated { records } => {

@@ -2,11 +2,11 @@
 
 use serde::Serialize;
 
-use super::Subject;
-use super::input::{Fact, Kind, Link, Reason};
-use super::run::{Group, Message, Partition, Run, Skipped};
-use super::spans::Micros;
-use super::words::{count, duration, short_list, timestamp};
+use crate::Subject;
+use crate::input::{Fact, Kind, Link, Reason};
+use crate::run::{Group, Message, Partition, Run, Skipped};
+use crate::spans::Micros;
+use crate::words::{count, duration, short_list, timestamp};
 
 const MAX_LINKS: usize = 8;
 
@@ -51,7 +51,7 @@ impl Cause {
 }
 
 /// Returns the chains of a subject in order of time. Each holds until the next.
-pub(super) fn chains(run: &Run, subject: Subject) -> Vec<Chain> {
+pub(crate) fn chains(run: &Run, subject: Subject) -> Vec<Chain> {
     let mut chains = match subject {
         Subject::Isr(index) | Subject::Logs(index) => partition_chains(run, &run.partitions[index]),
         Subject::Group(index) => group_chains(run, &run.groups[index]),
@@ -323,7 +323,7 @@ fn loss_chain(run: &Run, partition: &Partition, message: &Message) -> Chain {
 
 fn group_chains(run: &Run, group: &Group) -> Vec<Chain> {
     let coordinates =
-        |fact: &Fact| super::spans::at(&group.coordinators, fact.at).value.as_ref() == Some(&fact.who);
+        |fact: &Fact| crate::spans::at(&group.coordinators, fact.at).value.as_ref() == Some(&fact.who);
     let mut chains = chains_of(run, |fact| {
         matches!(fact.kind, Kind::Process { .. }) && (group.members.contains(&fact.who) || coordinates(fact))
     });

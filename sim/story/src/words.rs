@@ -1,6 +1,6 @@
 //! Formats numbers, durations and lists as the page does.
 
-use super::spans::Micros;
+use crate::spans::Micros;
 
 /// `19.294 s`
 pub fn timestamp(at: Micros) -> String {

@@ -18,13 +18,14 @@ use std::sync::{Arc, Mutex};
 
 use rayon::prelude::*;
 use reports::RunReport;
-use sim::film::story::{self, Story, Subject};
+use scenario::Scenario;
+use sim::build;
 use sim::runner::script::NoScript;
-use sim::runner::{self, RunOptions, ScenarioRunner, build};
-use sim::scenario::{self, Scenario};
-use sim::world::{self, SimTime, World};
+use sim::runner::{self, RunOptions, ScenarioRunner};
+use story::{Story, Subject};
 use truth::{BEFORE, Snapshot, Truth};
 use wire::{Codecs, Compression};
+use world::{SimTime, World};
 
 /// Labs with the subject at which they open, and words of the headline there.
 const POINTS: [(&str, &str, &str); 21] = [

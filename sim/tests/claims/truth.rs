@@ -6,14 +6,14 @@ use std::collections::BTreeMap;
 use broker_core::coordinator::group::GroupView;
 use broker_core::replica::ReplicaView;
 use reports::{ClientReport, PartitionReport, RunReport};
-use sim::film::story::curve::Count;
-use sim::film::story::run::{Run, Skipped, Status};
-use sim::film::story::{Claim, Reason, Subject};
+use scenario::{Client, ClientKind, Scenario};
+use sim::observer::logs::LogContent;
 use sim::runner::environment::ClusterProbe;
-use sim::runner::logs::LogContent;
-use sim::scenario::{Client, ClientKind, Scenario};
-use sim::world::{ProcState, World};
+use story::curve::Count;
+use story::run::{Run, Skipped, Status};
+use story::{Claim, Reason, Subject};
 use wire::TopicPartition;
+use world::{ProcState, World};
 
 /// A node changes its state when it begins to handle an input, and its events have the time at which it is done. This
 /// many microseconds before an event, it has not begun.
@@ -244,7 +244,7 @@ impl Truth<'_> {
                 let topic = &self.run.topics[self.partition()?.topic];
                 let partitions = || topic.partitions.iter().map(|index| &self.run.partitions[*index]);
                 // A message that is not acknowledged yet is not counted.
-                let is_in = |key: i64, it: &sim::film::story::run::Partition| {
+                let is_in = |key: i64, it: &story::run::Partition| {
                     self.run.value(it.acknowledged, self.at) > 0 && self.has_key(&it.name, key)
                 };
                 self.partition()?
@@ -453,7 +453,7 @@ impl Truth<'_> {
         self.run.value(*count, self.at)
     }
 
-    fn partition(&self) -> Option<&sim::film::story::run::Partition> {
+    fn partition(&self) -> Option<&story::run::Partition> {
         let (Subject::Isr(index) | Subject::Logs(index) | Subject::Transactions(index)) = self.subject else {
             return None;
         };

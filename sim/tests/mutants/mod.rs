@@ -1,7 +1,7 @@
 //! Every mutant of the catalogue is caught by its designated checker, and no checker fires without a mutant.
 //!
 //! To keep the test fast, each mutant uses one run that undirected exploration has found
-//! (`sim/src/mutants/catalogue.rs`). The example `mutants` performs the exploration itself, starting at seed
+//! (`sim/scenario/src/mutants/catalogue.rs`). The example `mutants` performs the exploration itself, starting at seed
 //! 1 and for at most a minute per mutant: `cargo run --release -p highwater-sim --example mutants -- --budget
 //! 60`.
 #![cfg(feature = "mutants")]
@@ -11,11 +11,11 @@ mod unrelated;
 use std::sync::Mutex;
 
 use reports::{Verdict, ViolationReport};
-use sim::hunt;
-use sim::mutants::Mutant;
-use sim::mutants::catalogue::{CATALOGUE, Entry, UNPROVEN};
+use scenario::Scenario;
+use scenario::mutants::Mutant;
+use scenario::mutants::catalogue::{CATALOGUE, Entry, UNPROVEN};
+use search::hunt;
 use sim::runner::{self, RunOptions};
-use sim::scenario::Scenario;
 use unrelated::ProvingRun;
 use wire::sorted::{SortedMap, SortedSet};
 

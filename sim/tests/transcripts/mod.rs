@@ -15,9 +15,9 @@ mod rules;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use scenario::Verb;
 use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
-use sim::scenario::{self, Verb};
 
 /// A command of a session.
 #[derive(Debug, Default)]

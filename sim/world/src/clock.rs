@@ -2,7 +2,7 @@
 
 use wire::sans_io::Now;
 
-use super::time::{SimTime, WALL_EPOCH_MS};
+use crate::time::{SimTime, WALL_EPOCH_MS};
 
 /// The wall clock of one host.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -7,9 +7,9 @@ use client::ClientEvent;
 use wire::Rope;
 use wire::sans_io::ConnId;
 
-use super::disk::Unsynced;
-use super::process::ProcId;
-use super::time::SimTime;
+use crate::ProcId;
+use crate::disk::Unsynced;
+use crate::time::SimTime;
 
 /// An event with its time and process.
 #[derive(Clone, Debug, PartialEq)]

@@ -8,7 +8,7 @@ use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 use wire::sans_io::Nanos;
 
-use super::time::Between;
+use crate::time::Between;
 
 /// Derives the 32-byte seed of the stream for one purpose, such as `node/broker-1/2` or
 /// `link/broker-1/lab/latency`.

@@ -50,6 +50,33 @@ impl fmt::Display for SimTime {
     }
 }
 
+/// A span of virtual time in nanoseconds, which prints as scenario files write it: `250ms`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+pub struct Duration(pub u64);
+
+impl Duration {
+    pub fn as_secs_f64(self) -> f64 {
+        self.0 as f64 / 1e9
+    }
+}
+
+impl fmt::Display for Duration {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let ns = self.0;
+        match ns {
+            0 => write!(f, "0s"),
+            _ if ns.is_multiple_of(86_400_000_000_000) => write!(f, "{}d", ns / 86_400_000_000_000),
+            _ if ns.is_multiple_of(3_600_000_000_000) => write!(f, "{}h", ns / 3_600_000_000_000),
+            _ if ns.is_multiple_of(60_000_000_000) => write!(f, "{}m", ns / 60_000_000_000),
+            _ if ns.is_multiple_of(1_000_000_000) => write!(f, "{}s", ns / 1_000_000_000),
+            _ if ns.is_multiple_of(1_000_000) => write!(f, "{}ms", ns / 1_000_000),
+            1_000_000_000.. => write!(f, "{:.3}s", ns as f64 / 1e9),
+            1_000_000.. => write!(f, "{:.3}ms", ns as f64 / 1e6),
+            _ => write!(f, "{}us", ns as f64 / 1e3),
+        }
+    }
+}
+
 /// An inclusive range of durations to sample uniformly, such as `"200us..600us"`.
 ///
 /// The `Debug` output of this type enters the digest through `World::set_link`, so renaming it or its fields

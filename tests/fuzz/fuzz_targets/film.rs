@@ -2,7 +2,7 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use sim::film::story::{self, Story};
+use story::Story;
 
 fuzz_target!(|text: &str| {
     if let Ok(story) = Story::read(text) {

@@ -16,7 +16,7 @@ fuzz_target!(|data: &[u8]| {
     let sources: Vec<Source<'_>> = files.map(|(name, text)| Source { name, text }).collect();
     match import(&sources, &Options { files: &sources, profiles: &[] }) {
         Ok(imported) => {
-            let loaded = sim::scenario::parse(Path::new("imported.json"), imported.scenario);
+            let loaded = scenario::parse(Path::new("imported.json"), imported.scenario);
             loaded.expect("an imported scenario loads");
         }
         Err(error) => assert!(!error.to_string().is_empty()),

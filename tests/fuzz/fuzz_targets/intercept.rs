@@ -3,10 +3,10 @@
 
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
-use sim::intercept::{Action, ConnKey, Control, Filter, Input, Interceptor, Rule, RuleId, Stage};
-use sim::intercept::{can_fail, client_apis};
-use sim::world::{ProcId, SimTime};
 use wire::ErrorCode;
+use world::intercept::{Action, ConnKey, Control, Filter, Input, Interceptor, Rule, RuleId, Stage};
+use world::intercept::{can_fail, client_apis};
+use world::{ProcId, SimTime};
 
 fn rule(id: u32, filter: Filter, action: Action) -> Input {
     Input::Control(Control::Add(Box::new(Rule { id: RuleId(id), filter, skip: 0, times: None, action })))

@@ -2,7 +2,7 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use sim::world::program::{Chunk, FrameBuffer, LineBuffer};
+use world::program::{Chunk, FrameBuffer, LineBuffer};
 
 const FRAME_LIMIT: i32 = 64;
 

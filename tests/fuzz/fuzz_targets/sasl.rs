@@ -58,7 +58,7 @@ fn body(frame: Rope) -> Rope {
 
 fn parse_text(text: &str, mechanism: Mechanism) {
     drop(jaas::parse(text).and_then(|entry| entry.login(mechanism)));
-    drop(sim::secrets::hide(text));
+    drop(scenario::secrets::hide(text));
     let entry = jaas::parse(&jaas::client_entry(mechanism, "a", text)).expect("a generated entry is valid");
     assert_eq!(entry.option("password").map(|password| password.expose()), Some(text));
 }

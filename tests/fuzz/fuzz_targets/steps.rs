@@ -4,12 +4,12 @@
 use std::sync::LazyLock;
 
 use libfuzzer_sys::fuzz_target;
-use sim::scenario::Scenario;
-use sim::scenario::fragment::{Fragment, Place, Scope};
+use scenario::Scenario;
+use scenario::fragment::{Fragment, Place, Scope};
 
 static SCENARIO: LazyLock<Scenario> = LazyLock::new(|| {
     let text = r#"{ "title": "t", "cluster": { "brokers": 3 }, "steps": [] }"#;
-    sim::scenario::parse("t.json".as_ref(), text.to_owned()).unwrap().variant(None).unwrap()
+    scenario::parse("t.json".as_ref(), text.to_owned()).unwrap().variant(None).unwrap()
 });
 
 fuzz_target!(|text: &str| {

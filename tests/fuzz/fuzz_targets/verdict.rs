@@ -4,11 +4,11 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use checkers::program::Programs;
 use libfuzzer_sys::fuzz_target;
-use sim::checkers::program::Programs;
-use sim::scenario::program::{Delivery, Guarantee, Sink};
-use sim::world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
+use scenario::program::{Delivery, Guarantee, Sink};
 use wire::sans_io::ConnId;
+use world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
 
 fuzz_target!(|data: &[u8]| {
     let from = Some("in".to_owned());

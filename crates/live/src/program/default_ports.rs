@@ -10,8 +10,8 @@ use std::thread::JoinHandle;
 
 use mio::net::{TcpListener, TcpStream};
 use mio::{Events, Interest, Poll, Token, Waker};
+use scenario::{BROKER_PORT, Scenario};
 use server::proxy::ProxyClient;
-use sim::scenario::{BROKER_PORT, Scenario};
 
 use super::socket_owner::{self, Ports};
 use crate::lock;

@@ -13,8 +13,8 @@ use std::sync::Arc;
 use rustix::process::Signal;
 use server::proxy::ProxyClient;
 use sim::runner::environment::ProcessAction;
-use sim::scenario::program::DIR_VARIABLE;
-use sim::world::{ProcEvent, ProcId, ProgramSpec};
+use world::program::DIR_VARIABLE;
+use world::{ProcEvent, ProcId, ProgramSpec};
 
 pub use default_ports::{DefaultPorts, PortWarning};
 pub(crate) use output::Capture;
@@ -47,7 +47,7 @@ pub(crate) struct RunningProgram {
 impl RunningProgram {
     pub(crate) fn start(launch: &Launch<'_>) -> io::Result<RunningProgram> {
         let Launch { spec, proxy, default_ports, .. } = *launch;
-        let (name, arguments) = spec.program.command.split_first().expect("a command is not empty");
+        let (name, arguments) = spec.command.split_first().expect("a command is not empty");
         let dir = spec.working_dir();
         if !dir.is_dir() {
             return Err(io::Error::other(format!("its directory {} does not exist", dir.display())));

@@ -15,9 +15,9 @@ use rustix::fs::{Mode, OFlags};
 use rustix::io::Errno;
 use rustix::pty::{grantpt, ptsname, unlockpt};
 use rustix::termios::{OptionalActions, tcgetattr, tcsetattr};
-use sim::runner::program_health::{MAX_OUTPUT_BYTES, MAX_OUTPUT_LINES};
-use sim::world::program::LineBuffer;
-use sim::world::{ProcId, SimEventKind};
+use sim::observer::program_health::{MAX_OUTPUT_BYTES, MAX_OUTPUT_LINES};
+use world::program::LineBuffer;
+use world::{ProcId, SimEventKind};
 
 use crate::lock;
 use crate::processes::EventSender;

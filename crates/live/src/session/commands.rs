@@ -1,9 +1,9 @@
 //! Records the commands of `highwater ctl`, which act on the cluster without the runner, as the equivalent steps.
 
 use reports::VerbKind;
+use scenario::Unsynced;
 use sim::runner::environment::ProcessAction;
-use sim::scenario::Unsynced;
-use sim::world::{ProcEvent, ProcId, ProcState};
+use world::{ProcEvent, ProcId, ProcState};
 
 use super::engine::Engine;
 use super::inspection::Snapshot;

@@ -7,12 +7,13 @@ use std::time::Duration;
 use broker_core::event::Event as NodeEvent;
 use broker_core::metadata::MetadataImage;
 use reports::VerbKind;
+use scenario::{NodeDef, Scenario};
 use server::{Clock, Cluster, Observer};
-use sim::intercept::Hit;
-use sim::runner::{ScenarioRunner, narrator};
-use sim::scenario::{NodeDef, Scenario};
-use sim::world::{ProcEvent, ProcId, ProcState, SimEvent, SimEventKind, SimTime};
+use sim::observer::narrator;
+use sim::runner::ScenarioRunner;
 use wire::sorted::SortedSet;
+use world::intercept::Hit;
+use world::{ProcEvent, ProcId, ProcState, SimEvent, SimEventKind, SimTime};
 
 use super::check::Recording;
 use super::events::{Event, EventKind, EventStream};

@@ -9,18 +9,18 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use client::Input;
+use scenario::Unsynced;
 use server::network::Fault;
 use server::tap;
-use sim::intercept::Control;
-use sim::runner::capabilities::{Capabilities, Capability, Unsupported};
+use sim::runner::environment::capabilities::{Capabilities, Capability, Unsupported};
 use sim::runner::environment::{
     ConditionInputs, Environment, EnvironmentError, NetworkChange, ProcessAction,
 };
 use sim::runner::{RunFailure, ScenarioRunner};
-use sim::scenario::{self, Unsynced};
-use sim::world::{ProcEvent, ProcId, ProcSpec, ProcessFactory, SimTime};
 use wire::messages::MetadataResponse;
 use wire::messages::metadata_response::{MetadataResponseBroker, MetadataResponseTopic};
+use world::intercept::Control;
+use world::{ProcEvent, ProcId, ProcSpec, ProcessFactory, SimTime};
 
 use super::engine::{Core, Engine, POLL_INTERVAL};
 use super::filter::{self, OTHER_CLIENTS};

@@ -2,11 +2,11 @@
 
 use std::io;
 
+use scenario::diagnostic::Diagnostic;
+use scenario::fragment::{Fragment, Place};
 use serde::{Deserialize, Serialize};
 use server::{NodeError, UpError};
-use sim::diagnostic::Diagnostic;
 use sim::runner::{RunFailure, StepFailure};
-use sim::scenario::fragment::{Fragment, Place};
 
 /// The reason why a session does not start.
 #[derive(Debug, thiserror::Error)]

@@ -3,7 +3,7 @@
 use std::sync::Mutex;
 
 use serde::{Deserialize, Serialize};
-use sim::world::SimTime;
+use world::SimTime;
 
 use crate::lock;
 

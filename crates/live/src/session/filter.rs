@@ -9,10 +9,10 @@ use std::sync::{Arc, Weak};
 
 use server::Cluster;
 use server::tap::{Filter, Input, Mode, Observation, Output, Tap};
-use sim::intercept::{self, Control, Interceptor};
-use sim::world::{ProcId, SimEventKind, SimTime};
 use wire::messages::MetadataResponse;
 use wire::sans_io::Instant;
+use world::intercept::{self, Control, Interceptor};
+use world::{ProcId, SimEventKind, SimTime};
 
 use super::check::Recording;
 use super::producers::Producers;

@@ -11,7 +11,7 @@ use broker_core::event::{PartitionState, TopicPartition};
 use broker_core::metadata::{MetadataImage, PartitionRegistration, TopicImage};
 use broker_core::node::Node;
 use broker_core::replica::{ReplicaRole, ReplicaView};
-use sim::runner::evaluate::QuorumView;
+use sim::runner::steps::evaluate::QuorumView;
 use wire::sorted::SortedMap;
 
 use super::engine::Engine;

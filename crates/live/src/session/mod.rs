@@ -30,8 +30,8 @@ mod users;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
+use scenario::Topic;
 use server::Cluster;
-use sim::scenario::Topic;
 use wire::security::Secret;
 
 use check::{CheckError, CheckOptions, CheckOutcome};

@@ -9,9 +9,9 @@ use broker_core::event::TopicPartition;
 use broker_core::metadata::{PartitionRegistration, TopicImage};
 use broker_core::node::Node;
 use broker_core::replica::{ReplicaRole, ReplicaView};
+use scenario::NodeDef;
 use serde::Serialize;
 use server::{NodeStatus, Phase};
-use sim::scenario::NodeDef;
 
 use super::check::is_internal;
 use super::engine::Engine;

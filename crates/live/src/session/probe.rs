@@ -5,16 +5,16 @@ use std::path::{Component, Path};
 use broker_core::coordinator::group::GroupView;
 use broker_core::event::{PartitionState, TopicPartition};
 use broker_core::node::Node;
-use sim::runner::environment::ClusterProbe;
-use sim::runner::evaluate::{GroupState, GroupUnavailable, QuorumView, View};
-use sim::runner::logs::LogContent;
-use sim::runner::stats::ClientStats;
-use sim::runner::{ScenarioRunner, TargetError};
-use sim::scenario::{
+use scenario::{
     BROKER_PORT, CONTROLLER_PORT, Client, Expect, ExpectField, LOG_DIR, NodeDef, Scenario, Target,
 };
-use sim::world::{ProcId, ProcState, SimTime};
+use sim::observer::logs::LogContent;
+use sim::observer::stats::ClientStats;
+use sim::runner::environment::ClusterProbe;
+use sim::runner::steps::evaluate::{GroupState, GroupUnavailable, QuorumView, View};
+use sim::runner::{ScenarioRunner, TargetError};
 use wire::sorted::SortedSet;
+use world::{ProcId, ProcState, SimTime};
 
 use super::environment::SessionEnvironment;
 use super::filter::{self, OTHER_CLIENTS};

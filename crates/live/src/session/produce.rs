@@ -8,10 +8,10 @@ use client::event::{FailureOutcome, SubmittedMessage};
 use client::io::{Input, Output, Outputs};
 use client::producer::{NewRecord, Producer, SendError, SendResult};
 use rand_core::SeedableRng;
+use scenario::LAB;
 use serde::{Deserialize, Serialize};
 use server::Phase;
 use server::client::{ClientDriver, Machine};
-use sim::scenario::LAB;
 use wire::Codecs;
 use wire::sans_io::{Endpoint, Instant, Now};
 

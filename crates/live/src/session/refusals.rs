@@ -1,11 +1,11 @@
 //! Finds the steps that real nodes cannot do, and those that would need the process or the state of an outside client.
 
-use sim::diagnostic::Diagnostic;
-use sim::intercept::{Action, ProcessFault};
-use sim::runner::capabilities;
-use sim::scenario::fragment::Fragment;
-use sim::scenario::{Expect, ExpectField, Step, Subject, Target, Verb};
+use scenario::diagnostic::Diagnostic;
+use scenario::fragment::Fragment;
+use scenario::{Expect, ExpectField, Step, Subject, Target, Verb};
+use sim::runner::environment::capabilities;
 use wire::sorted::SortedSet;
+use world::intercept::{Action, ProcessFault};
 
 use super::environment::SessionEnvironment;
 

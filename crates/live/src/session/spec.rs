@@ -1,7 +1,7 @@
 //! The configuration of a session, and what a scenario file contributes to it.
 
+use scenario::{BOOTSTRAP_SERVERS, LinkSettings, Scenario};
 use server::ClusterSpec;
-use sim::scenario::{self, BOOTSTRAP_SERVERS, LinkSettings, Scenario};
 
 use super::SessionError;
 

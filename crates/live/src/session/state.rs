@@ -4,8 +4,8 @@ use broker_core::coordinator::group::GroupView;
 use broker_core::event::GroupAssignment;
 use broker_core::metadata::TopicImage;
 use serde::{Deserialize, Serialize};
-use sim::world::ProcId;
 use wire::sorted::SortedSet;
+use world::ProcId;
 
 use super::engine::Engine;
 use super::inspection::{Groups, Snapshot};

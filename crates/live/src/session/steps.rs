@@ -4,12 +4,12 @@ use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
 use reports::{CommandOutput, StepReport};
+use scenario::fragment::Scope;
+use scenario::{Target, Verb};
 use serde::{Deserialize, Serialize};
 use sim::runner::environment::{ClusterProbe, ProcessAction};
 use sim::runner::{PlannedStep, RunFailure};
-use sim::scenario::fragment::Scope;
-use sim::scenario::{Target, Verb};
-use sim::world::ProcState;
+use world::ProcState;
 
 use super::engine::Engine;
 use super::environment::Turn;

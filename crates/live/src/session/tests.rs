@@ -225,7 +225,7 @@ fn with_file(cluster: &str) -> SessionSpec {
         r#"{{ "title": "t", "cluster": {cluster}, "topics": [{{ "name": "orders", "partitions": 2 }}],
               "steps": [{{ "kill": "brokers" }}] }}"#
     );
-    let scenario = sim::scenario::parse("file.json".as_ref(), text).unwrap().variant(None).unwrap();
+    let scenario = scenario::parse("file.json".as_ref(), text).unwrap().variant(None).unwrap();
     SessionSpec { scenario: Some(scenario), ..SessionSpec::default() }
 }
 

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use broker_core::metadata::{PartitionRegistration, TopicImage};
+use scenario::{NodeDef, Topic};
 use sim::runner::environment::{ClusterProbe, ConditionInputs, Environment};
-use sim::scenario::{NodeDef, Topic};
-use sim::world::ProcState;
 use wire::sans_io::{Endpoint, Nanos};
+use world::ProcState;
 
 use super::engine::Engine;
 use super::environment::{SessionEnvironment, Turn};

@@ -1,9 +1,9 @@
 //! Draws the rows that are simple bars over time: cuts of the network, other faults, and controllers.
 
-use sim::film::story::Link;
-use sim::film::story::run::{Quorum, Run, Status};
-use sim::film::story::spans::Micros;
-use sim::film::story::words::short_list;
+use story::Link;
+use story::run::{Quorum, Run, Status};
+use story::spans::Micros;
+use story::words::short_list;
 
 use super::layout::Layout;
 use super::svg_writer::{BAD, FOREGROUND, Font, SYNC, SvgWriter, coord, first_fitting, width};

@@ -1,6 +1,6 @@
 //! The dimensions of a picture, and the names and states beside its rows.
 
-use sim::film::story::spans::Micros;
+use story::spans::Micros;
 
 use super::axis::Axis;
 use super::svg_writer::{BAD, FOREGROUND, Font, SvgWriter, elide_start, width};

@@ -1,7 +1,7 @@
 //! `highwater run --svg`: draws a partition or a group of a run as a picture for slides and papers, in the
 //! style of the page.
 //!
-//! The subject, the time and the sentences come from [`sim::film::story`]. `ribbon` draws the ISR, `strip` the logs,
+//! The subject, the time and the sentences come from [`story`]. `ribbon` draws the ISR, `strip` the logs,
 //! `readers` their consumers, `owners` a group's assignments, `waits` the queues, and `lanes` faults and controllers.
 //! `layout` has the dimensions, `axis` and `scale` the time axes, and `svg_writer` writes SVG.
 
@@ -16,12 +16,12 @@ mod strip;
 mod svg_writer;
 mod waits;
 
+use history::film::Film;
 use reports::RunReport;
-use sim::film::Film;
-use sim::film::story::run::{Partition, Run};
-use sim::film::story::spans::Micros;
-use sim::film::story::{Link, Story, Subject, Told, words};
-use sim::scenario::{Scenario, units};
+use scenario::{Scenario, units};
+use story::run::{Partition, Run};
+use story::spans::Micros;
+use story::{Link, Story, Subject, Told, words};
 
 use axis::{Axis, AxisParams};
 use layout::Layout;

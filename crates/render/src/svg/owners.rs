@@ -1,8 +1,8 @@
 //! Draws the partition assignments of a group over time, and the number of unread messages.
 
-use sim::film::story::run::{Group, Owner, Run, Status};
-use sim::film::story::spans::{self, Span};
-use sim::film::story::words::count;
+use story::run::{Group, Owner, Run, Status};
+use story::spans::{self, Span};
+use story::words::count;
 
 use super::layout::Layout;
 use super::svg_writer::{

@@ -1,7 +1,7 @@
 //! Draws how far consumers have read a partition, below its logs and on the same axis of offsets.
 
-use sim::film::story::run::{Partition, Run};
-use sim::film::story::words::count;
+use story::run::{Partition, Run};
+use story::words::count;
 
 use super::layout::Layout;
 use super::svg_writer::{FOREGROUND, Font, OTHER, SvgWriter, coord, first_fitting};

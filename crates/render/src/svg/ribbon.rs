@@ -3,9 +3,9 @@
 
 use std::fmt::Write;
 
-use sim::film::story::run::{Partition, ReplicaState, Run, Status};
-use sim::film::story::spans::{self, Micros, Span};
-use sim::film::story::words::count;
+use story::run::{Partition, ReplicaState, Run, Status};
+use story::spans::{self, Micros, Span};
+use story::words::count;
 
 use super::layout::Layout;
 use super::svg_writer::{BAD, EDGE, FOREGROUND, Font, SYNC, SvgWriter, coord, first_fitting, width};

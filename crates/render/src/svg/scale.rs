@@ -1,7 +1,7 @@
 //! Draws linear time below the elastic axis, and the time of the picture as a line through both.
 
-use sim::film::story::spans::Micros;
-use sim::film::story::words::duration;
+use story::spans::Micros;
+use story::words::duration;
 
 use super::layout::Layout;
 use super::svg_writer::{FOREGROUND, Font, LINE, MUTED, SvgWriter, coord, first_fitting, width};

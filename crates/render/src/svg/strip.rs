@@ -1,8 +1,8 @@
 //! Draws the logs of a partition at one time: shared records, divergent records and truncated records.
 
-use sim::film::story::run::log::{Piece, compare};
-use sim::film::story::run::{Partition, Run};
-use sim::film::story::words::count;
+use story::run::log::{Piece, compare};
+use story::run::{Partition, Run};
+use story::words::count;
 
 use super::axis::{Axis, AxisParams};
 use super::layout::Layout;

@@ -7,7 +7,7 @@ use super::*;
 /// Draws a picture of a built-in scenario.
 fn picture_of(lab: &str, selection: Option<&str>, at: Option<&str>) -> Result<String, String> {
     let path = format!("{}/../../scenarios/labs/{lab}.json", env!("CARGO_MANIFEST_DIR"));
-    let file = sim::scenario::load(path.as_ref()).unwrap();
+    let file = scenario::load(path.as_ref()).unwrap();
     let scenario = file.variant(None).unwrap();
     let outcome = runner::run(&scenario, &RunOptions { film: true, ..RunOptions::of_seed(7) }).unwrap();
     let (selection, at) =

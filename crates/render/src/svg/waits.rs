@@ -2,11 +2,11 @@
 
 use std::fmt::Write;
 
-use sim::film::Fate;
-use sim::film::story::curve::Curve;
-use sim::film::story::run::{Message, Run, Topic};
-use sim::film::story::spans::Micros;
-use sim::film::story::words::{count, duration};
+use history::film::Fate;
+use story::curve::Curve;
+use story::run::{Message, Run, Topic};
+use story::spans::Micros;
+use story::words::{count, duration};
 
 use super::layout::Layout;
 use super::svg_writer::{self, BAD, BAD_BACKGROUND, Font, SvgWriter, coord, first_fitting};

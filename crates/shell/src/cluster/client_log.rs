@@ -2,10 +2,10 @@
 //! configuration.
 
 use client::event::WarningKind;
-use sim::runner::session_log::{LoggedWarning, SessionLog};
-use sim::world::{ProcId, World};
+use sim::observer::session_log::{LoggedWarning, SessionLog};
 use wire::sans_io::Endpoint;
 use wire::sorted::SortedMap;
+use world::{ProcId, World};
 
 use crate::date::format_time;
 
@@ -54,7 +54,7 @@ impl WarningLog {
             None => endpoint.to_string(),
         };
         let group_option = words.iter().zip(words.iter().skip(1)).find(|(option, _)| *option == "--group");
-        let now = (world.now(), world.clocks(world.host(sim::scenario::LAB).unwrap_or(0)).wall_ms);
+        let now = (world.now(), world.clocks(world.host(scenario::LAB).unwrap_or(0)).wall_ms);
         let mut text = String::new();
         let admin = log_prefix(&words[0], None).starts_with("Admin");
         let lines = logged.iter().flat_map(|warning| {

@@ -142,7 +142,7 @@ impl Lab {
 
     /// True if `docker pause` has frozen the container.
     pub fn is_frozen(&self, container: &Container) -> bool {
-        container.state.frozen && self.node_state(&container.process) == sim::world::ProcState::Paused
+        container.state.frozen && self.node_state(&container.process) == world::ProcState::Paused
     }
 
     /// True if no container of a node exists.

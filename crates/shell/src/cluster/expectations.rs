@@ -4,8 +4,8 @@
 //! the file checks it.
 
 use serde_json::{Value, json};
-use sim::runner::evaluate::View;
-use sim::runner::view::SimView;
+use sim::runner::environment::view::SimView;
+use sim::runner::steps::evaluate::View;
 
 use super::lab::Lab;
 

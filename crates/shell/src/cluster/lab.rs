@@ -7,13 +7,13 @@ use std::path::Path;
 use std::sync::Arc;
 
 use reports::{CommandOutput, TimelineEntry};
+use scenario::{Cluster, NodeDef};
 use serde_json::{Value, json};
-use sim::runner::build;
-use sim::runner::view::SimView;
+use sim::build;
+use sim::runner::environment::view::SimView;
 use sim::runner::{RunFailure, ScenarioRunner};
-use sim::scenario::{self, Cluster, NodeDef};
-use sim::world::{self, ProcId, ProcState, Runtime, Simulation, World};
 use wire::sorted::{SortedMap, SortedSet};
+use world::{ProcId, ProcState, Runtime, Simulation, World};
 
 use super::alias::Alias;
 use super::client_log::WarningLog;
@@ -294,9 +294,8 @@ impl Lab {
 
     /// Returns the lab host's wall clock in Unix milliseconds.
     pub fn wall_ms(&self) -> i64 {
-        let clock = |(world, _): (&World, &ScenarioRunner)| {
-            Some(world.clocks(world.host(sim::scenario::LAB)?).wall_ms)
-        };
+        let clock =
+            |(world, _): (&World, &ScenarioRunner)| Some(world.clocks(world.host(scenario::LAB)?).wall_ms);
         self.sim().and_then(clock).unwrap_or(0)
     }
 

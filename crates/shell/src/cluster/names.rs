@@ -1,6 +1,6 @@
 //! Translates the addresses in lab sheets to those of the simulated network.
 
-use sim::scenario::{BROKER_PORT, CONTROLLER_PORT};
+use scenario::{BROKER_PORT, CONTROLLER_PORT};
 
 use super::alias::is_local;
 use super::lab::Lab;

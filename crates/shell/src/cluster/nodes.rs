@@ -1,6 +1,6 @@
 //! Operations on nodes that take several steps: starting with other settings, holding back, and erasing.
 
-use sim::runner::evaluate::View;
+use sim::runner::steps::evaluate::View;
 
 use super::containers::Kind;
 use super::lab::{Lab, Watch};

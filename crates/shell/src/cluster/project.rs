@@ -96,7 +96,7 @@ pub fn project_name(folder: &str) -> String {
 impl Setup {
     /// Returns the setup of an imported cluster. `project` supplies what the files do not say.
     pub fn from_import(imported: &Imported, project: Project, seed: u64) -> Result<Setup, String> {
-        let file = sim::scenario::parse(Path::new("imported.json"), imported.scenario.clone());
+        let file = scenario::parse(Path::new("imported.json"), imported.scenario.clone());
         let document = file.and_then(|file| file.document(None, &[]));
         let mut document = document.map_err(|error| error.to_string())?;
         document["limit"] = crate::LIMIT.into();

@@ -2,11 +2,10 @@
 
 use std::path::Path;
 
+use history::film::document::FilmMetadata;
 use serde_json::{Value, json};
-use sim::film::document::FilmMetadata;
 use sim::runner::ScenarioRunner;
-use sim::scenario;
-use sim::world::Simulation;
+use world::Simulation;
 
 use super::expectations;
 use super::lab::Lab;
@@ -21,7 +20,7 @@ impl Lab {
         document["title"] = title.into();
         document["from"] = format!("highwater shell --seed {}", self.setup.seed).into();
         document["steps"] = [self.opening_steps(), &end.steps_with_expectations()].concat().into();
-        let text = sim::shrink::write::text(&document);
+        let text = search::shrink::write::text(&document);
         let file = scenario::parse(Path::new("session.json"), text.clone()).map_err(|e| e.to_string())?;
         let mut parsed = file.variant(None).map_err(|e| e.to_string())?.steps;
         parsed.drain(..self.opening_steps().len());
@@ -49,13 +48,10 @@ impl Lab {
         let mut scenario = scenario::Scenario::clone(&runner.scenario);
         (scenario.name, scenario.title) = (name.to_owned(), title.to_owned());
         let text = self.setup.document.to_string();
-        Some(film.to_json(&FilmMetadata {
-            program,
-            scenario: &scenario,
-            text: &text,
-            set: &[],
-            report: &report,
-        }))
+        Some(story::film_to_json(
+            &film,
+            &FilmMetadata { program, scenario: &scenario, text: &text, set: &[], report: &report },
+        ))
     }
 
     /// Returns the recorded steps, interleaved with expectations for what the user has seen.

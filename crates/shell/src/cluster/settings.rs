@@ -1,7 +1,7 @@
 //! A server's settings as its files give them, and their translation to those of a simulated node.
 
 use broker_core::config::{node_key, removed_setting_hint, unsupported_reason};
-use sim::scenario::SettingChanges;
+use scenario::SettingChanges;
 use wire::sorted::SortedMap;
 
 /// Settings that the lab determines, because they describe its network, disks and quorum. A trailing dot

@@ -4,10 +4,10 @@ use std::fmt::Write;
 
 use reports::condense::{self, MAX_PARTITIONS};
 use reports::{TimelineEntry, Tone};
-use sim::runner::evaluate::View;
-use sim::runner::view::SimView;
-use sim::world::ProcState;
+use sim::runner::environment::view::SimView;
+use sim::runner::steps::evaluate::View;
 use wire::sorted::SortedSet;
+use world::ProcState;
 
 use super::lab::Lab;
 

@@ -1,11 +1,11 @@
 //! Records what a session does to its cluster as scenario steps, for execution and for saving to a file.
 
-use serde_json::{Map, Value, json};
-use sim::scenario::{
+use scenario::text::shell_quote;
+use scenario::{
     Command, Cut, Direction, Duration, DurationRange, Heal, Placement, SettingChanges, Step, Target,
     TypedInput, Unsynced, Verb,
 };
-use sim::text::shell_quote;
+use serde_json::{Map, Value, json};
 use wire::sorted::SortedMap;
 
 /// Timeout for a command that runs in the foreground.
@@ -268,7 +268,7 @@ mod tests {
         ];
         let steps: Vec<Value> = session_steps.iter().map(SessionStep::to_json).collect();
         let text = json!({ "title": "t", "cluster": { "brokers": 3 }, "steps": steps }).to_string();
-        let file = sim::scenario::parse(Path::new("t.json"), text).unwrap_or_else(|e| panic!("{e}"));
+        let file = scenario::parse(Path::new("t.json"), text).unwrap_or_else(|e| panic!("{e}"));
         let parsed = file.variant(None).unwrap().steps;
         for (at, session_step) in session_steps.iter().enumerate() {
             assert_eq!(Step { line: 0, ..parsed[at].clone() }, session_step.to_step(at));

@@ -1,6 +1,6 @@
 //! Job control: `jobs` and ^C.
 
-use sim::world::ProcState;
+use world::ProcState;
 
 use super::call::{Call, Outcome};
 use super::tool::{end_process, end_tool};

@@ -1,6 +1,6 @@
 //! `kill`, `pkill` and `killall`.
 
-use sim::world::ProcState;
+use world::ProcState;
 
 use super::call::{Call, Outcome};
 use super::lifecycle::{self, parse_signal};

@@ -1,7 +1,7 @@
 //! Starts, signals and removes nodes and clients, and ends what runs in a container together with it.
 
-use sim::scenario::Placement;
-use sim::world::{ProcId, ProcState};
+use scenario::Placement;
+use world::{ProcId, ProcState};
 
 use super::call::{Call, Outcome};
 use crate::cluster::lab::Lab;

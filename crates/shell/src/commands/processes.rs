@@ -1,7 +1,7 @@
 //! The process table of the lab host, and the commands that list it: `ps`, `jps` and `pgrep`.
 
 use regex::RegexBuilder;
-use sim::world::ProcState;
+use world::ProcState;
 
 use super::call::{Call, Outcome};
 use crate::cluster::lab::Lab;

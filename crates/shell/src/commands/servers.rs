@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use scenario::BROKER_PORT;
 use serde_json::{Map, Value, json};
-use sim::scenario::BROKER_PORT;
 use wire::properties;
 
 use super::call::{Call, Outcome};
@@ -367,7 +367,7 @@ pub fn storage(call: &mut Call<'_>) -> Result<Outcome, String> {
             Spec::new("kafka-storage random-uuid", "").parse(&call.words[2..])?.no_operands()?;
             // Derived from the seed, and different on each call.
             let seed = call.host.setup.seed ^ u64::from(call.host.next_id()) << 32;
-            call.host.write(&call.io.out, &format!("{}\n", sim::runner::build::cluster_id(seed).to_text()));
+            call.host.write(&call.io.out, &format!("{}\n", sim::build::cluster_id(seed).to_text()));
         }
         "format" => {
             let args = Spec::new("kafka-storage format", FORMAT).parse(&call.words[2..])?;

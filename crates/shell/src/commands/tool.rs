@@ -197,7 +197,7 @@ fn record_expectations(host: &mut Host, build: impl Fn(&Lab) -> Vec<Value>) {
 }
 
 /// Records the message count that a console consumer printed on exit.
-fn record_consumer_exit(host: &mut Host, proc: sim::world::ProcId, stderr: &str) {
+fn record_consumer_exit(host: &mut Host, proc: world::ProcId, stderr: &str) {
     let name = host.lab.as_ref().map_or_else(String::new, |lab| lab.name(proc));
     if let Some(expect) = expectations::for_consumer(&name, stderr) {
         record_expectations(host, |_| vec![expect.clone()]);
@@ -322,7 +322,7 @@ pub fn end_tool(host: &mut Host, tool: &Tool, io: &Io) {
 }
 
 /// Sends SIGTERM to a process and waits for it to exit.
-pub fn end_process(host: &mut Host, proc: sim::world::ProcId) {
+pub fn end_process(host: &mut Host, proc: world::ProcId) {
     if let Some(lab) = host.lab.as_mut().filter(|lab| !lab.has_ended(proc)) {
         let name = lab.name(proc);
         // A stopped process would not handle the signal.

@@ -2,7 +2,7 @@
 
 use std::num::NonZeroUsize;
 
-use sim::text::shell_quote;
+use scenario::text::shell_quote;
 
 use super::call::{Call, Outcome, subshell};
 use super::control::nested_shell;

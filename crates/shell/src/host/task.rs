@@ -3,8 +3,8 @@
 //! Tasks are plain data, so a session can be cloned in the middle of a loop. The session's scheduler runs
 //! each task until it blocks.
 
-use sim::world::ProcId;
 use wire::sorted::SortedMap;
+use world::ProcId;
 
 use crate::filter::Filter;
 use crate::lang::state::{Io, Script, State, TaskId};

@@ -36,11 +36,11 @@ impl Host {
                     self.lab.iter().flat_map(|lab| lab.containers.iter().filter(|c| lab.exists(c)));
                 let is_compose = words.iter().any(|word| word.ends_with("compose"));
                 let nodes = containers.map(|c| if is_compose { &c.service.name } else { &c.name }.clone());
-                let tools = sim::scenario::tools().into_iter().map(str::to_owned);
+                let tools = scenario::tools().into_iter().map(str::to_owned);
                 nodes.chain(DOCKER_COMMANDS.map(str::to_owned)).chain(tools).collect()
             }
             (None, "") if !last.contains('/') => {
-                let tools = sim::scenario::tools().into_iter();
+                let tools = scenario::tools().into_iter();
                 tools.chain(COMMANDS).map(str::to_owned).collect()
             }
             _ => self.paths(last),

@@ -290,9 +290,9 @@ pub fn option_hint(words: &[String]) -> Option<String> {
 
 /// Suggests the command most similar to an unknown name.
 pub fn nearest(name: &str) -> Option<String> {
-    let tools = sim::scenario::tools().into_iter();
+    let tools = scenario::tools().into_iter();
     let other_commands = ["docker", "status", "wait", "back", "why", "save", "tab", "grep", "sleep", "echo"];
-    let found = sim::scenario::nearest::nearest(name, tools.chain(other_commands))?;
+    let found = scenario::nearest::nearest(name, tools.chain(other_commands))?;
     (found != name && kafka_tool(name).is_none()).then(|| found.to_owned())
 }
 

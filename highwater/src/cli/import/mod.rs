@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use ::import::{Files, Imported, MAX_FILE_SIZE, Options, Source};
 use clap::Args;
-use sim::text::{self, shell_quote_path};
+use scenario::text::{self, shell_quote_path};
 
 use super::{files, out, usage_error};
 

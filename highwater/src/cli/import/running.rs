@@ -42,7 +42,7 @@ fn admin_config(file: Option<&Path>) -> Result<AdminConfig, String> {
     };
     let mut settings = SortedMap::new();
     if let Some(file) = file {
-        let bytes = sim::text::read_bytes(file).map_err(|error| fail(error.to_string()))?;
+        let bytes = scenario::text::read_bytes(file).map_err(|error| fail(error.to_string()))?;
         settings = wire::properties::load(&bytes).map_err(|error| fail(error.to_string()))?;
     }
     let timeouts = [("default.api.timeout.ms", "15000"), ("request.timeout.ms", "10000")];

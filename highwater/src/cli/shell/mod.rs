@@ -99,7 +99,7 @@ fn from_cluster_files(files: &[PathBuf], seed: u64) -> Result<Shell, String> {
         return Err(format!(
             "error: {}: a scenario cannot be combined with other files\n  = help: highwater shell {}",
             other.display(),
-            sim::text::shell_quote_path(other)
+            scenario::text::shell_quote_path(other)
         ));
     }
     let (imported, texts) = import::import_for_shell(files)?;

@@ -27,7 +27,7 @@ pub fn read(path: &Path) -> Result<Sheet, String> {
     let text = read_text(path).map_err(|error| format!("error: {}: {error}", path.display()))?;
     let sheet = if is_markdown(path) { Sheet::new(&text) } else { Sheet::plain(&text) };
     if sheet.is_finished() {
-        let path = sim::text::shell_quote_path(path);
+        let path = scenario::text::shell_quote_path(path);
         return Err(format!(
             "error: {path} has no code blocks\n  = help: highwater shell < {path} runs all its lines"
         ));

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use sim::scenario::program::InputFilter;
+use scenario::program::InputFilter;
 
 use super::faults::FaultKind;
 use crate::cli::ci::CiArgs;

@@ -9,7 +9,7 @@
 
 use clap::ValueEnum;
 use serde_json::{Value, json};
-use sim::world::rng::SimRng;
+use world::rng::SimRng;
 
 use super::setup::{BACKLOG, BROKERS, Setup};
 

@@ -14,14 +14,14 @@ use std::path::Path;
 use std::sync::Arc;
 
 use reports::Verdict;
+use scenario::{Scenario, ScenarioFile};
+use search::sweep::plan::{Case, Plan};
+use search::sweep::pool::{self, PoolError, StopReason};
+use search::sweep::show::{self, SweepInfo};
+use search::sweep::summary::RunSummary;
+use search::sweep::totals::SweepTotals;
 use serde_json::Map;
 use sim::runner;
-use sim::scenario::{Scenario, ScenarioFile};
-use sim::sweep::plan::{Case, Plan};
-use sim::sweep::pool::{self, PoolError, StopReason};
-use sim::sweep::show::{self, SweepInfo};
-use sim::sweep::summary::RunSummary;
-use sim::sweep::totals::SweepTotals;
 
 use super::sweep::{RunWriter, exit_code, progress_bar};
 use super::{files, out, pages};
@@ -34,7 +34,7 @@ use summary::Observations;
 pub fn test(args: &TestArgs) -> u8 {
     let result = Test::new(args).and_then(|test| match args.print {
         Some(seed) => {
-            out::json(&sim::shrink::write::text(&test.setup.document(&test.setup.faults(seed))));
+            out::json(&search::shrink::write::text(&test.setup.document(&test.setup.faults(seed))));
             Ok(0)
         }
         None => test.run(),
@@ -196,7 +196,7 @@ impl<'a> Test<'a> {
         let (pages, page_error) =
             pages.map_or_else(|error| (Vec::new(), Err(error)), |pages| (pages, Ok(())));
 
-        let mut tail = sim::sweep::json::tail(plan, totals, info);
+        let mut tail = search::sweep::json::tail(plan, totals, info);
         if args.html.is_some() {
             tail.insert("pages".to_owned(), pages.iter().map(|page| page.to_json(plan)).collect());
         }

@@ -4,13 +4,13 @@ use std::path::Path;
 use std::sync::{Arc, PoisonError, RwLock};
 
 use reports::Verdict;
+use scenario::program::ProgramHost;
+use scenario::{LoadError, Scenario, ScenarioFile};
+use search::shrink::{CandidateRun, Goal};
+use search::sweep::pool;
 use serde_json::Value;
 use sim::runner::handle::Handle;
 use sim::runner::{self, RunError, RunOptions};
-use sim::scenario::program::ProgramHost;
-use sim::scenario::{self, LoadError, Scenario, ScenarioFile};
-use sim::shrink::{CandidateRun, Goal};
-use sim::sweep::pool;
 
 use super::faults::Fault;
 use super::setup::Setup;
@@ -68,7 +68,7 @@ impl Executor {
 
     /// Parses a scenario as if it were the file `path` in the current directory.
     pub fn load(&self, path: &Path, document: &Value) -> Result<(ScenarioFile, Scenario), ExecuteError> {
-        let mut file = scenario::parse(path, sim::shrink::write::text(document))?;
+        let mut file = scenario::parse(path, search::shrink::write::text(document))?;
         file.program_host = Some(self.host.clone());
         let scenario = file.variant(None)?;
         Ok((file, scenario))

@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
+use scenario::ValueFileError;
 use serde_json::{Map, Value, json};
-use sim::scenario::{self, ValueFileError};
-use sim::world::rng::derive;
+use world::rng::derive;
 
 use super::args::TestArgs;
 use super::faults::{Fault, FaultKind, FaultWriter};

@@ -3,11 +3,11 @@
 use std::fmt::Write;
 
 use reports::{RunReport, Verdict};
+use search::sweep::pool::StopReason;
+use search::sweep::show::SweepInfo;
+use search::sweep::summary::failure_reason;
+use search::sweep::totals::SweepTotals;
 use serde_json::{Value, json};
-use sim::sweep::pool::StopReason;
-use sim::sweep::show::SweepInfo;
-use sim::sweep::summary::failure_reason;
-use sim::sweep::totals::SweepTotals;
 
 use super::runs::Run;
 use super::setup::Setup;

@@ -104,7 +104,7 @@ fn parse_topic(text: &str) -> Result<TopicArg, String> {
 }
 
 fn parse_size(text: &str) -> Result<u64, &'static str> {
-    sim::scenario::units::size(text).ok_or("expected a size such as 512MiB or 2GiB, or 0")
+    scenario::units::size(text).ok_or("expected a size such as 512MiB or 2GiB, or 0")
 }
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ use control::{Server, Token};
 use live::session::{Session, SessionError, SessionSpec, StepErrorKind};
 use serde_json::json;
 use server::{Clock, ClusterSpec, Observer, Phase};
-use sim::runner::narrator;
+use sim::observer::narrator;
 
 use super::printer::{self, Printer};
 use super::{USAGE, monitoring, out};

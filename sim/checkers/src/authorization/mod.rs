@@ -22,8 +22,8 @@ use wire::frame::{RequestHeader, ResponseHeader};
 use wire::messages::{AnyRequest, AnyResponse, FetchRequest};
 use wire::sans_io::ConnId;
 use wire::{ApiKey, Message as _, Reader, Rope, Uuid};
+use world::{InputFilter, Inspector, ProcId};
 
-use crate::world::{InputFilter, Inspector, ProcId};
 use matcher::Subject;
 use needs::Need;
 

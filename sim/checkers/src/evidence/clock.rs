@@ -5,8 +5,9 @@
 
 use std::sync::Arc;
 
-use crate::checkers::history::Message;
-use crate::world::SimTime;
+use world::SimTime;
+
+use crate::history::Message;
 
 /// The present time of a run, and the number of messages that each producer has created.
 #[derive(Clone, Debug, Default)]

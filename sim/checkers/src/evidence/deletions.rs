@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use broker_core::event::TopicPartition;
 use wire::sorted::SortedMap;
+use world::SimTime;
 
 use super::Exemption;
 use super::clock::{Clock, Moment};
-use crate::checkers::ExemptionKind;
-use crate::checkers::history::Message;
-use crate::world::SimTime;
+use crate::ExemptionKind;
+use crate::history::Message;
 
 /// The range of records that the deleted topics of one name held.
 #[derive(Clone, Debug)]

@@ -10,10 +10,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
+use world::SimTime;
+
 use super::clock::Moment;
 use super::copies::Copies;
-use crate::checkers::history::Message;
-use crate::world::SimTime;
+use crate::history::Message;
 
 /// The number of recent drops that are kept although they removed nothing committed or acknowledged: an
 /// acknowledgement may still be in flight.
@@ -173,7 +174,7 @@ impl Drops {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checkers::evidence::clock::Clock;
+    use crate::evidence::clock::Clock;
 
     fn message(number: u32) -> Message {
         Message { client: 0, number }

@@ -10,8 +10,7 @@ use std::ops::Range;
 use broker_core::metadata::ResourceType;
 use broker_core::node::Node;
 use wire::sorted::{SortedMap, SortedSet};
-
-use crate::world::SimTime;
+use world::SimTime;
 
 pub const MIN_ISR: &str = "min.insync.replicas";
 

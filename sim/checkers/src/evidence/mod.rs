@@ -2,7 +2,7 @@
 //!
 //! Neither a setting nor a fault is enough for an exemption. An exemption names the events that affected the
 //! exact record, offset or vote of the finding, and the report prints them. The modules here collect those
-//! events; `sim/src/checkers/suite/exemptions/` matches findings against them. Mutants get no exemption of
+//! events; `sim/checkers/src/suite/exemptions/` matches findings against them. Mutants get no exemption of
 //! their own.
 //!
 //! Evidence is added by faults, elections and retries, never by the passing of time. Evidence about records is removed
@@ -21,7 +21,7 @@ pub mod settings;
 pub mod topology;
 pub mod voters;
 
-use super::ExemptionKind;
+use crate::ExemptionKind;
 
 /// The reason why a finding is not a broken guarantee.
 #[derive(Clone, Debug, PartialEq, Eq)]

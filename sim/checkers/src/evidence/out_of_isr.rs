@@ -9,8 +9,7 @@
 
 use broker_core::event::PartitionState;
 use wire::sorted::SortedMap;
-
-use crate::world::SimTime;
+use world::SimTime;
 
 /// The compaction that a replica may have missed.
 #[derive(Clone, Copy, Debug, Default)]

@@ -5,8 +5,8 @@ use wire::sorted::SortedMap;
 use super::Exemption;
 use super::clock::Moment;
 use super::settings::Settings;
-use crate::checkers::ExemptionKind;
-use crate::checkers::history::Message;
+use crate::ExemptionKind;
+use crate::history::Message;
 
 /// The facts that the metadata and the scenario's own faults provide.
 #[derive(Clone, Debug, Default)]

@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use client::ResetReason;
 use wire::sorted::{SortedMap, SortedSet};
+use world::SimTime;
 
 use super::Exemption;
 use super::clock::Moment;
-use crate::checkers::history::{Bits, Message, PartitionIndex};
-use crate::world::SimTime;
+use crate::history::{Bits, Message, PartitionIndex};
 
 /// The number of resets that are kept for a consumer and a partition. The next poll follows its reset at once.
 const KEPT_RESETS: usize = 4;
@@ -178,9 +178,9 @@ impl Resends {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checkers::ExemptionKind;
-    use crate::checkers::evidence::clock::Clock;
-    use crate::checkers::history::History;
+    use crate::ExemptionKind;
+    use crate::evidence::clock::Clock;
+    use crate::history::History;
 
     #[test]
     fn only_messages_between_the_refused_batch_and_the_restart_are_unrecognized() {

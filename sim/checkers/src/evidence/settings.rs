@@ -1,13 +1,13 @@
 //! The settings that guarantees depend on: those of each producer, and those of topics and brokers as they change.
 
 use broker_core::metadata::{MetadataImage, ResourceType};
+use scenario::{Client, ClientKind, Scenario};
 use wire::sorted::{SortedMap, SortedSet};
+use world::SimTime;
 
 use super::copies::Durability;
 use super::min_isr_changes::MIN_ISR;
-use crate::checkers::ExemptionKind;
-use crate::scenario::{Client, ClientKind, Scenario};
-use crate::world::SimTime;
+use crate::ExemptionKind;
 
 /// A setting, by its name for a topic and its name for a broker.
 type Key = (&'static str, &'static str);
@@ -116,7 +116,7 @@ impl Settings {
     }
 
     /// Applies an edit of a node's `server.properties`.
-    pub fn node_changed(&mut self, node: i32, changes: &crate::scenario::SettingChanges) {
+    pub fn node_changed(&mut self, node: i32, changes: &scenario::SettingChanges) {
         changes.apply(self.nodes.entry(node).or_default());
     }
 

@@ -1,9 +1,8 @@
 //! The topics that transactional clients copy into each other. A message that has several routes to a topic is there
 //! several times without any fault.
 
+use scenario::{ClientKind, Scenario};
 use wire::sorted::{SortedMap, SortedSet};
-
-use crate::scenario::{ClientKind, Scenario};
 
 /// The copying groups, by target topic and source topic.
 #[derive(Clone, Debug, Default)]

@@ -8,11 +8,11 @@ use std::collections::VecDeque;
 
 use broker_core::event::Event;
 use wire::sorted::SortedMap;
+use world::SimTime;
 
 use super::Exemption;
 use super::clock::Clock;
 use super::copies::{DiskFault, FaultKind};
-use crate::world::SimTime;
 
 /// The number of affected elections that are kept. Findings follow their election closely.
 const KEPT_ELECTIONS: usize = 32;
@@ -172,7 +172,7 @@ impl Election {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checkers::ExemptionKind;
+    use crate::ExemptionKind;
 
     /// Node 1 has 10 records in epoch 3 when `faulty` gets a fault. Then nodes 1 and 2 elect the leader of `epoch`.
     fn after(faulty: i32, kind: FaultKind, between: &[Event], epoch: i32) -> Voters {

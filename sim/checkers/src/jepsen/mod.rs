@@ -26,9 +26,9 @@ mod unseen;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub use crate::checker_names::HISTORY_ANOMALIES as NAMES;
 pub use analysis::Analysis;
 pub use ops::{F, History, Key, KeyName, Kind, Mop, Op};
+pub use scenario::HISTORY_ANOMALIES as NAMES;
 
 /// The way in which all consumers of a history get their partitions (Jepsen's `:sub-via`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

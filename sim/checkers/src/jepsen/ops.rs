@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Range;
 
-use crate::diagnostic::Diagnostic;
+use scenario::diagnostic::Diagnostic;
+
 use crate::edn::{Form, Forms, Node};
 
 /// The `:type` of an operation.

@@ -1,10 +1,10 @@
 //! The counts that say how a copy differs from its source, and what a failover has cost.
 
 use reports::{CopyCounts, FailoverReads};
+use world::SimTime;
 
 use super::comparison::Comparison;
 use super::traffic::{Reads, Writes};
-use crate::world::SimTime;
 
 impl Comparison<'_> {
     /// Counts the records of the source by the state of their copies.

@@ -4,8 +4,7 @@ use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
 use wire::sorted::SortedMap;
-
-use crate::world::SimTime;
+use world::SimTime;
 
 /// The reason why a mirror reads from a new position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,10 +2,10 @@
 //! record in an aborted transaction, and a dot a marker or a hole.
 
 use reports::{CopyCounts, FailoverReads};
+use world::SimTime;
 
 use super::traffic::{Moves, Pause, Reads, Writes};
 use super::*;
-use crate::world::SimTime;
 
 fn log(text: &str) -> Log {
     let record = |(offset, letter): (i64, u8)| LogRecord {

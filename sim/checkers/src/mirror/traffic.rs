@@ -3,9 +3,9 @@
 use std::ops::Range;
 
 use wire::sorted::SortedMap;
+use world::SimTime;
 
-use crate::checkers::history::Bits;
-use crate::world::SimTime;
+use crate::history::Bits;
 
 /// The offsets of a partition that were acknowledged to producers.
 #[derive(Clone, Debug, Default)]

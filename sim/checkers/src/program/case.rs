@@ -5,10 +5,10 @@ use wire::sans_io::Nanos;
 use super::ClusterEvidence;
 use super::journal::{Act, Attempt, End, Journal, RunId, SentRecord, Stamp};
 use super::log::{FinalLog, Placement, SendId, sends};
-use super::mistake::Mistake;
 use super::names::MessageNames;
-use crate::checkers::evidence::Exemption;
-use crate::checkers::{Checker, Detail, Subject, Violation};
+use crate::evidence::Exemption;
+use crate::mistake::Mistake;
+use crate::{Checker, Detail, Observation, Subject, Violation};
 
 /// The end of a process explains a missing result only if it comes this soon after the last step of the work on it.
 const SOON: Nanos = Nanos::from_millis(10_000);
@@ -52,8 +52,9 @@ impl Explanation {
         let summary = format!("{headline} {}", self.facts).trim_end().to_owned();
         let text =
             self.mistake.advice().map_or_else(|| summary.clone(), |advice| format!("{summary} {advice}"));
-        let violation =
-            checker.observed(text).with(Detail::Program { mistake: self.mistake, summary }).on(subject);
+        let violation = Observation::new(checker, text)
+            .with(Detail::Program { mistake: self.mistake, summary })
+            .on(subject);
         ProgramFinding { violation, exemption: self.exemption, count: 1 }
     }
 }

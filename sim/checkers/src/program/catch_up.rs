@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 
 use wire::ApiKey;
 use wire::sans_io::Nanos;
+use world::SimTime;
 
 use super::journal::Journal;
-use crate::checkers::history::Message;
-use crate::world::SimTime;
+use crate::history::Message;
 
 /// The time without activity after which a program that has committed everything is taken to repeat nothing more.
 const QUIET_AFTER_COMMIT: Nanos = Nanos::from_millis(500);

@@ -11,9 +11,9 @@ use wire::{ErrorCode, TopicPartition};
 use super::ClusterEvidence;
 use super::case::ProgramFinding;
 use super::journal::{Exchange, Stamp};
-use super::mistake::Mistake;
 use super::reads::subject;
-use crate::checkers::Checker;
+use crate::Checker;
+use crate::mistake::Mistake;
 
 /// The commits of all programs.
 #[derive(Clone, Debug, Default)]

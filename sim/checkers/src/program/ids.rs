@@ -15,7 +15,7 @@ use wire::TopicPartition;
 
 use super::journal::quotation;
 use super::names::{Words, fields};
-use crate::checkers::history::Message;
+use crate::history::Message;
 
 /// The length of the beginning of a value that identifies it in a report, in bytes.
 const EXCERPT_BYTES: usize = 60;

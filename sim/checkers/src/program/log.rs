@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use client::WholeRecord;
 use wire::{ErrorCode, TopicPartition};
+use world::SimTime;
 
 use super::ClusterEvidence;
 use super::journal::{Answer, Attempt, Journal, SentRecord, fingerprint, key_hash, quotation};
 use super::names::MessageNames;
-use crate::checkers::history::Message;
-use crate::world::SimTime;
+use crate::history::Message;
 
 #[derive(Clone, Debug, Default)]
 pub struct FinalLog(BTreeMap<TopicPartition, BTreeMap<i64, LogRecord>>);

@@ -10,7 +10,7 @@ use client::workload::MESSAGE_HEADER;
 use wire::TopicPartition;
 
 use super::ids::{InputIds, excerpt};
-use crate::checkers::history::Message;
+use crate::history::Message;
 
 /// Finds names of the form `PRODUCER-N`, in upper or lower case, or else the ids of outside clients' records.
 #[derive(Clone, Debug)]

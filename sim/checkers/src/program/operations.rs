@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use wire::{ErrorCode, TopicPartition};
+use world::SimTime;
 
 use super::case::Case;
 use super::journal::{Answer, Attempt, Read};
 use super::log::{Fate, SendId, acked_offset};
-use crate::checkers::history::Message;
-use crate::world::SimTime;
+use crate::history::Message;
 
 #[derive(Clone, Debug, Default)]
 pub struct Operations {

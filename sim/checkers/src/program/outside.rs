@@ -9,20 +9,20 @@ use std::sync::Arc;
 
 use client::WholeRecord;
 use reports::{ProgramReport, ProgramWarning, condense};
+use scenario::program::{Delivery, Guarantee, InputFilter, Sink};
 use wire::{ApiKey, TopicPartition, Uuid};
+use world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
 
 use super::case::{Case, ProgramFinding};
 use super::frames::{self, Decoder, Request};
 pub use super::ids::{IdSource, IdSourceError};
 use super::ids::{InputIds, excerpt};
 use super::log::{Acknowledgement, Placement, acknowledgement};
-use super::mistake::Mistake;
 use super::names::MessageNames;
 use super::writes::Anomaly;
 use super::{ClusterEvidence, Ending, Operations, Programs, reads};
-use crate::checkers::Checker;
-use crate::scenario::program::{Delivery, Guarantee, InputFilter, Sink};
-use crate::world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
+use crate::Checker;
+use crate::mistake::Mistake;
 
 /// An entry of a recording.
 #[derive(Clone, Copy, Debug)]

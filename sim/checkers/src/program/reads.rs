@@ -6,15 +6,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use wire::TopicPartition;
+use world::SimTime;
 
 use super::case::{Case, ProgramFinding};
 use super::journal::{Answer, Read, ReadRecord, Stamp};
 use super::log::{Acknowledgement, acknowledgement};
-use super::mistake::Mistake;
-use crate::checkers::evidence::Exemption;
-use crate::checkers::history::Message;
-use crate::checkers::{Checker, ExemptionKind, Subject};
-use crate::world::SimTime;
+use crate::evidence::Exemption;
+use crate::history::Message;
+use crate::mistake::Mistake;
+use crate::{Checker, ExemptionKind, Subject};
 
 pub struct ReadAnomaly {
     pub finding: ProgramFinding,

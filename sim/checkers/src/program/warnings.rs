@@ -11,7 +11,7 @@ use super::STOP_GRACE;
 use super::case::{Case, times};
 use super::journal::{Answer, Commit, JumpReason, Stamp};
 use super::log::Fate;
-use crate::checkers::history::Message;
+use crate::history::Message;
 
 impl Case<'_> {
     pub fn warnings(&self, abandoned: u64) -> Vec<ProgramWarning> {

@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use super::case::{Case, Explanation, ProgramFinding};
 use super::journal::{Answer, Attempt, Stamp};
 use super::log::{Fate, SendId, acked_offset, acknowledgement};
-use super::mistake::Mistake;
-use crate::checkers::evidence::Exemption;
-use crate::checkers::{Checker, ExemptionKind, Subject};
+use crate::evidence::Exemption;
+use crate::mistake::Mistake;
+use crate::{Checker, ExemptionKind, Subject};
 
 #[derive(Clone, Copy, Debug)]
 pub enum Anomaly {

@@ -5,7 +5,7 @@
 //! (kraft/kip_996/kraft_kip_996_properties.tla). `KafkaRaftClient` also treats a violation of the second as
 //! fatal.
 
-use crate::checkers::{Checker, Observation};
+use crate::{Checker, Observation};
 use wire::sorted::SortedMap;
 
 /// The committed end of the metadata log.
@@ -40,9 +40,13 @@ impl Committed {
             return None;
         }
         let committed = std::mem::replace(&mut self.end, start);
-        Some(Checker::CommittedMetadataNeverLost.observed_at(start, format!(
-            "Node {node} won epoch {epoch} with a log that ends at {start}. Metadata below offset {committed} had been committed before."
-        )))
+        Some(Observation::at(
+            Checker::CommittedMetadataNeverLost,
+            start,
+            format!(
+                "Node {node} won epoch {epoch} with a log that ends at {start}. Metadata below offset {committed} had been committed before."
+            ),
+        ))
     }
 
     /// Records a node's new high watermark. `newest` is the newest epoch and its leader.
@@ -65,9 +69,12 @@ impl Committed {
     pub fn truncated(&mut self, node: i32, to: i64) -> Option<Observation> {
         let known = self.known.get_mut(&node).filter(|known| to < **known)?;
         let before = std::mem::replace(known, to);
-        Some(Checker::CommittedMetadataNeverLost.observed_at(
+        Some(Observation::at(
+            Checker::CommittedMetadataNeverLost,
             to,
-            format!("Node {node} truncated its log to {to}. It knew that metadata below offset {before} was committed."),
+            format!(
+                "Node {node} truncated its log to {to}. It knew that metadata below offset {before} was committed."
+            ),
         ))
     }
 

@@ -2,7 +2,7 @@
 //!
 //! Raft, figure 3; `NeverTwoLeadersInSameEpoch` of Vanlightly/kafka-tlaplus (kraft/kip_996/kraft_kip_996_properties.tla).
 
-use crate::checkers::{Checker, Detail, Observation};
+use crate::{Checker, Detail, Observation};
 use wire::sorted::SortedMap;
 
 /// The leader of each epoch.
@@ -14,9 +14,11 @@ impl Leaders {
     pub fn on_leader(&mut self, leader: i32, epoch: i32) -> Option<Observation> {
         match self.0.insert(epoch, leader) {
             Some(other) if other != leader => Some(
-                Checker::ElectionSafety
-                    .observed(format!("Both node {other} and node {leader} are the leader of epoch {epoch}."))
-                    .with(Detail::Epoch(epoch)),
+                Observation::new(
+                    Checker::ElectionSafety,
+                    format!("Both node {other} and node {leader} are the leader of epoch {epoch}."),
+                )
+                .with(Detail::Epoch(epoch)),
             ),
             _ => None,
         }

@@ -6,7 +6,7 @@
 //! or disk before, counts as flushed. While the voter set can change (KIP-853), a majority of one voter fewer
 //! is enough.
 
-use crate::checkers::{Checker, Observation};
+use crate::{Checker, Observation};
 use wire::sorted::SortedMap;
 
 /// The current state of a voter's log.
@@ -70,10 +70,14 @@ impl Appended {
             return None;
         }
         let ids: Vec<i32> = behind.iter().map(|voter| voter.id).collect();
-        Some(Checker::FlushedBeforeCounted.observed_at(high_watermark - 1, format!(
-            "Node {leader} committed everything below offset {high_watermark}. Of the voters, {ids:?} had not flushed it, so it was durable on only {} of the {needed} that are needed.",
-            flushed.len()
-        )))
+        Some(Observation::at(
+            Checker::FlushedBeforeCounted,
+            high_watermark - 1,
+            format!(
+                "Node {leader} committed everything below offset {high_watermark}. Of the voters, {ids:?} had not flushed it, so it was durable on only {} of the {needed} that are needed.",
+                flushed.len()
+            ),
+        ))
     }
 
     /// Returns true if a voter has definitely not flushed up to `high_watermark`: its log is shorter, or its

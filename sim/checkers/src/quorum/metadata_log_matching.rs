@@ -3,10 +3,10 @@
 //! Raft's Log Matching; `NoLogDivergence` of Vanlightly/kafka-tlaplus (kraft/kip_996/kraft_kip_996_properties.tla) and
 //! `MetadataLogMatchingProperty` of its kraft/kip-966/kip_966_properties.tla.
 
-use crate::checkers::{Checker, Detail, Observation};
+use crate::{Checker, Detail, Observation};
 use broker_core::event::BatchMark;
 
-use crate::checkers::replicas::state;
+use crate::replicas::state;
 
 /// The number of batches that are kept. A node that is further behind loads a snapshot.
 const MAX_BATCHES: usize = 1 << 16;
@@ -23,7 +23,7 @@ impl Batches {
             return None;
         };
         (!known.matches(mark)).then(|| {
-            Checker::MetadataLogMatching.observed_at(mark.base_offset, format!(
+            Observation::at(Checker::MetadataLogMatching, mark.base_offset, format!(
                 "Offset {} of epoch {} is one batch on node {} (last offset {}, CRC {:08x}) and another on node {node} (last offset {}, CRC {:08x}).",
                 mark.base_offset, mark.epoch, known.node, known.last_offset, known.crc, mark.last_offset, mark.crc
             )).with(Detail::Epoch(mark.epoch))

@@ -2,17 +2,17 @@
 //!
 //! [`Quorum`] passes each event of a node to the invariants that the event could violate.
 
-pub(super) mod committed_metadata_never_lost;
-pub(super) mod election_safety;
+pub(crate) mod committed_metadata_never_lost;
+pub(crate) mod election_safety;
 pub mod flushed_before_counted;
-pub(super) mod metadata_log_matching;
-pub(super) mod one_vote_per_epoch;
-pub(super) mod own_epoch_first;
-pub(super) mod pre_vote_before_vote;
+pub(crate) mod metadata_log_matching;
+pub(crate) mod one_vote_per_epoch;
+pub(crate) mod own_epoch_first;
+pub(crate) mod pre_vote_before_vote;
 
 use broker_core::event::{Event, RaftRole};
 
-use super::{Observation, Subject, Violation};
+use crate::{Observation, Subject, Violation};
 use committed_metadata_never_lost::Committed;
 use election_safety::Leaders;
 use flushed_before_counted::{Appended, Voter};

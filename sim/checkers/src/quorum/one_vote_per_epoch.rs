@@ -3,7 +3,7 @@
 //! Raft's Election Safety depends on this (section 5.2), which is why KRaft persists a vote before it
 //! responds (`FileQuorumStateStore`). Pre-votes are not binding (KIP-996).
 
-use crate::checkers::{Checker, Detail, Observation};
+use crate::{Checker, Detail, Observation};
 use wire::sorted::SortedMap;
 
 /// The epoch and candidate of each voter's last vote.
@@ -16,11 +16,11 @@ impl Votes {
         let vote = Detail::Vote { voter, epoch };
         match self.0.insert(voter, (epoch, candidate)) {
             Some((known, other)) if known == epoch && other != candidate => {
-                Some(Checker::OneVotePerEpoch.observed(format!(
+                Some(Observation::new(Checker::OneVotePerEpoch, format!(
                     "Node {voter} gave its vote in epoch {epoch} to node {other} and to node {candidate}."
                 )).with(vote))
             }
-            Some((known, _)) if known > epoch => Some(Checker::OneVotePerEpoch.observed(format!(
+            Some((known, _)) if known > epoch => Some(Observation::new(Checker::OneVotePerEpoch, format!(
                 "Node {voter} gave its vote in epoch {epoch} to node {candidate}, after a vote in epoch {known}."
             )).with(vote)),
             _ => None,

@@ -5,7 +5,7 @@
 //! overwritten by a future leader. KRaft therefore writes a record at the start of each epoch
 //! (`LeaderState.java`).
 
-use crate::checkers::{Checker, Observation};
+use crate::{Checker, Observation};
 use wire::sorted::SortedMap;
 
 /// The epoch and epoch start offset of each node that is currently a leader.
@@ -26,9 +26,13 @@ impl LeaderEpochs {
     /// Checks a node's new high watermark.
     pub fn committed(&self, node: i32, high_watermark: i64) -> Option<Observation> {
         let (epoch, start) = self.0.get(&node).filter(|(_, start)| high_watermark <= *start)?;
-        Some(Checker::OwnEpochFirst.observed_at(high_watermark - 1, format!(
-            "Node {node} committed metadata below offset {high_watermark} as the leader of epoch {epoch}. The first record of this epoch is at offset {start}."
-        )))
+        Some(Observation::at(
+            Checker::OwnEpochFirst,
+            high_watermark - 1,
+            format!(
+                "Node {node} committed metadata below offset {high_watermark} as the leader of epoch {epoch}. The first record of this epoch is at offset {start}."
+            ),
+        ))
     }
 }
 

@@ -6,7 +6,7 @@
 //! leader that the others follow. The check runs when another voter grants its vote, which never happens in a
 //! quorum of one. Majorities are left to `ElectionSafety`.
 
-use crate::checkers::{Checker, Observation};
+use crate::{Checker, Observation};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of epochs kept for each candidate. A vote is for a recent epoch unless the voter was paused;
@@ -35,7 +35,7 @@ impl PreVotes {
             known.len() == KEPT_EPOCHS && known.first().is_some_and(|first| epoch <= *first)
         });
         (!has_pre_vote && !forgotten).then(|| {
-            Checker::PreVoteBeforeVote.observed(format!(
+            Observation::new(Checker::PreVoteBeforeVote, format!(
                 "Node {voter} voted for node {candidate} in epoch {epoch}, but node {candidate} had received no pre-vote \
                  in epoch {}.",
                 epoch - 1

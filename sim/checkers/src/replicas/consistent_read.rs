@@ -5,7 +5,7 @@
 //! exposes more.
 
 use super::state::Partition;
-use crate::checkers::{Checker, Detail, Observation};
+use crate::{Checker, Detail, Observation};
 
 /// Checks that a consumer could read the records below `to`.
 pub fn read(partition: &mut Partition, to: i64) -> Option<Observation> {
@@ -23,7 +23,7 @@ pub fn read(partition: &mut Partition, to: i64) -> Option<Observation> {
         let end = replica.log_end;
         // Report this only once.
         partition.read.set(replica, end);
-        return Some(Checker::ConsistentRead.observed_at(end, format!(
+        return Some(Observation::at(Checker::ConsistentRead, end, format!(
             "A consumer has read the records below offset {to}. The log of the leader, broker-{leader} in epoch {epoch}, ends at {end}."
         )).with(Detail::LastRead(to - 1)));
     }
@@ -41,7 +41,7 @@ pub fn became_leader(partition: &mut Partition, node: i32, epoch: i32) -> Option
     }
     let (read, end) = (partition.read.end, replica.log_end);
     partition.read.set(replica, read.min(end));
-    Some(Checker::ConsistentRead.observed_at(end.min(read - 1), format!(
+    Some(Observation::at(Checker::ConsistentRead, end.min(read - 1), format!(
         "A consumer has read the records below offset {read}. broker-{node}, the leader in epoch {epoch}, does not have them all: its log ends at {end}."
     )).with(Detail::LastRead(read - 1)))
 }

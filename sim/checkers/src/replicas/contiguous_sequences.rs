@@ -12,7 +12,7 @@ use std::collections::VecDeque;
 use broker_core::event::BatchMark;
 use wire::batch::increment_sequence;
 
-use crate::checkers::{Checker, Detail, Observation};
+use crate::{Checker, Detail, Observation};
 
 /// The number of batches kept for each producer. If a new leader lacks all of them, the producer's next batch
 /// is not checked.
@@ -94,13 +94,11 @@ fn check_batch(
     let (id, epoch, offset) = (mark.producer_id, mark.producer_epoch, mark.base_offset);
     let detail = || Detail::Batch { producer_id: id, previous: last.last_offset };
     if epoch < last.epoch {
-        return Some(Checker::NoZombieWrites.observed_at(
-            offset,
-            format!(
-                "broker-{node} appended offset {offset} of producer {id} with epoch {epoch}. The producer had been fenced: offset {} has its epoch {}.",
-                last.last_offset, last.epoch
-            ),
-        ).with(detail()));
+        let text = format!(
+            "broker-{node} appended offset {offset} of producer {id} with epoch {epoch}. The producer had been fenced: offset {} has its epoch {}.",
+            last.last_offset, last.epoch
+        );
+        return Some(Observation::at(Checker::NoZombieWrites, offset, text).with(detail()));
     }
     if mark.sequence < 0 {
         return None;
@@ -112,13 +110,11 @@ fn check_batch(
         None => return None,
     };
     (mark.sequence != expected).then(|| {
-        Checker::ContiguousSequences.observed_at(
-            offset,
-            format!(
-                "broker-{node} appended offset {offset} of producer {id}, epoch {epoch}, with sequence {}. After the records before it, sequence {expected} had to follow.",
-                mark.sequence
-            ),
-        ).with(detail())
+        let text = format!(
+            "broker-{node} appended offset {offset} of producer {id}, epoch {epoch}, with sequence {}. After the records before it, sequence {expected} had to follow.",
+            mark.sequence
+        );
+        Observation::at(Checker::ContiguousSequences, offset, text).with(detail())
     })
 }
 

@@ -5,7 +5,7 @@
 //! crashed controller may have committed changes without an event, so the set of ineligible brokers is
 //! cleared for each new controller.
 
-use crate::checkers::{Checker, Observation};
+use crate::{Checker, Observation};
 use wire::sorted::SortedSet;
 
 use broker_core::event::{ChangeReason, Event, PartitionState};
@@ -40,10 +40,13 @@ impl Ineligible {
         let follows = after.partition_epoch == before.partition_epoch + 1;
         let broker =
             after.isr.iter().find(joins).filter(|_| follows && reason == ChangeReason::AlterPartition)?;
-        Some(Checker::EligibleIsr.observed(format!(
-            "broker-{broker} joined the ISR {:?}. It was fenced or in controlled shutdown.",
-            after.isr
-        )))
+        Some(Observation::new(
+            Checker::EligibleIsr,
+            format!(
+                "broker-{broker} joined the ISR {:?}. It was fenced or in controlled shutdown.",
+                after.isr
+            ),
+        ))
     }
 }
 

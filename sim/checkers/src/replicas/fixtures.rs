@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use world::SimTime;
+
 use super::*;
-use crate::checkers::evidence::copies::DiskFault;
-pub use crate::checkers::evidence::copies::FaultKind;
-use crate::world::SimTime;
+use crate::evidence::copies::DiskFault;
+pub use crate::evidence::copies::FaultKind;
 
 /// Returns the partition that all tests use.
 pub fn tp() -> TopicPartition {

@@ -7,7 +7,7 @@
 use super::Nodes;
 use super::replication_quorum_superset::candidates;
 use super::state::Partition;
-use crate::checkers::{Checker, Detail, Observation};
+use crate::{Checker, Detail, Observation};
 
 /// Checks all candidates after a change of the ISR or the ELR.
 pub fn changed(partition: &Partition, nodes: &Nodes) -> Option<Observation> {
@@ -42,7 +42,7 @@ fn lacks(partition: &Partition, nodes: &Nodes, node: i32) -> Option<Observation>
     let state = partition.state.as_ref()?;
     let set = if state.isr.contains(&node) { "the ISR" } else { "the ELR" };
     let (committed, end) = (partition.committed.end, partition.replicas.get(&node).map_or(0, |r| r.log_end));
-    Some(Checker::LeaderCandidateCompleteness.observed_at(partition.first_missing(end), format!(
+    Some(Observation::at(Checker::LeaderCandidateCompleteness, partition.first_missing(end), format!(
         "broker-{node} is in {set} and may be elected. Its log ends at {end}; records below {committed} were committed, but it does not have them all."
     )).with(Detail::Replica(node)))
 }

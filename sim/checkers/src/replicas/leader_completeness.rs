@@ -5,7 +5,7 @@
 //! clients' history report that loss.
 
 use super::state::Partition;
-use crate::checkers::{Checker, Detail, Observation};
+use crate::{Checker, Detail, Observation};
 
 /// Checks a new leader, whose epoch has already been recorded.
 pub fn became_leader(partition: &mut Partition, node: i32, epoch: i32, start: i64) -> Option<Observation> {
@@ -20,7 +20,7 @@ pub fn became_leader(partition: &mut Partition, node: i32, epoch: i32, start: i6
     let (committed, missing) = (partition.committed.end, partition.first_missing(start));
     // Report this only once: from now on, this log defines what is committed.
     partition.committed.set(&partition.replicas[&node], committed.min(start));
-    Some(Checker::LeaderCompleteness.observed_at(missing, format!(
+    Some(Observation::at(Checker::LeaderCompleteness, missing, format!(
         "broker-{node} became leader in epoch {epoch} with the log end offset {start}. Records below {committed} were committed before, but it does not have them all."
     )).with(Detail::Replica(node)))
 }

@@ -2,14 +2,16 @@
 //!
 //! `LeaderInIsr` of hachikuji/kafka-specification (KafkaReplication.tla).
 
-use crate::checkers::{Checker, Observation};
+use crate::{Checker, Observation};
 use broker_core::event::PartitionState;
 
 /// Checks a state that the controller committed.
 pub fn changed(after: &PartitionState) -> Option<Observation> {
     (after.leader >= 0 && !after.isr.contains(&after.leader)).then(|| {
-        Checker::LeaderInIsr
-            .observed(format!("The leader, broker-{}, is not in the ISR {:?}.", after.leader, after.isr))
+        Observation::new(
+            Checker::LeaderInIsr,
+            format!("The leader, broker-{}, is not in the ISR {:?}.", after.leader, after.isr),
+        )
     })
 }
 

@@ -5,7 +5,7 @@
 //! KIP-101 gives each record an epoch. A follower that replicates a compacted log from scratch receives
 //! batches with fewer records, which are not compared.
 
-use crate::checkers::{Checker, Observation};
+use crate::{Checker, Observation};
 use broker_core::event::BatchMark;
 
 use super::state::Partition;
@@ -17,18 +17,22 @@ pub fn appended(partition: &mut Partition, node: i32, mark: &BatchMark) -> Optio
     if mark.base_offset < partition.cleaned && mark.last_offset == known.last_offset {
         return None;
     }
-    Some(Checker::LogMatching.observed_at(mark.base_offset, format!(
-        "Offset {} of leader epoch {} is one batch on broker-{} (last offset {}, {} bytes, CRC {:08x}) and another on broker-{node} (last offset {}, {} bytes, CRC {:08x}).",
+    Some(Observation::at(
+        Checker::LogMatching,
         mark.base_offset,
-        mark.epoch,
-        known.node,
-        known.last_offset,
-        known.size,
-        known.crc,
-        mark.last_offset,
-        mark.size,
-        mark.crc
-    )))
+        format!(
+            "Offset {} of leader epoch {} is one batch on broker-{} (last offset {}, {} bytes, CRC {:08x}) and another on broker-{node} (last offset {}, {} bytes, CRC {:08x}).",
+            mark.base_offset,
+            mark.epoch,
+            known.node,
+            known.last_offset,
+            known.size,
+            known.crc,
+            mark.last_offset,
+            mark.size,
+            mark.crc
+        ),
+    ))
 }
 
 #[cfg(test)]

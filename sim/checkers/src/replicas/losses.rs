@@ -7,9 +7,9 @@ use broker_core::event::TopicPartition;
 
 use super::Replicas;
 use super::state::Partition;
-use crate::checkers::evidence::clock::{Clock, Moment};
-use crate::checkers::evidence::copies::{Copies, CopyHistory, DiskFault, FaultKind, LostCopy, ReplicaFault};
-use crate::checkers::evidence::drops::{Dropped, Drops, Takeover};
+use crate::evidence::clock::{Clock, Moment};
+use crate::evidence::copies::{Copies, CopyHistory, DiskFault, FaultKind, LostCopy, ReplicaFault};
+use crate::evidence::drops::{Dropped, Drops, Takeover};
 
 /// The evidence of one partition.
 #[derive(Clone, Debug, Default)]

@@ -13,36 +13,37 @@
 //! scratch receives batches with fewer records, and no batches of some leader epochs, so neither batches nor
 //! epochs are compared in that range.
 
-pub(super) mod consistent_read;
-pub(super) mod contiguous_sequences;
-pub(super) mod eligible_isr;
+pub(crate) mod consistent_read;
+pub(crate) mod contiguous_sequences;
+pub(crate) mod eligible_isr;
 #[cfg(test)]
 pub mod fixtures;
-pub(super) mod leader_candidate_completeness;
-pub(super) mod leader_completeness;
-pub(super) mod leader_in_isr;
-pub(super) mod log_matching;
+pub(crate) mod leader_candidate_completeness;
+pub(crate) mod leader_completeness;
+pub(crate) mod leader_in_isr;
+pub(crate) mod log_matching;
 pub mod losses;
-pub(super) mod monotonic_epoch;
-pub(super) mod no_committed_record_lost;
+pub(crate) mod monotonic_epoch;
+pub(crate) mod no_committed_record_lost;
 pub mod replication_quorum_superset;
 mod restarts;
-pub(super) mod single_leader_per_epoch;
+pub(crate) mod single_leader_per_epoch;
 pub mod state;
-pub(super) mod strong_isr;
+pub mod storage;
+pub(crate) mod strong_isr;
 mod topics;
-pub(super) mod unclean_shutdown_leaves_isr;
-pub(super) mod valid_high_watermark;
+pub(crate) mod unclean_shutdown_leaves_isr;
+pub(crate) mod valid_high_watermark;
 
 use broker_core::coordinator::{GROUP_TOPIC, partition_for};
 use broker_core::event::{BatchMark, ChangeReason, Event, PartitionState, TopicPartition};
 use wire::sorted::SortedMap;
+use world::ProcEvent;
 
-use super::evidence::clock::Clock;
-use super::storage::OpenedLog;
-use super::storage::shutdowns::Shutdowns;
-use super::{Observation, Violation};
-use crate::world::ProcEvent;
+use crate::evidence::clock::Clock;
+use crate::replicas::storage::OpenedLog;
+use crate::replicas::storage::shutdowns::Shutdowns;
+use crate::{Observation, Violation};
 use eligible_isr::Ineligible;
 use replication_quorum_superset::LeaderIsr;
 use state::{Partition, Replica};

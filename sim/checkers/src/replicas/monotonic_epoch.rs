@@ -4,7 +4,7 @@
 //! Kip101.tla, Kip279.tla and Kip320.tla of hachikuji/kafka-specification assume "monotonically increasing
 //! leader epochs". Within a log, this is rule 2 of Kafka's `LeaderEpochFileCache`.
 
-use crate::checkers::{Checker, Observation};
+use crate::{Checker, Observation};
 use broker_core::event::{BatchMark, PartitionState};
 
 use super::state::Replica;
@@ -16,23 +16,24 @@ pub fn changed(before: &PartitionState, after: &PartitionState) -> Option<Observ
         return None;
     }
     if after.leader_epoch < before.leader_epoch {
-        return Some(Checker::MonotonicEpoch.observed(format!(
-            "The leader epoch went back from {} to {}.",
-            before.leader_epoch, after.leader_epoch
-        )));
+        return Some(Observation::new(
+            Checker::MonotonicEpoch,
+            format!("The leader epoch went back from {} to {}.", before.leader_epoch, after.leader_epoch),
+        ));
     }
     (after.partition_epoch <= before.partition_epoch).then(|| {
-        Checker::MonotonicEpoch.observed(format!(
-            "The partition epoch went from {} to {}.",
-            before.partition_epoch, after.partition_epoch
-        ))
+        Observation::new(
+            Checker::MonotonicEpoch,
+            format!("The partition epoch went from {} to {}.", before.partition_epoch, after.partition_epoch),
+        )
     })
 }
 
 /// Checks a batch before it is added to the replica.
 pub fn appended(replica: &Replica, node: i32, mark: &BatchMark) -> Option<Observation> {
     let (last, _) = replica.epochs.last().filter(|(last, _)| *last > mark.epoch)?;
-    Some(Checker::MonotonicEpoch.observed_at(
+    Some(Observation::at(
+        Checker::MonotonicEpoch,
         mark.base_offset,
         format!(
             "broker-{node} appended offset {} with leader epoch {} after records of epoch {last}.",

@@ -5,7 +5,7 @@
 //! runs whenever a log becomes shorter.
 
 use super::state::Partition;
-use crate::checkers::{Checker, Observation};
+use crate::{Checker, Observation};
 
 /// Checks a partition after a replica's log became shorter. `cause` describes the event.
 pub fn shortened(partition: &mut Partition, cause: &str) -> Option<Observation> {
@@ -25,7 +25,7 @@ pub fn shortened(partition: &mut Partition, cause: &str) -> Option<Observation> 
         "Records below offset {committed} were committed. After {cause}, no replica has them all: {}.",
         if ends.is_empty() { "there is no replica left".to_owned() } else { ends.join(", ") }
     );
-    Some(Checker::NoCommittedRecordLost.observed_at(partition.first_missing(longest), text))
+    Some(Observation::at(Checker::NoCommittedRecordLost, partition.first_missing(longest), text))
 }
 
 #[cfg(test)]

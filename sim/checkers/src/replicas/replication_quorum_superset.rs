@@ -6,7 +6,7 @@
 //! matches the controller's, and its second half only if the ISR has `min.insync.replicas` members. The check
 //! runs when the controller's or the leader's view changes.
 
-use crate::checkers::{Checker, Observation};
+use crate::{Checker, Observation};
 use broker_core::event::PartitionState;
 
 /// A leader's own view of its ISR.
@@ -38,19 +38,25 @@ pub fn compare(state: &PartitionState, leader: &LeaderIsr) -> Option<Observation
         return None;
     }
     if !leader.pending && leader.maximal.len() != leader.committed.len() {
-        return Some(Checker::ReplicationQuorumSuperset.observed(format!(
-            "broker-{} is not waiting for a change of the ISR {:?}, but it counts {:?} as in sync.",
-            state.leader, leader.committed, leader.maximal
-        )));
+        return Some(Observation::new(
+            Checker::ReplicationQuorumSuperset,
+            format!(
+                "broker-{} is not waiting for a change of the ISR {:?}, but it counts {:?} as in sync.",
+                state.leader, leader.committed, leader.maximal
+            ),
+        ));
     }
     if leader.committed.len() < leader.min_isr {
         return None;
     }
     let missing = candidates(state).find(|id| !leader.maximal.contains(id))?;
-    Some(Checker::ReplicationQuorumSuperset.observed(format!(
-        "The leader broker-{} would commit without broker-{missing}: it counts {:?} as in sync in leader epoch {}. The controller might elect broker-{missing}: its ISR is {:?}, its ELR {:?}.",
-        state.leader, leader.maximal, leader.leader_epoch, state.isr, state.elr
-    )))
+    Some(Observation::new(
+        Checker::ReplicationQuorumSuperset,
+        format!(
+            "The leader broker-{} would commit without broker-{missing}: it counts {:?} as in sync in leader epoch {}. The controller might elect broker-{missing}: its ISR is {:?}, its ELR {:?}.",
+            state.leader, leader.maximal, leader.leader_epoch, state.isr, state.elr
+        ),
+    ))
 }
 
 #[cfg(test)]

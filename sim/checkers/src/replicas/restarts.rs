@@ -7,9 +7,9 @@ use broker_core::event::TopicPartition;
 
 use super::state::{Partition, Replica, ShutdownKind};
 use super::{Replicas, leader_candidate_completeness, losses, no_committed_record_lost};
-use crate::checkers::evidence::copies::{DiskFault, FaultKind};
-use crate::checkers::storage::{OpenedLog, clean_mark, recovery, synced};
-use crate::checkers::{Detail, Subject};
+use crate::evidence::copies::{DiskFault, FaultKind};
+use crate::replicas::storage::{OpenedLog, clean_mark, recovery, synced};
+use crate::{Detail, Subject};
 
 impl Replicas {
     /// Records that a broker's process has ended, so it no longer leads any partition.

@@ -4,15 +4,15 @@
 //! each broker acts on the controller's record.
 
 use super::state::Partition;
-use crate::checkers::{Checker, Observation};
+use crate::{Checker, Observation};
 
 /// Checks a new leader and records its epoch.
 pub fn became_leader(partition: &mut Partition, node: i32, epoch: i32) -> Option<Observation> {
     let other = partition.leaders.insert(epoch, node).filter(|other| *other != node)?;
-    Some(
-        Checker::SingleLeaderPerEpoch
-            .observed(format!("Both broker-{other} and broker-{node} became leader in epoch {epoch}.")),
-    )
+    Some(Observation::new(
+        Checker::SingleLeaderPerEpoch,
+        format!("Both broker-{other} and broker-{node} became leader in epoch {epoch}."),
+    ))
 }
 
 #[cfg(test)]

@@ -4,12 +4,12 @@ use std::collections::VecDeque;
 
 use broker_core::event::{BatchMark, PartitionState};
 use wire::sorted::SortedMap;
+use world::SimTime;
 
 use super::contiguous_sequences::Producers;
 use super::losses::Evidence;
-use crate::checkers::evidence::clock::Moment;
-use crate::checkers::evidence::copies::DiskFault;
-use crate::world::SimTime;
+use crate::evidence::clock::Moment;
+use crate::evidence::copies::DiskFault;
 
 /// The way in which a broker's last process ended. A later variant can lose more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

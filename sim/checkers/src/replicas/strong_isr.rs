@@ -6,7 +6,7 @@
 
 use super::Nodes;
 use super::state::Partition;
-use crate::checkers::{Checker, Detail, Observation};
+use crate::{Checker, Detail, Observation};
 
 /// Checks a leader's new high watermark.
 pub fn advanced(
@@ -26,7 +26,7 @@ pub fn advanced(
     };
     let behind = state.isr.iter().find(lacks)?;
     let end = partition.replicas.get(behind).map_or(0, |r| r.log_end);
-    Some(Checker::StrongIsr.observed_at(end.min(high_watermark - 1), format!(
+    Some(Observation::at(Checker::StrongIsr, end.min(high_watermark - 1), format!(
         "The leader broker-{leader} moved its high watermark to {high_watermark}. broker-{behind} is in the ISR, but its log ends at {end}."
     )).with(Detail::Replica(*behind)))
 }

@@ -8,7 +8,7 @@
 
 use broker_core::event::PartitionState;
 
-use crate::checkers::{Checker, Observation};
+use crate::{Checker, Observation};
 
 /// Checks a partition after a broker registered following an unclean shutdown. `elr` is true if eligible
 /// leader replicas are enabled.
@@ -22,15 +22,19 @@ pub fn registered(broker: i32, state: &PartitionState, elr: bool) -> Option<Obse
     } else {
         return None;
     };
-    Some(Checker::UncleanShutdownLeavesIsr.observed(format!(
-        "broker-{broker} was registered again and is still {membership}. Its last process had died without a controlled shutdown."
-    )))
+    Some(Observation::new(
+        Checker::UncleanShutdownLeavesIsr,
+        format!(
+            "broker-{broker} was registered again and is still {membership}. Its last process had died without a controlled shutdown."
+        ),
+    ))
 }
 
 #[cfg(test)]
 mod tests {
+    use world::ProcEvent;
+
     use super::super::fixtures::*;
-    use crate::world::ProcEvent;
     use broker_core::event::Event;
 
     fn restart_after(exit: ProcEvent, elr: bool, left: Event) -> Vec<&'static str> {

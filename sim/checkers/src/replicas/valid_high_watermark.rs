@@ -4,17 +4,19 @@
 //! watermark may decrease, and so may a partition's after an election, because a new leader starts with the
 //! value that it had as a follower.
 
-use crate::checkers::{Checker, Observation};
+use crate::{Checker, Observation};
 
 /// Checks a broker that moved its high watermark from `before` to `to`.
 pub fn moved(node: i32, before: i64, to: i64, log_end: i64, as_leader: bool) -> Option<Observation> {
     if to > log_end {
-        return Some(Checker::ValidHighWatermark.observed(format!(
-            "The high watermark {to} of broker-{node} is beyond its log end offset {log_end}."
-        )));
+        return Some(Observation::new(
+            Checker::ValidHighWatermark,
+            format!("The high watermark {to} of broker-{node} is beyond its log end offset {log_end}."),
+        ));
     }
     (as_leader && to < before).then(|| {
-        Checker::ValidHighWatermark.observed_at(
+        Observation::at(
+            Checker::ValidHighWatermark,
             to,
             format!("The high watermark of the leader broker-{node} went back from {before} to {to}."),
         )

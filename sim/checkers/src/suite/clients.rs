@@ -8,9 +8,9 @@ use client::{ClientEvent, MessageId, Polled, SubmittedMessage, TopicPartition};
 
 use super::Checkers;
 use super::retries::first_message;
-use crate::checkers::evidence::resends::Reset;
-use crate::checkers::history::{FinalRead, Message, PartitionIndex};
-use crate::checkers::transactions::{Fate, Reader};
+use crate::evidence::resends::Reset;
+use crate::history::{FinalRead, Message, PartitionIndex};
+use crate::transactions::{Fate, Reader};
 
 /// The properties of a client process that the checkers need.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,17 +1,16 @@
 //! Converts anomalies of the client history and of transactions into violations with a description.
 
 use super::Checkers;
-use crate::checkers::history::{Anomaly, Message};
-use crate::checkers::transactions::TransactionAnomaly;
-use crate::checkers::{Checker, Detail, ExemptionKind, Violation};
+use crate::history::{Anomaly, Message};
+use crate::transactions::TransactionAnomaly;
+use crate::{Checker, Detail, ExemptionKind, Observation, Violation};
 
 /// Describes a transaction that will never end.
 pub(super) fn hanging((topic, partition): &(String, i32), producer: i64, since: i64) -> Violation {
     let text = format!(
         "A transaction of producer {producer} has been open in {topic}-{partition} since offset {since}. No coordinator will end it, so consumers that read only committed records wait for ever."
     );
-    Checker::HangingTransaction
-        .observed_at(since, text)
+    Observation::at(Checker::HangingTransaction, since, text)
         .with(Detail::OpenTransaction(producer))
         .on_partition(topic, *partition)
 }
@@ -49,7 +48,7 @@ impl Checkers {
             "Transaction {number} of {transactional_id} {predicate} offset {offset} of {topic}-{partition}."
         );
         let detail = Detail::Transaction(Box::new(outcome.clone()));
-        let violation = checker.observed_at(*offset, text).with(detail).on_partition(&topic, partition);
+        let violation = Observation::at(*checker, *offset, text).with(detail).on_partition(&topic, partition);
         if *uncommitted { violation.allowed_by(ExemptionKind::ReadsUncommitted) } else { violation }
     }
 
@@ -96,8 +95,11 @@ impl Checkers {
             }
         };
         // With `acks=0`, no offset is known.
-        let observation =
-            if *offset < 0 { checker.observed(text) } else { checker.observed_at(*offset, text) };
+        let observation = if *offset < 0 {
+            Observation::new(checker, text)
+        } else {
+            Observation::at(checker, *offset, text)
+        };
         let detail = match anomaly {
             Anomaly::InconsistentOffset { first, second, .. } => Detail::TwoMessages(*first, *second),
             Anomaly::LostWrite { message, .. }

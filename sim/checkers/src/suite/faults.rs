@@ -1,11 +1,11 @@
 //! Collects the evidence that faults and elections provide.
 
 use broker_core::event::{PartitionState, TopicPartition};
+use world::{ProcEvent, SimTime};
 
 use super::Checkers;
-use crate::checkers::evidence::copies::{DiskFault, Election, FaultKind};
-use crate::checkers::replicas::was_unclean;
-use crate::world::{ProcEvent, SimTime};
+use crate::evidence::copies::{DiskFault, Election, FaultKind};
+use crate::replicas::was_unclean;
 
 const METADATA_TOPIC: &str = "__cluster_metadata";
 

@@ -1,9 +1,9 @@
-//! Tells the checkers of a cluster what mirrors have written to it. [`crate::checkers::mirror`] checks those records.
+//! Tells the checkers of a cluster what mirrors have written to it. [`crate::mirror`] checks those records.
 
 use wire::TopicPartition;
 
 use super::Checkers;
-use crate::checkers::history::PartitionIndex;
+use crate::history::PartitionIndex;
 
 impl Checkers {
     /// Records that a mirror writes to a topic in transactions, of which some may be aborted.

@@ -2,7 +2,7 @@
 //! guarantee.
 //!
 //! Nodes and clients are identified here by id or index (`ClientInfo`). Their names in the scenario, the
-//! statistics and the timeline belong to the observer (`sim/src/runner/observer/`).
+//! statistics and the timeline belong to the observer (`sim/src/observer/`).
 
 mod clients;
 mod describe;
@@ -16,28 +16,28 @@ mod retries;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use scenario::{ClientKind, Scenario};
 use wire::sorted::{SortedMap, SortedSet};
+use world::SimTime;
 
-use super::evidence::Exemption;
-use super::evidence::deletions::Deletions;
-use super::evidence::min_isr_changes::MinIsrChanges;
-use super::evidence::out_of_isr::OutOfIsrIntervals;
-use super::evidence::readded::ReaddedReplicas;
-use super::evidence::real_nodes::RealNodeEvidence;
-use super::evidence::resends::Resends;
-use super::evidence::settings::Settings;
-use super::evidence::topology::Topology;
-use super::evidence::voters::Voters;
-use super::groups::Groups;
-use super::history::{Bits, FinalRead, History, Message, PartitionIndex};
-use super::incarnations::Incarnations;
-use super::positions::Positions;
-use super::quorum::Quorum;
-use super::replicas::Replicas;
-use super::transactions::{OpenTransactions, Transactions};
-use super::{Checker, ExemptionKind, Violation};
-use crate::scenario::{ClientKind, Scenario};
-use crate::world::SimTime;
+use crate::evidence::Exemption;
+use crate::evidence::deletions::Deletions;
+use crate::evidence::min_isr_changes::MinIsrChanges;
+use crate::evidence::out_of_isr::OutOfIsrIntervals;
+use crate::evidence::readded::ReaddedReplicas;
+use crate::evidence::real_nodes::RealNodeEvidence;
+use crate::evidence::resends::Resends;
+use crate::evidence::settings::Settings;
+use crate::evidence::topology::Topology;
+use crate::evidence::voters::Voters;
+use crate::groups::Groups;
+use crate::history::{Bits, FinalRead, History, Message, PartitionIndex};
+use crate::incarnations::Incarnations;
+use crate::positions::Positions;
+use crate::quorum::Quorum;
+use crate::replicas::Replicas;
+use crate::transactions::{OpenTransactions, Transactions};
+use crate::{Checker, ExemptionKind, Observation, Violation};
 pub use clients::ClientInfo;
 pub use exemptions::mirror::{RouteEnd, RouteEvidence};
 pub use nodes::Nodes;
@@ -242,8 +242,8 @@ impl Checkers {
 
     /// Records that a node has served a request without permission.
     pub fn on_unauthorized(&mut self, at: SimTime, node: i32, text: &str) {
-        let observation = super::Checker::AuthorizedAccess.observed(text.to_owned());
-        self.add_violation(at, observation.on(super::Subject::Node(node)));
+        let observation = Observation::new(crate::Checker::AuthorizedAccess, text.to_owned());
+        self.add_violation(at, observation.on(crate::Subject::Node(node)));
     }
 
     fn add_violation(&mut self, at: SimTime, violation: Violation) {

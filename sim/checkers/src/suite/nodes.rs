@@ -6,14 +6,14 @@ use broker_core::event::{Event, PartitionState, TopicPartition};
 use broker_core::metadata::MetadataImage;
 use broker_core::node::Node;
 use wire::sorted::SortedMap;
+use world::{ProcId, World};
 
 use super::Checkers;
-use crate::checkers::evidence::Exemption;
-use crate::checkers::evidence::min_isr_changes::MIN_ISR;
-use crate::checkers::quorum::flushed_before_counted::Voter;
-use crate::checkers::replicas::replication_quorum_superset::LeaderIsr;
-use crate::checkers::{Checker, ExemptionKind, Subject, Violation};
-use crate::world::{ProcId, World};
+use crate::evidence::Exemption;
+use crate::evidence::min_isr_changes::MIN_ISR;
+use crate::quorum::flushed_before_counted::Voter;
+use crate::replicas::replication_quorum_superset::LeaderIsr;
+use crate::{Checker, ExemptionKind, Subject, Violation};
 
 /// A view of the scenario's nodes, by id.
 #[derive(Clone, Copy)]

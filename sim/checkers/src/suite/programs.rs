@@ -3,16 +3,16 @@
 
 use std::collections::BTreeSet;
 
+use scenario::{ClientKind, Scenario};
 use wire::TopicPartition;
 use wire::sans_io::Nanos;
+use world::SimTime;
 
 use super::{Checkers, Finding};
-use crate::checkers::evidence::Exemption;
-use crate::checkers::history::{FinalRead, Message};
-use crate::checkers::program::{ClusterEvidence, ProgramFinding, Write};
-use crate::checkers::{Detail, ExemptionKind, Subject};
-use crate::scenario::{ClientKind, Scenario};
-use crate::world::SimTime;
+use crate::evidence::Exemption;
+use crate::history::{FinalRead, Message};
+use crate::program::{ClusterEvidence, ProgramFinding, Write};
+use crate::{Detail, ExemptionKind, Subject};
 
 impl Checkers {
     /// Records a batch that a program has sent.
@@ -86,7 +86,7 @@ impl ClusterEvidence for FinalEvidence<'_> {
     }
 
     fn has_simulated_writer(&self, topic: &str) -> bool {
-        let is_hostile = |client: &crate::scenario::Client| matches!(client.kind, ClientKind::Hostile { .. });
+        let is_hostile = |client: &scenario::Client| matches!(client.kind, ClientKind::Hostile { .. });
         self.checkers.has_simulated_writer(topic) || self.scenario.clients.iter().any(is_hostile)
     }
 
@@ -112,7 +112,7 @@ impl ClusterEvidence for FinalEvidence<'_> {
     }
 
     fn sees_all_commits(&self, group: &str) -> bool {
-        let is_hostile = |client: &crate::scenario::Client| matches!(client.kind, ClientKind::Hostile { .. });
+        let is_hostile = |client: &scenario::Client| matches!(client.kind, ClientKind::Hostile { .. });
         self.checkers.real_nodes.is_none()
             && self.checkers.groups.is_left_to_programs(group)
             && !self.scenario.clients.iter().any(is_hostile)

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use client::{ClientEvent, ResetReason, SubmittedMessage, TopicPartition};
 
 use super::{Checkers, ClientInfo};
-use crate::checkers::evidence::Exemption;
-use crate::checkers::evidence::resends::{Reset, Unrecognized};
-use crate::checkers::history::Message;
-use crate::checkers::{Detail, ExemptionKind, Subject, Violation};
+use crate::evidence::Exemption;
+use crate::evidence::resends::{Reset, Unrecognized};
+use crate::history::Message;
+use crate::{Detail, ExemptionKind, Subject, Violation};
 
 /// Returns the first message of a batch.
 pub(super) fn first_message(producer: u32, records: &[SubmittedMessage]) -> Message {

@@ -4,21 +4,21 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use broker_core::event::{BatchMark, Event};
+use checkers::Subject;
+use checkers::history::Message as Known;
 use client::{ClientEvent, Polled, TopicPartition};
 use reports::{Tone, VerbKind};
+use scenario::{ClusterId, Scenario};
 use wire::sorted::{SortedMap, SortedSet};
+use world::{SimEvent, SimEventKind, World};
 
 use super::fact::{Fact, FactKind};
 use super::messages::Messages;
 use super::{Fate, Film};
-use crate::checkers::Subject;
-use crate::checkers::history::Message as Known;
-use crate::scenario::{ClusterId, Scenario};
-use crate::world::{SimEvent, SimEventKind, World};
 
 /// An event with the identity of its process.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ProcessEvent<'a> {
+pub struct ProcessEvent<'a> {
     pub sim_event: &'a SimEvent,
     pub proc: u32,
     /// The node id, if the process is a node.
@@ -31,7 +31,7 @@ pub(crate) struct ProcessEvent<'a> {
 
 /// A film under construction.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct FilmBuilder {
+pub struct FilmBuilder {
     /// True if the contents of frames are kept.
     pub keeps_bytes: bool,
     /// True for an interactive session, whose clones are filmed too, and whose film has no frames.
@@ -299,7 +299,7 @@ impl FilmBuilder {
     }
 
     /// Records the timeline line with the index `line`.
-    pub fn line(&mut self, at: crate::world::SimTime, tone: Tone, line: usize) {
+    pub fn line(&mut self, at: world::SimTime, tone: Tone, line: usize) {
         let (proc, frame, event) = self.current_event;
         let kind = match tone {
             Tone::Step => FactKind::Step { verb: self.verb.take().unwrap_or(VerbKind::Expect) },
@@ -325,7 +325,7 @@ impl FilmBuilder {
     }
 
     /// Records that the timeline entry with index `line` reports a violation.
-    pub fn violation(&mut self, at: crate::world::SimTime, line: usize) {
+    pub fn violation(&mut self, at: world::SimTime, line: usize) {
         self.film.facts.push(Fact {
             line: Some(line),
             cluster: Some(self.selected),
@@ -344,7 +344,7 @@ impl FilmBuilder {
     }
 
     /// Marks the start of step 0. Of the earlier facts, only those that describe the current state are kept.
-    pub fn set_origin(&mut self, origin: crate::world::SimTime) {
+    pub fn set_origin(&mut self, origin: world::SimTime) {
         self.film.origin = origin;
         let mut known = SortedSet::new();
         let facts = std::mem::take(&mut self.film.facts);
@@ -382,7 +382,7 @@ impl FilmBuilder {
     /// Derives the facts and causes that need the whole recording.
     pub(super) fn complete<'a>(
         self,
-        end: crate::world::SimTime,
+        end: world::SimTime,
         subjects: impl Iterator<Item = (ClusterId, &'a Subject)>,
     ) -> Film {
         let index = |(cluster, subject): (ClusterId, &Subject)| match subject {

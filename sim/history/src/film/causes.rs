@@ -9,12 +9,12 @@ use std::sync::Arc;
 
 use broker_core::event::{ChangeReason, FenceReason, PartitionState, SESSION_EXPIRED};
 use reports::VerbKind;
+use scenario::ClusterId;
 use wire::sorted::SortedMap;
+use world::{ProcEvent, SimTime};
 
 use super::Film;
 use super::fact::{Fact, FactKind};
-use crate::scenario::ClusterId;
-use crate::world::{ProcEvent, SimTime};
 
 /// A category whose latest fact is remembered.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

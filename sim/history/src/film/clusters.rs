@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use scenario::ClusterId;
+
 use super::Film;
 use super::fact::FactKind;
-use crate::scenario::ClusterId;
 
 impl Film {
     /// Prefixes all topics and groups with their cluster, as reports do. Node ids stay those of their own cluster.

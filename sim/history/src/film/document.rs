@@ -2,14 +2,14 @@
 
 use reports::outage::OutageReport;
 use reports::{RunReport, Tone};
+use scenario::program::Sink;
+use scenario::{Client, ClientKind, Cluster, ClusterId, NodeDef, Scenario, Step, Target, Verb};
+use world::SimTime;
 
 use super::fact::Fact;
 use super::format;
 use super::table::{Table, column};
 use super::{Fate, Film, Message};
-use crate::scenario::program::Sink;
-use crate::scenario::{Client, ClientKind, Cluster, ClusterId, NodeDef, Scenario, Step, Target, Verb};
-use crate::world::SimTime;
 
 /// The format version. Incremented when a reader of earlier films would misread a new one.
 pub const FORMAT: u64 = 1;
@@ -29,16 +29,11 @@ pub struct FilmMetadata<'a> {
 }
 
 impl Film {
-    /// Writes the film: one JSON object on one line.
-    pub fn to_json(&self, metadata: &FilmMetadata<'_>) -> String {
-        let document = self.to_json_without_story(metadata);
-        super::story::add_to(document).expect("a film that this build has written can be read")
-    }
-
-    pub(super) fn to_json_without_story(&self, metadata: &FilmMetadata<'_>) -> String {
-        let text = crate::secrets::hide(metadata.text);
+    /// Writes the film as one JSON object on one line. `story::film_to_json` writes the whole document.
+    pub fn to_json_without_story(&self, metadata: &FilmMetadata<'_>) -> String {
+        let text = scenario::secrets::hide(metadata.text);
         let set: Vec<String> =
-            metadata.set.iter().map(|change| crate::secrets::hide(change).into_owned()).collect();
+            metadata.set.iter().map(|change| scenario::secrets::hide(change).into_owned()).collect();
         let mut out =
             serde_json::to_string(&self.header(&FilmMetadata { text: &text, set: &set, ..*metadata }))
                 .expect("all keys of the head are strings or integers");
@@ -213,7 +208,7 @@ impl Film {
     }
 
     fn write_frames(&self, out: &mut String) {
-        let mut write = |name, value_of: &dyn Fn(usize, &crate::world::CapturedFrame) -> i64| {
+        let mut write = |name, value_of: &dyn Fn(usize, &world::CapturedFrame) -> i64| {
             out.push(if name == "sent" { '{' } else { ',' });
             column(name, self.frames.iter().enumerate().map(|(index, frame)| value_of(index, frame)), out);
         };

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use broker_core::event::{ChangeReason, Event, FenceReason, PartitionState};
 use client::TopicPartition;
 use reports::VerbKind;
+use scenario::ClusterId;
+use world::{ProcEvent, SimTime};
 
 use super::format::{FactFields, Member};
-use crate::scenario::ClusterId;
-use crate::world::{ProcEvent, SimTime};
 
 /// An event in a film.
 #[derive(Clone, Debug, PartialEq)]

@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 
 use client::MessageId;
+use scenario::Scenario;
 
 use super::Film;
-use crate::scenario::Scenario;
 
 /// Computes the key of any message of a film.
 pub(super) struct Keys<'a> {

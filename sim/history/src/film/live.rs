@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use checkers::Subject;
+use checkers::program::{Operations, Outcome};
 use reports::{Tone, VerbKind};
+use scenario::{BROKER_PORT, ClusterId};
 use wire::sans_io::ConnId;
 use wire::{Reader, Rope};
+use world::{CapturedFrame, ProgramEvent, SimEvent, SimEventKind, SimTime};
 
 use super::{Fate, Film, FilmBuilder, Message, ProcessEvent};
-use crate::checkers::Subject;
-use crate::checkers::program::{Operations, Outcome};
-use crate::scenario::{BROKER_PORT, ClusterId};
-use crate::world::{CapturedFrame, ProgramEvent, SimEvent, SimEventKind, SimTime};
 
 /// A film under construction. Its calls must be in the order of their times.
 #[derive(Debug)]

@@ -6,8 +6,7 @@
 //! - Without a film, the cost is one branch per event.
 //! - Nothing is sampled. High-volume data (frames, appends, messages, …) is kept in numeric [`table`]s.
 //!   Everything else is a [`fact`], and [`causes`] links each fact to its cause.
-//! - [`story`] derives the sentences about the run, and stores them in the film.
-//! - [`document`] writes the film as JSON. `docs/film.md` describes the format.
+//! - [`document`] writes the film as JSON, to which the crate `story` adds its sentences. `docs/film.md` describes the format.
 
 mod builder;
 pub mod causes;
@@ -21,15 +20,15 @@ mod live;
 mod messages;
 mod progress;
 mod stalls;
-pub mod story;
 pub mod table;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::scenario::ClusterId;
-use crate::world::{CapturedFrame, SimTime};
-pub(crate) use builder::{FilmBuilder, ProcessEvent};
+use scenario::ClusterId;
+use world::{CapturedFrame, SimTime};
+
+pub use builder::{FilmBuilder, ProcessEvent};
 use client::{MessageId, TopicPartition};
 pub use details::Details;
 use fact::Fact;
@@ -41,7 +40,7 @@ use wire::Rope;
 
 /// Records a run if filming is enabled.
 #[derive(Debug, Default)]
-pub(crate) struct Recorder(Option<Box<FilmBuilder>>);
+pub struct Recorder(Option<Box<FilmBuilder>>);
 
 /// A run is cloned to look ahead or to evaluate it as if it ended now. The clone is hypothetical, so it is
 /// not filmed. The clones of a session are the exception: it can go back to them.

@@ -3,9 +3,9 @@
 use broker_core::event::Event;
 use client::Polled;
 use wire::sorted::SortedSet;
+use world::SimTime;
 
 use super::table::Table;
-use crate::world::SimTime;
 
 /// The tables from which the state of transactions and the progress of slow consumers follow.
 #[derive(Clone, Debug, Default)]

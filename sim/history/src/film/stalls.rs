@@ -1,8 +1,9 @@
 //! Finds producer stalls: periods of a second or more without a response while messages were in flight.
 
+use world::SimTime;
+
 use super::fact::{Fact, FactKind};
 use super::{Fate, Film, Message};
-use crate::world::SimTime;
 
 /// Minimum duration of a stall, in nanoseconds. Shorter pauses are normal.
 const MIN_STALL_NANOS: u64 = 1_000_000_000;

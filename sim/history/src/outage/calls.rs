@@ -4,10 +4,10 @@
 
 use client::Process;
 use reports::OutageKind;
+use world::{ProcId, SimTime};
 
 use super::cause::{Chain, Diagnosis};
 use super::interval::{Interval, Pace};
-use crate::world::{ProcId, SimTime};
 
 #[derive(Clone, Default)]
 pub(super) struct BlockingCall {

@@ -9,14 +9,14 @@ use broker_core::event::{ChangeReason, Event};
 use client::event::TransactionEnd;
 use client::{ClientEvent, TopicPartition};
 use reports::VerbKind;
+use scenario::{ClusterId, Step, Verb};
 use wire::ApiKey;
 use wire::sans_io::Nanos;
 use wire::sorted::SortedMap;
+use world::{FaultKind, ProcEvent, ProcId, SimEventKind, SimTime, World};
 
 use super::cause::Chain;
 use super::interval::is_vague;
-use crate::scenario::{ClusterId, Step, Verb};
-use crate::world::{FaultKind, ProcEvent, ProcId, SimEventKind, SimTime, World};
 
 /// The number of link faults from which old ones are forgotten, and the number of denials that are kept.
 const MAX_LINK_FAULTS: usize = 128;
@@ -31,7 +31,7 @@ const EVENTFUL: Nanos = Nanos::from_secs(2);
 pub(super) type StepId = usize;
 
 #[derive(Clone, Default)]
-pub(crate) struct History {
+pub struct History {
     /// The steps that changed something.
     pub(super) steps: Vec<StepRecord>,
     /// Indexed by process id.
@@ -206,7 +206,7 @@ impl Work {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum LinkFaultKind {
+pub enum LinkFaultKind {
     Cut,
     Reset,
     Changed,

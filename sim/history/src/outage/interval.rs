@@ -3,10 +3,10 @@
 use client::TopicPartition;
 use reports::{OutageCause, OutageKind, OutagePhase, OutageReport};
 use wire::sans_io::Nanos;
+use world::SimTime;
 
 use super::MIN_OUTAGE;
 use super::cause::{Backlog, Chain};
-use crate::world::SimTime;
 
 /// Limits for runs of any length. Beyond them, the shortest phase or outage is dropped.
 const MAX_PHASES: usize = 16;

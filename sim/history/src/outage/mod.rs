@@ -4,15 +4,13 @@
 //! oldest unread record of each consumer. That is all that a run without outages pays. While a client is overdue, the
 //! module `cause` asks the client and the nodes what they wait for, and follows the answers to a step or a setting.
 //! The module `history` keeps the few past events that this needs. Nothing here changes the world.
-//!
-//! [`try_remedies`] runs the same seed again with changes that should shorten the worst outages.
 
 mod calls;
 mod cause;
 mod history;
 mod interval;
 mod readers;
-mod remedy;
+mod view;
 mod writers;
 
 use std::sync::Arc;
@@ -20,18 +18,18 @@ use std::sync::Arc;
 use client::ClientEvent;
 use client::event::TransactionEnd;
 use reports::{OutageKind, OutageReport};
+use scenario::{ClientKind, ClusterId};
 use wire::sans_io::Nanos;
+use world::{ProcEvent, ProcId, ProcState, SimEventKind, SimTime, World};
 
-use crate::runner::ScenarioRunner;
-use crate::scenario::{ClientKind, ClusterId};
-use crate::world::{ProcEvent, ProcId, ProcState, SimEventKind, SimTime, World};
 use calls::BlockingCall;
 use cause::Diagnosis;
 use history::Failure;
-pub(crate) use history::{History, LinkFaultKind};
+pub use history::{History, LinkFaultKind};
 use interval::{Interval, Log};
 use readers::Readers;
-pub use remedy::try_remedies;
+pub use view::RunView;
+use view::Sources;
 use writers::Writer;
 
 /// The shortest wait that is an outage.
@@ -43,7 +41,7 @@ const MANY_CLIENTS: usize = 16;
 /// The outages of a run so far.
 #[derive(Clone, Default)]
 pub struct Outages {
-    pub(crate) history: History,
+    pub history: History,
     /// `None` while no client runs.
     next_sample: Option<SimTime>,
     /// True while an outage is open, so that acknowledgements and polls matter.
@@ -77,7 +75,7 @@ struct Watched {
 impl Outages {
     /// Returns true if a client's event can matter. Most are batches and polls of a healthy run, and do not.
     #[inline(always)]
-    pub(crate) fn wants(&self, event: &ClientEvent) -> bool {
+    pub fn wants(&self, event: &ClientEvent) -> bool {
         match event {
             ClientEvent::BatchSent { .. } => false,
             ClientEvent::MessagesMade { .. } | ClientEvent::BatchAcked { .. } => self.is_alert,
@@ -87,7 +85,7 @@ impl Outages {
     }
 
     #[inline(never)]
-    pub(crate) fn on_client_event(&mut self, at: SimTime, proc: ProcId, event: &ClientEvent) {
+    pub fn on_client_event(&mut self, at: SimTime, proc: ProcId, event: &ClientEvent) {
         let Detector { clients, readers, .. } = &mut self.detector;
         let Ok(index) = clients.binary_search_by_key(&proc, |client| client.proc) else { return };
         let client = &mut clients[index];
@@ -122,26 +120,20 @@ impl Outages {
     }
 
     /// Handles an event of a node, or one in the lifecycle of a process.
-    pub(crate) fn on_event(&mut self, at: SimTime, proc: ProcId, cluster: ClusterId, kind: &SimEventKind) {
+    pub fn on_event(&mut self, at: SimTime, proc: ProcId, cluster: ClusterId, kind: &SimEventKind) {
         if self.history.on_event(at, proc, cluster, kind) {
             self.next_sample = Some(at);
         }
     }
 
     /// Handles the end of a task of a mirror, whose process goes on without it.
-    pub(crate) fn on_task_failure(
-        &mut self,
-        at: SimTime,
-        proc: ProcId,
-        error: &'static str,
-        message: String,
-    ) {
+    pub fn on_task_failure(&mut self, at: SimTime, proc: ProcId, error: &'static str, message: String) {
         self.history.add_failure(proc, Failure { at, error: Some(error), message, causes: None });
         self.next_sample = Some(at);
     }
 
     /// Handles an event in the lifecycle of a client or a command.
-    pub(crate) fn on_lifecycle(
+    pub fn on_lifecycle(
         &mut self,
         at: SimTime,
         (proc, name, cluster): (ProcId, &Arc<str>, ClusterId),
@@ -233,30 +225,31 @@ impl Detector {
         }
     }
 
-    fn sample(&mut self, runner: &ScenarioRunner, world: &World) {
+    fn sample(&mut self, sources: Sources<'_>) {
+        let world = sources.world;
         let pace = interval::Pace {
             is_relaxed: self.clients.len() > MANY_CLIENTS,
-            may_open: !runner.observer.outages.history.is_finishing(),
+            may_open: !sources.history.is_finishing(),
         };
         for client in &mut self.clients {
             let process = world.client(client.proc);
             if client.reader.is_none() && process.is_some_and(|process| process.consumer().is_some()) {
-                client.reader = self.readers.add(&Diagnosis::new(runner, world, client.cluster), client.proc);
+                client.reader = self.readers.add(&Diagnosis::new(sources, client.cluster), client.proc);
             }
             if client.call.is_overdue(process, world.now()) {
-                client.call.sample(&Diagnosis::new(runner, world, client.cluster), client.proc, pace);
+                client.call.sample(&Diagnosis::new(sources, client.cluster), client.proc, pace);
             }
             let producer = process.and_then(client::Process::producer);
             if client.writer.is_quiet(producer, world.now()) && client.commits.is_none() {
                 continue;
             }
-            let diagnosis = Diagnosis::new(runner, world, client.cluster);
+            let diagnosis = Diagnosis::new(sources, client.cluster);
             if let Some((interval, ended)) = client.writer.sample(&diagnosis, client.proc, producer, pace) {
                 self.log.add(interval.finish(&client.subject(&self.readers), ended));
             }
             client.sample_commits(&diagnosis, pace);
         }
-        self.readers.sample(runner, world, pace, &mut self.log);
+        self.readers.sample(sources, pace, &mut self.log);
         // Commands come and go by the hundred.
         self.clients.retain(|client| {
             let is_alive = world.state(client.proc) != ProcState::Down;
@@ -265,38 +258,32 @@ impl Detector {
     }
 }
 
-impl ScenarioRunner {
+impl Outages {
     #[inline]
-    pub(crate) fn sample_outages_if_due(&mut self, world: &World) {
-        if self.observer.outages.next_sample.is_some_and(|at| at <= world.now()) {
-            self.sample_outages(world);
-        }
+    pub fn sample_is_due(&self, now: SimTime) -> bool {
+        self.next_sample.is_some_and(|at| at <= now)
     }
 
     /// Opens and closes outages, and looks up the causes of those that are open.
-    #[inline(never)]
-    fn sample_outages(&mut self, world: &World) {
-        let mut detector = std::mem::take(&mut self.observer.outages.detector);
-        for proc in self.observer.outages.history.take_new_failures() {
-            self.diagnose_failure(world, proc, &mut detector);
+    pub fn sample(&mut self, run: &dyn RunView, world: &World) {
+        for proc in self.history.take_new_failures() {
+            self.diagnose_failure(run, world, proc);
         }
-        detector.sample(self, world);
-        let outages = &mut self.observer.outages;
+        let detector = &mut self.detector;
+        detector.sample(Sources { run, world, history: &self.history });
         for client in &detector.clients {
             if let Some(cause) = client.call.cause() {
-                outages.history.set_blocked(client.proc, world.now(), cause.clone());
+                self.history.set_blocked(client.proc, world.now(), cause.clone());
             }
         }
-        outages.is_alert = detector.readers.has_open() || detector.clients.iter().any(|c| c.writer.is_open());
-        outages.next_sample = (!detector.clients.is_empty()).then(|| world.now() + SAMPLE_INTERVAL);
-        outages.detector = detector;
+        self.is_alert = detector.readers.has_open() || detector.clients.iter().any(|c| c.writer.is_open());
+        self.next_sample = (!detector.clients.is_empty()).then(|| world.now() + SAMPLE_INTERVAL);
     }
 
     /// Finds the causes of a process's failure while they still hold.
-    fn diagnose_failure(&mut self, world: &World, proc: ProcId, detector: &mut Detector) {
-        let observer = &self.observer;
-        let diagnosis = Diagnosis::new(self, world, observer.cluster_of(proc));
-        let Some(failure) = observer.outages.history.process(proc).failure.clone() else { return };
+    fn diagnose_failure(&mut self, run: &dyn RunView, world: &World, proc: ProcId) {
+        let diagnosis = Diagnosis::new(Sources { run, world, history: &self.history }, run.cluster_of(proc));
+        let Some(failure) = self.history.process(proc).failure.clone() else { return };
         let chain = diagnosis.failure(proc, &failure);
         let is_workload = diagnosis.client_of(proc).is_some_and(|client| {
             matches!(
@@ -307,13 +294,13 @@ impl ScenarioRunner {
                     | ClientKind::Mirror(_)
             )
         });
-        let watched = detector.clients.iter_mut().find(|client| client.proc == proc);
-        if let Some(client) = watched.filter(|_| is_workload && !observer.outages.history.is_finishing()) {
+        let watched = self.detector.clients.iter_mut().find(|client| client.proc == proc);
+        if let Some(client) = watched.filter(|_| is_workload && !self.history.is_finishing()) {
             let mut crash = Interval::new(OutageKind::Crashed, failure.at);
             crash.error = failure.error;
             crash.add_cause(failure.at, chain.clone());
             client.crash.get_or_insert(Box::new(crash));
         }
-        self.observer.outages.history.set_failure_causes(proc, chain);
+        self.history.set_failure_causes(proc, chain);
     }
 }

@@ -10,14 +10,14 @@ use std::sync::Arc;
 use client::consumer::Consumer;
 use client::{ClientEvent, Polled, ResetReason, TopicPartition};
 use reports::{OutageKind, OutageReport};
+use scenario::{ClientKind, ClusterId};
 use wire::sans_io::Nanos;
+use world::{ProcId, SimTime};
 
 use super::MIN_OUTAGE;
 use super::cause::{Backlog, Chain, Diagnosis, LostPosition, Unread};
 use super::interval::{Interval, Log, Pace, Subject};
-use crate::runner::ScenarioRunner;
-use crate::scenario::{ClientKind, ClusterId};
-use crate::world::{ProcId, SimTime, World};
+use super::view::Sources;
 
 /// The pause between scans, unless there are few partitions and something is happening.
 const SCAN_INTERVAL: Nanos = Nanos::from_millis(990);
@@ -174,16 +174,16 @@ impl Readers {
         !reader.resets.is_empty()
     }
 
-    pub fn sample(&mut self, runner: &ScenarioRunner, world: &World, pace: Pace, log: &mut Log) {
-        let now = world.now();
+    pub fn sample(&mut self, sources: Sources<'_>, pace: Pace, log: &mut Log) {
+        let now = sources.world.now();
         for reader in self.readers.iter_mut().filter(|reader| !reader.resets.is_empty()) {
-            log.add(reader.take_resets(&Diagnosis::new(runner, world, reader.cluster)));
+            log.add(reader.take_resets(&Diagnosis::new(sources, reader.cluster)));
         }
         for reader in self.readers.iter_mut().filter(|reader| !reader.first_positions.is_empty()) {
-            log.add(reader.take_first_positions(&Diagnosis::new(runner, world, reader.cluster)));
+            log.add(reader.take_first_positions(&Diagnosis::new(sources, reader.cluster)));
         }
         let is_small = self.logs.0.iter().map(|(_, ends)| ends.len()).sum::<usize>() <= FEW_PARTITIONS;
-        let is_eventful = self.has_open() || runner.observer.outages.history.is_eventful(now);
+        let is_eventful = self.has_open() || sources.history.is_eventful(now);
         if self.readers.is_empty()
             || (now.since(self.last_scan) < SCAN_INTERVAL && !(is_small && is_eventful))
         {
@@ -191,11 +191,11 @@ impl Readers {
         }
         self.last_scan = now;
         for reader in &mut self.readers {
-            reader.read_positions(&Diagnosis::new(runner, world, reader.cluster), &mut self.logs);
+            reader.read_positions(&Diagnosis::new(sources, reader.cluster), &mut self.logs);
         }
-        self.logs.update(runner, world);
+        self.logs.update(sources);
         for reader in &mut self.readers {
-            reader.scan(&Diagnosis::new(runner, world, reader.cluster), &self.logs, pace, log);
+            reader.scan(&Diagnosis::new(sources, reader.cluster), &self.logs, pace, log);
         }
     }
 
@@ -216,10 +216,10 @@ impl Logs {
         self.0.binary_search_by(|((id, name), _)| (*id, &**name).cmp(&(cluster, topic)))
     }
 
-    fn update(&mut self, runner: &ScenarioRunner, world: &World) {
-        for cluster in runner.observer.cluster_ids() {
-            let nodes = runner.observer.state_of(cluster).nodes.values();
-            for replicas in nodes.filter_map(|proc| world.node(*proc)?.replicas()) {
+    fn update(&mut self, sources: Sources<'_>) {
+        for cluster in (0..sources.run.cluster_count()).map(ClusterId) {
+            let nodes = sources.run.state_of(cluster).nodes.values();
+            for replicas in nodes.filter_map(|proc| sources.world.node(*proc)?.replicas()) {
                 let mut recent: Option<(&Arc<str>, Option<usize>)> = None;
                 for (topic, partition, end) in replicas.led_log_ends() {
                     let index = match recent {

@@ -4,11 +4,11 @@ use client::producer::Producer;
 use client::{ClientEvent, SubmittedMessage, TopicPartition};
 use reports::{OutageKind, OutageReport};
 use wire::sans_io::Nanos;
+use world::{ProcId, SimTime};
 
 use super::cause::Diagnosis;
 use super::interval::{Interval, Pace, Subject, is_vague};
 use super::{MIN_OUTAGE, SAMPLE_INTERVAL};
-use crate::world::{ProcId, SimTime};
 
 /// The age at which a batch opens an outage, so that no wait of [`MIN_OUTAGE`] falls between two samples.
 const OVERDUE: Nanos = Nanos(MIN_OUTAGE.0 - SAMPLE_INTERVAL.0);

@@ -9,11 +9,12 @@ use wire::acl::{
 };
 use wire::sorted::SortedMap;
 
-use super::nearest::suggestion;
-use super::schema::{Field, Object, ObjectId, Schema, opt, req};
-use super::tree::Tree;
-use super::{ADMIN_USER, BROKER_USER, Cluster, NODE_USER, read};
 use crate::diagnostic::Diagnostic;
+use crate::syntax::nearest::suggestion;
+use crate::syntax::read;
+use crate::syntax::schema::{Field, Object, ObjectId, Schema, opt, req};
+use crate::syntax::tree::Tree;
+use crate::{ADMIN_USER, BROKER_USER, Cluster, NODE_USER};
 
 /// The controller creates at most this many with one request.
 const MAX_ACLS: usize = 10_000;
@@ -23,13 +24,13 @@ const MAX_NAME_BYTES: usize = 300;
 const NAMES: Schema =
     Schema::Either(&[Schema::Text, Schema::List(&Schema::Text)], "a string, or a list of strings");
 
-pub(super) const AUTHORIZER: Field = opt(
+pub(crate) const AUTHORIZER: Field = opt(
     "authorizer",
     Schema::Bool,
     "If true, nodes check every request against the ACLs. Default: true if there is \"acls\".",
 );
 
-pub(super) const ACLS: Field =
+pub(crate) const ACLS: Field =
     opt("acls", Schema::List(&ACL), "The ACLs that exist from the start. Steps change them with kafka-acls.");
 
 const ACL: Schema = Schema::Object(&Object {
@@ -58,7 +59,7 @@ pub struct Authorization {
 
 impl Authorization {
     /// Parses the keys of `security`. Returns `None` if there is no authorizer.
-    pub(super) fn parse(security: &Tree) -> Result<Option<Authorization>, Diagnostic> {
+    pub(crate) fn parse(security: &Tree) -> Result<Option<Authorization>, Diagnostic> {
         let rules = security.field("acls");
         let switch = security.field("authorizer");
         if !switch.and_then(Tree::boolean).unwrap_or(rules.is_some()) {
@@ -82,7 +83,7 @@ impl Authorization {
 
     /// Adds the authorizer to a node's settings. `admin` is always a super user, since it creates the topics and reads
     /// them at the end. The nodes are, unless the scenario has its own `super.users`.
-    pub(super) fn configure_node(config: &mut SortedMap<String, String>) {
+    pub(crate) fn configure_node(config: &mut SortedMap<String, String>) {
         config.insert("authorizer.class.name".to_owned(), STANDARD_AUTHORIZER.to_owned());
         let default = || format!("User:{NODE_USER};User:{BROKER_USER}");
         let (users, admin) =
@@ -224,7 +225,7 @@ fn operation(tree: &Tree, kind: ResourceType) -> Result<Operation, Diagnostic> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scenario::tree;
+    use crate::syntax::tree;
 
     fn parse(rules: &str) -> Result<Option<Authorization>, Diagnostic> {
         Authorization::parse(&tree::parse(&format!(r#"{{ "acls": [{rules}] }}"#)).unwrap())

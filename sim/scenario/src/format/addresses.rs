@@ -4,21 +4,22 @@
 //! starts with another one.
 
 use wire::sorted::SortedMap;
+use world::net::is_localhost;
 
 use super::names::{Names, RESERVED, only_nodes};
-use super::schema::{Field, Schema, opt};
-use super::tree::Tree;
-use super::{Cluster, Target, Verb, read};
 use crate::diagnostic::Diagnostic;
-use crate::world::net::is_localhost;
+use crate::syntax::read;
+use crate::syntax::schema::{Field, Schema, opt};
+use crate::syntax::tree::Tree;
+use crate::{Cluster, Target, Verb};
 
-pub(super) const NODE_KEY: Field = opt(
+pub(crate) const NODE_KEY: Field = opt(
     "address",
     Schema::Text,
     "A second host name of the node, which it advertises instead of its name. A start step can change it.",
 );
 
-pub(super) const STEP_KEY: Field = opt(
+pub(crate) const STEP_KEY: Field = opt(
     "address",
     Schema::Text,
     "start: the host name that the node advertises from now on. Its previous address no longer resolves.",
@@ -42,7 +43,7 @@ fn parse(tree: &Tree, names: &Names<'_>) -> Result<String, Diagnostic> {
 }
 
 /// Checks the addresses of all nodes. `roots` has the short form of each cluster.
-pub(super) fn check_nodes<'t>(
+pub(crate) fn check_nodes<'t>(
     clusters: &[Cluster],
     roots: impl Iterator<Item = &'t Tree>,
     names: &Names<'_>,
@@ -64,7 +65,7 @@ pub(super) fn check_nodes<'t>(
 }
 
 /// Parses `address` of a step.
-pub(super) fn of_step(tree: &Tree, verb: &Verb, names: &Names<'_>) -> Result<Option<String>, Diagnostic> {
+pub(crate) fn of_step(tree: &Tree, verb: &Verb, names: &Names<'_>) -> Result<Option<String>, Diagnostic> {
     let Some(address) = tree.field("address") else { return Ok(None) };
     let started = tree.required("start")?;
     match &only_nodes(verb.started_targets().to_vec(), started, names)?[..] {
@@ -77,7 +78,7 @@ pub(super) fn of_step(tree: &Tree, verb: &Verb, names: &Names<'_>) -> Result<Opt
 }
 
 /// Makes the settings of the node `name` advertise `address` wherever they advertise its name.
-pub(crate) fn advertise(settings: &mut SortedMap<String, String>, name: &str, address: &str) {
+pub fn advertise(settings: &mut SortedMap<String, String>, name: &str, address: &str) {
     let listeners = settings.get("advertised.listeners").or_else(|| settings.get("listeners"));
     let Some(listeners) = listeners else { return };
     let advertised = listeners.replace(&format!("://{name}:"), &format!("://{address}:"));

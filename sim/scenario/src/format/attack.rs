@@ -38,7 +38,7 @@ impl Attack {
     ];
 
     /// Names of all attacks in scenario files.
-    pub(super) const WORDS: [&'static str; Attack::ALL.len()] = {
+    pub(crate) const WORDS: [&'static str; Attack::ALL.len()] = {
         let mut words = [""; Attack::ALL.len()];
         let mut index = 0;
         while index < words.len() {

@@ -3,7 +3,7 @@
 //! A [`Scenario`] is always seen from one cluster: `cluster` and `topics` are that cluster's, so most code need not know
 //! that there are others. The short form `cluster` gives one cluster with an empty name, whose names have no prefix.
 
-use super::{CONTROLLER_PORT, Client, Cluster, LinkSettings, NodeDef, Scenario, Topic};
+use crate::{CONTROLLER_PORT, Client, Cluster, LinkSettings, NodeDef, Scenario, Topic};
 
 /// The index of a cluster in the order of the file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -59,7 +59,7 @@ impl Cluster {
     }
 
     /// Returns whether `host:port` is this cluster's name, one of its nodes, or a port that it publishes on `localhost`.
-    pub(super) fn has_address(&self, address: &str) -> bool {
+    pub(crate) fn has_address(&self, address: &str) -> bool {
         let address = address.trim();
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
         let publishes = |node: &NodeDef| {
@@ -172,7 +172,7 @@ impl Scenario {
 }
 
 /// Replaces `dc1:PORT` by the brokers of `dc1`, or by its controllers if that is their port.
-pub(super) fn expand_bootstrap<'a>(
+pub(crate) fn expand_bootstrap<'a>(
     clusters: impl Iterator<Item = &'a Cluster> + Clone,
     servers: &str,
 ) -> String {
@@ -189,7 +189,7 @@ pub(super) fn expand_bootstrap<'a>(
 }
 
 /// Returns the lists of bootstrap servers in a command line, each with the index of the word that ends with it.
-pub(super) fn bootstrap_lists(words: &[String]) -> impl Iterator<Item = (usize, &str)> {
+pub(crate) fn bootstrap_lists(words: &[String]) -> impl Iterator<Item = (usize, &str)> {
     let takes_servers = |option: &str| {
         matches!(
             option,
@@ -208,7 +208,7 @@ pub(super) fn bootstrap_lists(words: &[String]) -> impl Iterator<Item = (usize, 
     })
 }
 
-pub(super) fn map_bootstrap_lists(words: &[String], change: impl Fn(&str) -> String) -> Vec<String> {
+pub(crate) fn map_bootstrap_lists(words: &[String], change: impl Fn(&str) -> String) -> Vec<String> {
     let mut changed = words.to_vec();
     for (index, servers) in bootstrap_lists(words) {
         let option = &words[index][..words[index].len() - servers.len()];

@@ -1,11 +1,12 @@
 //! The `finally` section: the actions after the last step, and the conditions that must hold then.
 
 use super::names::Names;
-use super::schema::{Object, ObjectId, Schema, opt, req};
-use super::tree::{Kind, Tree};
 use super::verbs::expect::{self, EXPECT_SCHEMA};
-use super::{Duration, Expect, read};
 use crate::diagnostic::Diagnostic;
+use crate::syntax::read;
+use crate::syntax::schema::{Object, ObjectId, Schema, opt, req};
+use crate::syntax::tree::{Kind, Tree};
+use crate::{Duration, Expect};
 
 /// The `finally` section of a scenario.
 #[derive(Clone, Debug, PartialEq)]
@@ -52,7 +53,7 @@ const VIOLATION: Schema = Schema::Either(
     "a checker's name, or { \"name\": …, \"topic\": … }",
 );
 
-pub(super) const FINALLY: Schema = Schema::Object(&Object {
+pub(crate) const FINALLY: Schema = Schema::Object(&Object {
     id: ObjectId::Finally,
     name: "the end",
     doc: "What happens after the last step, and what must hold then.",
@@ -98,7 +99,7 @@ pub(super) const FINALLY: Schema = Schema::Object(&Object {
     ],
 });
 
-pub(super) fn finally(tree: Option<&Tree>, names: &mut Names<'_>) -> Result<Finally, Diagnostic> {
+pub(crate) fn finally(tree: Option<&Tree>, names: &mut Names<'_>) -> Result<Finally, Diagnostic> {
     let field = |key: &str| tree.and_then(|t| t.field(key));
     let within = field("within").map(read::duration).transpose()?;
     let violations = match field("violations") {

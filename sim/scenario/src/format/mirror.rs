@@ -5,15 +5,17 @@ use std::ops::Range;
 use client::mirror::MirrorConfig;
 use wire::sorted::{SortedMap, SortedSet};
 
-use super::format::{COMMON, RESTART};
-use super::schema::{Object, ObjectId, Schema, opt};
-use super::tree::{Kind, Tree};
-use super::{BROKER_PORT, Cluster, ClusterId, Scenario, UserLogin, placement, read, security};
+use super::{COMMON, RESTART};
+use super::{placement, security};
 use crate::diagnostic::Diagnostic;
+use crate::syntax::read;
+use crate::syntax::schema::{Object, ObjectId, Schema, opt};
+use crate::syntax::tree::{Kind, Tree};
+use crate::{BROKER_PORT, Cluster, ClusterId, Scenario, UserLogin};
 
 const PROTOCOL: &str = "security.protocol";
 
-pub(super) const MIRROR: Schema = Schema::Object(&Object {
+pub(crate) const MIRROR: Schema = Schema::Object(&Object {
     id: ObjectId::Mirror,
     name: "a mirror",
     doc: "A mirror has either properties or file. ALIAS.bootstrap.servers defaults to the cluster named ALIAS.",
@@ -79,7 +81,7 @@ struct Property {
     span: Range<usize>,
 }
 
-pub(super) fn parse(tree: &Tree, clusters: &[Cluster]) -> Result<MirrorSpec, Diagnostic> {
+pub(crate) fn parse(tree: &Tree, clusters: &[Cluster]) -> Result<MirrorSpec, Diagnostic> {
     let start = tree.span.start..tree.span.start + 1;
     if clusters.len() < 2 {
         return Err(
@@ -148,7 +150,7 @@ fn properties(mirror: &Tree) -> Result<Vec<Property>, Diagnostic> {
         }
     };
     let Kind::List(lines) = &tree.kind else {
-        let property = |entry: &super::tree::Entry| {
+        let property = |entry: &crate::syntax::tree::Entry| {
             let span = entry.key_span.start..entry.value.span.end;
             Ok(Property { key: entry.key.clone(), value: read::protocol_string(&entry.value)?, span })
         };

@@ -1,14 +1,36 @@
 //! The schema of the scenario format: every key of every object, with its documentation.
+//!
+//! Each file below has one part of the format: its schema, its type and its reader. `build` reads a whole file.
+
+pub(crate) mod acls;
+pub(crate) mod addresses;
+pub(crate) mod attack;
+pub(crate) mod build;
+pub(crate) mod clusters;
+pub(crate) mod end;
+pub(crate) mod mirror;
+pub(crate) mod model;
+pub(crate) mod names;
+pub(crate) mod placement;
+mod poison;
+pub mod program;
+pub(crate) mod properties;
+pub(crate) mod security;
+pub(crate) mod setting_changes;
+pub(crate) mod settings;
+pub(crate) mod step;
+pub(crate) mod swarm;
+pub(crate) mod value_templates;
+pub(crate) mod values;
+pub(crate) mod verbs;
 
 use serde_json::{Map, Value, json};
 
-use super::Attack;
-use super::end::FINALLY;
-use super::placement;
-use super::schema::{Field, Object, ObjectId, Schema, opt, req};
-use super::security;
-use super::step::STEP;
-use super::values::TAIL;
+use crate::Attack;
+use crate::syntax::schema::{Field, Object, ObjectId, Schema, opt, req};
+use end::FINALLY;
+use step::STEP;
+use values::TAIL;
 
 const NAMES: Schema = Schema::List(&Schema::Text);
 const CONFIG: Schema = Schema::Map(&Schema::Scalar);
@@ -110,11 +132,11 @@ const NODE: Schema = Schema::Object(&Object {
             "The delay after which a supervisor starts the node again if it was killed or has halted, but not after \
              stop or power_off. Default: it stays down.",
         ),
-        super::addresses::NODE_KEY,
+        addresses::NODE_KEY,
     ],
 });
 
-pub(super) const IDLE_TIMEOUT: &str = "A load balancer forgets a connection that is idle for this long, and silently drops \
+pub(crate) const IDLE_TIMEOUT: &str = "A load balancer forgets a connection that is idle for this long, and silently drops \
     what is sent on it afterwards. Default: none.";
 
 const NETWORK: Schema = Schema::Object(&Object {
@@ -173,7 +195,7 @@ const HOST: Schema = Schema::Object(&Object {
     ],
 });
 
-pub(super) const TOPIC: Schema = Schema::Object(&Object {
+pub(crate) const TOPIC: Schema = Schema::Object(&Object {
     id: ObjectId::Topic,
     name: "a topic",
     doc: "A topic has either partitions and replication_factor, or assignment.",
@@ -209,11 +231,7 @@ const CLIENT: Schema = Schema::Object(&Object {
         opt("transactional", TRANSACTIONAL, "Reads one topic and writes to another, in transactions."),
         opt("admin", ADMIN, "Runs a command repeatedly."),
         opt("hostile", HOSTILE, "Sends invalid requests."),
-        opt(
-            "mirror",
-            super::mirror::MIRROR,
-            "Copies topics from one cluster to another, as MirrorMaker 2 does.",
-        ),
+        opt("mirror", mirror::MIRROR, "Copies topics from one cluster to another, as MirrorMaker 2 does."),
         opt("program", PROGRAM, "Runs your own executable. Needs --allow-programs."),
         opt("function", FUNCTION, "Runs your own async Rust function. Only the Rust library can supply one."),
     ],
@@ -223,19 +241,7 @@ const CLIENT: Schema = Schema::Object(&Object {
 pub const CLIENT_KINDS: [&str; 8] =
     ["producer", "consumer", "transactional", "admin", "hostile", "mirror", "program", "function"];
 
-/// Hints for keys that users tend to put where they have no meaning: object name, key and explanation.
-pub const MISPLACED_KEYS: [(ObjectId, &str, &str); 4] = [
-    (ObjectId::Function, "config", "a function configures its own Kafka clients: pass settings in \"env\""),
-    (
-        ObjectId::Program,
-        "config",
-        "a program configures its own Kafka client: pass settings in \"env\" or \"command\"",
-    ),
-    (ObjectId::Producer, "rack", "Kafka's producers have no rack: client.rack is a setting of consumers"),
-    (ObjectId::AdminClient, "rack", "Kafka's tools have no rack: client.rack is a setting of consumers"),
-];
-
-pub(super) const COMMON: [Field; 4] = [
+pub(crate) const COMMON: [Field; 4] = [
     opt("config", CONFIG, "Kafka settings for the client."),
     opt(
         "start",
@@ -250,7 +256,7 @@ pub(super) const COMMON: [Field; 4] = [
     opt("rack", Schema::Text, "The rack of the client (client.rack)."),
 ];
 
-pub(super) const RESTART: Field = opt(
+pub(crate) const RESTART: Field = opt(
     "restart",
     Schema::Duration,
     "The delay after which a process is started again if it was killed or has failed, but not after stop or exit \
@@ -283,7 +289,7 @@ const PRODUCER: Schema = Schema::Object(&Object {
             "Number of distinct keys, used in turn: k0, k1, … Default: 0, which means no keys.",
         ),
         opt("size", Schema::Size, "Size of a value. Default: 100 bytes."),
-        super::value_templates::VALUE,
+        value_templates::VALUE,
         opt("partition", Schema::Int(0, 100_000), "Send all messages to this partition."),
     ],
 });
@@ -323,7 +329,7 @@ const CONSUMER: Schema = Schema::Object(&Object {
              according to auto.offset.reset.",
         ),
         opt("processing", Schema::Duration, "Time to process a record. Default: 0s."),
-        super::poison::KEY,
+        poison::KEY,
         opt(
             "commit",
             Schema::Words(&["auto", "before", "after", "none"]),
@@ -358,7 +364,7 @@ const TRANSACTIONAL: Schema = Schema::Object(&Object {
             "Abort every Nth transaction. Default: 0, which means never.",
         ),
         opt("processing", Schema::Duration, "Time to process a record. Default: 0s."),
-        super::poison::KEY,
+        poison::KEY,
     ],
 });
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::program::{Program, ProgramHost};
-use super::{Attack, ClusterId, ClusterLink, Duration, DurationRange, Finally, Step, Swarm};
 use crate::mutants::Mutant;
+use crate::{Attack, ClusterId, ClusterLink, Duration, DurationRange, Finally, Step, Swarm};
 
 /// A runnable scenario, with its variant already applied.
 #[derive(Clone, Debug, PartialEq)]
@@ -45,7 +45,7 @@ pub struct Scenario {
     /// The permission to run programs. Without it, a scenario that has any is refused.
     pub program_host: Option<Arc<ProgramHost>>,
     /// The code of the clients of the kind `function`, by name. Only the library API supplies any.
-    pub functions: SortedMap<String, crate::world::program::function::Function>,
+    pub functions: SortedMap<String, world::program::function::Function>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -63,7 +63,7 @@ pub struct Cluster {
     pub host: HostCost,
     /// Injected bugs that are enabled.
     pub mutants: Vec<Mutant>,
-    pub security: Option<super::Security>,
+    pub security: Option<crate::Security>,
 }
 
 impl Cluster {
@@ -103,7 +103,7 @@ impl Cluster {
 pub const LOG_DIR: &str = "/var/lib/kafka/data";
 
 /// Returns true if two paths name the same directory.
-pub(crate) fn same_dir(a: &str, b: &str) -> bool {
+pub fn same_dir(a: &str, b: &str) -> bool {
     a.trim_matches('/') == b.trim_matches('/')
 }
 
@@ -201,7 +201,7 @@ pub struct Client {
     /// The cluster in whose data centre its hosts are.
     pub location: Option<ClusterId>,
     /// The keys `user` and `password`.
-    pub login: Option<super::UserLogin>,
+    pub login: Option<crate::UserLogin>,
     /// The messages that are slow or fatal for the client, by name.
     pub poison: Vec<(String, client::workload::PoisonEffect)>,
     pub kind: ClientKind,
@@ -320,7 +320,7 @@ pub enum ClientKind {
         sends: Vec<Attack>,
     },
     /// Copies topics between clusters, as MirrorMaker 2 does.
-    Mirror(Box<super::MirrorSpec>),
+    Mirror(Box<crate::MirrorSpec>),
     /// Runs a user's executable.
     Program(Box<Program>),
 }

@@ -5,14 +5,14 @@ use std::ops::Range;
 use wire::sorted::SortedSet;
 
 use super::build::check_topic_name;
-use super::nearest::{nearest, suggestion};
 use super::placement::cluster_named;
-use super::read;
-use super::schema::{Object, ObjectId, Schema, opt};
-use super::tree::Tree;
 use super::values::parse_partition;
-use super::{Client, Cluster, ClusterId, Topic};
 use crate::diagnostic::Diagnostic;
+use crate::syntax::nearest::{nearest, suggestion};
+use crate::syntax::read;
+use crate::syntax::schema::{Object, ObjectId, Schema, opt};
+use crate::syntax::tree::Tree;
+use crate::{Client, Cluster, ClusterId, Topic};
 
 /// The host on which commands and the final reader run.
 pub const LAB: &str = "lab";
@@ -82,25 +82,25 @@ const REF: Object = Object {
 };
 
 /// Schema of a reference to a node by its role.
-pub(super) const REFERENCE: Schema = Schema::Object(&REF);
-pub(super) const TARGET: Schema = Schema::Either(
+pub(crate) const REFERENCE: Schema = Schema::Object(&REF);
+pub(crate) const TARGET: Schema = Schema::Either(
     &[Schema::Text, REFERENCE],
     "a node or client name, or a reference such as { \"leader_of\": \"purchases-0\" }",
 );
 
-pub(super) const TARGETS: Schema = Schema::Either(
+pub(crate) const TARGETS: Schema = Schema::Either(
     &[Schema::Text, REFERENCE, Schema::List(&TARGET)],
     "a node or client name, a list of them, or a reference such as { \"leader_of\": \"purchases-0\" }",
 );
 
-pub(super) const SIDE: Schema = TARGETS;
+pub(crate) const SIDE: Schema = TARGETS;
 
 /// Names that a process of the scenario cannot have.
 pub const RESERVED: [&str; 9] =
     ["brokers", "controllers", LAB, "rest", "all", "everything", "none", "topic-maker", "final-reader"];
 
 /// The names in scope while the steps are parsed.
-pub(super) struct Names<'a> {
+pub(crate) struct Names<'a> {
     /// The named clusters. It is empty for the short form.
     pub clusters: Vec<Cluster>,
     pub nodes: Vec<String>,
@@ -130,7 +130,7 @@ pub(super) struct Names<'a> {
 
 impl<'a> Names<'a> {
     /// Creates the scope for the first step of the file `text`.
-    pub(super) fn new<'s>(
+    pub(crate) fn new<'s>(
         clusters: impl Iterator<Item = &'s Cluster> + Clone,
         topics: impl Iterator<Item = &'s Topic>,
         clients: &[Client],
@@ -170,7 +170,7 @@ impl<'a> Names<'a> {
 
     /// Checks a reference to a topic. An illegal name is an error. An undeclared name that resembles a
     /// declared one is only a warning, since a command may create the topic.
-    pub(super) fn check_topic(&mut self, topic: &str, span: &Range<usize>) -> Result<(), Diagnostic> {
+    pub(crate) fn check_topic(&mut self, topic: &str, span: &Range<usize>) -> Result<(), Diagnostic> {
         if self.topics.iter().any(|t| t == topic) {
             return Ok(());
         }
@@ -217,19 +217,19 @@ impl<'a> Names<'a> {
     }
 
     /// Returns a topic or a group with the prefix of its cluster.
-    pub(super) fn qualified(&self, name: &str, span: &Range<usize>) -> Result<String, Diagnostic> {
+    pub(crate) fn qualified(&self, name: &str, span: &Range<usize>) -> Result<String, Diagnostic> {
         self.split(name, span).map(|(prefix, rest)| prefix + rest)
     }
 
     /// Parses and checks a topic. The result has the prefix of its cluster.
-    pub(super) fn topic(&mut self, tree: &Tree) -> Result<String, Diagnostic> {
+    pub(crate) fn topic(&mut self, tree: &Tree) -> Result<String, Diagnostic> {
         let (prefix, topic) = self.split(read::text(tree)?, &tree.span)?;
         self.check_topic(topic, &tree.span)?;
         Ok(prefix + topic)
     }
 
     /// Parses and checks a partition. Its topic has the prefix of its cluster.
-    pub(super) fn partition(&mut self, tree: &Tree) -> Result<(String, i32), Diagnostic> {
+    pub(crate) fn partition(&mut self, tree: &Tree) -> Result<(String, i32), Diagnostic> {
         let (prefix, rest) = self.split(read::text(tree)?, &tree.span)?;
         let (topic, partition) = parse_partition(rest, &tree.span)?;
         self.check_topic(&topic, &tree.span)?;
@@ -237,7 +237,7 @@ impl<'a> Names<'a> {
     }
 
     /// Parses the value that selects a quorum or its leader: the name of a cluster, or else `true` or `"active"`.
-    pub(super) fn quorum_cluster(
+    pub(crate) fn quorum_cluster(
         &self,
         tree: &Tree,
         is_short_form: bool,
@@ -254,7 +254,7 @@ impl<'a> Names<'a> {
     }
 
     /// Warns of a network fault between clusters that no client can notice: their nodes never connect to each other.
-    pub(super) fn warn_if_unconnected(&mut self, a: &[Target], b: &[Target]) {
+    pub(crate) fn warn_if_unconnected(&mut self, a: &[Target], b: &[Target]) {
         let has_only_nodes = |target: &Target| {
             let is_named = |cluster: &&Cluster| matches!(target, Target::Name(name) if *name == cluster.name);
             self.clusters.iter().find(is_named).is_some_and(|cluster| !self.locations.contains(&cluster.id))
@@ -270,7 +270,7 @@ impl<'a> Names<'a> {
         }
     }
 
-    pub(super) fn check_not_a_cluster(&self, name: &str, tree: &Tree) -> Result<(), Diagnostic> {
+    pub(crate) fn check_not_a_cluster(&self, name: &str, tree: &Tree) -> Result<(), Diagnostic> {
         if self.clusters.iter().any(|cluster| cluster.name == name) {
             let text = format!("\"{name}\" is already the name of a cluster");
             return Err(Diagnostic::new(tree.span.clone(), text).help("choose another name"));
@@ -279,12 +279,12 @@ impl<'a> Names<'a> {
     }
 
     /// Returns the line number of a byte offset.
-    pub(super) fn line(&self, offset: usize) -> usize {
+    pub(crate) fn line(&self, offset: usize) -> usize {
         self.line_breaks.partition_point(|line_break| *line_break < offset) + 1
     }
 }
 
-pub(super) fn target(tree: &Tree, names: &mut Names<'_>) -> Result<Target, Diagnostic> {
+pub(crate) fn target(tree: &Tree, names: &mut Names<'_>) -> Result<Target, Diagnostic> {
     if let Some(name) = tree.text() {
         return match check_name(name, tree, names) {
             Ok(()) => Ok(Target::Name(name.to_owned())),
@@ -353,7 +353,7 @@ fn check_name(name: &str, tree: &Tree, names: &Names<'_>) -> Result<(), Diagnost
     })
 }
 
-pub(super) fn targets(tree: &Tree, names: &mut Names<'_>) -> Result<Vec<Target>, Diagnostic> {
+pub(crate) fn targets(tree: &Tree, names: &mut Names<'_>) -> Result<Vec<Target>, Diagnostic> {
     let all: Vec<Target> = tree.one_or_many().iter().map(|t| target(t, names)).collect::<Result<_, _>>()?;
     if all.is_empty() {
         return Err(Diagnostic::new(tree.span.clone(), "found an empty list, expected at least one name"));
@@ -362,7 +362,7 @@ pub(super) fn targets(tree: &Tree, names: &mut Names<'_>) -> Result<Vec<Target>,
 }
 
 /// Rejects clients, which have no disk or power supply of their own.
-pub(super) fn only_nodes(
+pub(crate) fn only_nodes(
     all: Vec<Target>,
     tree: &Tree,
     names: &Names<'_>,
@@ -381,12 +381,12 @@ pub(super) fn only_nodes(
     Ok(all)
 }
 
-pub(super) fn one_node(tree: &Tree, names: &mut Names<'_>) -> Result<Target, Diagnostic> {
+pub(crate) fn one_node(tree: &Tree, names: &mut Names<'_>) -> Result<Target, Diagnostic> {
     Ok(only_nodes(vec![target(tree, names)?], tree, names)?.remove(0))
 }
 
 /// Parses one side of a cut or a link, where `lab` and `rest` are also valid.
-pub(super) fn side(tree: &Tree, names: &mut Names<'_>) -> Result<Vec<Target>, Diagnostic> {
+pub(crate) fn side(tree: &Tree, names: &mut Names<'_>) -> Result<Vec<Target>, Diagnostic> {
     tree.one_or_many()
         .iter()
         .map(|t| match t.text() {
@@ -416,7 +416,7 @@ fn node_or_outside_client(name: &str, tree: &Tree, names: &mut Names<'_>) -> Res
 }
 
 /// Rejects a link between a host and itself.
-pub(super) fn check_distinct(a: &[Target], b: &[Target], tree: &Tree) -> Result<(), Diagnostic> {
+pub(crate) fn check_distinct(a: &[Target], b: &[Target], tree: &Tree) -> Result<(), Diagnostic> {
     let is_group = |name: &str| matches!(name.rsplit('/').next(), Some("brokers" | "controllers" | "rest"));
     let is_outside = |target: &Target| matches!(target, Target::OutsideClient(_));
     let is_no_broker = |target: &Target| {

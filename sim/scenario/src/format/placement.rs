@@ -2,21 +2,20 @@
 
 use super::clusters::{bootstrap_lists, map_bootstrap_lists};
 use super::names::Names;
-use super::nearest::suggestion;
-use super::schema::{Field, Schema, opt};
-use super::tree::Tree;
-use super::{
-    BROKER_PORT, Client, ClientKind, Cluster, ClusterId, Command, Placement, Step, Target, Verb, read,
-};
 use crate::diagnostic::Diagnostic;
+use crate::syntax::nearest::suggestion;
+use crate::syntax::read;
+use crate::syntax::schema::{Field, Schema, opt};
+use crate::syntax::tree::Tree;
+use crate::{BROKER_PORT, Client, ClientKind, Cluster, ClusterId, Command, Placement, Step, Target, Verb};
 
-pub(super) const CLUSTER: Field = opt(
+pub(crate) const CLUSTER: Field = opt(
     "cluster",
     Schema::Text,
     "With \"clusters\": the cluster that the client uses. Default: that of its bootstrap servers.",
 );
 
-pub(super) const LOCATION: Field = opt(
+pub(crate) const LOCATION: Field = opt(
     "location",
     Schema::Text,
     "With \"clusters\": the cluster in whose data centre the client runs. It shares that cluster's links and cuts. \
@@ -24,7 +23,7 @@ pub(super) const LOCATION: Field = opt(
 );
 
 /// Keys that can accompany `start`, `command` and `chaos`.
-pub(super) const STEP_KEYS: [Field; 2] = [
+pub(crate) const STEP_KEYS: [Field; 2] = [
     opt(
         "cluster",
         Schema::Text,
@@ -34,7 +33,7 @@ pub(super) const STEP_KEYS: [Field; 2] = [
     opt("topics", Schema::List(&Schema::Text), "start: the topics that consumers read in \"cluster\"."),
 ];
 
-pub(super) fn cluster_named<'a>(clusters: &'a [Cluster], tree: &Tree) -> Result<&'a Cluster, Diagnostic> {
+pub(crate) fn cluster_named<'a>(clusters: &'a [Cluster], tree: &Tree) -> Result<&'a Cluster, Diagnostic> {
     let name = read::text(tree)?;
     let named = || clusters.iter().filter(|cluster| !cluster.name.is_empty());
     named().find(|cluster| cluster.name == name).ok_or_else(|| {
@@ -72,7 +71,7 @@ fn agreed_cluster<'a>(
 }
 
 /// Returns the cluster that a client uses first. `words` is the command line of an admin client.
-pub(super) fn client_cluster<'a>(
+pub(crate) fn client_cluster<'a>(
     clusters: &'a [Cluster],
     name: &str,
     tree: &Tree,
@@ -94,7 +93,7 @@ pub(super) fn client_cluster<'a>(
 }
 
 /// Replaces `broker-1:9092` by that node of `cluster`. On a host without a node, `localhost:9092` is its brokers.
-pub(super) fn with_hosts_of(cluster: &Cluster, words: &[String], on_node: bool) -> Vec<String> {
+pub(crate) fn with_hosts_of(cluster: &Cluster, words: &[String], on_node: bool) -> Vec<String> {
     let full_address = |address: &str| {
         let (host, port) = address.trim().rsplit_once(':')?;
         if host == "localhost" && !on_node && port.parse() == Ok(BROKER_PORT) {
@@ -111,7 +110,7 @@ pub(super) fn with_hosts_of(cluster: &Cluster, words: &[String], on_node: bool) 
 }
 
 /// Parses `cluster` and `topics` of a step, and applies them to a command's bootstrap servers.
-pub(super) fn of_step(
+pub(crate) fn of_step(
     tree: &Tree,
     verb: &mut Verb,
     names: &mut Names<'_>,
@@ -138,7 +137,7 @@ fn place_command(
     line: &Tree,
 ) -> Result<(), Diagnostic> {
     if let Some(cluster) = named {
-        let on_node = command.on.as_deref().is_some_and(|host| host != super::LAB);
+        let on_node = command.on.as_deref().is_some_and(|host| host != crate::LAB);
         command.words = with_hosts_of(cluster, &command.words, on_node);
     }
     let servers: Vec<&str> = bootstrap_lists(&command.words).map(|(_, servers)| servers).collect();
@@ -188,7 +187,7 @@ impl Client {
 
 /// Checks the steps that move clients, and adds their destinations to [`Client::clusters`]. An alias can stand for any
 /// client, so it is checked when its step runs.
-pub(super) fn record_moves(
+pub(crate) fn record_moves(
     steps: &[Step],
     trees: &[Tree],
     names: &Names<'_>,

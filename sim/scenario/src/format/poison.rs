@@ -3,13 +3,14 @@
 use client::workload::PoisonEffect;
 use wire::sans_io::Nanos;
 
-use super::nearest::suggestion;
-use super::schema::{Field, Schema, opt};
-use super::tree::{Entry, Tree};
-use super::{Client, ClientKind, read};
 use crate::diagnostic::Diagnostic;
+use crate::syntax::nearest::suggestion;
+use crate::syntax::read;
+use crate::syntax::schema::{Field, Schema, opt};
+use crate::syntax::tree::{Entry, Tree};
+use crate::{Client, ClientKind};
 
-pub(super) const KEY: Field = opt(
+pub(crate) const KEY: Field = opt(
     "poison",
     Schema::Map(&Schema::Either(
         &[Schema::Words(&["fatal"]), Schema::Duration],
@@ -20,7 +21,7 @@ pub(super) const KEY: Field = opt(
 );
 
 /// Parses `poison` of a client.
-pub(super) fn parse(client: &Tree) -> Result<Vec<(String, PoisonEffect)>, Diagnostic> {
+pub(crate) fn parse(client: &Tree) -> Result<Vec<(String, PoisonEffect)>, Diagnostic> {
     let effect = |tree: &Tree| match tree.text() {
         Some("fatal") => Ok(PoisonEffect::Fatal),
         _ => read::duration(tree).map(|time| PoisonEffect::Slow(Nanos(time.0))),
@@ -33,7 +34,7 @@ fn entries(client: &Tree) -> &[Entry] {
 }
 
 /// Checks that a producer of the scenario sends each poisoned message.
-pub(super) fn check_messages(root: &Tree, clients: &[Client]) -> Result<(), Diagnostic> {
+pub(crate) fn check_messages(root: &Tree, clients: &[Client]) -> Result<(), Diagnostic> {
     let definitions = root.field("clients").map_or(&[][..], Tree::entries);
     let kinds = definitions.iter().flat_map(|client| client.value.entries());
     kinds.flat_map(|kind| entries(&kind.value)).try_for_each(|entry| check_message(entry, clients))

@@ -2,10 +2,9 @@
 
 use wire::sorted::SortedMap;
 
-use super::{BOOTSTRAP_SERVERS, LOG_DIR, NodeDef, Scenario};
+use crate::{BOOTSTRAP_SERVERS, LOG_DIR, NodeDef, Scenario};
 
-/// The port of every broker listener.
-pub const BROKER_PORT: u16 = 9092;
+pub use world::net::BROKER_PORT;
 /// The port of every controller listener.
 pub const CONTROLLER_PORT: u16 = 9093;
 const AUTO_JOIN: &str = "controller.quorum.auto.join.enable";
@@ -70,7 +69,7 @@ pub fn node_config(scenario: &Scenario, node: &NodeDef) -> SortedMap<String, Str
         config.remove("controller.quorum.voters");
     }
     if let Some(address) = &node.address {
-        super::advertise(&mut config, &node.name, address);
+        crate::advertise(&mut config, &node.name, address);
     }
     config
 }

@@ -8,11 +8,12 @@ use wire::security::{Login, Mechanism, Secret, jaas};
 use wire::sorted::SortedMap;
 
 use super::acls::{self, Authorization};
-use super::nearest::suggestion;
-use super::schema::{Field, Object, ObjectId, Schema, opt};
-use super::tree::{Entry, Tree};
-use super::{Client, ClientKind, Cluster, read};
 use crate::diagnostic::Diagnostic;
+use crate::syntax::nearest::suggestion;
+use crate::syntax::read;
+use crate::syntax::schema::{Field, Object, ObjectId, Schema, opt};
+use crate::syntax::tree::{Entry, Tree};
+use crate::{Client, ClientKind, Cluster};
 
 /// The user of Highwater's own clients, and of commands that name no other.
 pub const ADMIN_USER: &str = "admin";
@@ -27,7 +28,7 @@ const PROTOCOL_MAP: &str = "listener.security.protocol.map";
 /// Each SCRAM user costs milliseconds before a run starts.
 const MAX_USERS: usize = 1000;
 
-pub(super) const SECURITY: Schema = Schema::Object(&Object {
+pub(crate) const SECURITY: Schema = Schema::Object(&Object {
     id: ObjectId::Security,
     name: "the security of a cluster",
     doc: "All listeners require SASL. The users admin, broker and node always exist. security.md explains them.",
@@ -44,13 +45,13 @@ pub(super) const SECURITY: Schema = Schema::Object(&Object {
     ],
 });
 
-pub(super) const USER: Field = opt(
+pub(crate) const USER: Field = opt(
     "user",
     Schema::Text,
     "With \"security\": the user as which it logs in, or ANONYMOUS for no login. Default for commands: admin.",
 );
 
-pub(super) const PASSWORD: Field =
+pub(crate) const PASSWORD: Field =
     opt("password", Schema::Scalar, "The password of \"user\". Default: the one in \"security\".");
 
 /// The authentication of a cluster.
@@ -84,7 +85,7 @@ pub struct UserLogin {
 
 impl Security {
     /// Parses the key `security` of a cluster.
-    pub(super) fn parse(cluster: &Tree) -> Result<Option<Security>, Diagnostic> {
+    pub(crate) fn parse(cluster: &Tree) -> Result<Option<Security>, Diagnostic> {
         let Some(tree) = cluster.field("security") else { return Ok(None) };
         let mechanism = tree.optional("mechanism", |name| {
             Mechanism::from_name(read::text(name)?)
@@ -146,7 +147,7 @@ impl Security {
     }
 
     /// Secures the listeners in a node's settings. `given` tells the settings of the scenario, which are kept.
-    pub(super) fn secure_node(&self, config: &mut SortedMap<String, String>, given: impl Fn(&str) -> bool) {
+    pub(crate) fn secure_node(&self, config: &mut SortedMap<String, String>, given: impl Fn(&str) -> bool) {
         if self.authorization.is_some() {
             Authorization::configure_node(config);
         }
@@ -244,12 +245,12 @@ fn password(tree: &Tree) -> Result<String, Diagnostic> {
 }
 
 /// Returns the users of all clusters.
-pub(super) fn all_users<'a>(clusters: impl Iterator<Item = &'a Cluster>) -> Vec<String> {
+pub(crate) fn all_users<'a>(clusters: impl Iterator<Item = &'a Cluster>) -> Vec<String> {
     clusters.flat_map(|cluster| &cluster.security).flat_map(Security::user_names).map(str::to_owned).collect()
 }
 
 /// Parses the keys `user` and `password` of a client or a step. `users` is the result of [`all_users`].
-pub(super) fn user_login(tree: &Tree, users: &[String]) -> Result<Option<UserLogin>, Diagnostic> {
+pub(crate) fn user_login(tree: &Tree, users: &[String]) -> Result<Option<UserLogin>, Diagnostic> {
     let Some(name) = tree.field("user") else {
         let stray = |password: &Tree| Diagnostic::new(password.span.clone(), "\"password\" needs \"user\"");
         return tree.field("password").map_or(Ok(None), |password| Err(stray(password)));
@@ -286,7 +287,7 @@ pub(super) fn user_login(tree: &Tree, users: &[String]) -> Result<Option<UserLog
 }
 
 /// Checks that each client can log in at every cluster that it uses.
-pub(super) fn check_clients(root: &Tree, clusters: &[Cluster], clients: &[Client]) -> Result<(), Diagnostic> {
+pub(crate) fn check_clients(root: &Tree, clusters: &[Cluster], clients: &[Client]) -> Result<(), Diagnostic> {
     for (client, entry) in clients.iter().zip(root.field("clients").map_or(&[][..], Tree::entries)) {
         let protocol = client.config.get("security.protocol");
         let fail = |text: String, help: &str| Err(Diagnostic::new(entry.key_span.clone(), text).help(help));
@@ -338,7 +339,7 @@ mod tests {
 
     use serde_json::{Value, json};
 
-    use crate::scenario::parse;
+    use crate::parse;
 
     fn error(cluster: Value, producer: Value) -> String {
         let mut text = json!({ "title": "t", "cluster": cluster, "clients": { "shop": { "producer": producer } }, "steps": [] });

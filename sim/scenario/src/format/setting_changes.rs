@@ -3,13 +3,14 @@
 use wire::sorted::SortedMap;
 
 use super::names::{Names, only_nodes};
-use super::schema::{Field, Schema, opt};
 use super::settings::{ConfigScope, settings};
-use super::tree::Tree;
-use super::{Verb, read};
+use crate::Verb;
 use crate::diagnostic::Diagnostic;
+use crate::syntax::read;
+use crate::syntax::schema::{Field, Schema, opt};
+use crate::syntax::tree::Tree;
 
-pub(super) const STEP_KEYS: [Field; 2] = [
+pub(crate) const STEP_KEYS: [Field; 2] = [
     opt(
         "config",
         Schema::Map(&Schema::Scalar),
@@ -56,7 +57,7 @@ impl SettingChanges {
 }
 
 /// Parses `config` and `unset` of a step.
-pub(super) fn of_step(
+pub(crate) fn of_step(
     tree: &Tree,
     verb: &Verb,
     names: &Names<'_>,

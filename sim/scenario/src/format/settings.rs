@@ -16,14 +16,15 @@ use client::config::{AdminConfig, ClientKind, ConfigError as ClientError, Produc
 use client::workload::{consumer_config, transactional_config};
 use wire::sorted::SortedMap;
 
-use super::nearest::nearest;
-use super::tree::{Entry, Tree};
-use super::{Client, Commit, NodeDef, Scenario, node_config, read};
 use crate::diagnostic::Diagnostic;
+use crate::syntax::nearest::nearest;
+use crate::syntax::read;
+use crate::syntax::tree::{Entry, Tree};
+use crate::{Client, Commit, NodeDef, Scenario, node_config};
 
 /// The component that a `config` object configures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ConfigScope {
+pub(crate) enum ConfigScope {
     /// One node or all nodes.
     Node,
     Topic,
@@ -33,7 +34,7 @@ pub(super) enum ConfigScope {
 }
 
 /// Validates each setting and returns the values as strings.
-pub(super) fn settings(
+pub(crate) fn settings(
     tree: Option<&Tree>,
     scope: ConfigScope,
 ) -> Result<SortedMap<String, String>, Diagnostic> {
@@ -104,7 +105,7 @@ fn reject_if_ineffective(entry: &Entry, missing: Option<&str>) -> Result<(), Dia
 
 /// The settings of nodes, each with its parsed form.
 #[derive(Debug, Default)]
-pub(super) struct NodeConfigs(SortedMap<String, (SortedMap<String, String>, Arc<NodeConfig>)>);
+pub(crate) struct NodeConfigs(SortedMap<String, (SortedMap<String, String>, Arc<NodeConfig>)>);
 
 impl NodeConfigs {
     /// Parses the settings of a node, unless it has had exactly these before.
@@ -122,7 +123,7 @@ impl NodeConfigs {
 
 /// Validates each node's complete `server.properties`, and each topic's settings on top of them, as Kafka
 /// does. Adds the nodes' settings to `checked`.
-pub(super) fn check_combined(
+pub(crate) fn check_combined(
     root: &Tree,
     scenario: &Scenario,
     known: &NodeConfigs,
@@ -184,7 +185,7 @@ fn check_identity(root: &Tree, node: &NodeDef, given: &SortedMap<String, String>
 }
 
 /// Finds the value of a node's setting in the file: in the node's own `config`, or else in the cluster's.
-pub(super) fn find_setting<'a>(root: &'a Tree, node: &NodeDef, name: &str) -> Option<&'a Tree> {
+pub(crate) fn find_setting<'a>(root: &'a Tree, node: &NodeDef, name: &str) -> Option<&'a Tree> {
     let cluster = root.field("cluster")?;
     let id = node.id.to_string();
     let own = ["brokers", "controllers"].iter().find_map(|list| cluster.field(list)?.field(&id));
@@ -217,20 +218,20 @@ fn client_setting(entry: &Entry, kind: ClientKind, value: &str) -> Result<(), Di
 }
 
 /// Validates a client's settings as a whole, as the client does when it starts.
-pub(super) fn check_client_config(tree: &Tree, client: &Client) -> Result<(), Diagnostic> {
+pub(crate) fn check_client_config(tree: &Tree, client: &Client) -> Result<(), Diagnostic> {
     let mut given = client.config.clone();
     given.remove("bootstrap.servers");
     let checked = match &client.kind {
-        super::ClientKind::Producer { .. } => ProducerConfig::parse(&given).map(drop),
-        super::ClientKind::Consumer { topics, group, commit, .. } => {
+        crate::ClientKind::Producer { .. } => ProducerConfig::parse(&given).map(drop),
+        crate::ClientKind::Consumer { topics, group, commit, .. } => {
             let group = group.as_deref().filter(|_| !topics.is_empty());
             consumer_config(&given, group, group.is_some() && *commit == Commit::Auto).map(drop)
         }
-        super::ClientKind::Transactional { group, transaction_size, .. } => {
+        crate::ClientKind::Transactional { group, transaction_size, .. } => {
             transactional_config(&given, &client.name, group, *transaction_size).map(drop)
         }
-        super::ClientKind::Admin { .. } => AdminConfig::parse(&given).map(drop),
-        super::ClientKind::Hostile { .. } | super::ClientKind::Mirror(_) | super::ClientKind::Program(_) => {
+        crate::ClientKind::Admin { .. } => AdminConfig::parse(&given).map(drop),
+        crate::ClientKind::Hostile { .. } | crate::ClientKind::Mirror(_) | crate::ClientKind::Program(_) => {
             Ok(())
         }
     };
@@ -238,7 +239,7 @@ pub(super) fn check_client_config(tree: &Tree, client: &Client) -> Result<(), Di
     let entry_of = |name: &str| config.and_then(|config| config.entries().iter().find(|e| e.key == name));
     let Err(error) = checked else {
         return match (&client.kind, entry_of("transactional.id")) {
-            (super::ClientKind::Producer { .. }, Some(id)) => Err(transactional_id_error(id)),
+            (crate::ClientKind::Producer { .. }, Some(id)) => Err(transactional_id_error(id)),
             _ => Ok(()),
         };
     };

@@ -3,14 +3,15 @@
 use wire::sorted::SortedSet;
 
 use super::names::Names;
-use super::nearest::suggestion;
-use super::read;
-use super::schema::{Field, Object, ObjectId, Schema, opt};
-use super::tree::{self, Entry, Kind, Tree};
+use super::placement;
 use super::values::strings;
 use super::verbs::{VERB_KEYS, VERBS, Verb, VerbInput, VerbSpec, keys};
-use super::{Placement, Scenario, placement};
 use crate::diagnostic::Diagnostic;
+use crate::syntax::nearest::suggestion;
+use crate::syntax::read;
+use crate::syntax::schema::{Field, Object, ObjectId, Schema, opt};
+use crate::syntax::tree::{self, Entry, Kind, Tree};
+use crate::{Placement, Scenario};
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Step {
@@ -32,14 +33,14 @@ pub struct Step {
     /// The cluster that the key `cluster` names.
     pub placement: Option<Placement>,
     /// `config` and `unset` of a `start` or `roll` step.
-    pub setting_changes: Option<Box<super::SettingChanges>>,
+    pub setting_changes: Option<Box<crate::SettingChanges>>,
     /// `address` of a `start` step.
     pub address: Option<String>,
     /// `cluster_id` of a `wipe` step.
     pub cluster_id: Option<String>,
 }
 
-pub(super) static STEP: Schema = Schema::Object(&Object {
+pub(crate) static STEP: Schema = Schema::Object(&Object {
     id: ObjectId::Step,
     name: "a step",
     doc: "A step has exactly one verb (the keys from wait to repeat), and optionally keys that accompany it.",
@@ -62,7 +63,7 @@ const COMMON: [Field; 7] = [
     opt("not_in", Schema::List(&Schema::Text), "Skip the step in these variants."),
 ];
 
-pub(super) fn steps(
+pub(crate) fn steps(
     trees: &[Tree],
     names: &mut Names<'_>,
     variant: Option<&str>,
@@ -94,7 +95,7 @@ fn variants_of(tree: &Tree, key: &str, names: &Names<'_>) -> Result<Vec<String>,
     Ok(strings(tree.field(key)))
 }
 
-pub(super) fn step(
+pub(crate) fn step(
     index: usize,
     tree: &Tree,
     names: &mut Names<'_>,

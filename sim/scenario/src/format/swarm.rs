@@ -5,10 +5,12 @@
 
 use std::sync::Arc;
 
-use super::tree::{Kind, Tree};
-use super::{Scenario, build, format};
+use world::rng::derive;
+
+use super::build;
 use crate::diagnostic::Diagnostic;
-use crate::world::rng::derive;
+use crate::syntax::tree::{Kind, Tree};
+use crate::{Scenario, format};
 
 /// Maximum number of values in a range.
 const MAX_RANGE_LEN: i64 = 1_000;
@@ -44,7 +46,7 @@ impl PartialEq for Swarm {
 }
 
 /// Parses `swarm`. Each value must give a valid scenario when it is applied on its own.
-pub(super) fn swarm(
+pub(crate) fn swarm(
     root: &Tree,
     scenario: &Scenario,
     text: &str,

@@ -8,16 +8,16 @@ use std::path::Path;
 
 use client::workload::ValueTemplates;
 
-use super::read;
-use super::schema::{Field, Object, ObjectId, Schema, opt, req};
-use super::tree::{self, Kind, Tree};
 use crate::diagnostic::Diagnostic;
+use crate::syntax::read;
+use crate::syntax::schema::{Field, Object, ObjectId, Schema, opt, req};
+use crate::syntax::tree::{self, Kind, Tree};
 use crate::text::{self, DecodeError};
 
 /// Limit for all files of one scenario together, in bytes.
 const MAX_FILE_BYTES: usize = 16 << 20;
 
-pub(super) const VALUE: Field = opt(
+pub(crate) const VALUE: Field = opt(
     "value",
     Schema::Either(
         &[Schema::Text, Schema::List(&Schema::Text), Schema::Object(&VALUE_FILE)],
@@ -68,7 +68,7 @@ pub fn read_value_lines(path: &Path) -> Result<Vec<String>, ValueFileError> {
 }
 
 /// Parses the `value` of a producer.
-pub(super) fn parse(producer: &Tree) -> Result<Option<ValueTemplates>, Diagnostic> {
+pub(crate) fn parse(producer: &Tree) -> Result<Option<ValueTemplates>, Diagnostic> {
     let Some(value) = producer.field("value") else { return Ok(None) };
     if let Some(size) = producer.field("size") {
         return Err(Diagnostic::new(size.span.clone(), "a producer with a value cannot have a size")
@@ -86,7 +86,7 @@ pub(super) fn parse(producer: &Tree) -> Result<Option<ValueTemplates>, Diagnosti
 
 /// Returns the text of the scenario at `path` with the lines of each file of values in place of its name. All
 /// other text keeps its line number.
-pub(super) fn inline_files(path: &Path, text: &str) -> Result<String, Diagnostic> {
+pub(crate) fn inline_files(path: &Path, text: &str) -> Result<String, Diagnostic> {
     if !text.contains("\"file\"") {
         return Ok(text.to_owned());
     }

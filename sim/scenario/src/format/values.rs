@@ -3,27 +3,19 @@
 use std::ops::Range;
 
 use super::build::check_topic_name;
-use super::read;
-use super::schema::{Object, ObjectId, Schema, req};
-use super::tree::{Kind, Tree};
-use super::{Direction, LinkSettings};
 use crate::diagnostic::Diagnostic;
+use crate::syntax::read;
+use crate::syntax::schema::{Object, ObjectId, Schema, req};
+use crate::syntax::tree::Tree;
+use crate::{Direction, LinkSettings};
 
-pub(super) fn strings(tree: Option<&Tree>) -> Vec<String> {
+pub(crate) fn strings(tree: Option<&Tree>) -> Vec<String> {
     tree.map_or_else(Vec::new, |t| {
         t.one_or_many().iter().filter_map(|t| t.text().map(str::to_owned)).collect()
     })
 }
 
-pub(super) fn scalar_to_string(tree: &Tree) -> String {
-    match &tree.kind {
-        Kind::Text(t) | Kind::Number(t) => t.clone(),
-        Kind::Bool(b) => b.to_string(),
-        _ => String::new(),
-    }
-}
-
-pub(super) fn parse_direction(tree: Option<&Tree>) -> Direction {
+pub(crate) fn parse_direction(tree: Option<&Tree>) -> Direction {
     match tree.and_then(Tree::text) {
         Some("forth") => Direction::Forth,
         Some("back") => Direction::Back,
@@ -32,7 +24,7 @@ pub(super) fn parse_direction(tree: Option<&Tree>) -> Direction {
 }
 
 /// Parses `purchases-0` into a topic and a partition.
-pub(super) fn parse_partition(text: &str, span: &Range<usize>) -> Result<(String, i32), Diagnostic> {
+pub(crate) fn parse_partition(text: &str, span: &Range<usize>) -> Result<(String, i32), Diagnostic> {
     let parts = text.rsplit_once('-').and_then(|(topic, n)| Some((topic, n.parse::<i32>().ok()?)));
     match parts.filter(|(topic, n)| !topic.is_empty() && *n >= 0) {
         Some((topic, n)) => {
@@ -46,7 +38,7 @@ pub(super) fn parse_partition(text: &str, span: &Range<usize>) -> Result<(String
     }
 }
 
-pub(super) const TAIL: Schema = Schema::Object(&Object {
+pub(crate) const TAIL: Schema = Schema::Object(&Object {
     id: ObjectId::LatencyTail,
     name: "a tail of latencies",
     doc: "Tail latency: a different latency for a fraction of the messages.",
@@ -56,7 +48,7 @@ pub(super) const TAIL: Schema = Schema::Object(&Object {
     ],
 });
 
-pub(super) fn link_settings(tree: Option<&Tree>) -> Result<LinkSettings, Diagnostic> {
+pub(crate) fn link_settings(tree: Option<&Tree>) -> Result<LinkSettings, Diagnostic> {
     let Some(tree) = tree else { return Ok(LinkSettings::default()) };
     Ok(LinkSettings {
         latency: tree.optional("latency", read::duration_range)?,
@@ -70,7 +62,7 @@ pub(super) fn link_settings(tree: Option<&Tree>) -> Result<LinkSettings, Diagnos
     })
 }
 
-fn idle_timeout(tree: &Tree) -> Result<super::Duration, Diagnostic> {
+fn idle_timeout(tree: &Tree) -> Result<crate::Duration, Diagnostic> {
     let timeout = read::duration(tree)?;
     if timeout.0 == 0 {
         let text = "an idle timeout of 0 would drop everything, expected a duration such as \"350s\"";

@@ -2,13 +2,21 @@
 //! value that still does not fit yields a diagnostic, never a panic.
 
 use super::schema::Schema;
-use super::tree::Tree;
-use super::units::{self, Duration, DurationRange};
+use super::tree::{Kind, Tree};
 use crate::diagnostic::Diagnostic;
+use crate::units::{self, Duration, DurationRange};
+
+pub(crate) fn scalar_to_string(tree: &Tree) -> String {
+    match &tree.kind {
+        Kind::Text(t) | Kind::Number(t) => t.clone(),
+        Kind::Bool(b) => b.to_string(),
+        _ => String::new(),
+    }
+}
 
 impl Tree {
     /// Returns the value of a required key.
-    pub(super) fn required(&self, key: &str) -> Result<&Tree, Diagnostic> {
+    pub(crate) fn required(&self, key: &str) -> Result<&Tree, Diagnostic> {
         let missing = || {
             Diagnostic::new(
                 self.span.start..self.span.start + 1,
@@ -19,7 +27,7 @@ impl Tree {
     }
 
     /// Parses the value of an optional key.
-    pub(super) fn optional<'t, T>(
+    pub(crate) fn optional<'t, T>(
         &'t self,
         key: &str,
         read: impl FnOnce(&'t Tree) -> Result<T, Diagnostic>,
@@ -28,19 +36,19 @@ impl Tree {
     }
 }
 
-pub(super) fn text(tree: &Tree) -> Result<&str, Diagnostic> {
+pub(crate) fn text(tree: &Tree) -> Result<&str, Diagnostic> {
     tree.text().ok_or_else(|| Schema::Text.mismatch(tree))
 }
 
-pub(super) fn string(tree: &Tree) -> Result<String, Diagnostic> {
+pub(crate) fn string(tree: &Tree) -> Result<String, Diagnostic> {
     text(tree).map(str::to_owned)
 }
 
 /// Parses a string that is sent in requests. Kafka's protocol allows 32,767 bytes, and clients derive longer
 /// names from some strings.
-pub(super) fn protocol_string(tree: &Tree) -> Result<String, Diagnostic> {
+pub(crate) fn protocol_string(tree: &Tree) -> Result<String, Diagnostic> {
     const MAX_BYTES: usize = 32_700;
-    let text = super::values::scalar_to_string(tree);
+    let text = scalar_to_string(tree);
     if text.len() <= MAX_BYTES {
         return Ok(text);
     }
@@ -50,32 +58,32 @@ pub(super) fn protocol_string(tree: &Tree) -> Result<String, Diagnostic> {
 }
 
 /// Parses an integer that fits in `T`.
-pub(super) fn integer<T: TryFrom<i64>>(tree: &Tree) -> Result<T, Diagnostic> {
+pub(crate) fn integer<T: TryFrom<i64>>(tree: &Tree) -> Result<T, Diagnostic> {
     let number = tree.integer().and_then(|n| T::try_from(n).ok());
     number.ok_or_else(|| Schema::Int(0, i64::MAX).mismatch(tree))
 }
 
-pub(super) fn duration(tree: &Tree) -> Result<Duration, Diagnostic> {
+pub(crate) fn duration(tree: &Tree) -> Result<Duration, Diagnostic> {
     with_unit(tree, Schema::Duration, units::duration)
 }
 
 /// Parses a duration or a range of durations.
-pub(super) fn duration_range(tree: &Tree) -> Result<DurationRange, Diagnostic> {
+pub(crate) fn duration_range(tree: &Tree) -> Result<DurationRange, Diagnostic> {
     with_unit(tree, Schema::DurationRange, units::duration_range)
 }
 
 /// Parses a rate, in events per second.
-pub(super) fn rate(tree: &Tree) -> Result<f64, Diagnostic> {
+pub(crate) fn rate(tree: &Tree) -> Result<f64, Diagnostic> {
     with_unit(tree, Schema::Rate, units::rate)
 }
 
 /// Parses a bandwidth, in bytes per second.
-pub(super) fn bandwidth(tree: &Tree) -> Result<u64, Diagnostic> {
+pub(crate) fn bandwidth(tree: &Tree) -> Result<u64, Diagnostic> {
     with_unit(tree, Schema::Bandwidth, units::bandwidth)
 }
 
 /// Parses a size in bytes, with or without a unit.
-pub(super) fn size(tree: &Tree) -> Result<u64, Diagnostic> {
+pub(crate) fn size(tree: &Tree) -> Result<u64, Diagnostic> {
     match tree.integer() {
         Some(_) => integer(tree),
         None => with_unit(tree, Schema::Size, units::size),
@@ -83,7 +91,7 @@ pub(super) fn size(tree: &Tree) -> Result<u64, Diagnostic> {
 }
 
 /// Parses a fraction from 0 to 1.
-pub(super) fn share(tree: &Tree) -> Result<f64, Diagnostic> {
+pub(crate) fn share(tree: &Tree) -> Result<f64, Diagnostic> {
     let share = tree.number().and_then(|n| n.parse().ok());
     share.ok_or_else(|| Schema::Share.mismatch(tree))
 }
@@ -95,7 +103,7 @@ fn with_unit<T>(tree: &Tree, schema: Schema, read: impl FnOnce(&str) -> Option<T
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scenario::tree::parse;
+    use crate::syntax::tree::parse;
 
     #[test]
     fn mismatched_value_is_reported_with_its_span() {

@@ -6,11 +6,10 @@
 
 use serde_json::{Map, Value, json};
 
-use super::format::MISPLACED_KEYS;
 use super::nearest::suggestion;
 use super::tree::{Kind, Tree};
-use super::units;
 use crate::diagnostic::Diagnostic;
+use crate::units;
 
 /// The set of values that are allowed at one position in the file.
 #[derive(Clone, Copy)]
@@ -116,6 +115,18 @@ pub enum ObjectId {
     Violations,
 }
 
+/// Hints for keys that users tend to put where they have no meaning: object name, key and explanation.
+const MISPLACED_KEYS: [(ObjectId, &str, &str); 4] = [
+    (ObjectId::Function, "config", "a function configures its own Kafka clients: pass settings in \"env\""),
+    (
+        ObjectId::Program,
+        "config",
+        "a program configures its own Kafka client: pass settings in \"env\" or \"command\"",
+    ),
+    (ObjectId::Producer, "rack", "Kafka's producers have no rack: client.rack is a setting of consumers"),
+    (ObjectId::AdminClient, "rack", "Kafka's tools have no rack: client.rack is a setting of consumers"),
+];
+
 /// A key of an object.
 #[derive(Clone, Copy)]
 pub struct Field {
@@ -139,7 +150,7 @@ pub const fn req(name: &'static str, schema: Schema, doc: &'static str) -> Field
 
 impl Schema {
     /// Describes the allowed values for an error message.
-    pub(super) fn expected(&self) -> String {
+    pub(crate) fn expected(&self) -> String {
         match self {
             Schema::Text => "a string".to_owned(),
             Schema::Bool => "true or false".to_owned(),
@@ -196,7 +207,7 @@ impl Schema {
     }
 
     /// Builds the diagnostic for a value that does not match this schema.
-    pub(super) fn mismatch(&self, tree: &Tree) -> Diagnostic {
+    pub(crate) fn mismatch(&self, tree: &Tree) -> Diagnostic {
         Diagnostic::new(tree.span.clone(), format!("found {}, expected {}", tree.describe(), self.expected()))
     }
 

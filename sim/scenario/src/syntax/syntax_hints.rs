@@ -9,7 +9,7 @@ use crate::diagnostic::Diagnostic;
 const TYPOGRAPHIC_QUOTES: &[char] = &['“', '”', '„', '‟', '«', '»', '″', '‘', '’', '‚', '‛', '′', '＂'];
 
 /// Converts a JSON parse error to a diagnostic with a hint.
-pub(super) fn diagnostic(text: &str, error: &ParseError) -> Diagnostic {
+pub(crate) fn diagnostic(text: &str, error: &ParseError) -> Diagnostic {
     let span = error.range().start..error.range().end.max(error.range().start);
     let at_error = text.get(span.start..).unwrap_or_default();
     if let Some(mark) = at_error.chars().next().filter(|c| TYPOGRAPHIC_QUOTES.contains(c)) {

@@ -47,7 +47,7 @@ pub fn parse(text: &str) -> Result<Tree, Diagnostic> {
 }
 
 /// Like [`parse`], but returns `None` for a text that has only spaces and comments.
-pub(super) fn parse_value(text: &str) -> Result<Option<Tree>, Diagnostic> {
+pub(crate) fn parse_value(text: &str) -> Result<Option<Tree>, Diagnostic> {
     let options = jsonc_parser::ParseOptions {
         allow_comments: true,
         allow_trailing_commas: true,

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use scenario::{Duration, Scenario};
 use serde_json::{Value, json};
-use sim::scenario::{Duration, Scenario};
 
 /// How long a node is away when it is restarted, with its disk or with a new one.
 const RESTART_TIME: &str = "5s";
@@ -103,7 +103,7 @@ fn start(nodes: &[String], scenario: &Scenario, catch_up: &str) -> Vec<Value> {
         nodes.iter().map(|node| wait_for(json!({ "node": node, "state": "running" }), RECOVERY_TIME)),
     );
     for topic in &scenario.topics {
-        let replicas = crate::remedy::replicas(topic);
+        let replicas = crate::audit::remedy::replicas(topic);
         // A single replica has nothing to catch up with.
         if replicas > 1 {
             steps.push(wait_for(

@@ -4,10 +4,10 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use crate::sweep::totals::severity;
 use reports::Verdict;
-use sim::sweep::totals::severity;
 
-use crate::measure::Measurement;
+use crate::audit::measure::Measurement;
 
 /// What a fault can harm.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

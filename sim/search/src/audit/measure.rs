@@ -3,17 +3,17 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use crate::sweep::summary::failure_reason;
+use checkers::Checker;
 use reports::{RunReport, Verdict};
-use sim::checkers::Checker;
+use scenario::Scenario;
 use sim::runner::script::Script;
 use sim::runner::{self, Outcome, RunError, RunFailure, RunOptions, ScenarioRunner};
-use sim::scenario::Scenario;
-use sim::sweep::summary::failure_reason;
-use sim::world::World;
+use world::World;
 
-use crate::findings::{Impact, Subject};
-use crate::plan::Audit;
-use crate::traffic::{reader, writer};
+use crate::audit::findings::{Impact, Subject};
+use crate::audit::plan::Audit;
+use crate::audit::traffic::{reader, writer};
 
 /// The impacts of one run.
 #[derive(Clone, Debug, Default)]

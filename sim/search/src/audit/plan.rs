@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use scenario::{ClientKind, Duration, LoadError, Scenario, ScenarioFile};
 use serde_json::{Value, json};
-use sim::scenario::{self, ClientKind, Duration, LoadError, Scenario, ScenarioFile};
 
-use crate::faults::Fault;
-use crate::traffic::{Traffic, reader, writer};
+use crate::audit::faults::Fault;
+use crate::audit::traffic::{Traffic, reader, writer};
 
 /// The group that reads all topics if the scenario has none.
 const DEFAULT_GROUP: &str = "any-group";
@@ -89,7 +89,7 @@ impl Audit {
             "limit": "24h",
         });
         let name = format!("{}-{}.json", self.scenario.name, fault.name().replace('/', "-"));
-        scenario::parse(Path::new(&name), sim::shrink::write::text(&document))
+        scenario::parse(Path::new(&name), crate::shrink::write::text(&document))
     }
 }
 

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use scenario::{LoadError, Scenario, Topic};
 use serde_json::{Value, json};
-use sim::scenario::{self, LoadError, Scenario, Topic};
 
-use crate::faults::Fault;
-use crate::findings::{Finding, Findings, Subject};
-use crate::plan::Audit;
+use crate::audit::faults::Fault;
+use crate::audit::findings::{Finding, Findings, Subject};
+use crate::audit::plan::Audit;
 
 /// The replication factor that survives the loss of one replica and still has a spare one.
 const SAFE_REPLICAS: usize = 3;

@@ -7,8 +7,8 @@ use reports::ci::{Case, Failure, Outcome, Suite};
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::findings::{Finding, Findings, Impact, Subject};
-use crate::plan::Audit;
+use crate::audit::findings::{Finding, Findings, Impact, Subject};
+use crate::audit::plan::Audit;
 
 /// The most findings that the terminal shows in full, and the most other faults that it names for each.
 const MAX_FINDINGS: usize = 20;
@@ -29,7 +29,7 @@ impl Summary<'_> {
     pub fn replay(&self, finding: &Finding) -> String {
         let (_, fault, seed) = finding.worst;
         let name = self.audit.faults[fault].name();
-        format!("{} --seeds {seed}..{seed} --replay {}", self.command, sim::text::shell_quote(&name))
+        format!("{} --seeds {seed}..{seed} --replay {}", self.command, scenario::text::shell_quote(&name))
     }
 
     fn max_outage(&self) -> f64 {
@@ -161,7 +161,7 @@ impl Summary<'_> {
                 fault: self.audit.faults[finding.worst.1].name(),
                 seed: finding.worst.2,
                 impact: ImpactJson::of(&finding.worst.0),
-                longest_outage_seconds: sim::sweep::summary::round(finding.longest.0),
+                longest_outage_seconds: crate::sweep::summary::round(finding.longest.0),
                 failing_faults: finding.faults.iter().map(|fault| self.audit.faults[*fault].name()).collect(),
                 remedy: finding.remedy.as_ref().map(|remedy| RemedyJson {
                     change: remedy.change.clone(),
@@ -253,7 +253,7 @@ impl ImpactJson {
         ImpactJson {
             lost,
             rejected,
-            down_seconds: sim::sweep::summary::round(down_seconds),
+            down_seconds: crate::sweep::summary::round(down_seconds),
             last_error: error,
             failure,
             cause,

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use scenario::{Duration, Topic};
 use serde_json::{Map, Value, json};
-use sim::scenario::{Duration, Topic};
 
 /// Keys for each partition: with this many, hardly any partition gets none.
 const KEYS_PER_PARTITION: i32 = 10;

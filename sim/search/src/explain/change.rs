@@ -1,8 +1,7 @@
 //! Applies a remedy's settings to a copy of a scenario, and lists what was changed.
 
+use scenario::{Client, ClientKind, Scenario};
 use wire::sorted::SortedMap;
-
-use crate::scenario::{Client, ClientKind, Scenario};
 
 /// A modified scenario with a description of the modifications.
 #[derive(Clone, Debug)]

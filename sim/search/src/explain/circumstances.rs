@@ -3,9 +3,10 @@
 
 use std::sync::Arc;
 
+use checkers::{Checker, Subject};
+use sim::observer::recording::{Fact, FactKind};
+
 use super::explanation::{Context, ids, is_failure, predicate};
-use crate::checkers::{Checker, Subject};
-use crate::runner::observer::recording::{Fact, FactKind};
 
 /// The kind of explanation that suits a checker's findings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,12 +4,12 @@
 use std::sync::Arc;
 
 use broker_core::event::{BatchMark, PartitionState};
+use checkers::{Checker, Detail, Violation};
 use reports::KeyEventRow;
+use sim::observer::recording::{Fact, FactKind};
+use world::{ProcEvent, SimTime, Unsynced};
 
 use super::circumstances::{self, ExplanationKind, explanation_kind};
-use crate::checkers::{Checker, Detail, Violation};
-use crate::runner::observer::recording::{Fact, FactKind};
-use crate::world::{ProcEvent, SimTime, Unsynced};
 
 const MAX_SENTENCES: usize = 5;
 const MAX_ROWS: usize = 14;
@@ -499,8 +499,9 @@ fn row(context: &Context<'_>, fact: &Fact, key_events: Option<&KeyEvents<'_>>) -
 
 #[cfg(test)]
 mod tests {
+    use checkers::Subject;
+
     use super::*;
-    use crate::checkers::Subject;
     use broker_core::event::ChangeReason;
 
     fn fact(seconds: u64, process: &str, node: Option<i32>, kind: FactKind) -> Fact {
@@ -542,7 +543,7 @@ mod tests {
         ];
         let text = "shop-41 was acknowledged at offset 41 of t-0. Nobody found it.".to_owned();
         let explanation = build(&Context {
-            violation: &Checker::LostWrite.observed_at(41, text).on_partition("t", 0),
+            violation: &checkers::Observation::at(Checker::LostWrite, 41, text).on_partition("t", 0),
             found_at: SimTime(20_000_000_000),
             origin: SimTime(0),
             acks: "acks=1".to_owned(),
@@ -577,7 +578,7 @@ mod tests {
         let facts = [fact(3, "controller-101", Some(101), FactKind::ElectionWon { epoch: 2, start: 9 })];
         let text = "Both node 101 and node 102 are the leader of epoch 2.".to_owned();
         let explanation = build(&Context {
-            violation: &Checker::ElectionSafety.observed(text).on(Subject::Quorum),
+            violation: &checkers::Observation::new(Checker::ElectionSafety, text).on(Subject::Quorum),
             found_at: SimTime(4_000_000_000),
             origin: SimTime(0),
             acks: String::new(),

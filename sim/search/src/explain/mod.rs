@@ -12,14 +12,14 @@ pub mod explanation;
 pub mod remedy;
 pub mod trial;
 
+use checkers::evidence::settings::Settings;
+use checkers::suite::Finding;
+use checkers::{Detail, ExemptionKind};
 use reports::{ExplanationReport, RemedyReport, RunReport, ViolationReport};
+use scenario::Scenario;
+use sim::observer::recording::{Recording, Watch};
+use sim::runner::{self, RunError, RunOptions};
 
-use crate::checkers::evidence::settings::Settings;
-use crate::checkers::suite::Finding;
-use crate::checkers::{Detail, ExemptionKind};
-use crate::runner::observer::recording::{Recording, Watch};
-use crate::runner::{self, RunError, RunOptions};
-use crate::scenario::Scenario;
 use explanation::Context;
 use trial::Trials;
 

@@ -3,14 +3,14 @@
 //! A remedy changes one setting or removes one step. It is reported only after a rerun has shown that it
 //! helps: see [`trial`](super::trial).
 
+use checkers::suite::Finding;
+use checkers::{Checker, ExemptionKind};
 use reports::StepReport;
+use scenario::Scenario;
+use scenario::mutants::Mutant;
 use wire::sorted::SortedMap;
 
 use super::change::Change;
-use crate::checkers::suite::Finding;
-use crate::checkers::{Checker, ExemptionKind};
-use crate::mutants::Mutant;
-use crate::scenario::Scenario;
 
 /// A change that may prevent a finding.
 #[derive(Clone, Debug)]
@@ -221,7 +221,7 @@ fn without_steps(scenario: &Scenario, steps: &[StepReport], found_at: f64) -> Ve
     let before = || scenario.steps.iter().rev().filter(|step| step_text.contains_key(&step.index));
     let commands = before().filter(|step| step.verb.command_line().is_some());
     let faults = before().filter(|step| step.verb.kind().is_fault());
-    let without = |step: &crate::scenario::Step| {
+    let without = |step: &scenario::Step| {
         let mut scenario = scenario.clone();
         scenario.steps.retain(|other| other.index != step.index);
         let (noun, step_text) = match step.verb.command_line() {

@@ -11,8 +11,8 @@ use reports::{ClientReport, RunReport, StepReport, ViolationReport};
 
 use super::remedy::Remedy;
 
-use crate::runner::{self, Outcome, RunOptions};
-use crate::scenario::{Client, ClientKind, Duration, Scenario, VerbKind};
+use scenario::{Client, ClientKind, Duration, Scenario, VerbKind};
+use sim::runner::{self, Outcome, RunOptions};
 
 /// Virtual time for all trials together, as a multiple of the run's length. The run itself and its replay add
 /// two more.

@@ -3,9 +3,8 @@
 
 use broker_core::config::NODE_KEYS;
 use client::config::SETTINGS;
-
-use crate::runner::ScenarioRunner;
-use crate::scenario::{Client, ClientKind, Duration, DurationRange, Scenario};
+use scenario::{Client, ClientKind, Duration, DurationRange, Scenario};
+use sim::runner::ScenarioRunner;
 
 /// Allowance for elections, metadata propagation and the first connections, in milliseconds.
 const RECOVERY_MS: u64 = 30_000;

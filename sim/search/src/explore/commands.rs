@@ -3,13 +3,13 @@
 //! Placeholders in braces are filled with random values from the generated cluster. A test fails if a tool
 //! has no template here.
 
+use scenario::BROKER_PORT;
 use serde_json::{Value, json};
 use wire::sorted::SortedMap;
 
 use super::generator::ScenarioGenerator;
 use super::schema_values::ValueSource;
 use super::settings;
-use crate::scenario::BROKER_PORT;
 
 /// The topic that commands create and delete, in addition to the initial topics.
 pub const SCRATCH_TOPIC: &str = "x";

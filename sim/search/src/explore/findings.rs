@@ -3,11 +3,11 @@
 use std::sync::{Arc, Mutex};
 
 use reports::{OutageReport, Verdict};
+use sim::runner::{self, RunError, RunFailure, RunOptions};
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::liveness::{ExecutedSteps, LivenessPhase};
 use super::{generate, name};
-use crate::runner::{self, RunError, RunFailure, RunOptions};
 use crate::shrink::{CandidateRun, Goal, write};
 use crate::sweep::summary::RunSummary;
 

@@ -2,6 +2,9 @@
 //! to them.
 
 use client::config::ClientKind as Kind;
+use scenario::BOOTSTRAP_SERVERS;
+use scenario::format::CLIENT_KINDS;
+use scenario::schema::ObjectId;
 use serde_json::{Map, Value, json};
 
 use super::commands;
@@ -9,9 +12,6 @@ use super::rng::GeneratorRng;
 use super::schema_values::{self, Choice, ValueSource};
 use super::settings::{self, Scope};
 use super::size::Size;
-use crate::scenario::BOOTSTRAP_SERVERS;
-use crate::scenario::format::CLIENT_KINDS;
-use crate::scenario::schema::ObjectId;
 
 /// A generated topic.
 #[derive(Clone, Debug)]

@@ -19,19 +19,19 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use scenario::{ClientKind, Duration, parse_step};
 use serde_json::{Value, json};
+use sim::observer::group_history::GroupHistory;
+use sim::runner::ScenarioRunner;
+use sim::runner::environment::view::SimView;
+use sim::runner::script::Script;
+use sim::runner::steps::evaluate::View;
 use wire::sorted::{SortedMap, SortedSet};
+use world::{ProcState, SimTime, World};
 
 use super::GeneratedScenario;
 use super::bounds::LivenessBounds;
 use super::excuse::{self, LivenessExemption, Subject};
-use crate::runner::ScenarioRunner;
-use crate::runner::evaluate::View;
-use crate::runner::group_history::GroupHistory;
-use crate::runner::script::Script;
-use crate::runner::view::SimView;
-use crate::scenario::{ClientKind, Duration, parse_step};
-use crate::world::{ProcState, SimTime, World};
 
 /// Deadline for all partitions to have a leader. A longer outage is diagnosed at the end of the run.
 const LEADER_DEADLINE: Duration = Duration(10 * MINUTE);

@@ -26,9 +26,9 @@ pub mod schema_values;
 pub mod settings;
 pub mod size;
 
+use scenario::Scenario;
 use serde_json::{Map, Value, json};
 
-use crate::scenario::Scenario;
 use generator::ScenarioGenerator;
 
 /// A scenario that was generated from a seed.
@@ -68,7 +68,7 @@ pub fn text_by_name(name: &str) -> Option<String> {
 
 fn generate_mirrored(seed: u64) -> Option<GeneratedScenario> {
     let document = mirrored::generate(seed)?;
-    let file = crate::scenario::parse("drawn.json".as_ref(), crate::shrink::write::text(&document));
+    let file = scenario::parse("drawn.json".as_ref(), crate::shrink::write::text(&document));
     let scenario =
         file.and_then(|file| file.variant(None)).expect("a scenario with a mirror is generated valid");
     Some(GeneratedScenario { document, scenario, idle_period: false })
@@ -99,11 +99,11 @@ fn try_generate(seed: u64) -> Option<GeneratedScenario> {
 
 #[cfg(test)]
 mod tests {
+    use scenario::{Client, ClientKind, Topic, parse};
+    use sim::runner::{self, RunOptions};
     use wire::sorted::SortedSet;
 
     use super::*;
-    use crate::runner::{self, RunOptions};
-    use crate::scenario::{Client, ClientKind, Topic, parse};
     use crate::shrink::write;
 
     #[test]

@@ -3,10 +3,10 @@
 //! The rules for combining keys exist only in the scenario parser. A generated file is parsed like any other,
 //! and the part that an error points at is removed.
 
+use scenario::tree::{self, Kind, Tree};
+use scenario::{LoadError, Scenario};
 use serde_json::Value;
 
-use crate::scenario::tree::{self, Kind, Tree};
-use crate::scenario::{self, LoadError, Scenario};
 use crate::shrink::write;
 
 /// Maximum number of parts removed from one file.

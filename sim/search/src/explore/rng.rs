@@ -1,6 +1,6 @@
 //! Random number generation for scenarios, with a separate stream for each purpose.
 
-use crate::world::rng::{SimRng, derive};
+use world::rng::{SimRng, derive};
 
 /// A seeded random stream with the distributions that the generator needs.
 #[derive(Clone, Debug)]

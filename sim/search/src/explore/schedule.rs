@@ -7,13 +7,13 @@
 
 use std::collections::BTreeMap;
 
+use scenario::VerbKind;
+use scenario::schema::ObjectId;
 use serde_json::{Map, Value, json};
 
 use super::commands;
 use super::generator::{Client, ScenarioGenerator};
 use super::schema_values::{self, Choice, ValueSource};
-use crate::scenario::VerbKind;
-use crate::scenario::schema::ObjectId;
 
 /// Time that a restarted node is given to catch up, in milliseconds.
 const CATCH_UP_MS: i64 = 15_000;

@@ -4,11 +4,11 @@
 //! with some of its keys. New keys of the format are thus covered automatically. Names and sensible ranges
 //! depend on the context, and come from a [`ValueSource`].
 
+use scenario::format::SCENARIO;
+use scenario::schema::{Field, Object, ObjectId, Schema};
 use serde_json::{Map, Value, json};
 
 use super::rng::GeneratorRng;
-use crate::scenario::format::SCENARIO;
-use crate::scenario::schema::{Field, Object, ObjectId, Schema};
 
 /// The decision for one key of an object.
 pub enum Choice {

@@ -1,8 +1,8 @@
 //! Extracts loss, availability and latency from one run.
 
 use reports::Verdict;
+use scenario::Scenario;
 use sim::runner::{self, RunError, RunOptions};
-use sim::scenario::Scenario;
 
 /// A gap between acknowledgements longer than this many seconds counts as an outage. Producers normally send
 /// more often.

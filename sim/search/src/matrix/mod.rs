@@ -2,7 +2,7 @@
 //! many seeds.
 //!
 //! [`cells`] enumerates the combinations, [`measure`] extracts the figures of one run, [`estimate`] computes
-//! confidence intervals, and [`show`] formats the result. Runs are executed by [`sim::sweep::pool`], so the
+//! confidence intervals, and [`show`] formats the result. Runs are executed by [`crate::sweep::pool`], so the
 //! result depends only on the seeds.
 //!
 //! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.

@@ -229,7 +229,7 @@ mod tests {
     fn formatted_durations_are_exact() {
         for (ns, text) in [(1, "1ns"), (1_500, "1500ns"), (2_000_000, "2ms"), (90_000_000_000, "90s")] {
             assert_eq!(format_duration(ns), text);
-            assert_eq!(crate::scenario::units::duration(text).unwrap().0, ns);
+            assert_eq!(scenario::units::duration(text).unwrap().0, ns);
         }
     }
 }

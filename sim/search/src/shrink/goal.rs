@@ -1,8 +1,7 @@
 //! The failure that a shrunk scenario must reproduce, including its cause.
 
 use reports::{RunReport, Verdict, ViolationReport};
-
-use crate::runner::{Outcome, RunFailure, StepFailure};
+use sim::runner::{Outcome, RunFailure, StepFailure};
 
 /// The result of running a candidate scenario.
 #[derive(Clone, Debug)]

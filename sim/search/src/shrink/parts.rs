@@ -105,9 +105,9 @@ fn keys(value: &Value) -> Vec<String> {
 /// later attempt.
 fn shorter_deadlines(file: &Value, all: &mut Vec<Value>) {
     let current = file["finally"]["within"].as_str().map_or("60s", |text| text);
-    let current = crate::scenario::units::duration(current).unwrap_or_default();
+    let current = scenario::units::duration(current).unwrap_or_default();
     for less in ["1s", "5s", "20s"] {
-        if crate::scenario::units::duration(less).unwrap_or_default() < current {
+        if scenario::units::duration(less).unwrap_or_default() < current {
             all.push(changed(file, |map| {
                 let finally = map.entry("finally").or_insert_with(|| json!({}));
                 finally["within"] = json!(less);
@@ -251,7 +251,7 @@ fn workloads(file: &Value, all: &mut Vec<Value>) {
                     all.extend(smaller(current).into_iter().map(|less| set(key, json!(less))));
                 }
             }
-            if let Some(rate) = client["rate"].as_str().and_then(crate::scenario::units::rate) {
+            if let Some(rate) = client["rate"].as_str().and_then(scenario::units::rate) {
                 for less in [1.0, 10.0, (rate / 2.0).ceil()] {
                     if less < rate {
                         all.push(set("rate", json!(format!("{less}/s"))));

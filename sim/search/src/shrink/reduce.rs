@@ -5,15 +5,15 @@ use std::sync::Arc;
 
 use rayon::prelude::*;
 use reports::{RunReport, Verdict};
+use scenario::program::ProgramHost;
+use scenario::{Duration, LoadError, VerbKind};
 use serde_json::{Value, json};
+use sim::runner::{self, RunError, RunOptions};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::fixed_steps::{FixedSteps, format_duration};
 use super::goal::{CandidateRun, Goal};
 use super::parts;
-use crate::runner::{self, RunError, RunOptions};
-use crate::scenario::program::ProgramHost;
-use crate::scenario::{self, Duration, LoadError, VerbKind};
 use crate::sweep::pool::interrupted;
 
 /// The inputs that all candidates share.

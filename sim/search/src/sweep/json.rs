@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use reports::Verdict;
+use scenario::event_names;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
@@ -12,7 +13,6 @@ use super::pool::StopReason;
 use super::show::SweepInfo;
 use super::summary::round;
 use super::totals::{SweepTotals, Tally};
-use crate::coverage::kinds;
 
 #[derive(Serialize)]
 struct Summary<'a> {
@@ -89,7 +89,10 @@ pub fn tail(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> Map<String, 
         coverage: Coverage {
             states: totals.states.count(),
             events: &totals.events,
-            events_unseen: kinds().into_iter().filter(|name| !totals.events.contains_key(*name)).collect(),
+            events_unseen: event_names()
+                .into_iter()
+                .filter(|name| !totals.events.contains_key(*name))
+                .collect(),
             sometimes_missed: totals.sometimes_missed(plan),
         },
     };

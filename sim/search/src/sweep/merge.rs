@@ -8,12 +8,12 @@ use std::io::BufRead;
 use std::path::{Path, PathBuf};
 
 use reports::Verdict;
+use scenario::text::{self, ReadError};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::plan::Plan;
 use super::summary::{LineError, RunSummary};
 use super::totals::SweepTotals;
-use crate::text::{self, ReadError};
 
 /// Maximum number of runs in one merge, which takes 2 GiB of memory.
 const MAX_RUNS: u64 = 1 << 28;

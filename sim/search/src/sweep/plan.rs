@@ -4,12 +4,12 @@
 use std::sync::Arc;
 
 use reports::Verdict;
+use scenario::text::{shell_quote, shell_quote_path};
+use scenario::{Scenario, ScenarioFile};
 use serde_json::{Map, Value};
+use sim::runner::{self, RunError, RunOptions};
 
 use super::summary::RunSummary;
-use crate::runner::{self, RunError, RunOptions};
-use crate::scenario::{Scenario, ScenarioFile};
-use crate::text::{shell_quote, shell_quote_path};
 
 /// The runs of a sweep, numbered from 0: by seed, then by case.
 #[derive(Clone, Debug)]
@@ -134,7 +134,7 @@ pub fn cases<E>(
             let mut arguments =
                 variant.as_ref().map_or(String::new(), |v| format!(" --variant {}", shell_quote(v)));
             for set in &all {
-                arguments.push_str(&format!(" --set {}", shell_quote(&crate::secrets::hide(set))));
+                arguments.push_str(&format!(" --set {}", shell_quote(&scenario::secrets::hide(set))));
             }
             arguments.push_str(extra_arguments);
             arguments.push_str(scenario.allow_flag());
@@ -223,7 +223,7 @@ mod tests {
     fn shards_cover_every_run_once() {
         let text =
             r#"{ "title": "t", "cluster": { "brokers": 1 }, "steps": [], "variants": { "a": {}, "b": {} } }"#;
-        let file = crate::scenario::parse("t.json".as_ref(), text.to_owned()).unwrap();
+        let file = scenario::parse("t.json".as_ref(), text.to_owned()).unwrap();
         let apply = |variant: Option<&str>, set: &[String]| file.with_overrides(variant, set);
         let cases =
             cases(&variants(&file, None), &[], &[parse_axis("/limit=1h,2h").unwrap()], "", apply).unwrap();

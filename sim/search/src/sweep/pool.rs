@@ -9,9 +9,8 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, Condvar, Mutex, Once};
 use std::time::Duration;
 
+use sim::runner::stopwatch;
 use wire::sorted::SortedMap;
-
-use crate::runner::stopwatch;
 
 /// Maximum distance by which a run may be ahead of the oldest undelivered one.
 const MAX_AHEAD: u64 = 256;

@@ -4,12 +4,12 @@ use std::fmt::Write;
 
 use reports::ci::{Case as CiCase, Failure, Outcome, Suite};
 use reports::{Verdict, terminal::WIDTH};
+use scenario::event_names;
 
 use super::plan::Plan;
 use super::pool::StopReason;
 use super::summary::RunSummary;
 use super::totals::{MAX_FAILURES_SHOWN, SweepTotals};
-use crate::coverage::kinds;
 
 /// The information about a sweep besides its totals.
 #[derive(Clone, Copy, Debug)]
@@ -129,7 +129,7 @@ fn outages(page: &mut String, plan: &Plan, totals: &SweepTotals) {
 }
 
 fn coverage(page: &mut String, plan: &Plan, totals: &SweepTotals) {
-    let all = kinds();
+    let all = event_names();
     let unseen: Vec<&str> = all.iter().copied().filter(|name| !totals.events.contains_key(*name)).collect();
     let seen = all.len() - unseen.len();
     let _ = writeln!(

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use checkers::Checker;
 use reports::Verdict;
 use reports::coverage::Sketch;
 
 use super::outages::OutageDistribution;
 use super::plan::Plan;
 use super::summary::RunSummary;
-use crate::checkers::Checker;
 
 /// The number of failed runs that are kept for display: those with the lowest seeds.
 pub const MAX_FAILURES_SHOWN: usize = 10;
@@ -178,7 +178,7 @@ mod tests {
     fn plan() -> Plan {
         let text = r#"{ "title": "t", "cluster": { "brokers": 1 }, "steps": [], "variants": { "a": {} },
             "sometimes": ["LogTruncated", "BecameLeader"] }"#;
-        let file = crate::scenario::parse("t.json".as_ref(), text.to_owned()).unwrap();
+        let file = scenario::parse("t.json".as_ref(), text.to_owned()).unwrap();
         let apply = |variant: Option<&str>, set: &[String]| file.with_overrides(variant, set);
         Plan {
             scenario: "t".into(),

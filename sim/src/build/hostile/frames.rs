@@ -5,11 +5,10 @@
 //! that read, or that write under the hostile client's own names. All others are malformed.
 
 use bytes::{BufMut, BytesMut};
+use scenario::Attack;
 use wire::ApiKey;
 use wire::schema::{Field, Schema, Type};
-
-use crate::scenario::Attack;
-use crate::world::rng::SimRng;
+use world::rng::SimRng;
 
 /// APIs whose requests may be well-formed: they only read, or write data that no other client uses.
 const HARMLESS: [ApiKey; 24] = [
@@ -336,8 +335,9 @@ fn put_varint(out: &mut BytesMut, mut n: u32) {
 
 #[cfg(test)]
 mod tests {
+    use world::rng::derive;
+
     use super::*;
-    use crate::world::rng::derive;
 
     /// The generator and the decoders agree on the format of well-formed requests.
     #[test]

@@ -11,13 +11,13 @@ use std::any::Any;
 
 use broker_core::disk::Disk;
 use broker_core::io::{Input, Listener, Output, Outputs};
+use scenario::Attack;
 use wire::Rope;
 use wire::sans_io::{ConnId, Endpoint, Instant, Nanos, Now};
 use wire::sorted::SortedMap;
+use world::rng::SimRng;
+use world::{Boot, Machine};
 
-use crate::scenario::Attack;
-use crate::world::rng::SimRng;
-use crate::world::{Boot, Machine};
 use frames::FrameGenerator;
 
 /// Maximum number of open connections.

@@ -2,11 +2,11 @@
 
 use std::fmt::Write;
 
+use checkers::jepsen::{F, Kind};
+use checkers::program::Operations;
 use client::MessageId;
 
 use super::{Entry, Export, Mop, Payload, Process, Role, Value};
-use crate::checkers::jepsen::{F, Kind};
-use crate::checkers::program::Operations;
 
 impl Export {
     /// Renders the history with times relative to `origin`. Operations that are still open are completed

@@ -5,11 +5,11 @@
 
 use std::collections::BTreeMap;
 
+use checkers::jepsen::{F, Kind};
+use checkers::program::{Operations, Outcome, RecordId, SendOperation};
 use client::MessageId;
 
 use super::{Export, Mop, Payload, Process, Value};
-use crate::checkers::jepsen::{F, Kind};
-use crate::checkers::program::{Operations, Outcome, RecordId, SendOperation};
 
 /// The operations of one process of a program, as indexes into [`Operations`].
 #[derive(Default)]

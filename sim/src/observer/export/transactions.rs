@@ -1,11 +1,11 @@
 //! History of transactional copiers. Each transaction is one operation, whose contents are filled in when it
 //! ends.
 
+use checkers::jepsen::{F, Kind};
 use client::event::TransactionEnd;
 use client::{ClientEvent, MessageId, SubmittedMessage, TopicPartition};
 
 use super::{Export, Mop, Payload, Process, Transaction, Value, merge_into_poll};
-use crate::checkers::jepsen::{F, Kind};
 
 impl Export {
     pub(super) fn on_copier_event(

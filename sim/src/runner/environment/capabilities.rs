@@ -2,12 +2,13 @@
 
 use std::ops::Range;
 
-use super::network_faults::REST;
-use crate::diagnostic::Diagnostic;
-use crate::scenario::{
+use scenario::diagnostic::Diagnostic;
+use scenario::{
     BOOTSTRAP_SERVERS, Client, ClientKind, Expect, ExpectField, LAB, LinkSettings, RollUntil, Scenario, Step,
     Target, Verb,
 };
+
+use crate::runner::steps::network_faults::REST;
 
 /// A feature that not every environment has. All of them can run clients and commands, start, kill, stop and pause
 /// processes, and evaluate expectations on what a client can observe.
@@ -293,7 +294,7 @@ pub fn deletes_records(scenario: &Scenario) -> bool {
 }
 
 /// Returns whether any step satisfies `test`, including those inside a `repeat`.
-pub(super) fn any_verb(steps: &[Step], test: &dyn Fn(&Verb) -> bool) -> bool {
+pub(crate) fn any_verb(steps: &[Step], test: &dyn Fn(&Verb) -> bool) -> bool {
     steps.iter().any(|step| match &step.verb {
         Verb::Repeat(repeat) => any_verb(&repeat.steps, test),
         verb => test(verb),

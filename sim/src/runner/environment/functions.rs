@@ -1,16 +1,17 @@
-//! The main loop of a simulated run that has [functions](crate::world::program::function).
+//! The main loop of a simulated run that has [functions](world::program::function).
 //!
 //! It checks its condition at the same points as the loop of `simulated.rs`. That one takes many steps at once, which
 //! is faster, but a function's timer may be due between any two of them.
 
-use super::environment::TimeDependence;
-use super::simulated::{POLL_INTERVAL, next_poll, next_timed_change};
-use super::{RunFailure, ScenarioRunner};
-use crate::world::{SimTime, Simulation, World};
+use world::{SimTime, Simulation, World};
 
-/// See [`Environment::advance`](super::environment::Environment::advance).
+use super::TimeDependence;
+use super::simulated::{POLL_INTERVAL, next_poll, next_timed_change};
+use crate::runner::{RunFailure, ScenarioRunner};
+
+/// See [`Environment::advance`](super::Environment::advance).
 #[cold]
-pub(super) fn advance(
+pub(crate) fn advance(
     runner: &mut ScenarioRunner,
     stage: &mut Simulation,
     deadline: SimTime,

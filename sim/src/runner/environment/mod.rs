@@ -3,19 +3,25 @@
 //! An [`Environment`] provides time, processes, network faults and events. Its [`ClusterProbe`] answers questions about
 //! the cluster without changing it. Neither interprets steps: that is the job of [`ScenarioRunner`].
 
+pub mod capabilities;
+#[cfg(madsim)]
+mod functions;
+pub(super) mod simulated;
+pub mod view;
+
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
 use bytes::Bytes;
+use checkers::transactions::OpenTransactions;
+use scenario::{Client, Direction, Duration, LinkSettings, Scenario};
+use world::intercept::Control;
+use world::{ProcId, ProcSpec, ProcState, ProcessFactory, SimTime, Simulation, Unsynced, VerbError};
 
-use super::capabilities::{Capabilities, Unsupported};
-use super::evaluate::View;
-use super::logs::LogContent;
+use super::steps::evaluate::View;
 use super::{RunFailure, ScenarioRunner};
-use crate::checkers::transactions::OpenTransactions;
-use crate::intercept::Control;
-use crate::scenario::{Client, Direction, Duration, LinkSettings, Scenario};
-use crate::world::{ProcId, ProcSpec, ProcState, ProcessFactory, SimTime, Simulation, Unsynced, VerbError};
+use crate::observer::logs::LogContent;
+use capabilities::{Capabilities, Unsupported};
 
 /// A place where a scenario can run: the simulator, or real nodes.
 ///
@@ -85,7 +91,7 @@ pub trait Environment: Capabilities {
 
     fn change_network(&mut self, change: NetworkChange<'_>) -> Result<(), Unsupported>;
 
-    /// Changes the rules of the [`Interceptor`](crate::intercept::Interceptor) that the connections of clients pass.
+    /// Changes the rules of the [`Interceptor`](world::intercept::Interceptor) that the connections of clients pass.
     fn intercept(&mut self, _control: Control) -> Result<(), Unsupported> {
         Err(Unsupported("requests cannot be intercepted here"))
     }
@@ -229,7 +235,7 @@ impl ConditionInputs {
 
     /// Returns the inputs of a condition on how far the scenario's consumers have read.
     pub fn consumption(scenario: &Scenario) -> ConditionInputs {
-        let mut groups: Vec<String> = super::report::client_groups(scenario).cloned().collect();
+        let mut groups: Vec<String> = super::finish::report::client_groups(scenario).cloned().collect();
         groups.sort();
         groups.dedup();
         ConditionInputs { offsets: true, groups, ..ConditionInputs::metadata() }

@@ -5,27 +5,29 @@ use std::sync::Arc;
 use broker_core::coordinator::TRANSACTION_TOPIC;
 use broker_core::node::NodeState;
 use bytes::Bytes;
+use checkers::transactions::OpenTransactions;
+use scenario::{Client, Duration, LAB, Scenario};
 use wire::sans_io::Nanos;
-
-use super::capabilities::{Capabilities, Capability, Unsupported};
-use super::environment::{
-    ClusterProbe, ConditionInputs, Environment, EnvironmentError, Links, NetworkChange, ProcessAction,
-    TimeDependence,
-};
-use super::evaluate::View;
-use super::logs::LogContent;
-use super::topic_maker::TopicCreator;
-use super::view::SimView;
-use super::{RunFailure, ScenarioRunner, build, liveness};
-use crate::checkers::transactions::OpenTransactions;
-use crate::intercept::Control;
-use crate::scenario::{Client, Duration, LAB, Scenario};
-use crate::world::{
+use world::intercept::Control;
+use world::{
     Between, LinkSpec, ProcId, ProcSpec, ProcState, ProcessFactory, SimTime, Simulation, WorkCost, World,
 };
 
+use super::capabilities::{Capabilities, Capability, Unsupported};
+use super::view::SimView;
+use super::{
+    ClusterProbe, ConditionInputs, Environment, EnvironmentError, Links, NetworkChange, ProcessAction,
+    TimeDependence,
+};
+use crate::build;
+use crate::observer::logs::LogContent;
+use crate::runner::finish::liveness;
+use crate::runner::startup::topic_maker::TopicCreator;
+use crate::runner::steps::evaluate::View;
+use crate::runner::{RunFailure, ScenarioRunner};
+
 /// The interval at which conditions are evaluated even without an event, in nanoseconds.
-pub(super) const POLL_INTERVAL: u64 = 10_000_000;
+pub(crate) const POLL_INTERVAL: u64 = 10_000_000;
 
 impl Capabilities for Simulation {
     fn supports(&self, _: Capability) -> Result<(), Unsupported> {
@@ -52,7 +54,7 @@ impl Environment for Simulation {
         mut done: impl FnMut(&ScenarioRunner, &World) -> bool,
     ) -> Result<bool, RunFailure> {
         if runner.halts.are_set() {
-            return super::halts::advance(runner, self, deadline, inputs, &mut done);
+            return crate::runner::halts::advance(runner, self, deadline, inputs, &mut done);
         }
         advance(runner, self, deadline, inputs.time, done)
     }
@@ -137,8 +139,7 @@ impl Environment for Simulation {
         deadline: SimTime,
     ) -> Result<(), RunFailure> {
         let broker = build::bootstrap(&runner.scenario).swap_remove(0);
-        let login =
-            runner.scenario.cluster.security.as_ref().and_then(|it| it.login(crate::scenario::ADMIN_USER));
+        let login = runner.scenario.cluster.security.as_ref().and_then(|it| it.login(scenario::ADMIN_USER));
         let scenario = runner.scenario.clone();
         let acls = scenario.cluster.declared_acls();
         let maker = TopicCreator::new(acls.cloned(), &runner.scenario.topics, broker, login.cloned());
@@ -247,7 +248,7 @@ fn advance(
 }
 
 /// Returns the first instant after `now` at which a condition can change without an event.
-pub(super) fn next_timed_change(
+pub(crate) fn next_timed_change(
     dependence: TimeDependence,
     runner: &ScenarioRunner,
     now: SimTime,
@@ -263,7 +264,7 @@ pub(super) fn next_timed_change(
 
 /// Returns the time from which the world must return after each step even without an event: the next poll interval, the
 /// end of a record's processing, or the run's time limit. It is `now` while a config change is propagating.
-pub(super) fn next_poll(runner: &ScenarioRunner, now: SimTime) -> SimTime {
+pub(crate) fn next_poll(runner: &ScenarioRunner, now: SimTime) -> SimTime {
     if runner.observer.config_change_pending() {
         return now;
     }

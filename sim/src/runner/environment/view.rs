@@ -4,15 +4,15 @@ use broker_core::coordinator::group::GroupView;
 use broker_core::event::{PartitionState, TopicPartition};
 use broker_core::raft::ReplicaKey;
 use broker_core::replica::ReplicaView;
+use scenario::{Client, ClientKind, Expect, ExpectField, Subject, Target};
 use wire::sorted::{SortedMap, SortedSet};
+use world::{ProcState, World};
 
-use super::ScenarioRunner;
-use super::TargetError;
-use super::evaluate::{GroupState, GroupUnavailable, QuorumView, View};
-use super::logs::LogContent;
-use super::stats::ClientStats;
-use crate::scenario::{Client, ClientKind, Expect, ExpectField, Subject, Target};
-use crate::world::{ProcState, World};
+use crate::observer::logs::LogContent;
+use crate::observer::stats::ClientStats;
+use crate::runner::ScenarioRunner;
+use crate::runner::TargetError;
+use crate::runner::steps::evaluate::{GroupState, GroupUnavailable, QuorumView, View};
 
 /// A read-only view of a run between two simulation steps.
 pub struct SimView<'a> {
@@ -34,7 +34,7 @@ impl SimView<'_> {
     }
 
     /// Returns the log of a partition's leader, if that broker runs.
-    pub(crate) fn log(&self, topic: &str, partition: i32) -> Option<&broker_core::log::Log> {
+    pub fn log(&self, topic: &str, partition: i32) -> Option<&broker_core::log::Log> {
         let leader = self.runner.observer.cluster.partitions.get(&(topic.to_owned(), partition))?.leader;
         self.replica(leader, topic, partition)?.1.log
     }
@@ -255,7 +255,7 @@ impl View for SimView<'_> {
 
 impl SimView<'_> {
     /// Returns a group's state from the coordinator with the highest epoch.
-    pub(crate) fn group_view(&self, group: &str) -> Option<GroupView> {
+    pub fn group_view(&self, group: &str) -> Option<GroupView> {
         let nodes = self.runner.observer.cluster.nodes.values().filter_map(|proc| self.world.node(*proc));
         nodes.filter_map(|node| node.group(group)).max_by_key(|(epoch, _)| *epoch).map(|(_, view)| view)
     }

@@ -2,67 +2,17 @@
 //!
 //! Liveness is not expected of them, nor of the clients that depend on them. It is expected of everything else.
 
-use std::collections::BTreeSet;
-use std::sync::Arc;
-
+pub use crate::observer::damage::PartitionKey;
 use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC, partition_for};
 use broker_core::event::PartitionState;
-use wire::sorted::{SortedMap, SortedSet};
+use checkers::suite::Finding;
+use checkers::{Checker, Subject};
+use wire::sorted::SortedSet;
 
-use super::ScenarioRunner;
-use super::environment::ClusterProbe;
-use super::group_history::partition_count;
-use super::view::SimView;
-use crate::checkers::suite::{Finding, Nodes};
-use crate::checkers::{Checker, Subject};
-
-/// A topic and the number of a partition.
-pub type PartitionKey = (String, i32);
-
-/// The events of a run that [`Damage`] is derived from.
-#[derive(Clone, Debug, Default)]
-pub struct DamageEvents {
-    /// The brokers whose disks were replaced or corrupted, each with the partitions whose ISR it has joined since.
-    lost_disks: SortedMap<i32, BTreeSet<PartitionKey>>,
-    /// By producer id.
-    transactional_ids: SortedMap<i64, Arc<str>>,
-    /// Partitions of which a new controller had an older state than one that was committed.
-    rolled_back: SortedSet<PartitionKey>,
-}
-
-impl DamageEvents {
-    /// Records that a broker's disk was replaced or corrupted.
-    pub(super) fn disk_lost(&mut self, broker: i32) {
-        self.lost_disks.insert(broker, BTreeSet::new());
-    }
-
-    /// Records a committed state of a partition.
-    pub(super) fn partition_changed(
-        &mut self,
-        key: &PartitionKey,
-        before: Option<&PartitionState>,
-        after: &PartitionState,
-        nodes: Nodes<'_>,
-    ) {
-        if before.is_some_and(|before| after.partition_epoch < before.partition_epoch) {
-            self.rolled_back.insert(key.clone());
-        }
-        for (broker, recovered) in self.lost_disks.iter_mut() {
-            let joins =
-                after.isr.contains(broker) && before.is_none_or(|before| !before.isr.contains(broker));
-            // Until the new process has registered, the controller may still elect the one that had the old disk.
-            let epoch = || nodes.world.node(*nodes.procs.get(broker)?)?.broker_epoch();
-            if joins && epoch().is_some_and(|epoch| epoch >= 0) {
-                recovered.insert(key.clone());
-            }
-        }
-    }
-
-    /// Records which transactional id a producer id belongs to.
-    pub(super) fn transaction_changed(&mut self, producer_id: i64, transactional_id: &Arc<str>) {
-        self.transactional_ids.entry(producer_id).or_insert_with(|| transactional_id.clone());
-    }
-}
+use crate::observer::group_history::partition_count;
+use crate::runner::ScenarioRunner;
+use crate::runner::environment::ClusterProbe;
+use crate::runner::environment::view::SimView;
 
 /// The partitions and transactions that cannot recover by themselves, at one moment of a run.
 #[derive(Clone, Debug, Default)]
@@ -89,7 +39,7 @@ impl Damage {
 
 /// Returns whether only replicas that a reassignment removed are left in the ELR. They cannot lead, and they keep the
 /// controller from electing the last known leader (anomaly A61).
-pub(super) fn waits_for_removed_replicas(state: &PartitionState) -> bool {
+pub(crate) fn waits_for_removed_replicas(state: &PartitionState) -> bool {
     let is_replica = |id: &i32| state.replicas.contains(id);
     state.leader < 0 && state.isr.is_empty() && !state.elr.is_empty() && !state.elr.iter().any(is_replica)
 }

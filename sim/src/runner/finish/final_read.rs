@@ -1,21 +1,22 @@
 //! The final read, which finds out what the logs contain at the end of a run.
 
 use reports::condense;
+use world::ProcState;
 
-use super::capabilities::Capability;
+use super::control;
 use super::damage::PartitionKey;
-use super::environment::{ClusterProbe, ConditionInputs, Environment, ProcessAction};
-use super::evaluate::View;
-use super::finish::control;
-use super::{RunFailure, ScenarioRunner, build};
-use crate::world::ProcState;
+use crate::build;
+use crate::runner::environment::capabilities::Capability;
+use crate::runner::environment::{ClusterProbe, ConditionInputs, Environment, ProcessAction};
+use crate::runner::steps::evaluate::View;
+use crate::runner::{RunFailure, ScenarioRunner};
 
 const ANONYMOUS_READER: &str =
     ". The final read is made as User:ANONYMOUS: if ACLs deny that, allow it Read in the last step";
 
 impl ScenarioRunner {
     /// Reads all written topics with a `read_committed` client.
-    pub(super) async fn final_read<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+    pub(crate) async fn final_read<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
         let topics = self.written_topics();
         if topics.is_empty() {
             return Ok(());
@@ -134,7 +135,7 @@ impl ScenarioRunner {
     }
 
     /// Requires that each written partition with a full ISR commits its whole log within `finally.within`.
-    pub(super) fn await_high_watermarks<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+    pub(crate) fn await_high_watermarks<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
         let (topics, within) = (self.written_topics(), self.scenario.finally.within);
         let lagging = |runner: &ScenarioRunner, probe: &E::Probe| {
             let all = runner.observer.cluster.partitions.iter();

@@ -9,15 +9,15 @@
 
 use broker_core::coordinator::GROUP_TOPIC;
 use broker_core::event::PartitionState;
+use scenario::{Client, ClientKind, NodeDef};
 use wire::sans_io::Nanos;
 use wire::sorted::SortedSet;
+use world::{ProcId, ProcState, SimTime, Simulation, World};
 
 use super::damage::PartitionKey;
-use super::evaluate::View;
-use super::view::SimView;
-use super::{RunFailure, ScenarioRunner};
-use crate::scenario::{Client, ClientKind, NodeDef};
-use crate::world::{ProcId, ProcState, SimTime, Simulation, World};
+use crate::runner::environment::view::SimView;
+use crate::runner::steps::evaluate::View;
+use crate::runner::{RunFailure, ScenarioRunner};
 
 /// Maximum number of reasons in a message.
 const MAX_REASONS: usize = 6;
@@ -69,7 +69,7 @@ impl ScenarioRunner {
     /// Kafka's coordinators use the wall clock, so clock faults extend the deadline. A transaction that began
     /// while the clock was ahead times out only when the corrected clock catches up, and a group that was
     /// assigned partitions during that time gets no new assignment before then.
-    pub(super) async fn await_convergence(&mut self, sim: &mut Simulation) -> Result<(), RunFailure> {
+    pub(crate) async fn await_convergence(&mut self, sim: &mut Simulation) -> Result<(), RunFailure> {
         let within = self.scenario.finally.within;
         if self.converges_within(sim, within.0).await? {
             return Ok(());
@@ -170,7 +170,7 @@ impl ScenarioRunner {
     }
 
     /// Returns whether [`ScenarioRunner::damage`] explains each thing that the cluster waits for.
-    pub(super) fn is_damaged_only(&self, world: &World) -> bool {
+    pub(crate) fn is_damaged_only(&self, world: &World) -> bool {
         let view = SimView { runner: self, world };
         let damage = self.damage(&view);
         let offsets = |group: &str| self.coordinator_partition(GROUP_TOPIC, group);
@@ -388,7 +388,7 @@ fn unread(view: &SimView<'_>, limit: usize, found: &mut Vec<Reason>) {
 }
 
 /// Describes one partition that a running consumer has not read to the end, if there is any.
-pub(super) fn unread_by(view: &SimView<'_>, client: &Client) -> Option<String> {
+pub(crate) fn unread_by(view: &SimView<'_>, client: &Client) -> Option<String> {
     let mut found = Vec::new();
     unread_by_clients(view, std::slice::from_ref(client), 1, &mut found);
     found.pop().map(|reason| reason.text)
@@ -467,7 +467,7 @@ fn members(view: &SimView<'_>, group: &str) -> Vec<String> {
 }
 
 /// Returns true if all running consumers have read up to the high watermarks.
-pub(super) fn is_all_read(runner: &ScenarioRunner, world: &World) -> bool {
+pub(crate) fn is_all_read(runner: &ScenarioRunner, world: &World) -> bool {
     let mut found = Vec::new();
     unread(&SimView { runner, world }, 1, &mut found);
     found.is_empty()

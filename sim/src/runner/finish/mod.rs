@@ -1,13 +1,22 @@
 //! The phase after the last step: producers stop, consumers catch up, a reader reads all topics, and the checkers
 //! validate the history.
 
+pub mod damage;
+mod final_read;
+pub mod liveness;
+mod programs;
+mod progress;
+pub(crate) mod report;
+
+use scenario::{ClientKind, ClusterId};
 use wire::sans_io::Nanos;
+use world::{ProcId, ProcState};
 
 use super::environment::{ClusterProbe, ConditionInputs, Environment, ProcessAction};
-use super::evaluate::View;
-use super::{RunFailure, ScenarioRunner, build, chaos};
-use crate::scenario::{ClientKind, ClusterId};
-use crate::world::{ProcId, ProcState};
+use super::steps::chaos;
+use super::steps::evaluate::View;
+use super::{RunFailure, ScenarioRunner};
+use crate::build;
 
 impl ScenarioRunner {
     /// Ends the run after its last step.

@@ -1,16 +1,16 @@
 //! The end of a run for users' programs: they catch up, are stopped, and their transactions end.
 
+use checkers::program::{Ending, STOP_GRACE, Situation, Wait};
 use reports::Tone;
+use scenario::Client;
+use scenario::program::Program;
 use wire::sans_io::Nanos;
+use world::{ProcId, SimTime};
 
-use super::environment::{ClusterProbe, ConditionInputs, Environment, ProcessAction};
-use super::evaluate::View;
-use super::finish::{control, resume_if_paused};
-use super::{RunFailure, ScenarioRunner};
-use crate::checkers::program::{Ending, STOP_GRACE, Situation, Wait};
-use crate::scenario::Client;
-use crate::scenario::program::Program;
-use crate::world::{ProcId, SimTime};
+use super::{control, resume_if_paused};
+use crate::runner::environment::{ClusterProbe, ConditionInputs, Environment, ProcessAction};
+use crate::runner::steps::evaluate::View;
+use crate::runner::{RunFailure, ScenarioRunner};
 
 /// The interval at which the progress of programs is examined.
 const POLL_INTERVAL: Nanos = Nanos::from_millis(100);
@@ -47,7 +47,7 @@ struct Awaited<'a> {
 
 impl ScenarioRunner {
     /// Lets the programs with a guarantee catch up, stops all programs, and waits for their transactions to end.
-    pub(super) async fn finish_programs<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+    pub(crate) async fn finish_programs<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
         if self.observer.verdicts.is_none() {
             return Ok(());
         }
@@ -189,13 +189,13 @@ impl ScenarioRunner {
     }
 
     /// Returns the topics of guarantees, and those that programs have written to.
-    pub(super) fn program_topics(&self) -> Vec<String> {
+    pub(crate) fn program_topics(&self) -> Vec<String> {
         let topics = self.observer.verdicts.iter().flat_map(|verdicts| verdicts.programs.topics());
         topics.map(str::to_owned).collect()
     }
 
     /// Returns the topics whose records the verdict compares with the frames of programs.
-    pub(super) fn topics_read_in_full(&self) -> Vec<String> {
+    pub(crate) fn topics_read_in_full(&self) -> Vec<String> {
         let fetched = self.observer.verdicts.iter().flat_map(|verdicts| verdicts.programs.fetched_topics());
         self.program_topics().into_iter().chain(fetched.map(str::to_owned)).collect()
     }

@@ -5,17 +5,17 @@
 //! that were never started, and consumers of empty topics, are exempt.
 
 use broker_core::event::TopicPartition;
+use scenario::{Client, ClientKind, Cluster, Expect, ExpectField, Matcher, Scenario, Subject, Verb};
 
-use super::ScenarioRunner;
-use super::capabilities::any_verb;
-use super::environment::ClusterProbe;
-use super::evaluate::{number, word};
-use super::stats::ClientStats;
-use crate::scenario::{Client, ClientKind, Cluster, Expect, ExpectField, Matcher, Scenario, Subject, Verb};
+use crate::observer::stats::ClientStats;
+use crate::runner::ScenarioRunner;
+use crate::runner::environment::ClusterProbe;
+use crate::runner::environment::capabilities::any_verb;
+use crate::runner::steps::evaluate::{number, word};
 
 impl ScenarioRunner {
     /// Describes the running consumers that have received nothing although records are available to them.
-    pub(super) fn consumers_without_progress(&self, probe: &impl ClusterProbe) -> Vec<String> {
+    pub(crate) fn consumers_without_progress(&self, probe: &impl ClusterProbe) -> Vec<String> {
         let stalled = self.clients_that_must_progress().filter(|(client, stats)| {
             matches!(client.kind, ClientKind::Consumer { .. })
                 && stats.received == 0
@@ -26,7 +26,7 @@ impl ScenarioRunner {
     }
 
     /// Describes the clients that got nothing through because they failed, were refused, or lack their topic.
-    pub(super) fn clients_without_progress(&self) -> Vec<String> {
+    pub(crate) fn clients_without_progress(&self) -> Vec<String> {
         let mut messages = Vec::new();
         for (client, stats) in self.clients_that_must_progress() {
             let (progress, field) = match client.kind {

@@ -2,15 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use checkers::suite::Finding;
+use checkers::{Detail, Subject};
 use reports::{ClientReport, GroupReport, PartitionReport, RunReport, Verdict, ViolationReport, condense};
+use scenario::{ClientKind, Cluster, ClusterId, ExpectedViolation, ExpectedViolations, Scenario};
 
-use super::chaos::Scheduled;
-use super::environment::ClusterProbe;
-use super::evaluate::View;
-use super::{RunFailure, ScenarioRunner, liveness};
-use crate::checkers::suite::Finding;
-use crate::checkers::{Detail, Subject};
-use crate::scenario::{ClientKind, Cluster, ClusterId, ExpectedViolation, ExpectedViolations, Scenario};
+use super::liveness;
+use crate::runner::environment::ClusterProbe;
+use crate::runner::steps::chaos::Scheduled;
+use crate::runner::steps::evaluate::View;
+use crate::runner::{RunFailure, ScenarioRunner};
 
 impl ScenarioRunner {
     /// Returns the report of a run that ended with `result`. The digest, the real time and the counts of events and
@@ -222,7 +223,7 @@ fn describe_subject(cluster: &Cluster, subject: &Subject) -> String {
 }
 
 /// Returns the group of each client of the selected cluster that has one.
-pub(super) fn client_groups(scenario: &Scenario) -> impl Iterator<Item = &String> {
+pub(crate) fn client_groups(scenario: &Scenario) -> impl Iterator<Item = &String> {
     scenario.local_clients().filter_map(|client| match &client.kind {
         ClientKind::Consumer { group, .. } => group.as_ref(),
         ClientKind::Transactional { group, .. } => Some(group),
@@ -268,7 +269,7 @@ pub fn effective_options(scenario: &Scenario) -> BTreeMap<String, String> {
         options.insert(format!("{}.command", client.name), program.command_line());
     }
     for (name, value) in &mut options {
-        *value = crate::secrets::hide_value(name, value);
+        *value = scenario::secrets::hide_value(name, value);
     }
     options
 }

@@ -1,12 +1,12 @@
 //! Evaluates an expectation on a mirror. Counts are sums over its topics and groups, and a pause is the longest one.
 
 use reports::{CopyCounts, GroupFailover, MirrorReport};
+use scenario::{Expect, ExpectField, MirrorSubject};
 
-use crate::runner::evaluate::number;
-use crate::scenario::{Expect, ExpectField, MirrorSubject};
+use crate::runner::steps::evaluate::number;
 
 /// Returns `Ok` if the expectation holds. Both variants describe the actual values.
-pub(in crate::runner) fn holds(
+pub(crate) fn holds(
     expect: &Expect,
     subject: &MirrorSubject,
     reports: &[MirrorReport],

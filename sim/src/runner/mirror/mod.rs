@@ -1,38 +1,21 @@
-//! Mirrors in a run: their processes, their figures, and their checks at the end.
+//! Mirrors in a run: their figures, and their checks at the end.
 
 mod expectation;
 mod routes;
 
-use std::sync::Arc;
-
-use client::Process;
-use client::mirror::Mirror;
-use rand_core::SeedableRng;
 use reports::MirrorReport;
+use scenario::ClientKind;
 use wire::sans_io::Nanos;
+use world::ProcId;
 
 use super::environment::{ClusterProbe, Environment, ProcessAction};
 use super::finish::{control, resume_if_paused};
 use super::{RunFailure, ScenarioRunner};
-use crate::mutants;
-use crate::scenario::{Client, ClientKind, MirrorSpec, Scenario};
-use crate::world::{ClientFactory, ProcId};
 pub(super) use expectation::holds;
 
 /// The first wait for mirrors to catch up at the end of a run. Each further one is twice as long, since every check reads
 /// the logs.
 const FIRST_WAIT: Nanos = Nanos::from_millis(250);
-
-/// Returns the factory of a mirror's process, which has the client mutants of all its clusters.
-pub(super) fn factory(scenario: &Scenario, client: &Client, spec: &MirrorSpec) -> ClientFactory {
-    let config = spec.config(scenario, client.login.as_ref());
-    let named: Vec<_> =
-        client.clusters.iter().flat_map(|id| scenario.cluster_by_id(*id).mutants.clone()).collect();
-    let mutants = mutants::client_mutants(&named);
-    Arc::new(move |boot| {
-        Ok(Process::Mirror(Box::new(Mirror::new(config.clone(), mutants, client::Rng::from_seed(boot.seed)))))
-    })
-}
 
 impl ScenarioRunner {
     /// Returns the figures of each topic that a mirror copies. Before the end of the run, this reads the logs.

@@ -4,18 +4,18 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
+use checkers::Violation;
+use checkers::evidence::Exemption;
+use checkers::mirror::traffic::{Moves, Pause, Writes};
+use checkers::mirror::{Comparison, Defect, Journal, Log};
+use checkers::suite::{RouteEnd, RouteEvidence};
 use client::TopicPartition;
 use reports::{CopyCounts, FailoverReport, GroupFailover, MirrorReport};
+use world::{ProcState, SimTime};
 
-use crate::checkers::Violation;
-use crate::checkers::evidence::Exemption;
-use crate::checkers::mirror::traffic::{Moves, Pause, Writes};
-use crate::checkers::mirror::{Comparison, Defect, Journal, Log};
-use crate::checkers::suite::{RouteEnd, RouteEvidence};
+use crate::observer::mirrors::{Mirrors, Place, StartedFlow};
 use crate::runner::ScenarioRunner;
 use crate::runner::environment::ClusterProbe;
-use crate::runner::observer::mirrors::{Mirrors, Place, StartedFlow};
-use crate::world::{ProcState, SimTime};
 
 /// A partition that a mirror is configured to copy, whether or not it has found it.
 pub(super) struct Route<'a> {

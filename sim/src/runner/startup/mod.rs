@@ -1,12 +1,16 @@
 //! The phase before the first step: nodes start, topics are created, clients start.
 
-use reports::Tone;
-use wire::sans_io::Nanos;
+pub(super) mod topic_maker;
 
+use reports::Tone;
+use scenario::{Client, ClusterId};
+use wire::sans_io::Nanos;
+use world::{ProcId, ProcSpec, ProcState};
+
+use super::environment::capabilities;
 use super::environment::{ClusterProbe, ConditionInputs, Environment, ProcessAction};
-use super::{RunFailure, ScenarioRunner, build, capabilities};
-use crate::scenario::{Client, ClusterId};
-use crate::world::{ProcId, ProcSpec, ProcState};
+use super::{RunFailure, ScenarioRunner};
+use crate::build;
 
 /// The first line of the timeline describes each topic up to this many, and counts them above it.
 const MAX_TOPICS_NAMED: usize = 8;

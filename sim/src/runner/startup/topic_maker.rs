@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use broker_core::disk::Disk;
 use broker_core::io::{Input, Listener, Output, Outputs};
+use scenario::{Topic, TopicRequest, topic_requests};
 use wire::Rope;
 use wire::acl::AclBinding;
 use wire::messages::create_acls_request::{AclCreation, CreateAclsRequest};
@@ -17,9 +18,7 @@ use wire::messages::create_topics_request::{
 use wire::sans_io::{ConnError, ConnId, Endpoint, Instant, Now};
 use wire::security::{AuthenticationError, ClientSession, Login, SessionContext};
 use wire::{DecodeError, ErrorCode, frame};
-
-use crate::scenario::{Topic, TopicRequest, topic_requests};
-use crate::world::Machine;
+use world::Machine;
 
 const CREATE_TOPICS_VERSION: i16 = 7;
 const CREATE_PARTITIONS_VERSION: i16 = 3;

@@ -7,16 +7,14 @@ use client::Process;
 use client::command::{CommandProcess, CommandSpec};
 use rand_core::SeedableRng;
 use reports::{CommandOutput, StepReport, Tone};
+use scenario::secrets;
+use scenario::{Command, Duration, LAB, LOG_DIR, NodeDef, Pattern, Step, Target, TypedInput, node_config};
 use wire::sorted::SortedMap;
+use world::{ClientFactory, ProcId, ProcSpec};
 
-use super::environment::{ClusterProbe, Environment, EnvironmentError, ProcessAction};
-use super::target::process_named;
-use super::{RunFailure, ScenarioRunner, TargetError};
-use crate::scenario::{
-    Command, Duration, LAB, LOG_DIR, NodeDef, Pattern, Step, Target, TypedInput, node_config,
-};
-use crate::secrets;
-use crate::world::{ClientFactory, ProcId, ProcSpec};
+use crate::runner::environment::{ClusterProbe, Environment, EnvironmentError, ProcessAction};
+use crate::runner::target::process_named;
+use crate::runner::{RunFailure, ScenarioRunner, TargetError};
 
 /// The exit status of a command that is stopped at its timeout: 128 + SIGTERM.
 const TERMINATED: i32 = 143;
@@ -41,7 +39,7 @@ enum CommandError {
 }
 
 /// A tool that is about to start.
-pub(super) struct Launch<'a> {
+pub(crate) struct Launch<'a> {
     /// A number is appended if a process has this name already.
     pub name: &'a str,
     pub host: &'a str,
@@ -51,7 +49,7 @@ pub(super) struct Launch<'a> {
 
 impl ScenarioRunner {
     /// Runs a command and checks its output. A background command is only started.
-    pub(super) async fn command<E: Environment>(
+    pub(crate) async fn command<E: Environment>(
         &mut self,
         env: &mut E,
         step: &Step,
@@ -101,7 +99,7 @@ impl ScenarioRunner {
     }
 
     /// Writes to the standard input of a background command.
-    pub(super) fn type_into<E: Environment>(
+    pub(crate) fn type_into<E: Environment>(
         &mut self,
         env: &mut E,
         step: &Step,
@@ -128,7 +126,7 @@ impl ScenarioRunner {
         Ok(proc)
     }
 
-    pub(super) async fn launch<E: Environment>(
+    pub(crate) async fn launch<E: Environment>(
         &mut self,
         env: &mut E,
         Launch { name, host, spec, create }: Launch<'_>,

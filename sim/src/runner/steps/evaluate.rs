@@ -1,11 +1,11 @@
 //! Evaluates an expectation against the current state, and describes the actual values.
 
 use broker_core::event::PartitionState;
+use scenario::{Duration, Expect, ExpectField, Matcher, Subject, Target};
 use wire::sorted::{SortedMap, SortedSet};
 
-use super::TargetError;
-use super::stats::ClientStats;
-use crate::scenario::{Duration, Expect, ExpectField, Matcher, Subject, Target};
+use crate::observer::stats::ClientStats;
+use crate::runner::TargetError;
 
 /// The state that expectations are evaluated against.
 pub trait View {
@@ -128,7 +128,7 @@ fn describe(error: impl std::error::Error) -> String {
 /// Evaluates an expectation: `Ok` if it holds now, `Err` if not.
 ///
 /// Both variants describe the actual values, for the report.
-pub(super) fn holds(expect: &Expect, view: &dyn View) -> Result<String, String> {
+pub(crate) fn holds(expect: &Expect, view: &dyn View) -> Result<String, String> {
     match &expect.subject {
         Subject::Partition(topic, partition) => {
             let found = on_partition(expect, view, topic, *partition)?;
@@ -151,7 +151,7 @@ pub(super) fn holds(expect: &Expect, view: &dyn View) -> Result<String, String> 
         }
         Subject::Client(name) => on_client(expect, view, name),
         Subject::Group(name) => on_group(expect, view, name),
-        Subject::Mirror(subject) => super::mirror::holds(expect, subject, &view.mirrors()),
+        Subject::Mirror(subject) => crate::runner::mirror::holds(expect, subject, &view.mirrors()),
         Subject::Quorum => on_quorum(expect, view),
         Subject::Node(target) => on_node(expect, view, target),
         Subject::Intercept(name) => {
@@ -494,7 +494,7 @@ fn on_node(expect: &Expect, view: &dyn View, target: &Target) -> Result<String, 
 
 // --- matching values
 
-pub(super) fn number(matcher: &Matcher, found: f64) -> bool {
+pub(crate) fn number(matcher: &Matcher, found: f64) -> bool {
     match matcher {
         Matcher::Number(n) => found == *n,
         Matcher::Between(lower, upper) => {
@@ -513,7 +513,7 @@ fn truth(matcher: &Matcher, found: bool) -> bool {
     }
 }
 
-pub(super) fn word(matcher: &Matcher, found: &str, label: &str) -> (String, bool) {
+pub(crate) fn word(matcher: &Matcher, found: &str, label: &str) -> (String, bool) {
     fn accepts(matcher: &Matcher, found: &str) -> bool {
         match matcher {
             Matcher::Word(w) => w == found,

@@ -1,13 +1,13 @@
 //! The verb `expect`: evaluates an expectation once, until it holds, or for as long as it must hold.
 
 use reports::StepReport;
+use scenario::{Duration, Expect, ExpectField, Matcher, Step, Subject, Target};
 use wire::sans_io::Nanos;
 
-use super::environment::{ClusterProbe, ConditionInputs, Environment, TimeDependence};
 use super::evaluate::{self, View};
-use super::failure::StepFailure;
-use super::{RunFailure, ScenarioRunner, TargetError};
-use crate::scenario::{Duration, Expect, ExpectField, Matcher, Step, Subject, Target};
+use crate::runner::environment::{ClusterProbe, ConditionInputs, Environment, TimeDependence};
+use crate::runner::failure::StepFailure;
+use crate::runner::{RunFailure, ScenarioRunner, TargetError};
 
 /// The time for which a result from whole logs is reused while no partition changes, in nanoseconds.
 const LOG_SCAN_INTERVAL: u64 = 100_000_000;
@@ -17,7 +17,7 @@ const RECORDS_PER_INTERVAL: u64 = 10_000;
 const MIN_REPORTED_WAIT: u64 = 50_000_000;
 
 impl ScenarioRunner {
-    pub(super) fn expect<E: Environment>(
+    pub(crate) fn expect<E: Environment>(
         &mut self,
         env: &mut E,
         step: &Step,
@@ -60,7 +60,7 @@ impl ScenarioRunner {
         Ok(())
     }
 
-    pub(super) fn check_final_expectations<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+    pub(crate) fn check_final_expectations<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
         for expect in &self.scenario.clone().finally.expect {
             let (cluster, local) = self.localize(expect);
             env.refresh(self, &inputs_of(&local));

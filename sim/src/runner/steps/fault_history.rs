@@ -1,14 +1,15 @@
 //! Records which links, disks and clocks a step has changed, so that the causes of an outage can end at that step.
 
-use super::ScenarioRunner;
+use history::outage::LinkFaultKind;
+use scenario::{Step, Target, Verb};
+use world::{ProcId, World};
+
 use super::network_faults::REST;
-use crate::outage::LinkFaultKind;
-use crate::scenario::{Step, Target, Verb};
-use crate::world::{ProcId, World};
+use crate::runner::ScenarioRunner;
 
 impl ScenarioRunner {
     /// Called before a step takes effect.
-    pub(super) fn before_fault(&mut self, world: &World, step: &Step) {
+    pub(crate) fn before_fault(&mut self, world: &World, step: &Step) {
         // The step may remove the cause of a failure that has just happened.
         self.sample_outages_if_due(world);
         if matches!(step.verb, Verb::Disk(_) | Verb::Clock(_) | Verb::Heal(_)) {
@@ -17,7 +18,7 @@ impl ScenarioRunner {
     }
 
     /// Called after a step has taken effect, so its targets resolve.
-    pub(super) fn after_fault(&mut self, world: &World, step: &Step) {
+    pub(crate) fn after_fault(&mut self, world: &World, step: &Step) {
         let everybody = [Target::Name(REST.to_owned())];
         let hosts = |targets: &[Target]| {
             let sides = self.resolve_sides(world, if targets.is_empty() { &everybody } else { targets }, &[]);

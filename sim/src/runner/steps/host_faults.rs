@@ -4,11 +4,11 @@
 use std::slice;
 
 use reports::{StepReport, Tone};
+use scenario::{Clock, DiskFault, Restore, RestoreSource, Snapshot, Step, Target, same_dir};
+use world::{FaultKind, Simulation, World};
 
-use super::target::process_named;
-use super::{RunFailure, ScenarioRunner, TargetError};
-use crate::scenario::{Clock, DiskFault, Restore, RestoreSource, Snapshot, Step, Target, same_dir};
-use crate::world::{self, FaultKind, Simulation, World};
+use crate::runner::target::process_named;
+use crate::runner::{RunFailure, ScenarioRunner, TargetError};
 
 /// The reason why a disk fault cannot be applied to a node.
 #[derive(Debug, thiserror::Error)]
@@ -24,7 +24,7 @@ enum DiskFaultError {
 }
 
 impl ScenarioRunner {
-    pub(super) fn wipe_disk(
+    pub(crate) fn wipe_disk(
         &mut self,
         stage: &mut Simulation,
         step: &Step,
@@ -47,7 +47,7 @@ impl ScenarioRunner {
         Ok(())
     }
 
-    pub(super) fn snapshot_disk(
+    pub(crate) fn snapshot_disk(
         &mut self,
         stage: &mut Simulation,
         step: &Step,
@@ -62,7 +62,7 @@ impl ScenarioRunner {
         Ok(())
     }
 
-    pub(super) fn restore_disk(
+    pub(crate) fn restore_disk(
         &mut self,
         stage: &mut Simulation,
         step: &Step,
@@ -93,7 +93,7 @@ impl ScenarioRunner {
         Ok(())
     }
 
-    pub(super) fn disk_fault(
+    pub(crate) fn disk_fault(
         &mut self,
         stage: &mut Simulation,
         step: &Step,
@@ -178,7 +178,7 @@ impl ScenarioRunner {
         })
     }
 
-    pub(super) fn change_clock(
+    pub(crate) fn change_clock(
         &mut self,
         stage: &mut Simulation,
         step: &Step,

@@ -1,17 +1,16 @@
-//! The verbs `intercept` and `release`: turns a step into a rule for the environment, and keeps count of its hits.
+//! The verbs `intercept` and `release`: turns a step into a rule for the environment.
 
-use super::capabilities::any_verb;
-use super::environment::{ClusterProbe, Environment};
-use super::target::{join, process_named};
-use super::{RunFailure, ScenarioRunner, TargetError};
-use crate::intercept::{Control, Filter, Hit, Rule, RuleId};
-use crate::scenario::{Client, Intercept, Scenario, Step, Target, Verb};
-use crate::world::ProcId;
+use scenario::{Client, Intercept, Scenario, Step, Target, Verb};
+use world::ProcId;
+use world::intercept::{Control, Filter, Rule, RuleId};
 
-/// The number of hits of one intercept that appear in the timeline.
-const MAX_HIT_ENTRIES: u64 = 20;
+use crate::observer::intercepts::Entry;
+use crate::runner::environment::capabilities::any_verb;
+use crate::runner::environment::{ClusterProbe, Environment};
+use crate::runner::target::{join, process_named};
+use crate::runner::{RunFailure, ScenarioRunner, TargetError};
 
-/// Returns whether the connections of a scenario's clients must pass an [`Interceptor`](crate::intercept::Interceptor).
+/// Returns whether the connections of a scenario's clients must pass an [`Interceptor`](world::intercept::Interceptor).
 pub fn uses_intercepts(scenario: &Scenario) -> bool {
     any_verb(&scenario.steps, &|verb| match verb {
         Verb::Intercept(_) => true,
@@ -20,54 +19,8 @@ pub fn uses_intercepts(scenario: &Scenario) -> bool {
     })
 }
 
-/// The intercepts of a run. The index of each is its [`RuleId`].
-#[derive(Clone, Debug, Default)]
-pub struct Intercepts(Vec<Entry>);
-
-#[derive(Clone, Debug)]
-struct Entry {
-    name: Option<String>,
-    /// The requests that it selects, and what it does to them.
-    requests: String,
-    action: String,
-    optional: bool,
-    hits: u64,
-}
-
-impl Intercepts {
-    /// Returns the hits of the latest intercept with this name.
-    pub fn hits(&self, name: &str) -> Option<u64> {
-        self.0.iter().rfind(|entry| entry.name.as_deref() == Some(name)).map(|entry| entry.hits)
-    }
-
-    /// Returns the name and the hits of each intercept, in the order of their steps.
-    pub fn iter(&self) -> impl Iterator<Item = (Option<&str>, u64)> {
-        self.0.iter().map(|entry| (entry.name.as_deref(), entry.hits))
-    }
-
-    /// Counts a hit. Returns its text for the timeline, unless the intercept has had too many.
-    pub fn count(&mut self, hit: &Hit) -> Option<String> {
-        let entry = self.0.get_mut(hit.rule.0 as usize)?;
-        entry.hits += 1;
-        let last = if entry.hits == MAX_HIT_ENTRIES { "; later hits are not shown" } else { "" };
-        (entry.hits <= MAX_HIT_ENTRIES).then(|| entry.describe(hit) + last)
-    }
-
-    /// Returns the name of a hit's intercept, and the text of the hit.
-    pub fn describe(&self, hit: &Hit) -> Option<(Option<&str>, String)> {
-        self.0.get(hit.rule.0 as usize).map(|entry| (entry.name.as_deref(), entry.describe(hit)))
-    }
-}
-
-impl Entry {
-    fn describe(&self, hit: &Hit) -> String {
-        let name = self.name.as_ref().map_or(String::new(), |name| format!(" by {name}"));
-        format!("{} to broker {} intercepted{name}: {}", hit.api, hit.broker, self.action)
-    }
-}
-
 impl ScenarioRunner {
-    pub(super) fn intercept<E: Environment>(
+    pub(crate) fn intercept<E: Environment>(
         &mut self,
         env: &mut E,
         step: &Step,
@@ -114,7 +67,7 @@ impl ScenarioRunner {
     }
 
     /// Ends every intercept with this name. A `repeat` can have started several.
-    pub(super) fn release<E: Environment>(
+    pub(crate) fn release<E: Environment>(
         &mut self,
         env: &mut E,
         step: &Step,
@@ -130,7 +83,7 @@ impl ScenarioRunner {
     }
 
     /// Ends all intercepts, which delivers what they hold and resumes what they have paused.
-    pub(super) fn end_intercepts<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+    pub(crate) fn end_intercepts<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
         if !self.observer.intercepts.0.is_empty() {
             control(env, Control::EndAll)?;
             env.deliver_events(self);

@@ -2,18 +2,19 @@
 
 use client::command::{CommandProcess, CommandSpec};
 use reports::StepReport;
+use scenario::{Duration, LAB, RemoveMember, Step};
+use world::ProcState;
 
 use super::command::Launch;
-use super::environment::{ClusterProbe, Environment, ProcessAction};
-use super::{RunFailure, ScenarioRunner, build};
-use crate::scenario::{Duration, LAB, RemoveMember, Step};
-use crate::world::ProcState;
+use crate::build;
+use crate::runner::environment::{ClusterProbe, Environment, ProcessAction};
+use crate::runner::{RunFailure, ScenarioRunner};
 
 /// Longer than the timeouts of the admin client's two calls, whose errors say more.
 const TIMEOUT: Duration = Duration(130_000_000_000);
 
 impl ScenarioRunner {
-    pub(super) async fn remove_member<E: Environment>(
+    pub(crate) async fn remove_member<E: Environment>(
         &mut self,
         env: &mut E,
         step: &Step,

@@ -1,14 +1,27 @@
 //! Dispatches each verb, and implements those that act on processes.
 
-use reports::StepReport;
-use wire::sorted::SortedSet;
+pub mod chaos;
+pub mod command;
+pub mod evaluate;
+mod expectation;
+mod fault_history;
+mod host_faults;
+pub(crate) mod intercepts;
+mod members;
+pub(crate) mod network_faults;
+mod reconfigure;
+mod roll;
 
-use super::capabilities::Capability;
+use reports::StepReport;
+use scenario::{Duration, Step, Target, Verb};
+use wire::sorted::SortedSet;
+use world::{ProcId, ProcState, Simulation};
+
+use super::environment::capabilities::Capability;
 use super::environment::{ClusterProbe, Environment, ProcessAction};
 use super::target::process_named;
-use super::{RunFailure, ScenarioRunner, build, chaos, startup};
-use crate::scenario::{Duration, Step, Target, Verb};
-use crate::world::{ProcId, ProcState, Simulation};
+use super::{RunFailure, ScenarioRunner, startup};
+use crate::build;
 
 /// The time that a process gets to exit after SIGTERM, in nanoseconds. A controlled shutdown gives up after five minutes,
 /// and a producer's `close` after its delivery timeout.

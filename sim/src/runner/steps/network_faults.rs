@@ -1,15 +1,17 @@
 //! The verbs that change the network: `cut`, `reset`, `heal`, `link` and `names`.
 
-use super::environment::{ClusterProbe, Environment, Links, NetworkChange};
-use super::target::join;
-use super::{RunFailure, ScenarioRunner, TargetError, build};
-use crate::scenario::{Cut, Direction, Heal, LAB, Link, LinkSettings, NamesFault, Step, Target};
+use scenario::{Cut, Direction, Heal, LAB, Link, LinkSettings, NamesFault, Step, Target};
+
+use crate::build;
+use crate::runner::environment::{ClusterProbe, Environment, Links, NetworkChange};
+use crate::runner::target::join;
+use crate::runner::{RunFailure, ScenarioRunner, TargetError};
 
 /// The target that selects all hosts which neither side names.
-pub(super) const REST: &str = "rest";
+pub(crate) const REST: &str = "rest";
 
 impl ScenarioRunner {
-    pub(super) fn cut<E: Environment>(
+    pub(crate) fn cut<E: Environment>(
         &mut self,
         env: &mut E,
         step: &Step,
@@ -29,7 +31,7 @@ impl ScenarioRunner {
         Ok(())
     }
 
-    pub(super) fn reset_connections<E: Environment>(
+    pub(crate) fn reset_connections<E: Environment>(
         &mut self,
         env: &mut E,
         step: &Step,
@@ -40,7 +42,7 @@ impl ScenarioRunner {
         apply(env, NetworkChange::ResetConnections(Links { a: &a, b: &b, direction: cut.direction }))
     }
 
-    pub(super) fn heal<E: Environment>(
+    pub(crate) fn heal<E: Environment>(
         &mut self,
         env: &mut E,
         step: &Step,
@@ -64,7 +66,7 @@ impl ScenarioRunner {
         }
     }
 
-    pub(super) fn configure_links<E: Environment>(
+    pub(crate) fn configure_links<E: Environment>(
         &mut self,
         env: &mut E,
         step: &Step,
@@ -78,7 +80,7 @@ impl ScenarioRunner {
         apply(env, NetworkChange::Configure { links, settings, defaults: &self.scenario.cluster.network })
     }
 
-    pub(super) fn change_name_resolution<E: Environment>(
+    pub(crate) fn change_name_resolution<E: Environment>(
         &mut self,
         env: &mut E,
         step: &Step,
@@ -99,7 +101,7 @@ impl ScenarioRunner {
     }
 
     /// Returns the hosts of both sides.
-    pub(super) fn resolve_sides(
+    pub(crate) fn resolve_sides(
         &self,
         probe: &impl ClusterProbe,
         a: &[Target],

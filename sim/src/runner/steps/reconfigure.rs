@@ -3,14 +3,15 @@
 use std::sync::Arc;
 
 use broker_core::config::NodeConfig;
+use scenario::mutants;
+use scenario::{LAB, NodeDef, SettingChanges, Step, advertise, node_config};
 use wire::sorted::SortedMap;
+use world::World;
 
-use super::environment::ProcessAction;
-use super::target::process_named;
-use super::{RunFailure, ScenarioRunner, TargetError, build};
-use crate::mutants;
-use crate::scenario::{LAB, NodeDef, SettingChanges, Step, advertise, node_config};
-use crate::world::World;
+use crate::build;
+use crate::runner::environment::ProcessAction;
+use crate::runner::target::process_named;
+use crate::runner::{RunFailure, ScenarioRunner, TargetError};
 
 impl ScenarioRunner {
     /// Returns a node's `server.properties`, with the changes of all `start` steps so far.
@@ -31,7 +32,7 @@ impl ScenarioRunner {
     }
 
     /// Applies `config`, `unset` and `address` of a step to a node that is down.
-    pub(super) fn reconfigure(
+    pub(crate) fn reconfigure(
         &mut self,
         world: &mut World,
         name: &str,

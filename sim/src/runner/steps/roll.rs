@@ -1,16 +1,16 @@
 //! The verb `roll`: a rolling restart, made of the steps `stop` or `kill`, and `start`.
 
 use reports::StepReport;
+use scenario::{NodeDef, Roll, RollUntil, Step, Target, Verb};
 use wire::sans_io::Nanos;
 
-use super::environment::{ClusterProbe, ConditionInputs, Environment};
 use super::evaluate::View;
-use super::failure::StepFailure;
-use super::{RunFailure, ScenarioRunner};
-use crate::scenario::{NodeDef, Roll, RollUntil, Step, Target, Verb};
+use crate::runner::environment::{ClusterProbe, ConditionInputs, Environment};
+use crate::runner::failure::StepFailure;
+use crate::runner::{RunFailure, ScenarioRunner};
 
 impl ScenarioRunner {
-    pub(super) async fn roll<E: Environment>(
+    pub(crate) async fn roll<E: Environment>(
         &mut self,
         env: &mut E,
         step: &Step,

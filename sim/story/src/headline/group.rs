@@ -6,11 +6,11 @@ use super::{
     Headline, JUST_BEFORE, Narrator, Point, cut_claims, finding_headline, finding_point, status_changes,
     status_since,
 };
-use crate::film::story::claim::Claim;
-use crate::film::story::curve::{Count, Episodes};
-use crate::film::story::input::{Kind, Link};
-use crate::film::story::run::{Finding, Group, Owner, Partition, Run, Skipped, Topic};
-use crate::film::story::spans::{self, Micros, Span};
+use crate::claim::Claim;
+use crate::curve::{Count, Episodes};
+use crate::input::{Kind, Link};
+use crate::run::{Finding, Group, Owner, Partition, Run, Skipped, Topic};
+use crate::spans::{self, Micros, Span};
 
 /// A lag is abnormal from when it exceeds the first number until it is down to the second.
 const LAG: (i64, i64) = (100, 20);

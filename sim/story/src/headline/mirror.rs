@@ -1,10 +1,10 @@
 //! The claims about a mirrored topic, which hold at the end of a run.
 
 use super::Headline;
-use crate::film::story::claim::Claim;
-use crate::film::story::input::Mirror;
-use crate::film::story::outcome;
-use crate::film::story::run::{Partition, Run, Topic};
+use crate::claim::Claim;
+use crate::input::Mirror;
+use crate::outcome;
+use crate::run::{Partition, Run, Topic};
 
 /// Returns the figures of a mirror, for the first partition of its topic.
 pub(super) fn headline(run: &Run, partition: &Partition) -> Option<Headline> {

@@ -6,11 +6,11 @@ mod partition;
 mod quorum;
 mod transactions;
 
-use super::Subject;
-use super::claim::Claim;
-use super::input::Link;
-use super::run::{Finding, Process, Run, Status};
-use super::spans::Micros;
+use crate::Subject;
+use crate::claim::Claim;
+use crate::input::Link;
+use crate::run::{Finding, Process, Run, Status};
+use crate::spans::Micros;
 
 /// The claims above a picture.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -39,7 +39,7 @@ impl Headline {
 
 /// What makes a moment worth opening the page at, from the least to the most important.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Point {
+pub(crate) enum Point {
     Nothing,
     Readers,
     Share,
@@ -79,7 +79,7 @@ pub(super) enum Point {
 }
 
 /// The claims about one subject.
-pub(super) trait Narrator {
+pub(crate) trait Narrator {
     fn headline(&self, at: Micros) -> Headline;
 
     /// Returns the times at which the picture changes its shape.
@@ -97,7 +97,7 @@ pub(super) trait Narrator {
     fn points(&self) -> Vec<(Point, Micros)>;
 }
 
-pub(super) fn narrator(run: &Run, subject: Subject) -> Box<dyn Narrator + '_> {
+pub(crate) fn narrator(run: &Run, subject: Subject) -> Box<dyn Narrator + '_> {
     match subject {
         Subject::Isr(index) => Box::new(partition::Replicas::new(run, &run.partitions[index], false)),
         Subject::Logs(index) => Box::new(partition::Replicas::new(run, &run.partitions[index], true)),

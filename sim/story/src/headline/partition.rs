@@ -6,12 +6,12 @@ use super::{
     Headline, JUST_BEFORE, NOTICEABLE, Narrator, Point, cut_claims, finding_headline, finding_point, mirror,
     status_changes, status_since,
 };
-use crate::film::story::claim::Claim;
-use crate::film::story::curve::{Count, Curve, Episodes};
-use crate::film::story::input::{HostFault, Kind, Link, Reason};
-use crate::film::story::outcome;
-use crate::film::story::run::{Commit, Finding, Leadership, Partition, Process, Run, Status, Topic};
-use crate::film::story::spans::{self, Micros};
+use crate::claim::Claim;
+use crate::curve::{Count, Curve, Episodes};
+use crate::input::{HostFault, Kind, Link, Reason};
+use crate::outcome;
+use crate::run::{Commit, Finding, Leadership, Partition, Process, Run, Status, Topic};
+use crate::spans::{self, Micros};
 
 /// A producer's queue is abnormal from when it exceeds the first number until it is down to the second.
 const QUEUE: (i64, i64) = (40, 14);

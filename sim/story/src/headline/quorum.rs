@@ -1,10 +1,10 @@
 //! The claims about a quorum.
 
 use super::{Headline, Narrator, Point, cut_claims};
-use crate::film::story::claim::Claim;
-use crate::film::story::input::Link;
-use crate::film::story::run::{Quorum, Run};
-use crate::film::story::spans::Micros;
+use crate::claim::Claim;
+use crate::input::Link;
+use crate::run::{Quorum, Run};
+use crate::spans::Micros;
 
 pub(super) struct Controllers<'a> {
     pub run: &'a Run,

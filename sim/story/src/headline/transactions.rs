@@ -4,10 +4,10 @@ use super::{
     Headline, JUST_BEFORE, NOTICEABLE, Narrator, Point, finding_headline, finding_point, status_changes,
     status_since,
 };
-use crate::film::story::claim::Claim;
-use crate::film::story::curve::Episodes;
-use crate::film::story::run::{Finding, Partition, Process, Run, Transactions};
-use crate::film::story::spans::Micros;
+use crate::claim::Claim;
+use crate::curve::Episodes;
+use crate::run::{Finding, Partition, Process, Run, Transactions};
+use crate::spans::Micros;
 
 pub(super) struct Records<'a> {
     run: &'a Run,

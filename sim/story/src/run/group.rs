@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use history::film::Fate;
+
 use super::{Owner, Run};
-use crate::film::Fate;
-use crate::film::story::curve::{Count, Curve};
-use crate::film::story::input::{Document, FilmError, Kind};
-use crate::film::story::spans::{self, Micros, Span};
+use crate::curve::{Count, Curve};
+use crate::input::{Document, FilmError, Kind};
+use crate::spans::{self, Micros, Span};
 
 /// The reason why a group never processed a message.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]

@@ -1,7 +1,7 @@
 //! Reconstructs the log of a replica at any time from its appends and truncations.
 
-use crate::film::story::curve::{Curve, Episodes};
-use crate::film::story::spans::Micros;
+use crate::curve::{Curve, Episodes};
+use crate::spans::Micros;
 
 /// An append, or a truncation that removes everything from `first` on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -9,9 +9,9 @@ mod quorum;
 mod topic;
 mod transactions;
 
-use super::curve::{Count, Curve};
-use super::input::{Client, Document, Fact, FilmError, HostFault, Kind, Link, Node, Results};
-use super::spans::Micros;
+use crate::curve::{Count, Curve};
+use crate::input::{Client, Document, Fact, FilmError, HostFault, Kind, Link, Node, Results};
+use crate::spans::Micros;
 pub use group::{Group, Skipped};
 pub use owners::Owner;
 pub use partition::{Commit, Leadership, Partition, ReplicaState};
@@ -60,7 +60,7 @@ pub struct Run {
 }
 
 impl Run {
-    pub(super) fn read(mut document: Document) -> Result<Run, FilmError> {
+    pub(crate) fn read(mut document: Document) -> Result<Run, FilmError> {
         let results = Results {
             clients: std::mem::take(&mut document.results.clients),
             groups: std::mem::take(&mut document.results.groups),

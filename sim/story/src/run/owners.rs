@@ -7,8 +7,8 @@
 use std::collections::BTreeSet;
 
 use super::{Group, Run, Status};
-use crate::film::story::input::{Fact, Kind};
-use crate::film::story::spans::{self, Micros, Span};
+use crate::input::{Fact, Kind};
+use crate::spans::{self, Micros, Span};
 
 /// The member that reads a partition, or else the one that it is still assigned to.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize)]

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use super::log::{Change, Log, compare};
 use super::{Run, Status, Transactions};
-use crate::film::story::curve::{Count, Curve, Episodes};
-use crate::film::story::input::{Document, FilmError, Kind, Reason};
-use crate::film::story::spans::{self, Micros, Span};
+use crate::curve::{Count, Curve, Episodes};
+use crate::input::{Document, FilmError, Kind, Reason};
+use crate::spans::{self, Micros, Span};
 
 /// What the controller has committed for a partition. A deleted partition has no replicas.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]

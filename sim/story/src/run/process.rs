@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use crate::film::story::input::{Document, Kind};
-use crate::film::story::spans::{self, Micros, Span};
+use crate::input::{Document, Kind};
+use crate::spans::{self, Micros, Span};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 #[serde(rename_all = "snake_case")]

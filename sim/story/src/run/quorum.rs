@@ -1,9 +1,9 @@
 //! The voters and the leader of each cluster's quorum, and the health of its partitions.
 
 use super::Run;
-use crate::film::story::curve::{Count, Curve};
-use crate::film::story::input::{Document, Kind};
-use crate::film::story::spans::{self, Micros, Span};
+use crate::curve::{Count, Curve};
+use crate::input::{Document, Kind};
+use crate::spans::{self, Micros, Span};
 
 #[derive(Clone, Debug)]
 pub struct Quorum {

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use history::film::Fate;
+
 use super::{Partition, Run};
-use crate::film::Fate;
-use crate::film::story::curve::{Count, Curve, Episodes};
-use crate::film::story::input::{Document, Fact, FilmError, Kind};
-use crate::film::story::spans::{self, Micros, Span};
+use crate::curve::{Count, Curve, Episodes};
+use crate::input::{Document, Fact, FilmError, Kind};
+use crate::spans::{self, Micros, Span};
 
 #[derive(Clone, Copy, Debug)]
 pub struct Message {

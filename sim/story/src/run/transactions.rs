@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use history::film::Fate;
+
 use super::log::Log;
 use super::{Partition, Run};
-use crate::film::Fate;
-use crate::film::story::curve::{Count, Curve};
-use crate::film::story::input::{Document, FilmError};
-use crate::film::story::spans::Micros;
+use crate::curve::{Count, Curve};
+use crate::input::{Document, FilmError};
+use crate::spans::Micros;
 
 #[derive(Clone, Debug)]
 pub struct Transactions {

@@ -8,14 +8,15 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
 use draw::Draw;
+use scenario::Scenario;
+use scenario::mutants::catalogue::Entry;
+use search::hunt;
 use serde_json::{Value, json};
-use sim::hunt;
-use sim::mutants::catalogue::Entry;
 use sim::runner::ScenarioRunner;
 use sim::runner::script::Script;
-use sim::runner::{self, RunOptions, chaos};
-use sim::scenario::{self, Scenario};
-use sim::world::World;
+use sim::runner::steps::chaos;
+use sim::runner::{self, RunOptions};
+use world::World;
 
 /// The topic on the extra brokers. Its losses are real, and allowed.
 pub const SIDE_TOPIC: &str = "side";

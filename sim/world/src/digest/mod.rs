@@ -9,13 +9,15 @@
 //! With tracing enabled, each [`Item`] is also recorded, so that comparing two traces shows the first event
 //! that differs.
 
+mod running_hash;
+
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::fmt;
 use xxhash_rust::xxh3::Xxh3;
 
-use super::running_hash::RunningHash;
-use super::time::SimTime;
+use crate::digest::running_hash::RunningHash;
+use crate::time::SimTime;
 
 /// Number of sent frames between two checkpoints.
 pub const FRAMES_PER_CHECKPOINT: u64 = 4_096;
@@ -361,11 +363,11 @@ impl Digest {
     }
 
     /// Enables or disables keeping the last ten items.
-    pub(super) fn keep_recent(&mut self, on: bool) {
+    pub(crate) fn keep_recent(&mut self, on: bool) {
         self.recent = on.then(VecDeque::new);
     }
 
-    pub(super) fn recent(&self) -> Vec<Item> {
+    pub(crate) fn recent(&self) -> Vec<Item> {
         self.recent.iter().flatten().copied().collect()
     }
 

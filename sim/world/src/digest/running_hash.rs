@@ -34,7 +34,7 @@ impl RunningHash {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::world::rng::derive;
+    use crate::rng::derive;
 
     #[test]
     fn both_libraries_give_the_same_hash() {

@@ -9,10 +9,10 @@ use std::fmt;
 use broker_core::disk::DiskError;
 use wire::sans_io::Nanos;
 
-use super::super::chunks::ChunkStore;
-use super::super::queue::{EventQueue, Kind};
-use super::super::time::{Between, SimTime};
 use super::{Body, InodeId, ROOT, SimDisk};
+use crate::chunks::ChunkStore;
+use crate::queue::{EventQueue, Kind};
+use crate::time::{Between, SimTime};
 
 /// The kind of a disk fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,9 +3,9 @@
 use bytes::Bytes;
 use wire::Rope;
 
-use super::super::chunks::{CHUNK, ChunkId, ChunkStore, Extent};
-use super::super::time::SimTime;
 use super::fault::CorruptionTarget;
+use crate::chunks::{CHUNK, ChunkId, ChunkStore, Extent};
+use crate::time::SimTime;
 
 /// The medium writes sectors of this size atomically.
 pub const SECTOR: u64 = 512;

@@ -32,9 +32,9 @@ pub use port::DiskPort;
 pub use power::Unsynced;
 pub use stalls::{Stall, Stalls};
 
-use super::chunks::ChunkStore;
-use super::rng::{SimRng, derive};
-use super::time::{Between, SimTime};
+use crate::chunks::ChunkStore;
+use crate::rng::{SimRng, derive};
+use crate::time::{Between, SimTime};
 use fault::ActiveFault;
 use file::File;
 

@@ -5,16 +5,16 @@ use bytes::Bytes;
 use wire::Rope;
 use wire::sans_io::{ConnId, Nanos};
 
-use super::super::chunks::ChunkStore;
-use super::super::digest::{Digest, ItemKind};
-use super::super::queue::{EventQueue, Kind};
-use super::super::time::{Between, SimTime};
 use super::fault::Operation;
 use super::file::File;
 use super::{
     Body, Change, Dir, Handle, InodeId, MIN_RECOVERY_TIME, PendingSync, SimDisk, Stalls, SyncTarget,
     split_last_name,
 };
+use crate::chunks::ChunkStore;
+use crate::digest::{Digest, ItemKind};
+use crate::queue::{EventQueue, Kind};
+use crate::time::{Between, SimTime};
 
 /// Implements `Disk` by borrowing the parts of the world that a disk operation touches.
 pub struct DiskPort<'a> {

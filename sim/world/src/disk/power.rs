@@ -1,9 +1,9 @@
 //! The effect of a power loss on a disk.
 
-use super::super::chunks::ChunkStore;
-use super::super::time::SimTime;
 use super::file::{SECTOR, Survives};
 use super::{Body, Change, InodeId, SimDisk};
+use crate::chunks::ChunkStore;
+use crate::time::SimTime;
 
 /// The fate of bytes and names that are not durable at a power loss.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]

@@ -4,9 +4,9 @@ use broker_core::disk::{Disk, DiskError, FileId};
 use proptest::prelude::*;
 use wire::Rope;
 
-use super::super::digest::Digest;
-use super::super::queue::EventQueue;
 use super::*;
+use crate::digest::Digest;
+use crate::queue::EventQueue;
 
 /// A disk with the parts of the world that its operations touch.
 #[derive(Clone)]

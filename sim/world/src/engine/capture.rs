@@ -8,9 +8,9 @@ use std::collections::VecDeque;
 
 use wire::{ApiKey, Rope};
 
-use super::net::EndRef;
-use super::time::SimTime;
-use crate::secrets;
+use super::frame_secrets::{carries_secrets, hide_in_request};
+use crate::net::EndRef;
+use crate::time::SimTime;
 
 /// A captured frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -133,7 +133,7 @@ impl FrameCapture {
                 *bare_tokens = if bytes.ends_with(b"PLAIN") { 1 } else { 2 };
             }
         }
-        if secrets::carries_secrets(api) { secrets::hide_in_request(frame) } else { frame.clone() }
+        if carries_secrets(api) { hide_in_request(frame) } else { frame.clone() }
     }
 
     /// Records that a process takes a frame of `bytes` bytes, excluding the prefix. If the bytes were not

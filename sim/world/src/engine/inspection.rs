@@ -8,7 +8,8 @@ use broker_core::node::Node;
 use wire::Rope;
 use wire::sans_io::{ConnId, Now};
 
-use super::{ProcId, SimEvent, SimEventKind, SimTime, World};
+use super::World;
+use crate::{ProcId, SimEvent, SimEventKind, SimTime};
 
 /// Number of ignored connections that a filter remembers. One that it has forgotten is only shown again.
 const IGNORED_SLOTS: usize = 64;

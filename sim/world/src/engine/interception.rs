@@ -10,14 +10,16 @@ use bytes::Bytes;
 use wire::Rope;
 use wire::sans_io::{ConnError, ConnId};
 
-use super::digest::ItemKind;
-use super::event::{SimEvent, SimEventKind};
-use super::net::EndRef;
-use super::process::{InboxItem, ProcId, ProcessFactory};
-use super::queue::Kind;
+use super::World;
+use super::process::{InboxItem, ProcessFactory};
 use super::step::Step;
-use super::{SimTime, World};
+use crate::ProcId;
+use crate::SimTime;
+use crate::digest::ItemKind;
+use crate::event::{SimEvent, SimEventKind};
 use crate::intercept::{ConnKey, Control, Input, Interceptor, Output, Signal};
+use crate::net::EndRef;
+use crate::queue::Kind;
 
 #[derive(Clone, Default)]
 pub(super) struct Interception {

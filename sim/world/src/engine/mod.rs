@@ -1,43 +1,24 @@
-//! The simulated world: hosts, processes, links, disks and clocks in virtual time.
+//! [`World`], which owns the parts of the modules below it, and runs processes on them.
 //!
-//! - One [`EventQueue`] holds all future events. [`World::step`] pops the next one and passes it to the
-//!   process that it concerns. A run is a pure function of the initial setup, the seed and the verbs, which
-//!   its [digest] verifies.
-//! - The world is a value: a clone can run independently, and produces the digest that the original would.
-//!   The exception is a world in which a user's [program] is running: cloning it panics.
-//! - [`run`] drives a world on its own thread, in one of two [`runtime`]s. With madsim, each process is a
-//!   madsim node, and kill, start and pause go through madsim. Without it, they are applied to the world
-//!   directly.
-//! - Work takes time. A process is busy for as long as its input costs; only then are its outputs sent and
-//!   its next input taken.
+//! Each file adds one group of methods: `step` is the event loop, `verbs` has the faults, and `process` and `program`
+//! have the kinds of process. [`runtime`] drives the loop.
 
 pub mod capture;
-pub mod chunks;
-pub mod clock;
-pub mod digest;
-pub mod disk;
-pub mod event;
-mod inspection;
+mod frame_secrets;
+pub mod inspection;
 mod interception;
-pub mod link;
-pub mod net;
 mod outputs;
 mod probes;
 pub mod process;
 pub mod program;
-pub mod queue;
-pub mod rng;
-mod running_hash;
 pub mod runtime;
-mod sites;
 mod slow_disk;
-mod step;
+pub mod step;
 #[cfg(test)]
 mod tests;
-pub mod time;
-mod traffic;
-mod verbs;
-mod waits;
+pub mod traffic;
+pub mod verbs;
+pub mod waits;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -46,32 +27,21 @@ use broker_core::node::Node;
 use wire::sans_io::Now;
 use wire::sorted::SortedMap;
 
-pub use capture::{CapturedFrame, FrameCapture};
-pub use digest::DigestTrail;
-pub use disk::{After, CorruptionTarget, DiskFault, DiskImage, DiskSpec, FaultKind, SimDisk, Unsynced};
-pub use event::{ProcEvent, ProgramEvent, SimEvent, SimEventKind};
-pub use inspection::{InputFilter, Inspector};
-pub use link::LinkSpec;
-pub use process::{
-    Boot, ClientBoot, ClientFactory, ClientStartError, Machine, MachineFactory, NODE_START_TIME, NodeSetup,
-    ProcId, ProcSpec, ProcState, ProcessFactory, WorkCost,
-};
-pub use program::{ProgramCode, ProgramError, ProgramSpec};
-pub use runtime::{Crash, Runtime, Simulation, run, run_in};
-pub use sites::Sites;
-pub use step::{Step, WorldError};
-pub use time::{Between, SimTime};
-pub use traffic::Traffic;
-pub use verbs::{Direction, VerbError};
-pub use waits::{BandwidthWait, DiskWait, ForgottenConnection};
-
-use chunks::ChunkStore;
-use clock::Clock;
-use digest::Digest;
-use link::Links;
-use net::Net;
-use process::Proc;
-use queue::{EventQueue, Kind};
+use crate::chunks::ChunkStore;
+use crate::clock::Clock;
+use crate::digest::{Digest, DigestTrail};
+use crate::disk::{DiskImage, DiskSpec, SimDisk};
+use crate::event::{SimEvent, SimEventKind};
+use crate::id::ProcId;
+use crate::link::{LinkSpec, Links, Sites};
+use crate::net::Net;
+use crate::queue::{EventQueue, Kind};
+use crate::time::SimTime;
+use capture::FrameCapture;
+use inspection::Inspector;
+use process::{Proc, ProcSpec, ProcState};
+use step::WorldError;
+use traffic::Traffic;
 
 /// Maximum number of steps at one instant, beyond which the world reports a livelock.
 pub const MAX_STEPS_PER_INSTANT: u32 = 100_000;
@@ -218,7 +188,7 @@ impl World {
     }
 
     /// Forwards a port on a host's `localhost` to a port of another host, like `ports` in a Compose file.
-    pub fn publish(&mut self, at: net::Port, to: net::Port) {
+    pub fn publish(&mut self, at: crate::net::Port, to: crate::net::Port) {
         self.net.publish(at, to);
     }
 
@@ -411,7 +381,7 @@ impl World {
     }
 
     /// Takes the items recorded since the last call.
-    pub fn take_trace(&mut self) -> Vec<digest::Item> {
+    pub fn take_trace(&mut self) -> Vec<crate::digest::Item> {
         self.digest.take_trace()
     }
 

@@ -6,10 +6,11 @@ use wire::Rope;
 use wire::sans_io::ConnId;
 
 use super::World;
-use super::digest::ItemKind;
-use super::event::{ProcEvent, SimEventKind};
-use super::net::{Arrival, ExitKind};
-use super::process::{InboxItem, ProcId, ProcState};
+use super::process::{InboxItem, ProcState};
+use crate::ProcId;
+use crate::digest::ItemKind;
+use crate::event::{ProcEvent, SimEventKind};
+use crate::net::{Arrival, ExitKind};
 
 impl World {
     /// Applies a client's outputs, in order.

@@ -2,7 +2,8 @@
 
 use wire::sans_io::Endpoint;
 
-use super::{ProcId, World};
+use super::World;
+use crate::ProcId;
 
 impl World {
     /// Returns the host, if its name resolves, and the port at which a connection from the host `at` would arrive.

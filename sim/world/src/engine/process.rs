@@ -14,13 +14,9 @@ use wire::Rope;
 use wire::sans_io::{ConnError, ConnId, Instant, Nanos, Now};
 
 use super::interception::Forwarded;
-use super::net::EndRef;
 use super::program::{ProgramSlot, ProgramSpec, QueuedInput, StateDir};
-use super::time::{Between, SimTime};
-
-/// Identifies a process in a world.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ProcId(pub u32);
+use crate::net::EndRef;
+use crate::time::{Between, SimTime};
 
 /// Lifecycle state of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -384,7 +380,7 @@ pub(super) struct Proc {
     pub executed: u32,
     pub slot: Slot,
     /// Set for a node that the inspector of the world checks.
-    pub input_filter: Option<Box<super::InputFilter>>,
+    pub input_filter: Option<Box<crate::InputFilter>>,
     pub out: Outputs,
     pub client_out: client::Outputs,
     /// `Slot::ports_fingerprint` when the ports were last registered with the network.

@@ -13,11 +13,12 @@ use wire::Rope;
 use wire::sans_io::ConnId;
 
 use super::World;
-use super::disk::{FaultKind, Stall, Stalls};
-use super::process::{InboxItem, ProcId, Slot};
-use super::queue::Kind;
+use super::process::{InboxItem, Slot};
 use super::step::Step;
-use super::time::SimTime;
+use crate::ProcId;
+use crate::disk::{FaultKind, Stall, Stalls};
+use crate::queue::Kind;
+use crate::time::SimTime;
 
 /// A thread of Kafka that a disk can block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -11,18 +11,19 @@ use codecs::StdCodecs;
 use wire::Rope;
 use wire::sans_io::{ConnId, Nanos, Now};
 
-use super::digest::ItemKind;
-use super::disk::{DiskPort, Stalls, Unsynced};
-use super::event::{ProcEvent, SimEventKind};
 use super::inspection::Inspected;
-use super::net::{Arrival, Delivery, EndRef, ExitKind, Listening};
-use super::process::{Boot, ClientBoot, InboxItem, IntoInput, ProcId, ProcState, ProcessFactory, Slot};
+use super::process::{Boot, ClientBoot, InboxItem, IntoInput, ProcState, ProcessFactory, Slot};
 use super::program::ProgramError;
-use super::queue::{Key, Kind};
-use super::rng::derive_seed;
 use super::runtime::panic_text;
-use super::time::SimTime;
 use super::{MAX_STEPS_PER_INSTANT, World};
+use crate::ProcId;
+use crate::digest::ItemKind;
+use crate::disk::{DiskPort, Stalls, Unsynced};
+use crate::event::{ProcEvent, SimEventKind};
+use crate::net::{Arrival, Delivery, EndRef, ExitKind, Listening};
+use crate::queue::{Key, Kind};
+use crate::rng::derive_seed;
+use crate::time::SimTime;
 
 /// The outcome of one step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -193,7 +194,7 @@ impl World {
             self.digest.keep_recent(true);
         }
         if self.steps_at_instant >= MAX_STEPS_PER_INSTANT && self.failure.is_none() {
-            let line = |item: &super::digest::Item| {
+            let line = |item: &crate::digest::Item| {
                 item.line(self.procs.get(item.proc as usize).map_or("-", |proc| &proc.name))
             };
             let last = self.digest.recent().iter().map(line).collect();

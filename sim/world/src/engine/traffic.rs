@@ -11,9 +11,10 @@ use wire::Rope;
 use wire::sans_io::ConnId;
 
 use super::World;
-use super::event::{SimEvent, SimEventKind};
-use super::process::{Proc, ProcId};
-use super::time::SimTime;
+use super::process::Proc;
+use crate::ProcId;
+use crate::event::{SimEvent, SimEventKind};
+use crate::time::SimTime;
 
 /// The outputs of one step. Their frames have already been sent, and are empty here.
 #[derive(Clone, Debug, Default)]

@@ -1,21 +1,23 @@
 //! The operations that a scenario performs on the world.
 //!
 //! Starting, killing, pausing and resuming go through the runtime and are methods of
-//! [`Simulation`](super::Simulation). This module implements their effects on the world.
+//! [`Simulation`](crate::Simulation). This module implements their effects on the world.
 
 use broker_core::config::NodeConfig;
 use broker_core::node::NewCluster;
 use bytes::Bytes;
 
-use super::digest::ItemKind;
-use super::disk::{CorruptionTarget, DiskFault, FaultKind, Unsynced};
-use super::event::{ProcEvent, SimEventKind};
-use super::link::LinkSpec;
-use super::net::{Arrival, ExitKind};
-use super::process::{InboxItem, ProcId, ProcState, ProcessFactory};
-use super::queue::Kind;
-use super::rng::derive;
-use super::{SimTime, World};
+use super::World;
+use super::process::{InboxItem, ProcState, ProcessFactory};
+use crate::ProcId;
+use crate::SimTime;
+use crate::digest::ItemKind;
+use crate::disk::{CorruptionTarget, DiskFault, FaultKind, Unsynced};
+use crate::event::{ProcEvent, SimEventKind};
+use crate::link::LinkSpec;
+use crate::net::{Arrival, ExitKind};
+use crate::queue::Kind;
+use crate::rng::derive;
 
 /// The reason why a verb was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -2,7 +2,9 @@
 
 use wire::sans_io::Nanos;
 
-use super::{DiskFault, FaultKind, ProcId, SimTime, World};
+use super::World;
+use crate::net::{BandwidthWait, ForgottenConnection};
+use crate::{DiskFault, FaultKind, ProcId, SimTime};
 
 /// A request or a replica fetcher that waits for a slow disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -12,25 +14,6 @@ pub struct DiskWait {
     /// The directory, such as `var/lib/kafka/data/orders-1`.
     pub path: String,
     pub until: SimTime,
-}
-
-/// The queues at a host's network interface.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct BandwidthWait {
-    pub bytes_per_second: u64,
-    /// Time for which a frame that the host sends now waits behind others.
-    pub sending: Nanos,
-    /// The same for a frame to the host.
-    pub receiving: Nanos,
-}
-
-/// A connection that a load balancer has forgotten, and on which data has been dropped since.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ForgottenConnection {
-    pub peer: ProcId,
-    pub idle_timeout: Nanos,
-    /// Time at which the first dropped data was sent.
-    pub since: SimTime,
 }
 
 impl World {

@@ -10,7 +10,7 @@ use super::error_response::error_frame;
 use super::request::{FetchSession, Header, Request};
 use super::rule::{Action, Hit, ProcessFault, Rule, RuleId, Stage};
 use super::{ConnKey, Context, Expiry, Output, Pause, Signal};
-use crate::world::{ProcId, SimTime};
+use crate::{ProcId, SimTime};
 
 /// The size of the requests behind a held frame at which the client is disconnected, in bytes. TCP would block the
 /// sender instead, until its request timeout.

@@ -23,7 +23,7 @@ use std::collections::BTreeMap;
 use wire::Rope;
 use wire::messages::MetadataResponse;
 
-use crate::world::{ProcId, SimTime};
+use crate::{ProcId, SimTime};
 use connection::Connection;
 pub use error_response::{can_fail, error_named};
 use request::Topics;

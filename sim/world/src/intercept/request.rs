@@ -12,7 +12,7 @@ use wire::messages::{AnyRequest, MetadataRequest, MetadataResponse};
 use wire::sorted::{SortedMap, SortedSet};
 use wire::{ApiKey, Reader, Rope, Uuid};
 
-use crate::world::ProcId;
+use crate::ProcId;
 
 /// FindCoordinator's `key_type` of a group.
 const GROUP_KEY: i8 = 0;

@@ -5,8 +5,8 @@ use std::fmt;
 use wire::sans_io::Nanos;
 use wire::{ApiKey, ErrorCode};
 
-use crate::scenario::Duration;
-use crate::world::ProcId;
+use crate::ProcId;
+use crate::time::Duration;
 
 /// Identifies a rule. The caller that adds the rule chooses it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -5,7 +5,7 @@ use wire::sans_io::Nanos;
 use wire::{ApiKey, ErrorCode, Reader, Uuid};
 
 use super::*;
-use crate::world::rng::derive;
+use crate::rng::derive;
 
 const CONN: ConnKey = ConnKey(1);
 const CLIENT: ProcId = ProcId(7);

@@ -9,11 +9,13 @@
 //! Links are created on first use, so the cost of idle clients is linear in their number, not quadratic. A
 //! link's random draws depend on its name, not on when it was created.
 
+mod sites;
+
 use wire::sans_io::Nanos;
 
-use super::rng::{SimRng, derive};
-use super::sites::Sites;
-use super::time::{Between, SimTime};
+use crate::rng::{SimRng, derive};
+use crate::time::{Between, SimTime};
+pub use sites::Sites;
 
 /// Behaviour of a link.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -101,7 +103,7 @@ pub struct Links {
     /// True if no link can be cut or jammed, because none has been borrowed mutably since all cuts ended.
     all_open: bool,
     /// True once a link has had an idle timeout or a host a bandwidth.
-    pub(super) has_limits: bool,
+    pub(crate) has_limits: bool,
 }
 
 impl Links {

@@ -2,7 +2,7 @@
 
 use wire::sorted::SortedMap;
 
-use super::link::LinkSpec;
+use super::LinkSpec;
 
 /// The data centres of a world.
 #[derive(Clone, Debug, Default)]
@@ -16,7 +16,7 @@ pub struct Sites {
 impl Sites {
     /// Returns the initial behaviour of a link, or `None` if neither host has a site. A host without one is as near
     /// to each site as that site's own hosts are.
-    pub(super) fn link(&self, from: &str, to: &str) -> Option<LinkSpec> {
+    pub(crate) fn link(&self, from: &str, to: &str) -> Option<LinkSpec> {
         let (from, to) = (self.hosts.get(from), self.hosts.get(to));
         Some(self.links[*from.or(to)?][*to.or(from)?])
     }

@@ -6,9 +6,18 @@
 
 use wire::sans_io::Nanos;
 
-use super::super::time::SimTime;
-use super::super::waits::BandwidthWait;
 use super::{EndRef, Net, Packet, Payload, WINDOW};
+use crate::time::SimTime;
+
+/// The queues at a host's network interface.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BandwidthWait {
+    pub bytes_per_second: u64,
+    /// Time for which a frame that the host sends now waits behind others.
+    pub sending: Nanos,
+    /// The same for a frame to the host.
+    pub receiving: Nanos,
+}
 
 /// The network interface of a host.
 #[derive(Clone, Copy, Debug)]
@@ -29,7 +38,7 @@ impl Net {
         self.links.has_limits = true;
     }
 
-    pub(in crate::world) fn bandwidth_wait(&self, now: SimTime, host: u32) -> Option<BandwidthWait> {
+    pub(crate) fn bandwidth_wait(&self, now: SimTime, host: u32) -> Option<BandwidthWait> {
         let Interface { bytes_per_second, free_at } = *self.interfaces.get(&host)?;
         let [sending, receiving] = free_at.map(|at| at.max(now).since(now));
         (sending.max(receiving) > Nanos::ZERO).then_some(BandwidthWait {

@@ -4,9 +4,9 @@ use std::collections::VecDeque;
 
 use wire::sans_io::{ConnError, ConnId};
 
-use super::super::queue::{EventQueue, Kind};
-use super::super::time::SimTime;
 use super::{Arrival, EndRef, ExitKind, Net, Payload, State};
+use crate::queue::{EventQueue, Kind};
+use crate::time::SimTime;
 
 impl Net {
     /// Closes a connection after the data already sent. Data that a cut is holding back is dropped.

@@ -4,10 +4,18 @@
 
 use wire::sans_io::Nanos;
 
-use super::super::process::ProcId;
-use super::super::time::SimTime;
-use super::super::waits::ForgottenConnection;
 use super::{EndRef, Net};
+use crate::ProcId;
+use crate::time::SimTime;
+
+/// A connection that a load balancer has forgotten, and on which data has been dropped since.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ForgottenConnection {
+    pub peer: ProcId,
+    pub idle_timeout: Nanos,
+    /// Time at which the first dropped data was sent.
+    pub since: SimTime,
+}
 
 /// Idle time after which Linux sends a keepalive (`tcp_keepalive_time`). Kafka enables them on all its sockets.
 const KEEPALIVE: Nanos = Nanos::from_secs(7_200);
@@ -28,7 +36,7 @@ impl Net {
         timeouts.into_iter().flatten().min().filter(|timeout| *timeout <= KEEPALIVE)
     }
 
-    pub(in crate::world) fn forgotten_connections(&self, proc: u32) -> Vec<ForgottenConnection> {
+    pub(crate) fn forgotten_connections(&self, proc: u32) -> Vec<ForgottenConnection> {
         let forgotten = self.by_proc[proc as usize].iter().filter_map(|(id, _)| {
             let end = self.find(proc, *id)?;
             let conn = &self.conns[end.conn()];

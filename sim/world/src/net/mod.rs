@@ -21,6 +21,9 @@ mod resending;
 mod sending;
 mod setup;
 
+pub use bandwidth::BandwidthWait;
+pub use idle_timeout::ForgottenConnection;
+
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -29,9 +32,9 @@ use wire::Rope;
 use wire::sans_io::{ConnError, ConnId, Nanos};
 use wire::sorted::{SortedMap, SortedSet};
 
-use super::link::Links;
-use super::queue::{EventQueue, Kind, Seq};
-use super::time::SimTime;
+use crate::link::Links;
+use crate::queue::{EventQueue, Kind, Seq};
+use crate::time::SimTime;
 
 /// Combined size of both kernels' socket buffers, in bytes. Kafka requests 100 KiB on each side
 /// (`socket.send.buffer.bytes`, `socket.receive.buffer.bytes`). A larger frame can still be sent if nothing
@@ -56,23 +59,23 @@ impl EndRef {
     }
 
     /// Returns the other end of the connection.
-    pub(super) fn peer(self) -> EndRef {
+    pub(crate) fn peer(self) -> EndRef {
         EndRef { packed: self.packed ^ 1, generation: self.generation }
     }
 
     /// Returns true for the end that accepted the connection.
-    pub(super) fn is_acceptor(self) -> bool {
+    pub(crate) fn is_acceptor(self) -> bool {
         self.side() == 1
     }
 
     /// Returns a unique id for the connection.
-    pub(super) fn connection(self) -> u64 {
+    pub(crate) fn connection(self) -> u64 {
         u64::from(self.generation) << 32 | self.conn() as u64
     }
 
     /// Returns the end's index among all ends, and the generation that distinguishes successive users of that
     /// index.
-    pub(super) fn slot(self) -> (usize, u32) {
+    pub(crate) fn slot(self) -> (usize, u32) {
         (self.packed as usize, self.generation)
     }
 }
@@ -224,6 +227,9 @@ struct Conn {
     /// True if a load balancer has forgotten the connection.
     forgotten: bool,
 }
+
+/// The port on which every broker listens for clients.
+pub const BROKER_PORT: u16 = 9092;
 
 /// A host and a port number.
 pub type Port = (u32, u16);
@@ -391,24 +397,24 @@ impl Net {
     }
 
     /// Returns the peer's end of a connection, the peer process, and the destination port.
-    pub(super) fn peer_of(&self, proc: u32, id: ConnId) -> Option<(EndRef, u32, u16)> {
+    pub(crate) fn peer_of(&self, proc: u32, id: ConnId) -> Option<(EndRef, u32, u16)> {
         let end = self.find(proc, id)?.peer();
         Some((end, self.proc_at(end), self.conns[end.conn()].port))
     }
 
     /// Returns the largest frame that the peer of an established connection accepts.
-    pub(super) fn frame_limit(&self, proc: u32, id: ConnId) -> Option<i32> {
+    pub(crate) fn frame_limit(&self, proc: u32, id: ConnId) -> Option<i32> {
         let end = self.find(proc, id)?.peer();
         Some(self.conns[end.conn()].ends[end.side()].frame_limit)
     }
 
     /// Returns the destination port of a connection.
-    pub(super) fn port_of(&self, end: EndRef) -> u16 {
+    pub(crate) fn port_of(&self, end: EndRef) -> u16 {
         self.conns[end.conn()].port
     }
 
     /// Returns the process that owns an end.
-    pub(super) fn proc_at(&self, end: EndRef) -> u32 {
+    pub(crate) fn proc_at(&self, end: EndRef) -> u32 {
         self.conns[end.conn()].ends[end.side()].proc
     }
 
@@ -438,7 +444,7 @@ impl Net {
         }
     }
 
-    pub(super) fn is_paused(&self, proc: u32, id: ConnId) -> bool {
+    pub(crate) fn is_paused(&self, proc: u32, id: ConnId) -> bool {
         self.find(proc, id).is_some_and(|end| self.conns[end.conn()].ends[end.side()].paused)
     }
 

@@ -2,10 +2,10 @@
 
 use wire::sans_io::{ConnError, Nanos};
 
-use super::super::link::{RETRANSMIT_TIMEOUT, RTO_MAX, RTO_MIN};
-use super::super::queue::{EventQueue, Kind};
-use super::super::time::SimTime;
 use super::{Arrival, EndRef, Net, Stall, State, WINDOW};
+use crate::link::{RETRANSMIT_TIMEOUT, RTO_MAX, RTO_MIN};
+use crate::queue::{EventQueue, Kind};
+use crate::time::SimTime;
 
 impl Net {
     /// Acknowledges a frame of `len` bytes that a process has taken, which lets its peer send more.

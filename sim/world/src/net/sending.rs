@@ -3,9 +3,9 @@
 use wire::Rope;
 use wire::sans_io::ConnId;
 
-use super::super::queue::{EventQueue, Kind, Seq};
-use super::super::time::SimTime;
 use super::{Conn, EndRef, Links, Net, Packet, Payload, Pipe, WINDOW};
+use crate::queue::{EventQueue, Kind, Seq};
+use crate::time::SimTime;
 
 impl Net {
     /// Sends a frame, including its size prefix. If it does not fit into the window, returns the number of
@@ -130,7 +130,7 @@ impl Net {
     }
 
     /// Returns the arrival of the last packet that was sent on an open connection between two processes.
-    pub(in crate::world) fn last_arrival(&self, proc: u32, peer: u32) -> Option<SimTime> {
+    pub(crate) fn last_arrival(&self, proc: u32, peer: u32) -> Option<SimTime> {
         let ends = self.by_proc.get(proc as usize)?.iter().filter_map(|(id, _)| self.find(proc, *id));
         let conns = ends.filter(|end| self.proc_at(end.peer()) == peer).map(|end| &self.conns[end.conn()]);
         conns.flat_map(|conn| &conn.pipes).map(|pipe| pipe.last_arrival).max()

@@ -5,9 +5,9 @@ use std::collections::VecDeque;
 use broker_core::io::Listener;
 use wire::sans_io::{ConnError, ConnId, Endpoint, Nanos};
 
-use super::super::queue::{EventQueue, Kind};
-use super::super::time::SimTime;
 use super::{Arrival, Conn, ConnEnd, EndRef, Net, Payload, State, is_localhost};
+use crate::queue::{EventQueue, Kind};
+use crate::time::SimTime;
 
 const SYN_RETRIES: u32 = 6;
 const SYN_TIMEOUT: Nanos = Nanos::from_secs(1);

@@ -9,7 +9,7 @@ mod wheel;
 use std::cmp::{Ordering, Reverse};
 use std::collections::BinaryHeap;
 
-use super::time::SimTime;
+use crate::time::SimTime;
 use wheel::Wheel;
 
 /// The kind of an event, which determines the meaning of the key's operands `(a, b)`.
@@ -264,7 +264,7 @@ impl EventQueue {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::world::rng::derive;
+    use crate::rng::derive;
 
     #[test]
     fn kinds_round_trip_through_keys() {

@@ -4,12 +4,12 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use broker_core::event::Event;
+use checkers::program::Acknowledgement;
+use checkers::program::outside::{Clue, display_name};
 use reports::{KeyEventRow, VerbKind};
-use sim::checkers::program::Acknowledgement;
-use sim::checkers::program::outside::{Clue, display_name};
-use sim::runner::narrator;
-use sim::world::{ProcEvent, SimTime};
+use sim::observer::narrator;
 use wire::sans_io::Nanos;
+use world::{ProcEvent, SimTime};
 
 use super::history::{ClusterHistory, Leadership};
 use super::recording::{Entry, EntryKind};

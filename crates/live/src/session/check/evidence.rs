@@ -5,14 +5,14 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
+use checkers::evidence::Exemption;
+use checkers::history::FinalRead;
+use checkers::program::outside::{Logs, PartitionRecords};
+use checkers::program::{Acknowledgement, ClusterEvidence};
 use reports::condense;
-use sim::checkers::evidence::Exemption;
-use sim::checkers::history::FinalRead;
-use sim::checkers::program::outside::{Logs, PartitionRecords};
-use sim::checkers::program::{Acknowledgement, ClusterEvidence};
-use sim::world::SimTime;
 use wire::TopicPartition;
 use wire::sans_io::Nanos;
+use world::SimTime;
 
 use super::causes::{Causes, format_time};
 use super::history::{ClusterHistory, Liveness, PartitionHistory};

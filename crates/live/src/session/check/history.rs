@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use broker_core::event::{Event, PartitionState};
+use checkers::program::Acknowledgement;
+use checkers::program::outside::{Recorded, Traffic};
 use reports::VerbKind;
+use scenario::Scenario;
 use server::{Cluster, Phase};
-use sim::checkers::program::Acknowledgement;
-use sim::checkers::program::outside::{Recorded, Traffic};
-use sim::scenario::Scenario;
-use sim::world::SimTime;
 use wire::{TopicPartition, Uuid};
+use world::SimTime;
 
 use super::recording::{Entry, EntryKind, is_internal};
 

@@ -5,7 +5,7 @@
 //! 1. It takes the [`Recording`] as it is. `history` derives the leaders from the nodes' events, and the check waits for
 //!    an election whose outcome decides what a log holds.
 //! 2. `logs` reads the leaders' files, which now have every record that the recording shows as acknowledged.
-//! 3. [`sim::checkers::program::outside`] compares the frames with the logs, and `causes` names the steps behind a finding.
+//! 3. [`checkers::program::outside`] compares the frames with the logs, and `causes` names the steps behind a finding.
 //! 4. If results are still missing and there is time left, another round follows. Otherwise `report` writes the result.
 
 mod causes;
@@ -23,14 +23,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use checkers::Checker;
+use checkers::program::ClusterEvidence;
+use checkers::program::outside::{ClientsVerdict, DeliveryVerdict, Logs, OutsideClients, OutsideDelivery};
 use reports::RunReport;
+use scenario::Scenario;
 use server::Cluster;
-use sim::checkers::Checker;
-use sim::checkers::program::ClusterEvidence;
-use sim::checkers::program::outside::{
-    ClientsVerdict, DeliveryVerdict, Logs, OutsideClients, OutsideDelivery,
-};
-use sim::scenario::Scenario;
 
 pub use error::CheckError;
 use evidence::Evidence;

@@ -3,12 +3,12 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use sim::checkers::Checker;
-use sim::checkers::program::outside::{IdSource, OutsideDelivery};
-use sim::scenario::nearest::suggestion;
-use sim::scenario::program::{Guarantee, InputFilter};
-use sim::scenario::tree::{self, Kind, Tree};
-use sim::scenario::units;
+use checkers::Checker;
+use checkers::program::outside::{IdSource, OutsideDelivery};
+use scenario::nearest::suggestion;
+use scenario::program::{Guarantee, InputFilter};
+use scenario::tree::{self, Kind, Tree};
+use scenario::units;
 
 use super::CheckError;
 

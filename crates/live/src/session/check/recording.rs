@@ -10,9 +10,9 @@ use bytes::Bytes;
 use reports::VerbKind;
 use server::Clock;
 use server::proxy::Observation;
-use sim::runner::narrator;
-use sim::world::{ProcEvent, ProgramEvent, SimTime};
+use sim::observer::narrator;
 use wire::Rope;
+use world::{ProcEvent, ProgramEvent, SimTime};
 
 use super::CheckError;
 use crate::lock;

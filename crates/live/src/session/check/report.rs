@@ -4,21 +4,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use broker_core::event::Event;
+use checkers::Detail;
+use checkers::program::outside::{Clue, OutsideFinding, display_name};
+use checkers::program::{Outcome, ProgramFinding};
+use history::film::LiveFilm;
+use history::film::document::FilmMetadata;
 use reports::{
     CHECKER, ClientReport, ExplanationReport, PartitionReport, ProgramReport, RunReport, TimelineEntry, Tone,
     Verdict, ViolationReport, condense,
 };
+use scenario::program::Program;
+use scenario::{Client, ClientKind, Scenario};
 use server::{NodeFailure, Phase};
-use sim::checkers::Detail;
-use sim::checkers::program::outside::{Clue, OutsideFinding, display_name};
-use sim::checkers::program::{Outcome, ProgramFinding};
-use sim::film::LiveFilm;
-use sim::film::document::FilmMetadata;
-use sim::runner::narrator;
-use sim::scenario::program::Program;
-use sim::scenario::{Client, ClientKind, Scenario};
-use sim::world::{ProcEvent, SimEventKind, SimTime};
+use sim::observer::narrator;
 use wire::sans_io::Nanos;
+use world::{ProcEvent, SimEventKind, SimTime};
 
 use super::causes::{Causes, seconds};
 use super::recording::{Entry, EntryKind};
@@ -77,7 +77,10 @@ pub(super) fn write(check: &Check<'_>, mut round: Round) -> CheckOutcome {
         );
         let scenario = &with_clients(check.scenario, &film.processes);
         let program = concat!("highwater ", env!("CARGO_PKG_VERSION"));
-        film.to_json(&FilmMetadata { program, scenario, text: SCENARIO_TEXT, set: &[], report: &report })
+        story::film_to_json(
+            &film,
+            &FilmMetadata { program, scenario, text: SCENARIO_TEXT, set: &[], report: &report },
+        )
     });
     CheckOutcome { report, film }
 }

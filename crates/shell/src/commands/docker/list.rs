@@ -1,7 +1,7 @@
 //! The docker commands that only look: `ps`, `inspect` and `logs`.
 
 use regex::Regex;
-use sim::world::ProcState;
+use world::ProcState;
 
 use super::{Docker, check_exists, template};
 use crate::cluster::containers::{Container, Kind};

@@ -2,7 +2,7 @@
 
 mod makefile;
 
-use sim::text::shell_quote;
+use scenario::text::shell_quote;
 use wire::sorted::SortedSet;
 
 use super::call::{Call, Outcome, subshell};

@@ -124,7 +124,7 @@ proptest! {
 
     #[test]
     fn quoted_text_round_trips(text in "\\PC{0,20}") {
-        let line = format!("echo {}", sim::text::shell_quote(&text));
+        let line = format!("echo {}", scenario::text::shell_quote(&text));
         prop_assert_eq!(words(&line), ["echo".to_owned(), text]);
     }
 

@@ -11,10 +11,11 @@
 
 use std::ops::Range;
 
+use world::SimTime;
+
 use super::Exemption;
 use super::clock::Clock;
-use crate::checkers::ExemptionKind;
-use crate::world::SimTime;
+use crate::ExemptionKind;
 
 /// A kind of fault that can remove or change data on a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,10 +1,10 @@
 //! Counts the results for inputs that have equal values, and that outside clients sent on purpose.
 
 use super::{Input, Traces};
-use crate::checkers::Checker;
-use crate::checkers::history::Message;
-use crate::checkers::program::case::{Case, ProgramFinding, times};
-use crate::checkers::program::mistake::Mistake;
+use crate::Checker;
+use crate::history::Message;
+use crate::mistake::Mistake;
+use crate::program::case::{Case, ProgramFinding, times};
 
 impl Case<'_> {
     /// Reports the equal inputs that have some results, but fewer than one each.

@@ -1,9 +1,9 @@
 //! Explains why a message has no result.
 
 use super::{Input, Trace};
-use crate::checkers::program::case::{Case, Explanation};
-use crate::checkers::program::journal::{Act, Answer, Attempt, Commit, End, Jump, JumpReason, Stamp};
-use crate::checkers::program::mistake::Mistake;
+use crate::mistake::Mistake;
+use crate::program::case::{Case, Explanation};
+use crate::program::journal::{Act, Answer, Attempt, Commit, End, Jump, JumpReason, Stamp};
 
 impl<'a> Case<'a> {
     /// Explains an input that the program has left behind without a result.

@@ -11,16 +11,16 @@ mod stall;
 use std::collections::{BTreeMap, BTreeSet};
 
 use reports::DeliveryReport;
+use scenario::program::Delivery;
 use wire::TopicPartition;
 
 use super::case::{Case, ProgramFinding};
 use super::catch_up::{Ending, writes_results_of};
 use super::journal::{Act, Fetched};
 use super::log::{Fate, SendId};
-use super::mistake::Mistake;
-use crate::checkers::history::Message;
-use crate::checkers::{Checker, ExemptionKind};
-use crate::scenario::program::Delivery;
+use crate::history::Message;
+use crate::mistake::Mistake;
+use crate::{Checker, ExemptionKind};
 
 /// The outcome of the check of one guarantee.
 #[derive(Clone, Debug, Default)]

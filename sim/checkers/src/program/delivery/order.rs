@@ -6,12 +6,12 @@
 use std::collections::BTreeMap;
 
 use super::{Input, Outcome, Trace, Traces};
-use crate::checkers::Checker;
-use crate::checkers::history::Message;
-use crate::checkers::program::case::{Case, Explanation, ProgramFinding};
-use crate::checkers::program::journal::{Answer, Stamp};
-use crate::checkers::program::mistake::Mistake;
-use crate::checkers::program::writes::has_failed;
+use crate::Checker;
+use crate::history::Message;
+use crate::mistake::Mistake;
+use crate::program::case::{Case, Explanation, ProgramFinding};
+use crate::program::journal::{Answer, Stamp};
+use crate::program::writes::has_failed;
 
 /// Returns the offset of a record, or the stamp of a line.
 fn position(result: &Outcome) -> (i64, Option<Stamp>) {

@@ -5,15 +5,16 @@
 
 use std::collections::BTreeMap;
 
+use scenario::program::Delivery;
+
 use super::{Judgement, Trace};
-use crate::checkers::Checker;
-use crate::checkers::program::case::{Case, Explanation, ProgramFinding};
-use crate::checkers::program::journal::Act;
-use crate::checkers::program::log::Fate;
-use crate::checkers::program::mistake::Mistake;
-use crate::checkers::program::names::Words;
-use crate::checkers::program::writes::Anomaly;
-use crate::scenario::program::Delivery;
+use crate::Checker;
+use crate::mistake::Mistake;
+use crate::program::case::{Case, Explanation, ProgramFinding};
+use crate::program::journal::Act;
+use crate::program::log::Fate;
+use crate::program::names::Words;
+use crate::program::writes::Anomaly;
 
 impl Case<'_> {
     pub(super) fn judge_producer(&self, delivery: &Delivery, topic: &str) -> Judgement {

@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use wire::TopicPartition;
 
 use super::{Input, Outcome, Trace, Traces};
-use crate::checkers::Checker;
-use crate::checkers::history::Message;
-use crate::checkers::program::case::{Case, Explanation, ProgramFinding};
-use crate::checkers::program::journal::{Act, Answer, Commit};
-use crate::checkers::program::mistake::Mistake;
-use crate::checkers::program::writes::has_failed;
+use crate::Checker;
+use crate::history::Message;
+use crate::mistake::Mistake;
+use crate::program::case::{Case, Explanation, ProgramFinding};
+use crate::program::journal::{Act, Answer, Commit};
+use crate::program::writes::has_failed;
 
 impl<'a> Case<'a> {
     /// Reports the results that were made from aborted records, and returns their messages.

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use reports::condense;
+use scenario::program::Delivery;
 
 use super::{Input, Judgement, Traces};
-use crate::checkers::history::Message;
-use crate::checkers::program::case::Case;
-use crate::checkers::program::mistake::Mistake;
-use crate::scenario::program::Delivery;
+use crate::history::Message;
+use crate::mistake::Mistake;
+use crate::program::case::Case;
 
 impl Case<'_> {
     /// Describes a partition of the input or result topic that the final read has not read to its end.

@@ -1,16 +1,16 @@
 //! Explains a program that has not caught up with its inputs.
 
+use scenario::Duration;
 use wire::sans_io::Nanos;
+use world::SimTime;
 
 use super::{Input, Judgement, Traces};
-use crate::checkers::Checker;
-use crate::checkers::history::Message;
-use crate::checkers::program::case::{Case, Explanation, times};
-use crate::checkers::program::catch_up::Ending;
-use crate::checkers::program::journal::{End, RunId};
-use crate::checkers::program::mistake::Mistake;
-use crate::scenario::Duration;
-use crate::world::SimTime;
+use crate::Checker;
+use crate::history::Message;
+use crate::mistake::Mistake;
+use crate::program::case::{Case, Explanation, times};
+use crate::program::catch_up::Ending;
+use crate::program::journal::{End, RunId};
 
 /// The number of repetitions from which crashes without progress are a loop.
 const LOOP: usize = 2;

@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use scenario::program::{Delivery, InputFilter};
 use wire::batch::Batches;
 use wire::{ErrorCode, TopicPartition};
 
 use super::{Act, Answer, MAX_REPEATS, RunId, Shared, Stamp};
-use crate::checkers::history::Message;
-use crate::checkers::program::frames::{FetchedPartition, batch_end, whole_records};
-use crate::scenario::program::{Delivery, InputFilter};
+use crate::history::Message;
+use crate::program::frames::{FetchedPartition, batch_end, whole_records};
 
 /// The timestamps with which ListOffsets asks for the end and the start of a log.
 const LATEST: i64 = -1;

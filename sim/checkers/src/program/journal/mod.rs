@@ -10,15 +10,15 @@ mod reads;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use scenario::program::{Delivery, Guarantee, Sink};
 use wire::sans_io::{ConnId, Nanos};
 use wire::{ApiKey, ErrorCode, Rope, TopicPartition};
+use world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
 
 use super::commits::Commits;
 use super::frames::{self, Decoder, Header, Request, Response};
 use super::names::MessageNames;
-use crate::checkers::history::Message;
-use crate::scenario::program::{Delivery, Guarantee, Sink};
-use crate::world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
+use crate::history::Message;
 pub use input::{Commit, Fetched, Input, Jump, JumpReason};
 use output::Transaction;
 pub use output::{Attempt, Output, SentRecord, fingerprint, key_hash};

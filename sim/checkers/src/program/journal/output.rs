@@ -4,15 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use client::WholeRecord;
+use scenario::program::{Delivery, Sink};
 use wire::sans_io::{ConnId, Nanos};
 use wire::{ErrorCode, TopicPartition};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::{Act, Answer, MAX_REPEATS, RunId, Shared, Stamp, Write, quotation};
-use crate::checkers::history::Message;
-use crate::checkers::program::frames::ProducedBatch;
-use crate::checkers::program::names::fields;
-use crate::scenario::program::{Delivery, Sink};
+use crate::history::Message;
+use crate::program::frames::ProducedBatch;
+use crate::program::names::fields;
 
 /// The beginning of a line with which a producer states that it considers a message sent.
 const STATEMENT: &str = "highwater: sent ";

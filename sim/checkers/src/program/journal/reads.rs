@@ -9,9 +9,9 @@ use std::sync::Arc;
 use wire::TopicPartition;
 
 use super::{Exchange, fingerprint};
-use crate::checkers::history::Message;
-use crate::checkers::program::frames::{FetchedPartition, whole_records};
-use crate::checkers::program::names::MessageNames;
+use crate::history::Message;
+use crate::program::frames::{FetchedPartition, whole_records};
+use crate::program::names::MessageNames;
 
 #[derive(Clone, Debug, Default)]
 pub struct Reads {

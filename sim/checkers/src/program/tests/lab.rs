@@ -8,18 +8,18 @@ use std::sync::Arc;
 
 use client::WholeRecord;
 use codecs::StdCodecs;
+use scenario::program::Delivery;
 use wire::batch::{BatchBuilder, BatchOptions};
 use wire::frame::{encode_any_request, encode_any_response};
 use wire::messages::*;
 use wire::sans_io::{ConnId, Nanos};
 use wire::{Compression, ErrorCode, Rope, TopicPartition, Uuid};
+use world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
 
-use crate::checkers::ExemptionKind;
-use crate::checkers::evidence::Exemption;
-use crate::checkers::history::FinalRead;
-use crate::checkers::program::{ClusterEvidence, Ending, ProgramVerdict, Programs, Situation, Wait};
-use crate::scenario::program::Delivery;
-use crate::world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
+use crate::ExemptionKind;
+use crate::evidence::Exemption;
+use crate::history::FinalRead;
+use crate::program::{ClusterEvidence, Ending, ProgramVerdict, Programs, Situation, Wait};
 
 const STEP: Nanos = Nanos::from_millis(100);
 const ORDERS: Uuid = Uuid([1; 16]);

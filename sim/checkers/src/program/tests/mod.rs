@@ -3,12 +3,12 @@
 mod lab;
 
 use proptest::prelude::*;
+use scenario::program::{Delivery, Guarantee, InputFilter, Sink};
 use wire::Rope;
+use world::{ProgramEvent, SimEventKind, SimTime};
 
 use super::{Ending, Mistake, ProgramVerdict};
-use crate::checkers::Detail;
-use crate::scenario::program::{Delivery, Guarantee, InputFilter, Sink};
-use crate::world::{ProgramEvent, SimEventKind, SimTime};
+use crate::Detail;
 use lab::{Dialect, Lab};
 
 /// Parses words such as `exactly stdout ordered`. The default is at least once, from `orders` to `invoices`.

@@ -4,13 +4,13 @@
 //! `LogManager.java`), so that a later crash leads to recovery. [`Shutdowns`](super::shutdowns::Shutdowns)
 //! determines which processes cannot have left a marker.
 
-use crate::checkers::{Checker, Observation};
+use crate::{Checker, Observation};
 
 /// Checks a node that has opened its logs. `unmarked` is true if its last process crashed without closing
 /// them.
 pub fn started(node: i32, clean: bool, unmarked: bool) -> Option<Observation> {
     (clean && unmarked).then(|| {
-        Checker::CleanMarkHoldsOnce.observed(format!(
+        Observation::new(Checker::CleanMarkHoldsOnce, format!(
             "broker-{node} found the mark of a clean shutdown when it started, and recovered nothing. Its last process had died without closing its logs."
         ))
     })
@@ -18,8 +18,9 @@ pub fn started(node: i32, clean: bool, unmarked: bool) -> Option<Observation> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::replicas::fixtures::*;
-    use crate::world::ProcEvent;
+    use world::ProcEvent;
+
+    use crate::replicas::fixtures::*;
     use broker_core::event::Event;
 
     fn started_after(ends: &[ProcEvent], clean: bool) -> Vec<&'static str> {

@@ -6,36 +6,48 @@
 //! The log start offset must not have advanced either. For power losses, see `synced.rs`.
 
 use super::OpenedLog;
-use crate::checkers::replicas::state::Replica;
-use crate::checkers::{Checker, Observation};
+use crate::replicas::state::Replica;
+use crate::{Checker, Observation};
 
 /// Checks a reopened log whose page cache survived. `log_start` is the highest log start offset reported so
 /// far; below `cleaned`, epochs may be missing.
 pub fn opened(before: &Replica, log_start: i64, cleaned: i64, found: &OpenedLog<'_>) -> Option<Observation> {
     let OpenedLog { node, .. } = *found;
     if found.log_end < before.log_end {
-        return Some(Checker::RecoveryKeepsPromised.observed_at(found.log_end, format!(
-            "broker-{node}'s log ended at {} when its process died, and ends at {} after it was started again. The page cache had survived.",
-            before.log_end, found.log_end
-        )));
+        return Some(Observation::at(
+            Checker::RecoveryKeepsPromised,
+            found.log_end,
+            format!(
+                "broker-{node}'s log ended at {} when its process died, and ends at {} after it was started again. The page cache had survived.",
+                before.log_end, found.log_end
+            ),
+        ));
     }
     if found.log_start > log_start {
-        return Some(Checker::RecoveryKeepsPromised.observed_at(log_start, format!(
-            "broker-{node}'s log begins at {} after it was started again. Nobody had deleted the records from {log_start} to there.",
-            found.log_start
-        )));
+        return Some(Observation::at(
+            Checker::RecoveryKeepsPromised,
+            log_start,
+            format!(
+                "broker-{node}'s log begins at {} after it was started again. Nobody had deleted the records from {log_start} to there.",
+                found.log_start
+            ),
+        ));
     }
     let from = log_start.max(cleaned).max(found.log_start);
     let (offset, epoch, cached) = found.wrong_epoch(&before.epochs, from, before.log_end)?;
-    Some(Checker::RecoveryKeepsPromised.observed_at(offset, format!(
-        "broker-{node} had appended offset {offset} with leader epoch {epoch}. After it was started again, its leader epochs say {} for this offset.",
-        cached.map_or("nothing".to_owned(), |cached| cached.to_string())
-    )))
+    Some(Observation::at(
+        Checker::RecoveryKeepsPromised,
+        offset,
+        format!(
+            "broker-{node} had appended offset {offset} with leader epoch {epoch}. After it was started again, its leader epochs say {} for this offset.",
+            cached.map_or("nothing".to_owned(), |cached| cached.to_string())
+        ),
+    ))
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::replicas::fixtures::*;
+    use crate::replicas::fixtures::*;
 
     fn killed(event: broker_core::event::Event) -> Vec<&'static str> {
         let mut replicas = replay(&replicated());

@@ -7,8 +7,7 @@
 
 use broker_core::event::Event;
 use wire::sorted::SortedMap;
-
-use crate::world::ProcEvent;
+use world::ProcEvent;
 
 /// The shutdown state of one node.
 #[derive(Clone, Copy, Debug, Default)]
@@ -98,8 +97,9 @@ impl Shutdowns {
 
 #[cfg(test)]
 mod tests {
+    use world::Unsynced;
+
     use super::*;
-    use crate::world::Unsynced;
 
     const LOST: ProcEvent = ProcEvent::PowerLost { unsynced: Unsynced::Lost };
 

@@ -5,8 +5,8 @@
 //! must survive unless the disk faked its syncs or was replaced.
 
 use super::OpenedLog;
-use crate::checkers::replicas::state::Replica;
-use crate::checkers::{Checker, Observation};
+use crate::replicas::state::Replica;
+use crate::{Checker, Observation};
 
 /// Checks a log that was reopened after a power loss.
 pub fn opened(before: &Replica, log_start: i64, cleaned: i64, found: &OpenedLog<'_>) -> Option<Observation> {
@@ -16,22 +16,30 @@ pub fn opened(before: &Replica, log_start: i64, cleaned: i64, found: &OpenedLog<
         return None;
     }
     if found.log_end < synced {
-        return Some(Checker::SyncedSurvivesPowerLoss.observed_at(found.log_end, format!(
-            "broker-{node} had synced everything below offset {synced}. After the power loss, its log ends at {}.",
-            found.log_end
-        )));
+        return Some(Observation::at(
+            Checker::SyncedSurvivesPowerLoss,
+            found.log_end,
+            format!(
+                "broker-{node} had synced everything below offset {synced}. After the power loss, its log ends at {}.",
+                found.log_end
+            ),
+        ));
     }
     let from = log_start.max(cleaned).max(found.log_start);
     let (offset, epoch, cached) = found.wrong_epoch(&before.epochs, from, synced)?;
-    Some(Checker::SyncedSurvivesPowerLoss.observed_at(offset, format!(
-        "broker-{node} had synced offset {offset}, of leader epoch {epoch}. After the power loss, its leader epochs say {} for this offset.",
-        cached.map_or("nothing".to_owned(), |cached| cached.to_string())
-    )))
+    Some(Observation::at(
+        Checker::SyncedSurvivesPowerLoss,
+        offset,
+        format!(
+            "broker-{node} had synced offset {offset}, of leader epoch {epoch}. After the power loss, its leader epochs say {} for this offset.",
+            cached.map_or("nothing".to_owned(), |cached| cached.to_string())
+        ),
+    ))
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::replicas::fixtures::*;
+    use crate::replicas::fixtures::*;
 
     fn power_lost(flushed: i64, found: broker_core::event::Event) -> Vec<&'static str> {
         let mut replicas = replay(&replicated());

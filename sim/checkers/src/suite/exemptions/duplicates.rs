@@ -6,12 +6,12 @@
 use broker_core::coordinator::TRANSACTION_TOPIC;
 
 use super::PartitionView;
-use crate::checkers::ExemptionKind;
-use crate::checkers::evidence::Exemption;
-use crate::checkers::evidence::drops::Dropped;
-use crate::checkers::history::Message;
-use crate::checkers::suite::Checkers;
-use crate::checkers::transactions::Fate;
+use crate::ExemptionKind;
+use crate::evidence::Exemption;
+use crate::evidence::drops::Dropped;
+use crate::history::Message;
+use crate::suite::Checkers;
+use crate::transactions::Fate;
 
 impl PartitionView<'_> {
     pub(super) fn duplicate(self, message: Message, offset: i64) -> Option<Exemption> {

@@ -3,13 +3,13 @@
 use std::ops::Range;
 
 use broker_core::coordinator::GROUP_TOPIC;
+use world::SimTime;
 
 use super::PartitionView;
-use crate::checkers::ExemptionKind;
-use crate::checkers::evidence::Exemption;
-use crate::checkers::evidence::drops::Dropped;
-use crate::checkers::suite::Checkers;
-use crate::world::SimTime;
+use crate::ExemptionKind;
+use crate::evidence::Exemption;
+use crate::evidence::drops::Dropped;
+use crate::suite::Checkers;
 
 impl Checkers {
     /// Returns a loss of committed records in the partition that stores a group's members and offsets.

@@ -1,15 +1,15 @@
 //! Exemptions for what producers and consumers saw: lost messages, reused offsets, wrong order, positions that jump.
 
 use client::ResetReason;
+use world::SimTime;
 
 use super::PartitionView;
-use crate::checkers::ExemptionKind;
-use crate::checkers::evidence::Exemption;
-use crate::checkers::evidence::drops::Dropped;
-use crate::checkers::evidence::resends::Reset;
-use crate::checkers::evidence::settings::Producer;
-use crate::checkers::history::Message;
-use crate::world::SimTime;
+use crate::ExemptionKind;
+use crate::evidence::Exemption;
+use crate::evidence::drops::Dropped;
+use crate::evidence::resends::Reset;
+use crate::evidence::settings::Producer;
+use crate::history::Message;
 
 impl<'a> PartitionView<'a> {
     /// Returns the settings of a message's producer, unless a transaction copied the message into this topic.
@@ -101,11 +101,7 @@ impl<'a> PartitionView<'a> {
     }
 
     /// Returns why the committed record that was at `offset` at the time `since` may no longer be there.
-    pub(in crate::checkers::suite) fn committed_record_gone(
-        self,
-        offset: i64,
-        since: SimTime,
-    ) -> Option<Exemption> {
+    pub(in crate::suite) fn committed_record_gone(self, offset: i64, since: SimTime) -> Option<Exemption> {
         let mut drops = self.drops().filter(|dropped| dropped.until.at >= since);
         drops
             .find_map(|dropped| self.drop_exemption(dropped, offset))
@@ -113,7 +109,7 @@ impl<'a> PartitionView<'a> {
     }
 
     /// Returns why committed records beyond `offset` may be gone, such as the marker of the transaction there.
-    pub(in crate::checkers::suite) fn loss_after(self, offset: i64) -> Option<Exemption> {
+    pub(in crate::suite) fn loss_after(self, offset: i64) -> Option<Exemption> {
         self.committed_loss(|dropped| dropped.offsets.end > offset)
     }
 

@@ -5,15 +5,15 @@ use std::ops::Range;
 
 use broker_core::coordinator::TRANSACTION_TOPIC;
 use wire::TopicPartition;
+use world::SimTime;
 
 use super::PartitionView;
-use crate::checkers::evidence::Exemption;
-use crate::checkers::evidence::drops::Dropped;
-use crate::checkers::history::Message;
-use crate::checkers::mirror::{Checkpoint, Defect, PassStart, Repetition};
-use crate::checkers::suite::Checkers;
-use crate::checkers::{Checker, ExemptionKind, Violation};
-use crate::world::SimTime;
+use crate::evidence::Exemption;
+use crate::evidence::drops::Dropped;
+use crate::history::Message;
+use crate::mirror::{Checkpoint, Defect, PassStart, Repetition};
+use crate::suite::Checkers;
+use crate::{Checker, ExemptionKind, Observation, Violation};
 
 /// The source or the target of a mirrored partition.
 #[derive(Clone, Copy)]
@@ -74,27 +74,39 @@ impl RouteEvidence<'_> {
     pub fn violation(&self, defect: &Defect) -> Violation {
         let (source, target) = (self.source, self.target);
         let observation = match *defect {
-            Defect::Skipped { origin, .. } => Checker::MirrorSkip.observed(format!(
-                "The record at offset {origin} of {source} has no copy in {target}, although later records have one."
-            )),
-            Defect::Reordered { origin, offset, overtaken_by, .. } => Checker::MirrorReorder.observed_at(
+            Defect::Skipped { origin, .. } => Observation::new(
+                Checker::MirrorSkip,
+                format!(
+                    "The record at offset {origin} of {source} has no copy in {target}, although later records have one."
+                ),
+            ),
+            Defect::Reordered { origin, offset, overtaken_by, .. } => Observation::at(
+                Checker::MirrorReorder,
                 offset,
                 format!(
                     "The record at offset {origin} of {source} was copied to offset {offset}, behind the one at offset \
                      {overtaken_by}."
                 ),
             ),
-            Defect::Duplicated { origin, offset, first, .. } => Checker::MirrorDuplicate.observed_at(
+            Defect::Duplicated { origin, offset, first, .. } => Observation::at(
+                Checker::MirrorDuplicate,
                 offset,
-                format!("The record at offset {origin} of {source} was copied to the offsets {first} and {offset}."),
+                format!(
+                    "The record at offset {origin} of {source} was copied to the offsets {first} and {offset}."
+                ),
             ),
             Defect::TooHigh { checkpoint: Checkpoint { ref group, upstream, downstream }, passed } => {
                 let problem = passed.map_or("That is beyond the end of the log.".to_owned(), |origin| {
-                    format!("From there, the group would never get the record at offset {origin} of the source.")
+                    format!(
+                        "From there, the group would never get the record at offset {origin} of the source."
+                    )
                 });
-                Checker::MirrorOffsetTooHigh.observed(format!(
-                    "Offset {upstream} of group {group} in {source} was translated to {downstream}. {problem}"
-                ))
+                Observation::new(
+                    Checker::MirrorOffsetTooHigh,
+                    format!(
+                        "Offset {upstream} of group {group} in {source} was translated to {downstream}. {problem}"
+                    ),
+                )
             }
         };
         observation.on_partition(&target.partition.topic, target.partition.partition)

@@ -11,17 +11,17 @@ mod replicas;
 mod transactions;
 
 use broker_core::coordinator::partition_for;
+use world::SimTime;
 
 use super::Checkers;
-use crate::checkers::evidence::Exemption;
-use crate::checkers::evidence::clock::Clock;
-use crate::checkers::evidence::copies::{Durability, FaultKind};
-use crate::checkers::evidence::drops::Dropped;
-use crate::checkers::history::{Message, PartitionIndex};
-use crate::checkers::replicas::losses::Evidence;
-use crate::checkers::replicas::state::Partition;
-use crate::checkers::{Cause, Checker, Detail, ExemptionKind, Subject, Violation};
-use crate::world::SimTime;
+use crate::evidence::Exemption;
+use crate::evidence::clock::Clock;
+use crate::evidence::copies::{Durability, FaultKind};
+use crate::evidence::drops::Dropped;
+use crate::history::{Message, PartitionIndex};
+use crate::replicas::losses::Evidence;
+use crate::replicas::state::Partition;
+use crate::{Cause, Checker, Detail, ExemptionKind, Subject, Violation};
 
 /// A partition, with access to all evidence that the checkers have collected.
 #[derive(Clone, Copy)]

@@ -1,9 +1,9 @@
 //! Exemptions for the invariants of replicas and their logs.
 
 use super::PartitionView;
-use crate::checkers::evidence::Exemption;
-use crate::checkers::evidence::copies::FaultKind;
-use crate::checkers::{Checker, Detail, ExemptionKind, Violation};
+use crate::evidence::Exemption;
+use crate::evidence::copies::FaultKind;
+use crate::{Checker, Detail, ExemptionKind, Violation};
 
 impl PartitionView<'_> {
     pub(super) fn replica_invariant(self, violation: &Violation) -> Option<Exemption> {
@@ -91,7 +91,7 @@ impl PartitionView<'_> {
     /// A leader compares its clock with the timestamp of the producer's last batch
     /// (`ProducerStateManager.removeExpiredProducers`). Kafka documents that an expiration of at least
     /// `delivery.timeout.ms` prevents duplicates.
-    pub(in crate::checkers::suite) fn producer_expired(self, producer: u32) -> Option<Exemption> {
+    pub(in crate::suite) fn producer_expired(self, producer: u32) -> Option<Exemption> {
         let (checkers, clock) = (self.checkers, self.clock());
         let (settings, expiration) =
             (&checkers.settings.producers[producer as usize], checkers.settings.producer_expiration_ms());

@@ -1,13 +1,13 @@
 //! Exemptions for transactions that are lost, torn, read although aborted, or never ended.
 
 use broker_core::coordinator::TRANSACTION_TOPIC;
+use world::SimTime;
 
 use super::PartitionView;
-use crate::checkers::evidence::Exemption;
-use crate::checkers::suite::Checkers;
-use crate::checkers::transactions::{Fate, Outcome};
-use crate::checkers::{Checker, ExemptionKind};
-use crate::world::SimTime;
+use crate::evidence::Exemption;
+use crate::suite::Checkers;
+use crate::transactions::{Fate, Outcome};
+use crate::{Checker, ExemptionKind};
 
 impl Checkers {
     fn transaction_log_loss(&self, id: &str, since: SimTime) -> Option<Exemption> {

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use broker_core::coordinator::group::GroupView;
 use broker_core::coordinator::partition_for;
+use world::{SimTime, World};
 
 use crate::film::FilmBuilder;
-use crate::world::{SimTime, World};
 
 impl FilmBuilder {
     pub(in crate::film) fn record_commit(&mut self, at: i64, group: i64, partition: u32, offset: i64) {

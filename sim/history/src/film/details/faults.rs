@@ -6,8 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::Serialize;
-
-use crate::world::{FaultKind, SimTime, World};
+use world::{FaultKind, SimTime, World};
 
 type Name = Arc<str>;
 

@@ -11,12 +11,12 @@ use std::collections::BTreeMap;
 use broker_core::coordinator::GROUP_TOPIC;
 use broker_core::event::Event;
 use client::ClientEvent;
+use scenario::{ClusterId, Scenario};
 use serde::Serialize;
+use world::{ProcEvent, ProcId, SimEvent, SimEventKind, SimTime, World};
 
 use super::table::Table;
 use super::{Film, FilmBuilder};
-use crate::scenario::{ClusterId, Scenario};
-use crate::world::{ProcEvent, ProcId, SimEvent, SimEventKind, SimTime, World};
 
 /// The recorded details of a film. The first column of each table is the time.
 #[derive(Clone, Debug, Default)]

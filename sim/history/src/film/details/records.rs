@@ -9,10 +9,10 @@ use bytes::Bytes;
 use codecs::StdCodecs;
 use wire::Rope;
 use wire::batch::{Batches, Record};
+use world::{ProcId, SimTime, World};
 
 use super::Texts;
 use crate::film::FilmBuilder;
-use crate::world::{ProcId, SimTime, World};
 
 /// Keys and values are cut after this many characters.
 const MAX_CHARS: usize = 48;

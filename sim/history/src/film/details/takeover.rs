@@ -8,10 +8,10 @@ use broker_core::coordinator::{GROUP_TOPIC, partition_for};
 use broker_core::event::PartitionState;
 use broker_core::metadata::MetadataImage;
 use client::TopicPartition;
+use world::{ProcId, SimTime, World};
 
 use crate::film::FilmBuilder;
 use crate::film::fact::{Fact, FactKind};
-use crate::world::{ProcId, SimTime, World};
 
 /// The coordinators of a cluster's groups.
 #[derive(Clone, Debug, Default)]

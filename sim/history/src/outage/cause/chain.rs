@@ -1,10 +1,10 @@
 //! A chain of causes.
 
 use reports::{CausingStep, OutageCause};
+use world::SimTime;
 
 use crate::outage::history::StepRecord;
 use crate::outage::interval::seconds;
-use crate::world::SimTime;
 
 const MAX_LINKS: usize = 14;
 const UNKNOWN: &str = OutageCause::UNKNOWN;

@@ -1,10 +1,10 @@
 //! Finds the command that has changed something.
 
 use reports::VerbKind;
+use scenario::ClientKind;
+use world::SimTime;
 
 use super::{Chain, Diagnosis};
-use crate::scenario::ClientKind;
-use crate::world::SimTime;
 
 /// Returns true if `words` call a tool, and name all of `parts` as an option, a value or a setting.
 fn is_command(words: &[String], tool: &str, parts: &[&str]) -> bool {

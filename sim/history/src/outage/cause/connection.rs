@@ -4,10 +4,10 @@ use client::TopicPartition;
 use client::metadata::Metadata;
 use client::net::ConnectionView;
 use wire::sans_io::Nanos;
+use world::{ProcId, SimTime};
 
 use super::{Chain, Diagnosis};
 use crate::outage::history::How;
-use crate::world::{ProcId, SimTime};
 
 /// A client's request or backoff may have begun this long before the wait that is explained.
 const EARLIER: Nanos = Nanos::from_secs(2);

@@ -3,15 +3,15 @@
 use client::config::Isolation;
 use client::consumer::Consumer;
 use client::{Process, ResetReason, TopicPartition};
+use scenario::ClientKind;
 use wire::sans_io::Nanos;
+use world::{ProcId, ProcState, SimTime};
 
 use super::connection::Connections;
 use super::partition::SMALLEST_BATCH;
 use super::{Chain, Diagnosis, span};
 use crate::outage::MIN_OUTAGE;
 use crate::outage::history::{How, Work};
-use crate::scenario::ClientKind;
-use crate::world::{ProcId, ProcState, SimTime};
 
 /// A consumer that has processed records this recently is between two polls.
 const BETWEEN_POLLS: Nanos = Nanos::from_millis(250);
@@ -52,8 +52,7 @@ pub(in crate::outage) struct LostPosition {
 impl Diagnosis<'_> {
     /// Returns true if a process that has no consumer now is starting, or waits for its restart.
     pub fn will_run(&self, proc: ProcId) -> bool {
-        self.world.state(proc) == ProcState::Starting
-            || self.runner.observer.restarts.is_pending(self.name(proc))
+        self.world.state(proc) == ProcState::Starting || self.sources.run.restart_is_pending(self.name(proc))
     }
 
     /// Explains why a reader had no process before this one started.
@@ -108,7 +107,7 @@ impl Diagnosis<'_> {
             Some(
                 Chain::new("processing", text)
                     .about(name)
-                    .setting(format!("processing={}", crate::scenario::Duration(each.0))),
+                    .setting(format!("processing={}", scenario::Duration(each.0))),
             )
         })
     }

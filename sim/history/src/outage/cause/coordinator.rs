@@ -5,11 +5,11 @@ use broker_core::event::ChangeReason;
 use client::TopicPartition;
 use wire::ApiKey;
 use wire::sans_io::Nanos;
+use world::SimTime;
 
 use super::connection::Connections;
 use super::{Chain, Diagnosis};
 use crate::outage::history::CoordinatorChange;
-use crate::world::SimTime;
 
 /// The time after a change in which clients may still turn to the previous coordinator: two periodic commits.
 const DISCOVERY: Nanos = Nanos::from_secs(10);

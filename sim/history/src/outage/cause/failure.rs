@@ -2,17 +2,18 @@
 
 use broker_core::coordinator::GROUP_TOPIC;
 use client::TopicPartition;
+use scenario::{Client, ClientKind};
 use wire::sans_io::Nanos;
+use world::{ProcId, SimTime};
 
 use super::{Chain, Diagnosis, RECENT};
 use crate::outage::history::Failure;
-use crate::scenario::{Client, ClientKind};
-use crate::world::{ProcId, SimTime};
 
 impl Diagnosis<'_> {
     /// Explains a failure, right after it has happened.
     pub fn failure(&self, proc: ProcId, failure: &Failure) -> Chain {
-        let (name, message) = (self.name(proc), crate::secrets::hide(failure.message.trim_end_matches('.')));
+        let (name, message) =
+            (self.name(proc), scenario::secrets::hide(failure.message.trim_end_matches('.')));
         if self.cluster.nodes.values().any(|node| *node == proc) {
             return Chain::new("halted", format!("{name} has halted: {message}"))
                 .about(name)
@@ -60,7 +61,7 @@ impl Diagnosis<'_> {
         }
         // A task gives up after the delivery timeout of its producer, at the latest.
         let since = SimTime(self.now.0.saturating_sub(Nanos::from_secs(120).0));
-        let clusters = || client.clusters.iter().map(|id| Diagnosis::new(self.runner, self.world, *id));
+        let clusters = || client.clusters.iter().map(|id| Diagnosis::new(self.sources, *id));
         let faults = clusters().filter_map(|it| {
             let brokers = || it.cluster.nodes.values().copied().filter(|node| it.is_broker(*node));
             let present =
@@ -91,7 +92,7 @@ impl Diagnosis<'_> {
             .world
             .disk(self.world.host_of(proc))
             .faults()
-            .any(|it| !matches!(it.kind, crate::world::FaultKind::Slow(_)));
+            .any(|it| !matches!(it.kind, world::FaultKind::Slow(_)));
         (self.offline_dir(proc))
             .or_else(|| self.broken_disk(proc).filter(|_| has_fault))
             .or_else(|| self.full_disk(proc))

@@ -1,10 +1,10 @@
 //! Why a group never reads the records before its first position in a partition.
 
+use scenario::ClientKind;
 use wire::sans_io::Nanos;
+use world::ProcId;
 
 use super::{Chain, Diagnosis, LostPosition};
-use crate::scenario::ClientKind;
-use crate::world::ProcId;
 
 impl Diagnosis<'_> {
     /// Returns true if a step has started a process, as opposed to the start of the scenario.

@@ -4,13 +4,13 @@ use broker_core::coordinator::GROUP_TOPIC;
 use broker_core::coordinator::group::{AwaitedMember, RebalanceWait};
 use broker_core::node::Node;
 use client::Process;
+use scenario::{ClientKind, Commit};
 use wire::sans_io::Nanos;
+use world::{ProcId, SimTime};
 
 use super::connection::Connections;
 use super::{Chain, Diagnosis, Unread, span};
 use crate::outage::history::GroupHistory;
-use crate::scenario::{ClientKind, Commit};
-use crate::world::{ProcId, SimTime};
 
 impl<'a> Diagnosis<'a> {
     pub(super) fn group_history(&self, group: &str) -> Option<&'a GroupHistory> {

@@ -2,12 +2,12 @@
 
 use broker_core::coordinator::GROUP_TOPIC;
 use client::workload::PoisonEffect;
+use scenario::ClientKind;
 use wire::sans_io::Nanos;
+use world::{ProcId, SimTime};
 
 use super::{Chain, Diagnosis, span};
 use crate::outage::history::MemberChange;
-use crate::scenario::ClientKind;
-use crate::world::{ProcId, SimTime};
 
 /// The time for which a group may keep a member of a process that has ended: a rebalance, and then a session.
 const LONGEST_SESSION: Nanos = Nanos::from_secs(345);
@@ -194,7 +194,7 @@ impl Diagnosis<'_> {
                 span(each)
             );
             let setting = match records {
-                1 => format!("processing={}", crate::scenario::Duration(each.0)),
+                1 => format!("processing={}", scenario::Duration(each.0)),
                 _ => self.client_setting(proc, "max.poll.records"),
             };
             Chain::new("long_poll", text).about(name).setting(setting)

@@ -28,13 +28,13 @@ use broker_core::config::Dynamic;
 use broker_core::metadata::MetadataImage;
 use broker_core::node::Node;
 use client::TopicPartition;
+use scenario::{Client, ClientKind, ClusterId, Scenario};
 use wire::sans_io::Nanos;
+use world::{ProcId, SimTime, World};
 
 use super::history::{ErrorSeen, History, ProcessHistory, StepId};
-use crate::runner::ScenarioRunner;
-use crate::runner::observer::ClusterState;
-use crate::scenario::{Client, ClientKind, ClusterId, Scenario};
-use crate::world::{ProcId, SimTime, World};
+use super::view::Sources;
+use crate::ClusterState;
 pub(super) use chain::Chain;
 pub(super) use consumer::{Backlog, LostPosition, Unread};
 
@@ -48,19 +48,20 @@ pub(super) struct Diagnosis<'a> {
     pub scenario: &'a Scenario,
     pub history: &'a History,
     pub now: SimTime,
-    runner: &'a ScenarioRunner,
+    sources: Sources<'a>,
     cluster: &'a ClusterState,
 }
 
 impl<'a> Diagnosis<'a> {
-    pub fn new(runner: &'a ScenarioRunner, world: &'a World, cluster: ClusterId) -> Diagnosis<'a> {
+    pub fn new(sources: Sources<'a>, cluster: ClusterId) -> Diagnosis<'a> {
+        let Sources { run, world, history } = sources;
         Diagnosis {
             world,
-            scenario: runner.scenario_of(cluster),
-            history: &runner.observer.outages.history,
+            scenario: run.scenario_of(cluster),
+            history,
             now: world.now(),
-            runner,
-            cluster: runner.observer.state_of(cluster),
+            sources,
+            cluster: run.state_of(cluster),
         }
     }
 

@@ -1,10 +1,10 @@
 //! Why two processes cannot reach each other, or only slowly.
 
 use wire::sans_io::{Endpoint, Nanos};
+use world::{LinkSpec, ProcId, SimTime};
 
 use super::{Chain, Diagnosis, span};
 use crate::outage::history::{LinkFault, LinkFaultKind};
-use crate::world::{LinkSpec, ProcId, SimTime};
 
 /// The latency from which a link can be the reason for an outage. Most operations take several round trips.
 const HIGH_LATENCY: Nanos = Nanos::from_millis(50);

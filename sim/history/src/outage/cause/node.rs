@@ -3,10 +3,10 @@
 use broker_core::node::{Node, NodeState};
 use wire::ErrorCode;
 use wire::sans_io::Nanos;
+use world::{FaultKind, ProcId, ProcState, SimTime};
 
 use super::{Chain, Diagnosis};
 use crate::outage::history::{How, Interruption};
-use crate::world::{FaultKind, ProcId, ProcState, SimTime};
 
 impl Diagnosis<'_> {
     /// Explains a process that is down, paused or launching.

@@ -1,12 +1,12 @@
 //! Why a client that gets its work done does not catch up.
 
 use client::consumer::Consumer;
+use scenario::{ClientKind, Commit};
 use wire::sans_io::Nanos;
+use world::ProcId;
 
 use super::{Backlog, Chain, Diagnosis, Unread, span};
 use crate::outage::MIN_OUTAGE;
-use crate::scenario::{ClientKind, Commit};
-use crate::world::ProcId;
 
 /// A client that has committed a transaction this recently is not held up in its next one.
 const STEADY: Nanos = Nanos::from_millis(750);

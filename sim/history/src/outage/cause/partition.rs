@@ -6,9 +6,9 @@ use broker_core::replica::isr::{Follower, PendingIsr};
 use broker_core::replica::{ReplicaRole, ReplicaView};
 use client::TopicPartition;
 use wire::sans_io::Nanos;
+use world::{ProcId, SimTime};
 
 use super::{Chain, Diagnosis, RECENT};
-use crate::world::{ProcId, SimTime};
 
 /// A follower that was caught up within this time is not the reason for an outage.
 const USUAL_LAG: Nanos = Nanos::from_millis(600);

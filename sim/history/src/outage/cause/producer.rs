@@ -3,13 +3,13 @@
 use client::TopicPartition;
 use client::config::Acks;
 use client::producer::Producer;
+use scenario::ClientKind;
 use wire::sans_io::Nanos;
+use world::{ProcId, SimTime};
 
 use super::connection::Connections;
 use super::{Chain, Diagnosis, RECENT};
 use crate::outage::history::FailedBatch;
-use crate::scenario::ClientKind;
-use crate::world::{ProcId, SimTime};
 
 impl Diagnosis<'_> {
     /// Explains a producer that has been waiting since a time, for a partition if it has chosen one. `producer` is `None`

@@ -1,11 +1,11 @@
 //! Why there is no active controller, or a broker does not reach it.
 
 use broker_core::raft::{Raft, ReplicaKey};
+use checkers::Checker;
 use wire::sans_io::Nanos;
+use world::{ProcId, ProcState, SimTime};
 
 use super::{Chain, Diagnosis};
-use crate::checkers::Checker;
-use crate::world::{ProcId, ProcState, SimTime};
 
 /// The time after a fault in which the quorum's timeouts and elections can still be its consequence.
 const ELECTION_TIME: Nanos = Nanos::from_secs(20);
@@ -111,7 +111,7 @@ impl Diagnosis<'_> {
 
     /// Explains a quorum that has lost committed metadata.
     pub(super) fn lost_metadata(&self) -> Option<Chain> {
-        let mut findings = self.runner.observer.checkers_of(self.scenario.cluster.id).findings.iter();
+        let mut findings = self.sources.run.checkers_of(self.scenario.cluster.id).findings.iter();
         findings
             .any(|found| found.violation.checker == Checker::CommittedMetadataNeverLost)
             .then(|| self.replaced_controllers())?

@@ -2,10 +2,10 @@
 
 use broker_core::node::Node;
 use wire::sans_io::Nanos;
+use world::{FaultKind, ProcId, SimTime};
 
 use super::{Chain, Diagnosis, span};
 use crate::outage::history::{LinkFaultKind, StepId};
-use crate::world::{FaultKind, ProcId, SimTime};
 
 /// The length from which a queue can be the reason for an outage.
 const LONG_QUEUE: Nanos = Nanos::from_millis(20);
@@ -114,7 +114,7 @@ impl Diagnosis<'_> {
         );
         let chain = Chain::new("idle_timeout", text)
             .about(name)
-            .setting(format!("idle_timeout={}", crate::scenario::Duration(timeout.0)));
+            .setting(format!("idle_timeout={}", scenario::Duration(timeout.0)));
         Some(chain.perhaps_because(self.link_step(self.hosts(from, to), LinkFaultKind::Changed)))
     }
 

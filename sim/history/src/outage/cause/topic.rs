@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC};
+use world::ProcId;
 
 use super::{Chain, Diagnosis};
-use crate::world::ProcId;
 
 impl Diagnosis<'_> {
     /// Explains a topic or a partition that does not exist.

@@ -3,13 +3,13 @@
 use broker_core::coordinator::TRANSACTION_TOPIC;
 use broker_core::coordinator::transaction::TransactionState;
 use client::{Process, TopicPartition};
+use scenario::{Client, ClientKind};
 use wire::sans_io::Nanos;
 use wire::sorted::SortedSet;
+use world::{ProcId, SimTime};
 
 use super::connection::Connections;
 use super::{Chain, Diagnosis};
-use crate::scenario::{Client, ClientKind};
-use crate::world::{ProcId, SimTime};
 
 /// The default of `transaction.timeout.ms`, and the interval in which the coordinator looks for such transactions.
 const MIRROR_TRANSACTION_TIMEOUT: Nanos = Nanos::from_secs(70);

@@ -4,17 +4,16 @@ use wire::sorted::SortedSet;
 
 use super::program;
 use crate::diagnostic::Diagnostic;
-use crate::scenario::format::CLIENT_KINDS;
-use crate::scenario::names::{Names, RESERVED};
-use crate::scenario::nearest::suggestion;
-use crate::scenario::settings::{ConfigScope, check_client_config, settings};
-use crate::scenario::tree::Tree;
-use crate::scenario::values::{parse_partition, strings};
-use crate::scenario::verbs::command;
-use crate::scenario::{
-    Attack, Client, ClientKind, Cluster, Commit, Duration, StartPosition, mirror, placement, read, security,
-    units,
-};
+use crate::format::CLIENT_KINDS;
+use crate::format::names::{Names, RESERVED};
+use crate::format::settings::{ConfigScope, check_client_config, settings};
+use crate::format::values::{parse_partition, strings};
+use crate::format::verbs::command;
+use crate::format::{mirror, placement, security};
+use crate::syntax::nearest::suggestion;
+use crate::syntax::read;
+use crate::syntax::tree::Tree;
+use crate::{Attack, Client, ClientKind, Cluster, Commit, Duration, StartPosition, units};
 
 pub(super) fn clients(root: &Tree, clusters: &[Cluster]) -> Result<Vec<Client>, Diagnostic> {
     let mut clients = Vec::new();
@@ -58,7 +57,7 @@ pub(super) fn clients(root: &Tree, clusters: &[Cluster]) -> Result<Vec<Client>, 
         }
         clients.push(client);
     }
-    crate::scenario::poison::check_messages(root, &clients)?;
+    crate::format::poison::check_messages(root, &clients)?;
     Ok(clients)
 }
 
@@ -115,7 +114,7 @@ fn client(name: &str, kind: &str, tree: &Tree, clusters: &[Cluster]) -> Result<C
             count: tree.optional("count", read::integer)?,
             keys: tree.optional("keys", read::integer)?.unwrap_or(0),
             size: tree.optional("size", read::size)?.map_or(100, |s| s.min(u64::from(u32::MAX)) as u32),
-            values: crate::scenario::value_templates::parse(tree)?,
+            values: crate::format::value_templates::parse(tree)?,
             partition: tree.optional("partition", read::integer)?,
         },
         "consumer" => consumer(tree, processing)?,
@@ -150,7 +149,7 @@ fn client(name: &str, kind: &str, tree: &Tree, clusters: &[Cluster]) -> Result<C
         clusters: used,
         location: tree.optional("location", |name| Ok(placement::cluster_named(clusters, name)?.id))?,
         login: security::user_login(tree, &security::all_users(clusters.iter()))?,
-        poison: crate::scenario::poison::parse(tree)?,
+        poison: crate::format::poison::parse(tree)?,
         kind,
     };
     check_client_config(tree, &client)?;

@@ -6,13 +6,12 @@ use wire::sorted::SortedMap;
 
 use super::clients::restart_delay;
 use crate::diagnostic::Diagnostic;
+use crate::format::settings::{ConfigScope, settings};
+use crate::format::values::link_settings;
 use crate::mutants::Mutant;
-use crate::scenario::settings::{ConfigScope, settings};
-use crate::scenario::tree::{Kind, Tree};
-use crate::scenario::values::link_settings;
-use crate::scenario::{
-    BOOTSTRAP_SERVERS, Cluster, ClusterId, Duration, DurationRange, HostCost, NodeDef, read,
-};
+use crate::syntax::read;
+use crate::syntax::tree::{Kind, Tree};
+use crate::{BOOTSTRAP_SERVERS, Cluster, ClusterId, Duration, DurationRange, HostCost, NodeDef};
 
 /// `name` is empty for the short form.
 pub(super) fn cluster(tree: &Tree, id: ClusterId, name: &str) -> Result<Cluster, Diagnostic> {
@@ -57,7 +56,7 @@ pub(super) fn cluster(tree: &Tree, id: ClusterId, name: &str) -> Result<Cluster,
         network: link_settings(tree.field("network"))?,
         host: host_cost(tree.field("host"))?,
         mutants: mutants(tree.field("mutants"))?,
-        security: crate::scenario::Security::parse(tree)?,
+        security: crate::Security::parse(tree)?,
     })
 }
 

@@ -4,11 +4,11 @@ use std::borrow::Cow;
 
 use super::{cluster, topics};
 use crate::diagnostic::Diagnostic;
-use crate::scenario::names::RESERVED;
-use crate::scenario::placement::cluster_named;
-use crate::scenario::tree::{Entry, Kind, Tree};
-use crate::scenario::values::link_settings;
-use crate::scenario::{Cluster, ClusterId, ClusterLink, Topic};
+use crate::format::names::RESERVED;
+use crate::format::placement::cluster_named;
+use crate::format::values::link_settings;
+use crate::syntax::tree::{Entry, Kind, Tree};
+use crate::{Cluster, ClusterId, ClusterLink, Topic};
 
 const MAX_CLUSTERS: usize = 16;
 const MAX_NAME_LEN: usize = 32;
@@ -110,7 +110,7 @@ pub(super) fn links(root: &Tree, clusters: &[Cluster]) -> Result<Vec<ClusterLink
 }
 
 /// Returns for each cluster a tree whose `cluster` and `topics` are that cluster's, as in the short form.
-pub(in crate::scenario) fn short_forms(root: &Tree) -> Vec<Cow<'_, Tree>> {
+pub(crate) fn short_forms(root: &Tree) -> Vec<Cow<'_, Tree>> {
     let Some(clusters) = root.field("clusters") else { return vec![Cow::Borrowed(root)] };
     let short_form = |named: &Entry| {
         let topics = named.value.entries().iter().filter(|entry| entry.key == "topics").cloned();

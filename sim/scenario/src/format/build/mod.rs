@@ -10,19 +10,20 @@ mod topics;
 mod totals;
 
 use super::names::Names;
-use super::nearest::nearest;
 use super::step::steps;
-use super::tree::Tree;
 use super::values::strings;
 use super::verbs::expect;
-use super::{Duration, Scenario, end, placement, read};
-use crate::coverage;
+use super::{end, placement};
 use crate::diagnostic::Diagnostic;
-pub(super) use clusters::short_forms;
-pub(super) use topics::{check_topic_name, topics};
+use crate::syntax::nearest::nearest;
+use crate::syntax::read;
+use crate::syntax::tree::Tree;
+use crate::{Duration, Scenario};
+pub(crate) use clusters::short_forms;
+pub(crate) use topics::{check_topic_name, topics};
 
 /// Builds a scenario from a tree that has passed the schema check.
-pub(super) fn scenario(
+pub(crate) fn scenario(
     root: &Tree,
     name: &str,
     text: &str,
@@ -74,7 +75,7 @@ pub(super) fn scenario(
 
 /// Parses `sometimes`, a list of domain event names.
 fn sometimes(tree: Option<&Tree>) -> Result<Vec<String>, Diagnostic> {
-    let known = coverage::kinds();
+    let known = crate::event_names();
     for name in tree.map_or(&[][..], Tree::one_or_many) {
         let text = read::text(name)?;
         if !known.contains(&text) {

@@ -1,15 +1,14 @@
 //! Builds a client of the kind `program` or `function`.
 
 use wire::sorted::SortedMap;
+use world::program::{DIR_VARIABLE, INSTANCE_VARIABLE};
 
 use crate::diagnostic::Diagnostic;
-use crate::scenario::names::Names;
-use crate::scenario::program::{
-    DIR_VARIABLE, Delivery, Guarantee, INSTANCE_VARIABLE, InputFilter, Program, Sink,
-};
-use crate::scenario::read;
-use crate::scenario::tree::Tree;
-use crate::scenario::values::scalar_to_string;
+use crate::format::names::Names;
+use crate::format::program::{Delivery, Guarantee, InputFilter, Program, Sink};
+use crate::syntax::read;
+use crate::syntax::read::scalar_to_string;
+use crate::syntax::tree::Tree;
 
 /// The value of `delivery.to` for results that the program prints.
 const STDOUT: &str = "stdout";

@@ -2,8 +2,8 @@
 
 use crate::checker_names::Checker;
 use crate::diagnostic::Diagnostic;
-use crate::scenario::tree::Tree;
-use crate::scenario::{Client, ClientKind, ExpectField};
+use crate::syntax::tree::Tree;
+use crate::{Client, ClientKind, ExpectField};
 
 /// The checkers of a `delivery`, which run only at the end.
 const AT_THE_END: [Checker; 5] = [

@@ -1,11 +1,12 @@
 //! Builds the `topics` section: the topics that exist at 0.0 s.
 
 use crate::diagnostic::Diagnostic;
-use crate::scenario::settings::{ConfigScope, settings};
-use crate::scenario::tree::Tree;
-use crate::scenario::{Cluster, Topic, read};
+use crate::format::settings::{ConfigScope, settings};
+use crate::syntax::read;
+use crate::syntax::tree::Tree;
+use crate::{Cluster, Topic};
 
-pub(in crate::scenario) fn topics(root: &Tree, cluster: &Cluster) -> Result<Vec<Topic>, Diagnostic> {
+pub(crate) fn topics(root: &Tree, cluster: &Cluster) -> Result<Vec<Topic>, Diagnostic> {
     let brokers = cluster.initial_brokers();
     let mut topics: Vec<Topic> = Vec::new();
     for tree in root.field("topics").map_or(&[][..], Tree::one_or_many) {
@@ -65,7 +66,7 @@ fn cluster_default(cluster: &Cluster, setting: &str) -> i64 {
 }
 
 /// Checks a topic name against Kafka's rules.
-pub(in crate::scenario) fn check_topic_name(name: &str) -> Result<(), String> {
+pub(crate) fn check_topic_name(name: &str) -> Result<(), String> {
     let legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
     if name.is_empty() || name == "." || name == ".." || name.len() > 249 || !name.chars().all(legal) {
         return Err(format!(

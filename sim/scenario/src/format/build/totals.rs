@@ -2,8 +2,8 @@
 //! its time limit, or that would need too much memory, is rejected before it runs.
 
 use crate::diagnostic::Diagnostic;
-use crate::scenario::tree::Tree;
-use crate::scenario::{Duration, Step, Verb};
+use crate::syntax::tree::Tree;
+use crate::{Duration, Step, Verb};
 
 /// Maximum number of steps in a run. The report has an entry for each.
 const MAX_STEPS: u64 = 1_000_000;

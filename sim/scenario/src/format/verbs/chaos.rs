@@ -1,11 +1,12 @@
 //! Syntax of the `chaos` verb. `runner::chaos` generates and schedules the faults.
 
 use super::VerbSpec;
+use crate::Verb;
 use crate::diagnostic::Diagnostic;
-use crate::scenario::schema::{Field, Object, ObjectId, Schema, opt, req};
-use crate::scenario::tree::Tree;
-use crate::scenario::units::{Duration, DurationRange};
-use crate::scenario::{Verb, read};
+use crate::syntax::read;
+use crate::syntax::schema::{Field, Object, ObjectId, Schema, opt, req};
+use crate::syntax::tree::Tree;
+use crate::units::{Duration, DurationRange};
 
 pub(super) static CHAOS: VerbSpec = VerbSpec {
     key: opt("chaos", CHAOS_SCHEMA, "Inject random faults, drawn from the seed."),

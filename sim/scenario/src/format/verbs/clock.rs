@@ -2,10 +2,11 @@
 
 use super::VerbSpec;
 use crate::diagnostic::Diagnostic;
-use crate::scenario::names::{Names, TARGET, target};
-use crate::scenario::schema::{Object, ObjectId, Schema, opt, req};
-use crate::scenario::tree::Tree;
-use crate::scenario::{Target, Verb, read, units};
+use crate::format::names::{Names, TARGET, target};
+use crate::syntax::read;
+use crate::syntax::schema::{Object, ObjectId, Schema, opt, req};
+use crate::syntax::tree::Tree;
+use crate::{Target, Verb, units};
 
 pub(super) static CLOCK: VerbSpec = VerbSpec {
     key: opt("clock", CLOCK_SCHEMA, "Change a wall clock."),

@@ -9,12 +9,14 @@ use wire::sorted::SortedMap;
 
 use super::{VerbInput, VerbSpec};
 use crate::diagnostic::Diagnostic;
-use crate::scenario::clusters::{expand_bootstrap, map_bootstrap_lists};
-use crate::scenario::names::{LAB, Names, RESERVED};
-use crate::scenario::nearest::suggestion;
-use crate::scenario::schema::{Field, Schema, opt};
-use crate::scenario::tree::{Kind, Tree};
-use crate::scenario::{Cluster, Duration, UserLogin, Verb, placement, read, security};
+use crate::format::clusters::{expand_bootstrap, map_bootstrap_lists};
+use crate::format::names::{LAB, Names, RESERVED};
+use crate::format::{placement, security};
+use crate::syntax::nearest::suggestion;
+use crate::syntax::read;
+use crate::syntax::schema::{Field, Schema, opt};
+use crate::syntax::tree::{Kind, Tree};
+use crate::{Cluster, Duration, UserLogin, Verb};
 
 const TEXTS: Schema = Schema::List(&Schema::Text);
 
@@ -261,12 +263,12 @@ fn background(tree: &Tree, names: &mut Names<'_>) -> Result<String, Diagnostic> 
 }
 
 /// Splits a command line into arguments.
-pub(in crate::scenario) fn tool_words(value: &Tree) -> Result<Vec<String>, Diagnostic> {
+pub(crate) fn tool_words(value: &Tree) -> Result<Vec<String>, Diagnostic> {
     Ok(tool_line(value)?.words)
 }
 
 /// Parses the command line of an admin client of `cluster` into arguments.
-pub(in crate::scenario) fn client_words(value: &Tree, cluster: &Cluster) -> Result<Vec<String>, Diagnostic> {
+pub(crate) fn client_words(value: &Tree, cluster: &Cluster) -> Result<Vec<String>, Diagnostic> {
     let CommandLine { on, mut words } = tool_line(value)?;
     if !cluster.name.is_empty() {
         words = placement::with_hosts_of(cluster, &words, on.is_some());

@@ -1,16 +1,16 @@
 //! Syntax of the disk verbs: `wipe`, `snapshot`, `restore` and `disk`.
 
+use world::Between;
+
 use super::VerbSpec;
 use crate::diagnostic::Diagnostic;
-use crate::scenario::names::{Names, TARGET, one_node};
-use crate::scenario::nearest::suggestion;
-use crate::scenario::schema::{Object, ObjectId, Schema, opt, req};
-use crate::scenario::tree::Tree;
-use crate::scenario::values::parse_partition;
-use crate::scenario::{
-    After, CorruptionTarget, Duration, DurationRange, FaultKind, Target, Verb, read, same_dir, units,
-};
-use crate::world::Between;
+use crate::format::names::{Names, TARGET, one_node};
+use crate::format::values::parse_partition;
+use crate::syntax::nearest::suggestion;
+use crate::syntax::read;
+use crate::syntax::schema::{Object, ObjectId, Schema, opt, req};
+use crate::syntax::tree::Tree;
+use crate::{After, CorruptionTarget, Duration, DurationRange, FaultKind, Target, Verb, same_dir, units};
 
 pub(super) static WIPE: VerbSpec = VerbSpec {
     key: opt(
@@ -22,13 +22,13 @@ pub(super) static WIPE: VerbSpec = VerbSpec {
     parse: |verb, names| Ok(Verb::Wipe(one_node(verb.value, names)?)),
 };
 
-pub(super) const CLUSTER_ID: crate::scenario::schema::Field = opt(
+pub(super) const CLUSTER_ID: crate::syntax::schema::Field = opt(
     "cluster_id",
     Schema::Text,
     "wipe: format the new disk with this cluster id, such as \"other\". Default: the id of the node's cluster.",
 );
 
-pub(in crate::scenario) fn cluster_id(tree: &Tree) -> Result<String, Diagnostic> {
+pub(crate) fn cluster_id(tree: &Tree) -> Result<String, Diagnostic> {
     let id = read::string(tree)?;
     if id.is_empty()
         || id.len() > 64

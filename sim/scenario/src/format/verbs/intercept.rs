@@ -2,15 +2,16 @@
 
 use wire::ApiKey;
 use wire::sans_io::Nanos;
+use world::intercept::{self, Action, ProcessFault, Stage, Victim};
 
 use super::{VerbInput, VerbSpec};
 use crate::diagnostic::Diagnostic;
-use crate::intercept::{self, Action, ProcessFault, Stage, Victim};
-use crate::scenario::names::{Names, TARGETS, only_nodes, targets};
-use crate::scenario::nearest::{nearest, suggestion};
-use crate::scenario::schema::{Object, ObjectId, Schema, opt, req};
-use crate::scenario::tree::Tree;
-use crate::scenario::{Target, Verb, read};
+use crate::format::names::{Names, TARGETS, only_nodes, targets};
+use crate::syntax::nearest::{nearest, suggestion};
+use crate::syntax::read;
+use crate::syntax::schema::{Object, ObjectId, Schema, opt, req};
+use crate::syntax::tree::Tree;
+use crate::{Target, Verb};
 
 pub(super) static INTERCEPT: VerbSpec = VerbSpec {
     key: opt("intercept", INTERCEPT_SCHEMA, "Inject a fault into single requests of clients."),

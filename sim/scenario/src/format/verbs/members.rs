@@ -1,8 +1,9 @@
 //! Syntax of the verb `remove_member`.
 
 use super::VerbSpec;
-use crate::scenario::schema::{Object, ObjectId, Schema, opt, req};
-use crate::scenario::{Verb, read};
+use crate::Verb;
+use crate::syntax::read;
+use crate::syntax::schema::{Object, ObjectId, Schema, opt, req};
 
 pub(super) static REMOVE_MEMBER: VerbSpec = VerbSpec {
     key: opt(

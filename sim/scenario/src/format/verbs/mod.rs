@@ -1,11 +1,11 @@
 //! The verbs of steps. Each verb's type, schema and parser are defined together. `runner::verbs` executes
 //! them.
 
-pub(super) mod chaos;
+pub(crate) mod chaos;
 mod clock;
-pub(super) mod command;
+pub(crate) mod command;
 mod disks;
-pub(super) mod expect;
+pub(crate) mod expect;
 mod intercept;
 mod members;
 mod network;
@@ -16,7 +16,7 @@ mod roll;
 pub use chaos::{Chaos, ChaosKind, Keep};
 pub use clock::Clock;
 pub use command::{Command, Pattern, TypedInput, tools};
-pub(super) use disks::cluster_id;
+pub(crate) use disks::cluster_id;
 pub use disks::{DiskFault, Restore, RestoreSource, Snapshot};
 pub use expect::{Expect, ExpectField, Matcher, MirrorSubject, Quantile, Subject};
 pub use intercept::Intercept;
@@ -27,10 +27,10 @@ pub use reports::VerbKind;
 pub use roll::{Roll, RollUntil};
 
 use super::names::Names;
-use super::schema::{Field, Schema, opt};
-use super::tree::Tree;
-use super::{Duration, DurationRange, Target, Unsynced};
 use crate::diagnostic::Diagnostic;
+use crate::syntax::schema::{Field, Schema, opt};
+use crate::syntax::tree::Tree;
+use crate::{Duration, DurationRange, Target, Unsynced};
 
 /// The action of a step.
 #[derive(Clone, Debug, PartialEq)]
@@ -176,8 +176,8 @@ pub struct VerbSpec {
     /// The verb's key, with the schema of its value and its documentation.
     key: Field,
     /// Keys that can accompany the verb, in addition to those that every step accepts.
-    pub(super) extra_keys: &'static [&'static str],
-    pub(super) parse: fn(&VerbInput<'_>, &mut Names<'_>) -> Result<Verb, Diagnostic>,
+    pub(crate) extra_keys: &'static [&'static str],
+    pub(crate) parse: fn(&VerbInput<'_>, &mut Names<'_>) -> Result<Verb, Diagnostic>,
 }
 
 impl VerbSpec {
@@ -188,7 +188,7 @@ impl VerbSpec {
 }
 
 /// Input to a verb's parser.
-pub(super) struct VerbInput<'a> {
+pub(crate) struct VerbInput<'a> {
     /// Value of the verb's key.
     pub value: &'a Tree,
     /// The enclosing step.
@@ -236,7 +236,7 @@ const COVERED: Field = opt(
 
 /// Concatenates the keys of a step: the verbs, the keys that every step accepts, and the keys of particular
 /// verbs.
-pub(super) const fn keys<const ALL: usize>(verbs: [Field; 26], common: &[Field]) -> [Field; ALL] {
+pub(crate) const fn keys<const ALL: usize>(verbs: [Field; 26], common: &[Field]) -> [Field; ALL] {
     let groups: [&[Field]; 9] = [
         &verbs,
         common,
@@ -263,7 +263,7 @@ pub(super) const fn keys<const ALL: usize>(verbs: [Field; 26], common: &[Field])
 }
 
 /// The key of each verb.
-pub(super) static VERB_KEYS: [Field; 26] = {
+pub(crate) static VERB_KEYS: [Field; 26] = {
     let mut keys = [COVERED; 26];
     let mut index = 0;
     while index < keys.len() {

@@ -2,12 +2,12 @@
 
 use super::VerbSpec;
 use crate::diagnostic::Diagnostic;
-use crate::scenario::format::IDLE_TIMEOUT;
-use crate::scenario::names::{Names, SIDE, check_distinct, side};
-use crate::scenario::schema::{Object, ObjectId, Schema, opt, req};
-use crate::scenario::tree::Tree;
-use crate::scenario::values::{TAIL, link_settings, parse_direction};
-use crate::scenario::{Direction, LinkSettings, Target, Verb};
+use crate::format::IDLE_TIMEOUT;
+use crate::format::names::{Names, SIDE, check_distinct, side};
+use crate::format::values::{TAIL, link_settings, parse_direction};
+use crate::syntax::schema::{Object, ObjectId, Schema, opt, req};
+use crate::syntax::tree::Tree;
+use crate::{Direction, LinkSettings, Target, Verb};
 
 pub(super) static CUT: VerbSpec = VerbSpec {
     key: opt(

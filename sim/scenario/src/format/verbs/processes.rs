@@ -2,10 +2,10 @@
 
 use super::{VerbInput, VerbSpec};
 use crate::diagnostic::Diagnostic;
-use crate::scenario::names::{TARGETS, only_nodes, targets};
-use crate::scenario::schema::{Field, Schema, opt};
-use crate::scenario::tree::Tree;
-use crate::scenario::{DurationRange, Unsynced, Verb, units};
+use crate::format::names::{TARGETS, only_nodes, targets};
+use crate::syntax::schema::{Field, Schema, opt};
+use crate::syntax::tree::Tree;
+use crate::{DurationRange, Unsynced, Verb, units};
 
 /// Keys that can accompany `power_off`.
 pub(super) const EXTRA_KEYS: [Field; 1] = [opt(

@@ -2,11 +2,12 @@
 
 use super::VerbSpec;
 use crate::diagnostic::Diagnostic;
-use crate::scenario::names::{Names, TARGET, targets};
-use crate::scenario::schema::{Object, ObjectId, Schema, opt, req};
-use crate::scenario::step::{STEP, steps};
-use crate::scenario::tree::Tree;
-use crate::scenario::{Step, Target, Verb, read};
+use crate::format::names::{Names, TARGET, targets};
+use crate::format::step::{STEP, steps};
+use crate::syntax::read;
+use crate::syntax::schema::{Object, ObjectId, Schema, opt, req};
+use crate::syntax::tree::Tree;
+use crate::{Step, Target, Verb};
 
 pub(super) static REPEAT: VerbSpec = VerbSpec {
     key: opt(

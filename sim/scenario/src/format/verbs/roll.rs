@@ -2,10 +2,11 @@
 
 use super::{VerbInput, VerbSpec};
 use crate::diagnostic::Diagnostic;
-use crate::scenario::names::{Names, TARGETS, targets};
-use crate::scenario::schema::{Field, Schema, opt};
-use crate::scenario::tree::Tree;
-use crate::scenario::{Duration, Target, Verb, read};
+use crate::format::names::{Names, TARGETS, targets};
+use crate::syntax::read;
+use crate::syntax::schema::{Field, Schema, opt};
+use crate::syntax::tree::Tree;
+use crate::{Duration, Target, Verb};
 
 pub(super) static ROLL: VerbSpec = VerbSpec {
     key: opt("roll", TARGETS, "Restart nodes, or the instances of a client, one after the other."),

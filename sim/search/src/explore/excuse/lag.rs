@@ -4,6 +4,11 @@
 use broker_core::coordinator::group::GroupView;
 use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC};
 use client::TopicPartition;
+use scenario::{Client, ClientKind};
+use sim::build::transactional_id;
+use sim::runner::environment::view::SimView;
+use sim::runner::finish::damage::Damage;
+use sim::runner::steps::evaluate::View;
 use wire::sorted::SortedSet;
 
 use super::{
@@ -11,11 +16,6 @@ use super::{
     never_commits,
 };
 use crate::explore::bounds::is_member;
-use crate::runner::build::transactional_id;
-use crate::runner::damage::Damage;
-use crate::runner::evaluate::View;
-use crate::runner::view::SimView;
-use crate::scenario::{Client, ClientKind};
 
 /// Returns why a group need not have read everything, if there is a reason for each of its partitions.
 pub(super) fn exemption(name: &str, sim: &SimView<'_>) -> Option<LivenessExemption> {

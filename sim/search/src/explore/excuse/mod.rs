@@ -7,16 +7,16 @@
 mod lag;
 
 use broker_core::coordinator::GROUP_TOPIC;
+use scenario::{Client, ClientKind, Commit};
+use sim::observer::group_history::GroupHistory;
+use sim::runner::environment::view::SimView;
+use sim::runner::finish::damage::Damage;
+use sim::runner::steps::evaluate::View;
 use wire::sorted::SortedSet;
+use world::ProcState;
 
 pub use self::lag::{allowed_lag, repeats_forever};
 use super::bounds::{client_setting, is_member};
-use crate::runner::damage::Damage;
-use crate::runner::evaluate::View;
-use crate::runner::group_history::GroupHistory;
-use crate::runner::view::SimView;
-use crate::scenario::{Client, ClientKind, Commit};
-use crate::world::ProcState;
 
 /// The subject of an expectation in the liveness phase.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -3,12 +3,12 @@
 
 use serde_json::{Value, json};
 use wire::sans_io::Nanos;
+use world::rng::SimRng;
 
 use super::draw::{Candidate, Draw, Recovery};
 use super::keep::{FaultImpact, latest_raft, newest_image};
 use super::keys;
-use crate::runner::build::bootstrap;
-use crate::world::rng::SimRng;
+use crate::build::bootstrap;
 
 /// The topic that chaos creates, grows and deletes. It never does this to the clients' topics.
 pub const SCRATCH: &str = "chaos-scratch";

@@ -4,17 +4,17 @@
 //! random numbers are drawn whether or not a candidate is possible: the cluster's state affects which fault
 //! happens, but never the random sequence.
 
+use scenario::{ChaosKind, ClientKind};
 use serde_json::{Value, json};
 use wire::sans_io::Nanos;
 use wire::sorted::SortedSet;
+use world::rng::SimRng;
+use world::{Between, ProcState, World};
 
-use super::super::ScenarioRunner;
 use super::keep::{self, FaultImpact, pair};
 use super::plan::{Plan, Slot};
 use super::{admin, keys, requests};
-use crate::scenario::{ChaosKind, ClientKind};
-use crate::world::rng::SimRng;
-use crate::world::{Between, ProcState, World};
+use crate::runner::ScenarioRunner;
 
 /// Actions that end a fault, in order.
 #[derive(Clone, Debug, Default, PartialEq)]

@@ -24,12 +24,12 @@ use broker_core::metadata::MetadataImage;
 use broker_core::node::{Node, NodeState};
 use broker_core::raft::{Raft, ReplicaKey};
 use broker_core::replica::ReplicaView;
+use scenario::Keep;
 use wire::sans_io::Instant;
 use wire::sorted::{SortedMap, SortedSet};
+use world::{ProcState, World};
 
-use super::super::ScenarioRunner;
-use crate::scenario::Keep;
-use crate::world::{ProcState, World};
+use crate::runner::ScenarioRunner;
 
 /// Two nodes, the lower id first.
 pub type Pair = (i32, i32);

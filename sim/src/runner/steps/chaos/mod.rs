@@ -17,13 +17,13 @@ mod requests;
 pub mod schedule;
 
 use reports::{StepReport, Tone};
+use scenario::{Chaos, ClusterId, Step, Verb, parse_step};
 use serde_json::{Value, json};
 use wire::sans_io::Nanos;
 use wire::sorted::{SortedMap, SortedSet};
+use world::{ProcState, SimTime, Simulation, World};
 
-use super::{RunFailure, ScenarioRunner};
-use crate::scenario::{Chaos, ClusterId, Step, Verb, parse_step};
-use crate::world::{ProcState, SimTime, Simulation, World};
+use crate::runner::{RunFailure, ScenarioRunner};
 use draw::{Candidate, Draw, Recovery};
 use keep::{ClusterHealth, FaultImpact};
 use plan::{Plan, Slot};

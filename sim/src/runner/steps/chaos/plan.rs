@@ -9,11 +9,11 @@
 //!   few kinds of faults find bugs that runs with all of them miss (Groce et al., "Swarm Testing", ISSTA
 //!   2012).
 
+use scenario::{Chaos, ChaosKind};
 use wire::sans_io::Nanos;
+use world::rng::{SimRng, derive};
 
-use super::super::build::nanos_range;
-use crate::scenario::{Chaos, ChaosKind};
-use crate::world::rng::{SimRng, derive};
+use crate::build::nanos_range;
 
 /// A point in time at which a fault is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -133,8 +133,9 @@ fn minus_log2(n: u64) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use scenario::{Duration, DurationRange, Keep};
+
     use super::*;
-    use crate::scenario::{Duration, DurationRange, Keep};
 
     fn chaos(faults: &[(ChaosKind, u32)], swarm: bool) -> Chaos {
         Chaos {

@@ -1,14 +1,14 @@
 //! Generates the faults on single requests: one optional `intercept` for one client process, and its `release`.
 
+use scenario::{ChaosKind, ClientKind};
 use serde_json::{Value, json};
 use wire::sans_io::Nanos;
 use wire::{ApiKey, ErrorCode};
+use world::Between;
+use world::rng::SimRng;
 
 use super::draw::{Candidate, Draw, Recovery};
 use super::keys;
-use crate::scenario::{ChaosKind, ClientKind};
-use crate::world::Between;
-use crate::world::rng::SimRng;
 
 /// The APIs that a fault aims at. Those of one entry belong to one phase of a client, or replace each other.
 type Apis = &'static [ApiKey];

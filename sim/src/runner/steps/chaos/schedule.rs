@@ -2,10 +2,9 @@
 //! `chaos`.
 
 use reports::{RunReport, ScheduledStep};
+use scenario::units;
 use serde_json::{Value, json};
 use wire::sans_io::Nanos;
-
-use crate::scenario::units;
 
 /// The reason why a scenario's `chaos` steps cannot be replaced by fixed ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

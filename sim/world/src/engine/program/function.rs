@@ -20,9 +20,10 @@ use supervisor::protocol::{ExitStatus, Input, Output, Resume, Slice};
 use wire::sans_io::{Instant, Now};
 
 use super::{Executor, ProgramCode, ProgramError, ProgramSpec};
-use crate::world::clock::Clock;
-use crate::world::process::ProcessFactory;
-use crate::world::{ProcId, SimTime, World, runtime};
+use crate::clock::Clock;
+use crate::engine::process::ProcessFactory;
+use crate::engine::{World, runtime};
+use crate::{ProcId, SimTime};
 
 /// The most output that a function may emit between two slices. It bounds the memory of a loop that never waits.
 pub(super) const MAX_PENDING_BYTES: usize = 256 << 20;
@@ -55,11 +56,11 @@ pub struct FunctionHost {
     state: Mutex<HostState>,
     /// Incremented whenever control passes to the functions or back, so it is odd while they run.
     #[cfg_attr(not(madsim), expect(dead_code))]
-    pub(in crate::world) turns: AtomicU64,
+    pub(in crate::engine) turns: AtomicU64,
 }
 
 #[derive(Default)]
-pub(in crate::world) struct HostState {
+pub(in crate::engine) struct HostState {
     /// The incarnations whose first task is still to be spawned.
     pub booted: Vec<(Process, Main)>,
     /// The processes that ask for a slice.
@@ -70,7 +71,7 @@ pub(in crate::world) struct HostState {
 }
 
 impl FunctionHost {
-    pub(in crate::world) fn state(&self) -> MutexGuard<'_, HostState> {
+    pub(in crate::engine) fn state(&self) -> MutexGuard<'_, HostState> {
         lock(&self.state)
     }
 }
@@ -255,20 +256,20 @@ impl World {
 /// The operations of the madsim runtime.
 #[cfg_attr(not(madsim), expect(dead_code))]
 impl World {
-    pub(in crate::world) fn is_function(&self, proc: ProcId) -> bool {
+    pub(in crate::engine) fn is_function(&self, proc: ProcId) -> bool {
         matches!(&self.procs[proc.0 as usize].spec.factory,
             ProcessFactory::Program(spec) if matches!(spec.code, ProgramCode::Function(_)))
     }
 
     /// Schedules the slice that a function has asked for at the time `at`.
-    pub(in crate::world) fn wake_function(&mut self, proc: ProcId, at: SimTime) {
+    pub(in crate::engine) fn wake_function(&mut self, proc: ProcId, at: SimTime) {
         let Some(program) = self.program(proc.0) else { return };
         program.wake_at = Some(program.wake_at.map_or(at, |wake_at| wake_at.min(at)));
         self.arm_timer(proc.0);
     }
 
     /// Passes the clock faults of their hosts on to the running functions.
-    pub(in crate::world) fn update_function_clocks(&mut self) {
+    pub(in crate::engine) fn update_function_clocks(&mut self) {
         for proc in self.procs() {
             let clock = self.hosts[self.host_of(proc) as usize].clock;
             if let Some(Executor::Function(running)) = self.program(proc.0).map(|program| &program.executor) {
@@ -278,10 +279,10 @@ impl World {
     }
 
     /// Stops the world because of a task that never waits. The executor does not say which one it is.
-    pub(in crate::world) fn fail_busy_functions(&mut self) {
+    pub(in crate::engine) fn fail_busy_functions(&mut self) {
         let is_running = |proc: &ProcId| self.is_function(*proc) && self.check_alive(*proc).is_ok();
         let names: Vec<&str> = self.procs().filter(is_running).map(|proc| &**self.name(proc)).collect();
         let name = names.join(" or ");
-        self.failure.get_or_insert(crate::world::WorldError::Program { name, error: ProgramError::Yields });
+        self.failure.get_or_insert(crate::WorldError::Program { name, error: ProgramError::Yields });
     }
 }

@@ -11,6 +11,7 @@
 
 mod buffers;
 pub mod function;
+mod host;
 mod sockets;
 mod state_dir;
 
@@ -25,13 +26,16 @@ use wire::sans_io::{ConnId, Endpoint, Instant, Nanos};
 pub use buffers::{Chunk, FrameBuffer, LineBuffer};
 pub use state_dir::StateDir;
 
-use super::digest::ItemKind;
+use wire::sorted::SortedMap;
+
+use super::World;
 use super::process::{InboxItem, Slot};
-use super::rng::derive_seed;
-use super::time::WALL_EPOCH_MS;
-use super::{ProcId, ProgramEvent, SimEventKind, SimTime, World, WorldError};
-use crate::scenario::program::{Program, ProgramHost};
+use crate::digest::ItemKind;
+use crate::rng::derive_seed;
+use crate::time::WALL_EPOCH_MS;
+use crate::{ProcId, ProgramEvent, SimEventKind, SimTime, WorldError};
 use function::{Function, RunningFunction};
+pub use host::{DIR_VARIABLE, INSTANCE_VARIABLE, ProgramHost, SUPERVISE_ARGUMENT};
 use sockets::Sockets;
 
 /// The longest virtual time that a program may run without waiting. A system call takes a microsecond, so this is
@@ -47,7 +51,12 @@ const MAX_TRACED_CALLS: usize = 5_000_000;
 /// The parameters of a program's process.
 #[derive(Clone, Debug)]
 pub struct ProgramSpec {
-    pub program: Program,
+    /// The executable and its arguments. It is empty for a function.
+    pub command: Vec<String>,
+    /// The working directory, relative to the scenario's folder.
+    pub dir: Option<String>,
+    /// The variables that the scenario sets.
+    pub env: SortedMap<String, String>,
     /// Counts from 1.
     pub instance: u32,
     pub code: ProgramCode,
@@ -66,11 +75,11 @@ pub enum ProgramCode {
 impl ProgramSpec {
     /// Returns the program's whole environment, except `HIGHWATER_DIR`. `bootstrap` is a list of `host:port`.
     pub fn environment(&self, bootstrap: &str) -> Vec<(String, String)> {
-        self.host().environment(&self.program, self.instance, bootstrap)
+        self.host().environment(self, bootstrap)
     }
 
     pub fn working_dir(&self) -> std::path::PathBuf {
-        self.host().working_dir_of(&self.program)
+        self.host().working_dir_of(self.dir.as_deref())
     }
 
     fn host(&self) -> &ProgramHost {
@@ -220,7 +229,7 @@ impl World {
         };
         let brokers: Vec<String> = spec.brokers.iter().map(|at| format!("{}:{}", at.host, at.port)).collect();
         let launch = Launch {
-            command: spec.program.command.clone(),
+            command: spec.command.clone(),
             env: spec.environment(&brokers.join(",")),
             working_dir: spec.working_dir(),
             state_dir: state_dir.path().to_owned(),

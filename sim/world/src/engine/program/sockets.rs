@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
+use crate::net::BROKER_PORT;
 use broker_core::io::Listener;
 use bytes::Bytes;
 use supervisor::protocol::{Input, SocketError, SocketId};
@@ -14,11 +15,11 @@ use wire::sans_io::{ConnError, ConnId};
 
 use super::buffers::{Chunk, FrameBuffer};
 use super::{ProgramError, address_of};
-use crate::scenario::BROKER_PORT;
-use crate::world::digest::ItemKind;
-use crate::world::net::{Listening, Port};
-use crate::world::process::{InboxItem, ProcessFactory};
-use crate::world::{ProgramEvent, World};
+use crate::ProgramEvent;
+use crate::digest::ItemKind;
+use crate::engine::World;
+use crate::engine::process::{InboxItem, ProcessFactory};
+use crate::net::{Listening, Port};
 
 /// The most bytes that may wait at the sender of one connection. A program's writes never block.
 pub(super) const MAX_BACKLOG_BYTES: usize = 256 << 20;

@@ -1,4 +1,4 @@
-//! Runs the tasks of [functions](crate::world::program::function) between the steps of the world.
+//! Runs the tasks of [functions](crate::engine::program::function) between the steps of the world.
 //!
 //! madsim does not reveal its next timer, so the world cannot put it into its own queue. Instead the world waits on
 //! madsim's clock: before each step it sleeps until the time of that step, and the executor runs every task that is due
@@ -21,8 +21,8 @@ use supervisor::protocol::{ExitStatus, Output};
 
 use super::madsim::Nodes;
 use super::{Backend, Crash, Simulation, panic_text};
-use crate::world::program::function::{FunctionHost, Main, Process};
-use crate::world::{SimTime, WorldError};
+use crate::engine::program::function::{FunctionHost, Main, Process};
+use crate::{SimTime, WorldError};
 
 /// The exit code of a Rust program that panics.
 const PANIC_EXIT_CODE: i32 = 101;

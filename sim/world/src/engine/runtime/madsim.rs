@@ -30,12 +30,13 @@ use madsim::task::NodeId;
 use madsim::time::{Sleep, TimeHandle};
 use wire::sorted::SortedMap;
 
-use super::super::net::ExitKind;
-use super::super::process::ProcId;
+use super::super::World;
 use super::super::program::function::Process;
-use super::super::{SimTime, World};
 use super::functions::{BusyProbe, panicked};
 use super::{Backend, Simulation, last_panic_text};
+use crate::ProcId;
+use crate::SimTime;
+use crate::net::ExitKind;
 
 #[derive(Default)]
 struct Plugin {

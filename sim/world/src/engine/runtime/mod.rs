@@ -21,13 +21,14 @@ use std::pin::pin;
 use std::sync::Once;
 use std::task::{Context, Poll, Waker};
 
-use super::disk::Unsynced;
-use super::net::ExitKind;
-use super::process::ProcId;
+use super::World;
 use super::step::{Step, WorldError};
-use super::time::SimTime;
 use super::verbs::VerbError;
-use super::{ProcState, World};
+use crate::ProcId;
+use crate::ProcState;
+use crate::disk::Unsynced;
+use crate::net::ExitKind;
+use crate::time::SimTime;
 
 /// The reason why a run has not returned its world.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -9,7 +9,7 @@ use crate::intercept::{Control, Signal};
 
 impl Simulation {
     /// Changes the rules of intercepts. Returns false if the world does not have them
-    /// [enabled](crate::world::World::enable_intercepts).
+    /// [enabled](crate::engine::World::enable_intercepts).
     pub fn control_intercepts(&mut self, control: Control) -> bool {
         let is_enabled = self.world_mut().control_intercepts(control);
         self.reap();

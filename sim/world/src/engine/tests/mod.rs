@@ -16,6 +16,7 @@ use wire::sans_io::{ConnError, ConnId, Endpoint, Instant, Nanos, Now};
 
 use super::process::Machine;
 use super::*;
+use crate::*;
 
 const SECOND: u64 = 1_000_000_000;
 
@@ -460,7 +461,7 @@ fn sender_is_notified_of_backpressure_and_draining() {
         sim.run_until(at(2)).unwrap();
         assert_eq!(echo(sim, s).frames.len(), 5, "the connection is paused");
         let (sent, left) = (client(sim, c).sent, client(sim, c).left.clone());
-        let fits = super::net::WINDOW as u64 / 10_004;
+        let fits = crate::net::WINDOW as u64 / 10_004;
         assert_eq!(left.len() as u64, sent - 5 - fits, "each frame that does not fit reports backpressure");
         assert!(left.windows(2).all(|w| w[0] < w[1]));
         sim.run_until(at(4)).unwrap();

@@ -1,8 +1,8 @@
 //! Schema of an expectation.
 
 use super::{ExpectField, Subject};
-use crate::scenario::names::{REFERENCE, TARGET};
-use crate::scenario::schema::{Object, ObjectId, Schema, opt, req};
+use crate::format::names::{REFERENCE, TARGET};
+use crate::syntax::schema::{Object, ObjectId, Schema, opt, req};
 
 const BOUNDS: Object = Object {
     id: ObjectId::Bounds,
@@ -159,7 +159,7 @@ pub(super) fn expectation_fields(subject: &Subject) -> &'static [ExpectField] {
     }
 }
 
-pub(in crate::scenario) const EXPECT: Schema = Schema::Object(&Object {
+pub(crate) const EXPECT: Schema = Schema::Object(&Object {
     id: ObjectId::Expectation,
     name: "an expectation",
     doc: "An expectation has one subject (the keys from partition to violation) and conditions on its fields. All fields must hold at the same moment.",

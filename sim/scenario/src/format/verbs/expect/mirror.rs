@@ -3,10 +3,10 @@
 use std::fmt;
 
 use crate::diagnostic::Diagnostic;
-use crate::scenario::names::Names;
-use crate::scenario::nearest::suggestion;
-use crate::scenario::read;
-use crate::scenario::tree::Tree;
+use crate::format::names::Names;
+use crate::syntax::nearest::suggestion;
+use crate::syntax::read;
+use crate::syntax::tree::Tree;
 
 /// The keys that narrow the subject.
 pub(super) const FILTERS: [&str; 2] = ["topic", "group"];

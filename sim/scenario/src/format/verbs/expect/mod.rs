@@ -12,14 +12,15 @@ use wire::sorted::SortedMap;
 use super::VerbSpec;
 use crate::checker_names::{Checker, HISTORY_ANOMALIES};
 use crate::diagnostic::Diagnostic;
-use crate::scenario::names::{Names, target};
-use crate::scenario::nearest::suggestion;
-use crate::scenario::schema::{Field, Schema, opt};
-use crate::scenario::tree::{Entry, Kind, Tree};
-use crate::scenario::values::parse_partition;
-use crate::scenario::{Duration, Step, Target, Verb, read, units};
+use crate::format::names::{Names, target};
+use crate::format::values::parse_partition;
+use crate::syntax::nearest::suggestion;
+use crate::syntax::read;
+use crate::syntax::schema::{Field, Schema, opt};
+use crate::syntax::tree::{Entry, Kind, Tree};
+use crate::{Duration, Step, Target, Verb, units};
 pub use field::{ExpectField, Quantile};
-pub(in crate::scenario) use fields::EXPECT as EXPECT_SCHEMA;
+pub(crate) use fields::EXPECT as EXPECT_SCHEMA;
 use fields::{SUBJECTS, expectation_fields};
 pub use mirror::MirrorSubject;
 
@@ -141,7 +142,7 @@ pub enum Matcher {
 }
 
 /// Rejects a name that belongs to neither a run checker nor a history checker.
-pub(in crate::scenario) fn check_checker_name(name: &str, span: &Range<usize>) -> Result<(), Diagnostic> {
+pub(crate) fn check_checker_name(name: &str, span: &Range<usize>) -> Result<(), Diagnostic> {
     let mut known: Vec<&str> = Checker::ALL.iter().map(|checker| checker.name()).collect();
     let history_checkers = HISTORY_ANOMALIES.iter().map(|(name, _)| *name);
     history_checkers.for_each(|name| {
@@ -156,7 +157,7 @@ pub(in crate::scenario) fn check_checker_name(name: &str, span: &Range<usize>) -
     Err(diagnostic.help(suggestion(name, &known).unwrap_or_else(|| known.join(", "))))
 }
 
-pub(in crate::scenario) fn expect(
+pub(crate) fn expect(
     tree: &Tree,
     within: Option<&Tree>,
     holds_for: Option<&Tree>,
@@ -210,11 +211,7 @@ pub(in crate::scenario) fn expect(
 
 /// Rejects rate windows that can never fit, since a window must not start before the last step that changed
 /// something. `since` is an upper bound for the time since that step, in nanoseconds.
-pub(in crate::scenario) fn check_rate_windows(
-    steps: &[Step],
-    trees: &[Tree],
-    since: &mut u64,
-) -> Result<(), Diagnostic> {
+pub(crate) fn check_rate_windows(steps: &[Step], trees: &[Tree], since: &mut u64) -> Result<(), Diagnostic> {
     for step in steps {
         let tree = &trees[step.index];
         match &step.verb {
@@ -265,7 +262,7 @@ fn check_window_fits(expect: &Tree, since: u64) -> Result<(), Diagnostic> {
 }
 
 /// Rejects rates in `finally`, when the clients have already stopped.
-pub(in crate::scenario) fn reject_rates(expect: &Tree) -> Result<(), Diagnostic> {
+pub(crate) fn reject_rates(expect: &Tree) -> Result<(), Diagnostic> {
     rate_entries(expect).next().map_or(Ok(()), |entry| {
         let text = format!("{} cannot be measured at the end: all clients have stopped", entry.key);
         Err(Diagnostic::new(entry.key_span.clone(), text).help("move the expectation to the steps"))

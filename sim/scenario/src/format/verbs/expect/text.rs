@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::{Expect, Matcher, Subject};
-use crate::scenario::{Duration, Target};
+use crate::{Duration, Target};
 
 /// Writes subject, fields and `for`, but not `within`: `orders-0: leader 2, ISR [2, 3], for 5s`.
 impl fmt::Display for Expect {

@@ -1,14 +1,14 @@
 //! Subscriber implementations for the checkers and for the evidence behind liveness exemptions.
 
 use broker_core::event::Event;
+use checkers::suite::{Checkers, Nodes};
 use client::ClientEvent;
+use world::{ProcEvent, SimEventKind, SimTime};
 
 use super::subscriber::{ClusterChange, Observed, Subscriber};
 use super::{ClientRole, Role};
-use crate::checkers::suite::{Checkers, Nodes};
-use crate::runner::damage::DamageEvents;
-use crate::runner::group_history::GroupHistory;
-use crate::world::{ProcEvent, SimEventKind, SimTime};
+use crate::observer::damage::DamageEvents;
+use crate::observer::group_history::GroupHistory;
 
 impl Subscriber for Checkers {
     fn on_event(&mut self, event: &Observed<'_>) {

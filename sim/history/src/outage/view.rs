@@ -1,0 +1,29 @@
+//! What the detection of outages reads from a run, besides the world.
+
+use checkers::suite::Checkers;
+use scenario::{ClusterId, Scenario};
+use world::{ProcId, World};
+
+use super::history::History;
+use crate::ClusterState;
+
+/// A read-only view of a run in progress.
+pub trait RunView {
+    fn cluster_count(&self) -> u8;
+    /// Returns the cluster of a node, or the one that a client or a command uses now.
+    fn cluster_of(&self, proc: ProcId) -> ClusterId;
+    /// Returns the scenario, seen from a cluster.
+    fn scenario_of(&self, cluster: ClusterId) -> &Scenario;
+    fn state_of(&self, cluster: ClusterId) -> &ClusterState;
+    fn checkers_of(&self, cluster: ClusterId) -> &Checkers;
+    /// Returns whether a process is down and will be started again.
+    fn restart_is_pending(&self, process: &str) -> bool;
+}
+
+/// Everything that one sample reads.
+#[derive(Clone, Copy)]
+pub(super) struct Sources<'a> {
+    pub run: &'a dyn RunView,
+    pub world: &'a World,
+    pub history: &'a History,
+}

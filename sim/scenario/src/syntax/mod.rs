@@ -1,0 +1,7 @@
+//! JSON with comments and positions, its check against a schema, and the conversion of its values.
+
+pub mod nearest;
+pub mod read;
+pub mod schema;
+mod syntax_hints;
+pub mod tree;

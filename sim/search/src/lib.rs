@@ -1,0 +1,19 @@
+//! Questions that take more than one run: sweeps, shrinking, exploration, remedies, audits and the matrix.
+//!
+//! Each module changes a scenario or its seed, calls [`sim::runner::run`], and compares the outcomes. Runs are
+//! independent, so [`sweep::pool`] spreads them over threads without changing a result. Start reading at [`sweep`].
+
+// Each module imports only those of earlier groups.
+pub mod explain;
+pub mod sweep;
+
+pub mod audit;
+#[cfg(feature = "mutants")]
+pub mod hunt;
+pub mod matrix;
+mod outage_remedy;
+pub mod shrink;
+
+pub mod explore;
+
+pub use outage_remedy::try_remedies;

@@ -1,0 +1,80 @@
+//! Decides which processes with the key `restart` are started again, and when.
+//!
+//! The rules are those of systemd's `Restart=on-failure`. A process stays down if it exits with 0, or was asked to stop.
+//! A supervisor cannot restore power.
+
+use scenario::{NodeDef, Scenario};
+use wire::sans_io::Nanos;
+use wire::sorted::{SortedMap, SortedSet};
+use world::{ProcEvent, SimTime};
+
+/// The restarts that are pending.
+#[derive(Clone, Debug, Default)]
+pub struct Restarts {
+    /// The delay of each process that is restarted.
+    delays: SortedMap<String, Nanos>,
+    /// The processes whose current incarnation was asked to stop.
+    stopping: SortedSet<String>,
+    due: SortedMap<String, SimTime>,
+}
+
+impl Restarts {
+    pub(super) fn new(scenario: &Scenario) -> Restarts {
+        let mut restarts = Restarts::default();
+        for client in &scenario.clients {
+            let Some(delay) = client.restart else { continue };
+            restarts.delays.extend(client.processes().into_iter().map(|name| (name, Nanos(delay.0))));
+        }
+        let delay_of = |node: &NodeDef| Some((node.name.clone(), Nanos(node.restart?.0)));
+        restarts.delays.extend(scenario.all_nodes().filter_map(delay_of));
+        restarts
+    }
+
+    pub(super) fn on_process_event(&mut self, at: SimTime, name: &str, event: &ProcEvent) {
+        let Some(delay) = self.delays.get(name) else { return };
+        match event {
+            ProcEvent::Started { .. } => {
+                self.stopping.remove(name);
+                self.due.remove(name);
+            }
+            ProcEvent::AskedToStop => _ = self.stopping.insert(name.to_owned()),
+            ProcEvent::Exited { code: 0 } => {}
+            ProcEvent::Exited { .. }
+            | ProcEvent::Killed
+            | ProcEvent::Halted { .. }
+            | ProcEvent::OpenFailed { .. }
+                if !self.stopping.contains(name) =>
+            {
+                self.due.insert(name.to_owned(), at + *delay);
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns whether a process has the key `restart`.
+    pub fn applies_to(&self, process: &str) -> bool {
+        self.delays.contains_key(process)
+    }
+
+    /// Returns whether a process is down and will be started again.
+    pub fn is_pending(&self, process: &str) -> bool {
+        self.due.contains_key(process)
+    }
+
+    /// Returns whether no process has the key `restart`.
+    pub(crate) fn is_unused(&self) -> bool {
+        self.delays.is_empty()
+    }
+
+    pub(crate) fn is_due(&self, process: &str, now: SimTime) -> bool {
+        self.due.get(process).is_some_and(|due| *due <= now)
+    }
+
+    pub(crate) fn cancel(&mut self, process: &str) {
+        self.due.remove(process);
+    }
+
+    pub(crate) fn next_due(&self) -> Option<SimTime> {
+        self.due.values().min().copied()
+    }
+}

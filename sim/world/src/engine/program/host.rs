@@ -1,0 +1,126 @@
+//! What a program needs from the machine that runs it: a supervisor, a directory and an environment.
+
+use std::path::{Path, PathBuf};
+
+use supervisor::protocol::SupervisorCommand;
+use wire::sorted::SortedMap;
+
+use super::ProgramSpec;
+
+/// The only argument with which the `highwater` executable becomes a supervisor process.
+pub const SUPERVISE_ARGUMENT: &str = "supervise";
+
+/// The variable that names a program's own directory, which survives its restarts.
+pub const DIR_VARIABLE: &str = "HIGHWATER_DIR";
+/// The variable that holds the number of a program's instance, counted from 1.
+pub const INSTANCE_VARIABLE: &str = "HIGHWATER_INSTANCE";
+
+/// The caller's variables that hold a path or a list of paths, and that locate executables and libraries.
+const PATH_VARIABLES: [&str; 20] = [
+    "BUNDLE_GEMFILE",
+    "CLASSPATH",
+    "CONDA_PREFIX",
+    "DOTNET_ROOT",
+    "DYLD_FALLBACK_LIBRARY_PATH",
+    "DYLD_LIBRARY_PATH",
+    "GEM_HOME",
+    "GEM_PATH",
+    "GOPATH",
+    "GOROOT",
+    "HOME",
+    "JAVA_HOME",
+    "LD_LIBRARY_PATH",
+    "NODE_PATH",
+    "PATH",
+    "PERL5LIB",
+    "PYTHONHOME",
+    "PYTHONPATH",
+    "PYTHONUSERBASE",
+    "VIRTUAL_ENV",
+];
+
+/// The caller's variables with which version managers select a runtime.
+const VERSION_VARIABLES: [&str; 12] = [
+    "ASDF_DATA_DIR",
+    "ASDF_DIR",
+    "JENV_ROOT",
+    "JENV_VERSION",
+    "MISE_DATA_DIR",
+    "NODENV_ROOT",
+    "NODENV_VERSION",
+    "PYENV_ROOT",
+    "PYENV_VERSION",
+    "RBENV_ROOT",
+    "RBENV_VERSION",
+    "VOLTA_HOME",
+];
+
+/// Variables that every program gets, unless its `env` sets them.
+const DEFAULT_VARIABLES: [(&str, &str); 4] = [
+    ("LANG", "C.UTF-8"),
+    // A first run that writes bytecode would differ from the second.
+    ("PYTHONDONTWRITEBYTECODE", "1"),
+    // Output that is still buffered when a program is killed would be missing from its results.
+    ("PYTHONUNBUFFERED", "1"),
+    ("TZ", "UTC"),
+];
+
+/// The user's permission to run programs, with what they need from this machine. It is no part of a scenario file.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ProgramHost {
+    pub supervisor: SupervisorCommand,
+    /// The scenario's folder.
+    pub working_dir: PathBuf,
+    /// The caller's variables that locate executables and libraries, such as `PATH` and `PYTHONPATH`.
+    pub env: Vec<(String, String)>,
+}
+
+impl ProgramHost {
+    /// Reads the variables of this process. `highwater` is the executable that supervises programs, and `dir` is the
+    /// scenario's folder.
+    pub fn new(highwater: &Path, dir: &Path) -> ProgramHost {
+        let value = |name: &str| std::env::var_os(name)?.into_string().ok();
+        let paths = PATH_VARIABLES
+            .iter()
+            .filter_map(|name| Some(((*name).to_owned(), absolute_paths(&value(name)?))));
+        let versions = VERSION_VARIABLES.iter().filter_map(|name| Some(((*name).to_owned(), value(name)?)));
+        ProgramHost {
+            supervisor: SupervisorCommand {
+                executable: highwater.to_owned(),
+                args: vec![SUPERVISE_ARGUMENT.into()],
+            },
+            working_dir: real_path(dir),
+            env: paths.chain(versions).collect(),
+        }
+    }
+
+    /// Returns the directory in which a program starts. `dir` is relative to the scenario's folder.
+    pub fn working_dir_of(&self, dir: Option<&str>) -> PathBuf {
+        real_path(&self.working_dir.join(dir.unwrap_or(".")))
+    }
+
+    /// Returns the environment of a program's instance, sorted, without [`DIR_VARIABLE`].
+    pub(super) fn environment(&self, program: &ProgramSpec, bootstrap: &str) -> Vec<(String, String)> {
+        let instance = program.instance.to_string();
+        let own = [("KAFKA_BOOTSTRAP_SERVERS", bootstrap), (INSTANCE_VARIABLE, instance.as_str())];
+        let own =
+            DEFAULT_VARIABLES.into_iter().chain(own).map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let mut variables = SortedMap::from_iter(self.env.iter().cloned().chain(own));
+        variables.extend(program.env.iter().map(|(name, value)| (name.clone(), value.clone())));
+        variables.into_iter().collect()
+    }
+}
+
+/// Returns the one name of a directory, since a program's run can depend on it. A missing directory keeps its name.
+fn real_path(dir: &Path) -> PathBuf {
+    dir.canonicalize().unwrap_or_else(|_| dir.to_owned())
+}
+
+/// Makes the entries of a search path absolute, because a program does not start in the caller's directory.
+fn absolute_paths(list: &str) -> String {
+    let absolute = |entry: &str| match std::path::absolute(entry) {
+        Ok(path) if Path::new(entry).is_relative() => path.to_string_lossy().into_owned(),
+        _ => entry.to_owned(),
+    };
+    list.split(':').map(absolute).collect::<Vec<_>>().join(":")
+}
