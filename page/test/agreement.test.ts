@@ -7,10 +7,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { readFilmText } from "../src/film/read.ts";
-import { PROGRAM } from "./browser.ts";
+import { PROGRAM, skipWithout } from "./browser.ts";
 import { disagreements } from "./cluster-results.ts";
 
-const skip = !existsSync(PROGRAM) && `there is no ${PROGRAM}`;
+const skip = skipWithout(PROGRAM, existsSync(PROGRAM));
 
 for (const kind of ["labs", "anomalies"]) {
   test(`the parts of the page agree in all ${kind}`, { skip }, async (context) => {

@@ -12,11 +12,17 @@ import type { Film } from "../src/film/format.ts";
 
 /** The checks run in the folder of the page. */
 const here = process.cwd();
-/** Paths of the simulator module and the binary. Tests that need a missing one are skipped. */
+/** Paths of the simulator module and the binary. */
 export const MODULE = process.env.HIGHWATER_WASM ?? "highwater.wasm.xz";
 export const PROGRAM = process.env.HIGHWATER ?? "../target/debug/highwater";
 const folder = mkdtempSync(join(tmpdir(), "highwater-page-"));
 process.on("exit", () => rmSync(folder, { recursive: true, force: true }));
+
+/** Returns the `skip` option of a test that needs a tool. In CI, a missing tool is a failure. */
+export function skipWithout(tool: string, isPresent: boolean): string | false {
+  assert.ok(isPresent || !process.env.CI, `There is no ${tool}, and CI skips no test. Install or build it.`);
+  return !isPresent && `there is no ${tool}`;
+}
 
 export async function launch(): Promise<Browser> {
   const executablePath = process.env.CHROMIUM ?? "/usr/bin/chromium";

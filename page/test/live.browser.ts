@@ -10,9 +10,9 @@ import { existsSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { after, before, describe, test } from "node:test";
 import type { Browser, Locator, Page } from "playwright-core";
-import { assertFits, launch, PROGRAM, seriousViolations, showTab } from "./browser.ts";
+import { assertFits, launch, PROGRAM, seriousViolations, showTab, skipWithout } from "./browser.ts";
 
-const missing = !existsSync(PROGRAM) ? PROGRAM : spawnSync("kcat", ["-V"]).error ? "kcat" : null;
+const skip = skipWithout(PROGRAM, existsSync(PROGRAM)) || skipWithout("kcat", !spawnSync("kcat", ["-V"]).error);
 const isShort = process.env.HIGHWATER_LONG === undefined && "HIGHWATER_LONG is not set";
 const TIMEOUT = 60_000;
 
@@ -122,7 +122,7 @@ async function measureDelay(title: string, node: string, rounds: number): Promis
   console.log(`${title}: the view was at most ${Math.max(...delays)} ms behind (${delays.join(", ")})`);
 }
 
-describe("the live page", { skip: missing !== null && `${missing} is missing` }, () => {
+describe("the live page", { skip }, () => {
   before(async () => {
     [browser, cluster] = await Promise.all([launch(), up()]);
     page = await (await browser.newContext({ viewport: { width: 1280, height: 720 } })).newPage();

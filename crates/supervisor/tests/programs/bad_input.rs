@@ -1,5 +1,5 @@
 use std::fs::{self, File};
-use std::io::Read;
+use std::io::{Read, Write};
 use std::process::Command;
 
 use supervisor::protocol::{Error, ExitStatus, Notice};
@@ -65,9 +65,19 @@ fn a_loop_that_counts_is_preempted_with_a_notice() {
     assert_eq!(run("count_until_flag"), (Ok(Some(ExitStatus::Code(0))), vec![Notice::Preempted]));
 }
 
-/// Returns the only child of a thread, or `None` if this kernel does not list children.
+/// Returns the only child of a thread, or `None` if this kernel does not list children. In CI that is a failure.
 fn child_of(thread: &str) -> Option<String> {
-    Some(fs::read_to_string(format!("/proc/{thread}/children")).ok()?.trim().to_owned())
+    let path = format!("/proc/{thread}/children");
+    match fs::read_to_string(&path) {
+        Ok(child) => Some(child.trim().to_owned()),
+        Err(error) => {
+            let is_ci = std::env::var_os("CI").is_some_and(|value| !value.is_empty());
+            assert!(!is_ci, "{path}: {error}; CI needs a kernel with CONFIG_PROC_CHILDREN");
+            // The test harness hides what `eprintln!` prints in a test that passes.
+            writeln!(std::io::stderr(), "a test is skipped: {path}: {error}").unwrap();
+            None
+        }
+    }
 }
 
 fn kill(signal: &str, process: &str) {
@@ -87,9 +97,7 @@ fn a_wait_that_the_host_interrupts_leaves_no_trace() {
         }
         Some(world.finish().trace)
     };
-    let Some(interrupted) = run(true) else {
-        return eprintln!("skipped: this kernel does not list children");
-    };
+    let Some(interrupted) = run(true) else { return };
     assert_eq!(Some(interrupted), run(false));
 }
 
@@ -113,9 +121,7 @@ fn dropping_the_supervisor_kills_all_processes() {
 fn no_process_outlives_a_killed_supervisor() {
     let (mut world, mut pipe) = start_with_children();
     // The supervisor is the only child of this thread.
-    let Some(supervisor) = child_of("thread-self") else {
-        return eprintln!("skipped: this kernel does not list the children of a thread");
-    };
+    let Some(supervisor) = child_of("thread-self") else { return };
     kill("KILL", &supervisor);
     assert_eq!(pipe.read(&mut [0]).unwrap(), 0);
     assert!(matches!(world.run(2 * SECOND), Err(Error::Internal { .. })));
