@@ -29,20 +29,19 @@ fn first_lab_parses_to_the_expected_model() {
 
 #[test]
 fn every_scenario_of_the_project_loads_with_all_its_variants() {
-    let mut seen = 0;
-    for folder in ["labs", "bench", "chaos", "faults", "anomalies", "incidents"] {
-        let Ok(files) = std::fs::read_dir(root().join("scenarios").join(folder)) else { continue };
+    let entries = |folder: &Path| std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let folders: Vec<PathBuf> = entries(&root().join("scenarios")).filter(|path| path.is_dir()).collect();
+    assert!(folders.len() >= 12, "a folder of scenarios is missing from {folders:?}");
+    for folder in folders {
+        let files: Vec<PathBuf> =
+            entries(&folder).filter(|path| path.extension().is_some_and(|e| e == "json")).collect();
+        assert!(!files.is_empty(), "{} has no scenario", folder.display());
         for file in files {
-            let path = file.unwrap().path();
-            if path.extension().is_some_and(|e| e == "json") {
-                if let Err(e) = scenario::load(&path) {
-                    panic!("{e}");
-                }
-                seen += 1;
+            if let Err(error) = scenario::load(&file) {
+                panic!("{error}");
             }
         }
     }
-    assert!(seen > 0, "no scenario found");
 }
 
 /// Each broken file in `tests/broken` has its expected message next to it. `UPDATE_EXPECTED=1 cargo test`

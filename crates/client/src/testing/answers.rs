@@ -139,6 +139,7 @@ impl FakeCluster {
                 let mut response = PartitionProduceResponse {
                     index: data.index,
                     base_offset: -1,
+                    log_start_offset: if self.reports_log_start { partition.start } else { -1 },
                     ..PartitionProduceResponse::default()
                 };
                 let rejected = match action {

@@ -130,6 +130,8 @@ pub struct FakeCluster {
     pub mangle: Option<Rng>,
     pub next_producer_id: i64,
     pub first_producer_epoch: i16,
+    /// Whether Produce responses have the log start offset. A leader that has just lost its partition sends -1.
+    pub reports_log_start: bool,
     pub seen: Vec<SeenRequest>,
     pub events: Vec<(Instant, ClientEvent)>,
     pub exit: Option<i32>,
@@ -186,6 +188,7 @@ impl FakeCluster {
             mangle: None,
             next_producer_id: 1000,
             first_producer_epoch: 0,
+            reports_log_start: false,
             seen: Vec::new(),
             events: Vec::new(),
             exit: None,

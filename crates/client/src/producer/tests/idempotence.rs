@@ -227,17 +227,20 @@ fn duplicate_sequence_number_is_acknowledged_without_an_offset() {
     assert_eq!(fake.acked(), [(0, -1, 0), (1, -1, 0)]);
 }
 
+/// As `TransactionManager.canRetry`, which repeats the batch until a response tells where the log starts.
 #[test]
-fn unknown_producer_id_bumps_the_epoch() {
-    let mut fake = FakeCluster::new(1, 1);
-    fake.rule =
-        produce_script(&[RequestAction::Respond, RequestAction::Reject(ErrorCode::UNKNOWN_PRODUCER_ID)]);
-    let mut shop = process(ProducerSpec { count: Some(5), ..spec(&[]) });
-    fake.start(&mut shop);
-    fake.run(&mut shop, ms(2000));
-    // Without a log start offset in the response, the batch is simply retried.
-    assert_eq!(identities(&fake), [(1000, 0)]);
-    assert_all_once(&fake, 5);
+fn unknown_producer_id_bumps_the_epoch_only_with_a_log_start_offset() {
+    for (reports_log_start, expected) in [(true, &[(1000, 0), (1000, 1)][..]), (false, &[(1000, 0)])] {
+        let mut fake = FakeCluster::new(1, 1);
+        fake.reports_log_start = reports_log_start;
+        fake.rule =
+            produce_script(&[RequestAction::Respond, RequestAction::Reject(ErrorCode::UNKNOWN_PRODUCER_ID)]);
+        let mut shop = process(ProducerSpec { count: Some(5), ..spec(&[]) });
+        fake.start(&mut shop);
+        fake.run(&mut shop, ms(2000));
+        assert_eq!(identities(&fake), expected);
+        assert_all_once(&fake, 5);
+    }
 }
 
 #[test]
