@@ -9,6 +9,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use smallvec::SmallVec;
+use wire::ErrorCode;
 pub use wire::{TopicPartition, Uuid};
 
 /// The `reason` of an [`Event::GroupMemberLeft`] whose member missed its heartbeats.
@@ -376,17 +377,9 @@ pub enum Event {
         base_offset: i64,
     },
     /// A fetch from the leader failed. The partition backs off, or stops fetching until new metadata arrives.
-    FetchFailed {
-        partition: TopicPartition,
-        /// Kafka's name for the error code.
-        error: String,
-    },
+    FetchFailed { partition: TopicPartition, error: ErrorCode },
     /// A produce request was rejected.
-    ProduceRefused {
-        partition: TopicPartition,
-        /// Kafka's name for the error code.
-        error: String,
-    },
+    ProduceRefused { partition: TopicPartition, error: ErrorCode },
     // --- coordinators
     /// This broker loaded a partition of `__consumer_offsets` or `__transaction_state` and is now its
     /// coordinator.

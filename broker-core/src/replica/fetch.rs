@@ -613,7 +613,7 @@ impl ReplicaManager {
     #[inline(never)]
     pub(super) fn emit_fetch_failed(&self, ctx: &mut Ctx<'_>, ix: PartitionIx, error: ErrorCode) {
         let partition = self.table.get(ix);
-        ctx.out.event(|| Event::FetchFailed { partition: partition.name(), error: error.name().into() });
+        ctx.out.event(|| Event::FetchFailed { partition: partition.name(), error });
     }
 }
 

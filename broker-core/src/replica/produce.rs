@@ -167,7 +167,7 @@ impl ReplicaManager {
                 part.error = error;
                 let name =
                     || TopicPartition { topic: self.topic_name(image, data.topic), partition: data.index };
-                ctx.out.event(|| Event::ProduceRefused { partition: name(), error: error.name().into() });
+                ctx.out.event(|| Event::ProduceRefused { partition: name(), error });
             }
         }
         self.complete_appends(ctx, image, params, parts, effects);

@@ -74,9 +74,9 @@ impl ClientError {
         ClientError { unexpected: Some(code), ..ClientError::kafka([prefix, code.message()].concat()) }
     }
 
-    /// Returns Kafka's name of the error that led to this exception.
-    pub fn name(&self) -> &'static str {
-        self.unexpected.unwrap_or(self.code).name()
+    /// Returns the error that led to this exception.
+    pub fn origin(&self) -> ErrorCode {
+        self.unexpected.unwrap_or(self.code)
     }
 
     /// `java.lang.IllegalStateException`.

@@ -62,6 +62,18 @@ impl ErrorCode {
         self.row().remedy == Remedy::Refresh
     }
 
+    /// True if the authorizer has denied the request: the exception is an `AuthorizationException`.
+    pub fn is_denial(self) -> bool {
+        matches!(
+            self,
+            ErrorCode::TOPIC_AUTHORIZATION_FAILED
+                | ErrorCode::GROUP_AUTHORIZATION_FAILED
+                | ErrorCode::CLUSTER_AUTHORIZATION_FAILED
+                | ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+                | ErrorCode::DELEGATION_TOKEN_AUTHORIZATION_FAILED
+        )
+    }
+
     /// The class of the Java exception, such as `org.apache.kafka.common.errors.TimeoutException`, which the tools
     /// print. Empty for [`ErrorCode::NONE`].
     pub fn exception(self) -> &'static str {

@@ -210,7 +210,7 @@ impl Mirrors {
                 }
             }
             MirrorEventKind::TaskFailed { error, .. } => {
-                self.flows[flow_index].task_failure = Some((*error).into())
+                self.flows[flow_index].task_failure = Some(error.name().into())
             }
             MirrorEventKind::Log { level: Level::Error, .. } if flow.config().skips_failed_records => {
                 self.flows[flow_index].task_failure =

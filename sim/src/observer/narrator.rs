@@ -7,6 +7,7 @@ use broker_core::event::{ChangeReason, Event, FenceReason, GroupAssignment, Part
 use client::ClientEvent;
 use client::event::TransactionEnd;
 use reports::{Tone, condense};
+use wire::ErrorCode;
 
 /// Returns the text and tone of the timeline entry for a node's event, or `None` if it has no entry.
 pub fn node_event(event: &Event) -> Option<(String, Tone)> {
@@ -101,7 +102,7 @@ pub fn node_event(event: &Event) -> Option<(String, Tone)> {
         }
         // A failed log directory causes this error for every follower and partition. The directory's own
         // entry covers them.
-        Event::FetchFailed { error, .. } if error == "KAFKA_STORAGE_ERROR" => None,
+        Event::FetchFailed { error: ErrorCode::KAFKA_STORAGE_ERROR, .. } => None,
         Event::FetchFailed { partition, error } => {
             entry(format!("{partition}: fetch from the leader failed: {error}"), Tone::Bad)
         }
@@ -293,7 +294,7 @@ pub fn client_event(event: &ClientEvent) -> Option<(String, Tone)> {
     match event {
         ClientEvent::ConsumerFailed { error, message }
         | ClientEvent::ProducerFailed { error, message, .. } => {
-            Some((format!("failed: {error}: {message}"), Tone::Bad))
+            Some((format!("failed: {}: {message}", error.name()), Tone::Bad))
         }
         ClientEvent::PositionReset { partition, from: Some(from), to, reason } => {
             Some((format!("{partition}: position {from} -> {to} ({})", position_reason(*reason)), Tone::Bad))
@@ -304,7 +305,7 @@ pub fn client_event(event: &ClientEvent) -> Option<(String, Tone)> {
         ClientEvent::TransactionEnded { number, end: TransactionEnd::Indefinite, .. } => {
             Some((format!("transaction {number}: no answer tells whether it was committed"), Tone::Bad))
         }
-        ClientEvent::BatchRetried { partition, error: error @ "NOT_ENOUGH_REPLICAS", .. } => {
+        ClientEvent::BatchRetried { partition, error: error @ ErrorCode::NOT_ENOUGH_REPLICAS, .. } => {
             Some((format!("{partition}: {error}, retrying"), Tone::Bad))
         }
         ClientEvent::CommitFailed { error, .. } => Some((format!("commit failed: {error}"), Tone::Bad)),

@@ -19,7 +19,7 @@ impl Subscriber for Outages {
             }
             (SimEventKind::Client(ClientEvent::Mirror(mirror)), _) => {
                 if let MirrorEventKind::TaskFailed { task, error, message } = &mirror.kind {
-                    self.on_task_failure(at, proc, error, format!("{task} has failed: {message}"));
+                    self.on_task_failure(at, proc, *error, format!("{task} has failed: {message}"));
                 }
             }
             (SimEventKind::Client(_), _) => {}

@@ -80,7 +80,7 @@ fn watch(
                 stats.processed += effects.processed;
                 stats.committed += effects.committed;
                 stats.aborted += effects.aborted;
-                stats.last_error = effects.error.map(wire::ErrorCode::name).or(stats.last_error);
+                stats.last_error = effects.error.or(stats.last_error);
                 if effects.acked > 0 {
                     stats.ack(at.0, effects.acked);
                 }

@@ -9,6 +9,7 @@ use broker_core::event::{BatchMark, ChangeReason, Event, PartitionState};
 use checkers::Subject;
 use client::ClientEvent;
 use scenario::ClusterId;
+use wire::ErrorCode;
 use world::{ProcEvent, SimEventKind, SimTime};
 
 /// Selects the events that a recording keeps.
@@ -74,7 +75,7 @@ pub enum FactKind {
     /// A batch was sent again.
     Retried {
         /// The error that caused the retry.
-        error: &'static str,
+        error: ErrorCode,
         /// The numbers of the first and the last message.
         numbers: (u64, u64),
     },
@@ -213,7 +214,7 @@ fn client_fact(watch: &Watch, event: &ClientEvent) -> Option<FactKind> {
             if watch.is_partition(&partition.topic, partition.partition) =>
         {
             let numbers = (records.first()?.number, records.last()?.number);
-            Some(FactKind::Retried { error, numbers })
+            Some(FactKind::Retried { error: *error, numbers })
         }
         ClientEvent::Polled(polled)
             if watch.is_partition(&polled.partition.topic, polled.partition.partition) =>

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 
 use hdrhistogram::Histogram;
+use wire::ErrorCode;
 
 /// Latencies are recorded from one microsecond to one hour of virtual time, with three significant digits.
 const MAX_LATENCY_US: u64 = 3_600_000_000;
@@ -27,7 +28,7 @@ pub struct ClientStats {
     /// Copies beyond the first. Known only after the final read.
     pub duplicated: u64,
     /// Kafka's name for the error of the last failed attempt.
-    pub last_error: Option<&'static str>,
+    pub last_error: Option<ErrorCode>,
     /// True once the client has sent a batch.
     pub has_sent_batch: bool,
     /// True once the client has been started.

@@ -301,7 +301,7 @@ fn produce_errors_match_kafka() {
     }
     assert_eq!(c.end(1), 1);
     let refused = c.events_of(1, |e| match e {
-        Event::ProduceRefused { error, .. } => Some(error.clone()),
+        Event::ProduceRefused { error, .. } => Some(*error),
         _ => None,
     });
     assert_eq!(refused.len(), 6);

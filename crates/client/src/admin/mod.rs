@@ -526,8 +526,7 @@ impl Admin {
                 self.close_request(call, Some(result));
             }
             Step::Failed(error) => {
-                let api = done.key.name();
-                out.event(|| ClientEvent::RequestFailed { api, error: error.code.name() });
+                out.event(|| ClientEvent::RequestFailed { api: done.key, error: error.code });
                 self.fail(now, done.call, error);
             }
             Step::Next { partial, next, after_error } => {

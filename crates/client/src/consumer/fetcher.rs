@@ -176,8 +176,8 @@ impl Consumer {
         let Outcome::Response(frame) = &completion.outcome else {
             source.session.restart();
             out.event(|| ClientEvent::RequestFailed {
-                api: "Fetch",
-                error: transport_error(&completion.outcome).name(),
+                api: ApiKey::Fetch,
+                error: transport_error(&completion.outcome),
             });
             self.clear_preferred_replicas(|preferred, _| preferred == completion.node);
             return;
@@ -200,7 +200,7 @@ impl Consumer {
         let source = self.sources.get_mut(&node).expect("a broker that was fetched from has a source entry");
         let error = ErrorCode(response.error_code);
         if !source.session.handle_response(error, response.session_id) {
-            out.event(|| ClientEvent::RequestFailed { api: "Fetch", error: error.name() });
+            out.event(|| ClientEvent::RequestFailed { api: ApiKey::Fetch, error });
             if matches!(error, ErrorCode::FETCH_SESSION_TOPIC_ID_ERROR | ErrorCode::UNKNOWN_TOPIC_ID) {
                 self.net.metadata.request_update();
             }
@@ -309,7 +309,7 @@ impl Consumer {
         out: &mut Outputs,
     ) {
         let error = ErrorCode(data.error_code);
-        out.event(|| ClientEvent::RequestFailed { api: "Fetch", error: error.name() });
+        out.event(|| ClientEvent::RequestFailed { api: ApiKey::Fetch, error });
         let Some(state) = self.partitions.get_mut(&key).filter(|state| state.is_fetchable()) else { return };
         let partition = state.partition.clone();
         match error {

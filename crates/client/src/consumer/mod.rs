@@ -30,6 +30,7 @@ use alloc::format;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use wire::ApiKey;
 use wire::batch::Record;
 use wire::error::ErrorCode;
 use wire::sans_io::{Endpoint, Instant, Now};
@@ -379,7 +380,7 @@ impl Consumer {
             match result {
                 Ok(count) => taken += count,
                 Err(error) => {
-                    out.event(|| ClientEvent::RequestFailed { api: "Fetch", error: error.name() });
+                    out.event(|| ClientEvent::RequestFailed { api: ApiKey::Fetch, error: error.origin() });
                     if taken == 0 {
                         return Err(error);
                     }

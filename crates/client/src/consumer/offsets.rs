@@ -220,8 +220,8 @@ impl Consumer {
         let mut results = alloc::vec![None; keys.len()];
         let Outcome::Response(frame) = &completion.outcome else {
             out.event(|| ClientEvent::RequestFailed {
-                api: "ListOffsets",
-                error: transport_error(&completion.outcome).name(),
+                api: ApiKey::ListOffsets,
+                error: transport_error(&completion.outcome),
             });
             return results;
         };
@@ -242,7 +242,7 @@ impl Consumer {
                     results[at] = Some(partition);
                     continue;
                 }
-                out.event(|| ClientEvent::RequestFailed { api: "ListOffsets", error: error.name() });
+                out.event(|| ClientEvent::RequestFailed { api: ApiKey::ListOffsets, error });
                 if error == ErrorCode::TOPIC_AUTHORIZATION_FAILED {
                     let text = format!("Not authorized to access topics: [{}]", topic.name);
                     self.fail(ClientError::from_code(error, Some(&text)));
@@ -424,8 +424,8 @@ impl Consumer {
                 }
             },
             outcome => {
-                let error = transport_error(outcome).name();
-                out.event(|| ClientEvent::RequestFailed { api: "OffsetForLeaderEpoch", error });
+                let error = transport_error(outcome);
+                out.event(|| ClientEvent::RequestFailed { api: ApiKey::OffsetForLeaderEpoch, error });
             }
         }
         for (key, position) in remaining {
@@ -456,7 +456,7 @@ impl Consumer {
         }
         let error = ErrorCode(result.error_code);
         if error != ErrorCode::NONE {
-            out.event(|| ClientEvent::RequestFailed { api: "OffsetForLeaderEpoch", error: error.name() });
+            out.event(|| ClientEvent::RequestFailed { api: ApiKey::OffsetForLeaderEpoch, error });
             self.net.metadata.request_update();
             return self.back_off(now, key);
         }

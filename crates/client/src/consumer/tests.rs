@@ -45,7 +45,7 @@ fn resets(fake: &FakeCluster) -> Vec<(Option<i64>, i64, ResetReason)> {
 
 fn failure(fake: &FakeCluster) -> Option<(&'static str, alloc::string::String)> {
     fake.events.iter().find_map(|(_, event)| match event {
-        ClientEvent::ConsumerFailed { error, message } => Some((*error, message.clone())),
+        ClientEvent::ConsumerFailed { error, message } => Some((error.name(), message.clone())),
         _ => None,
     })
 }

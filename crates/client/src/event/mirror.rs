@@ -4,6 +4,8 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use wire::ErrorCode;
+
 use super::{ClientEvent, ResetReason, SubmittedMessage, TopicPartition};
 use crate::config::mirror::{Flow, MirrorConfig};
 
@@ -48,8 +50,7 @@ pub enum MirrorEventKind {
     Retried {
         source: TopicPartition,
         target: TopicPartition,
-        /// Kafka's name of the error.
-        error: &'static str,
+        error: ErrorCode,
         records: Arc<[SubmittedMessage]>,
     },
     /// The position on the source was set, rather than advanced by reading.
@@ -74,8 +75,7 @@ pub enum MirrorEventKind {
     TaskFailed {
         /// For example `MirrorSourceConnector-0`.
         task: String,
-        /// Kafka's name of the error.
-        error: &'static str,
+        error: ErrorCode,
         message: String,
     },
     /// A line of MirrorMaker's log.

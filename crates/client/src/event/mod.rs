@@ -15,6 +15,7 @@ use bytes::Bytes;
 pub use wire::TopicPartition;
 use wire::batch::{Record, TimestampType};
 use wire::sans_io::{Endpoint, Instant, Nanos};
+use wire::{ApiKey, ErrorCode};
 
 /// The cause of a [`ClientEvent::Warning`], for code that reacts to it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,6 +33,24 @@ pub enum WarningKind {
     /// The client discarded its brokers and returned to its bootstrap servers.
     Rebootstrap,
     Other,
+}
+
+/// An error of Kafka's, or one of a scenario's application that Kafka has no code for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReportedError {
+    Code(ErrorCode),
+    /// The application has crashed on a poisoned record.
+    FatalRecord,
+}
+
+impl ReportedError {
+    /// Returns the name in reports and films, such as `PRODUCER_FENCED`.
+    pub fn name(self) -> &'static str {
+        match self {
+            ReportedError::Code(code) => code.name(),
+            ReportedError::FatalRecord => "FATAL_RECORD",
+        }
+    }
 }
 
 /// A message that was handed to a producer.
@@ -161,8 +180,7 @@ pub enum ClientEvent {
     /// An attempt was rejected or lost, and will be retried.
     BatchRetried {
         partition: TopicPartition,
-        /// Kafka's name of the error.
-        error: &'static str,
+        error: ErrorCode,
         records: Arc<[SubmittedMessage]>,
     },
     /// A batch was rejected with MESSAGE_TOO_LARGE, and its messages will be sent again in smaller batches.
@@ -187,8 +205,7 @@ pub enum ClientEvent {
         topic: Arc<str>,
         /// The partition, if one was chosen.
         partition: Option<i32>,
-        /// Kafka's name of the error.
-        error: &'static str,
+        error: ErrorCode,
         /// The exception's message.
         message: String,
         /// Whether the messages may have been appended anyway.
@@ -214,8 +231,7 @@ pub enum ClientEvent {
     },
     /// A consumer failed with an exception that its application does not handle.
     ConsumerFailed {
-        /// Kafka's name of the error.
-        error: &'static str,
+        error: ReportedError,
         /// The exception's message.
         message: String,
     },
@@ -278,8 +294,7 @@ pub enum ClientEvent {
     /// A commit was rejected or lost, and will not be retried.
     CommitFailed {
         group: Arc<str>,
-        /// Kafka's name of the error.
-        error: &'static str,
+        error: ErrorCode,
         offsets: Vec<(TopicPartition, i64)>,
     },
 
@@ -302,8 +317,7 @@ pub enum ClientEvent {
     },
     /// A producer failed with a fatal exception, for example PRODUCER_FENCED, and must be replaced.
     ProducerFailed {
-        /// Kafka's name of the error.
-        error: &'static str,
+        error: ReportedError,
         /// The exception's message.
         message: String,
         /// True for an `IllegalStateException`: the program called the producer out of order.
@@ -317,10 +331,8 @@ pub enum ClientEvent {
     /// A broker rejected a request, or the client abandoned it. The latest such error is reported as
     /// `last_error`.
     RequestFailed {
-        /// Name of the API, for example `Fetch`.
-        api: &'static str,
-        /// Kafka's name of the error.
-        error: &'static str,
+        api: ApiKey,
+        error: ErrorCode,
     },
     /// A warning or error that Kafka's client would log and that no other event covers.
     Warning {

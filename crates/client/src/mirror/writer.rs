@@ -239,7 +239,7 @@ impl Writer {
         );
         cx.log_error(Level::Error, "org.apache.kafka.connect.runtime.WorkerTask", &text, error);
         let (task, message) = (self.name.clone(), error.message.clone());
-        cx.event(|| MirrorEventKind::TaskFailed { task, error: error.name(), message });
+        cx.event(|| MirrorEventKind::TaskFailed { task, error: error.origin(), message });
         self.stop(cx);
     }
 

@@ -1,7 +1,7 @@
 //! Read-only views of a client's connections, which explain what it waits for.
 
-use wire::ApiKey;
 use wire::sans_io::{Endpoint, Instant};
+use wire::{ApiKey, ErrorCode};
 
 use super::NetworkClient;
 use super::node::{Node, State};
@@ -44,8 +44,8 @@ impl<C> NetworkClient<C> {
     }
 
     /// Returns Kafka's name of the error of the last login, if none has succeeded since.
-    pub fn login_error(&self) -> Option<&'static str> {
-        self.authentication_failure.as_ref().map(|failure| failure.error.name())
+    pub fn login_error(&self) -> Option<ErrorCode> {
+        self.authentication_failure.as_ref().map(|failure| failure.error.origin())
     }
 
     fn waiting_since(&self, node: &Node<C>) -> Option<Instant> {

@@ -221,7 +221,7 @@ impl Producer {
 
     fn schedule_identity_retry(&mut self, now: Instant, error: ErrorCode, out: &mut Outputs) {
         self.idempotence.retry_at = Some(now + self.config.common.retry_backoff.initial);
-        out.event(|| ClientEvent::RequestFailed { api: ApiKey::InitProducerId.name(), error: error.name() });
+        out.event(|| ClientEvent::RequestFailed { api: ApiKey::InitProducerId, error });
     }
 
     // --- interpreting errors

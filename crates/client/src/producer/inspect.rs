@@ -1,5 +1,6 @@
 //! Read-only views of a producer, which explain what it waits for.
 
+use wire::ErrorCode;
 use wire::sans_io::Instant;
 
 use super::Producer;
@@ -29,7 +30,7 @@ impl Producer {
     }
 
     /// Returns Kafka's name of the error of the last login, if none has succeeded since. Batches wait meanwhile.
-    pub fn login_error(&self) -> Option<&'static str> {
+    pub fn login_error(&self) -> Option<ErrorCode> {
         self.net.login_error()
     }
 

@@ -455,7 +455,7 @@ impl Producer {
         out.event(|| ClientEvent::BatchFailed {
             topic: topic.clone(),
             partition,
-            error: error.name(),
+            error: error.origin(),
             message: error.message.clone(),
             fate: outcome,
             records: records.clone(),

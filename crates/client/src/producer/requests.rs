@@ -364,7 +364,7 @@ impl Producer {
             TransactionCall::AddPartitions => ApiKey::AddPartitionsToTxn,
             TransactionCall::AddOffsets => ApiKey::AddOffsetsToTxn,
         };
-        out.event(|| ClientEvent::RequestFailed { api: api.name(), error: error.name() });
+        out.event(|| ClientEvent::RequestFailed { api, error });
     }
 
     fn handle_find_coordinator_response(

@@ -351,7 +351,7 @@ impl Producer {
         }
         out.event(|| ClientEvent::BatchRetried {
             partition: self.accumulator.slot(slot).partition.clone(),
-            error: result.error.name(),
+            error: result.error,
             records: batch.messages(),
         });
         self.accumulator.requeue(now, slot, batch, &self.net.metadata, &mut self.rng);

@@ -275,7 +275,7 @@ impl FakeCluster {
         acked
     }
 
-    pub fn failed(&self) -> Vec<(u64, FailureOutcome, &'static str, String)> {
+    pub fn failed(&self) -> Vec<(u64, FailureOutcome, ErrorCode, String)> {
         let mut failed = Vec::new();
         for (_, event) in &self.events {
             if let ClientEvent::BatchFailed { error, message, fate: outcome, records, .. } = event {

@@ -8,12 +8,12 @@ use wire::sans_io::{Endpoint, Instant, Nanos, Now};
 use wire::sorted::SortedMap;
 
 use super::polled::Collector;
-use super::{FATAL_RECORD, Names, Poison, PoisonEffect, PoisonedRecord, consumer_config};
+use super::{Names, Poison, PoisonEffect, PoisonedRecord, consumer_config};
 use crate::Rng;
 use crate::config::{ConfigError, Settings};
 use crate::consumer::{Consumer, StartAt, Subscription};
 use crate::error::ClientError;
-use crate::event::{ClientEvent, TopicPartition};
+use crate::event::{ClientEvent, ReportedError, TopicPartition};
 use crate::io::{Input, Output, Outputs};
 use crate::mutant::Mutants;
 use crate::net::min_deadline;
@@ -327,14 +327,20 @@ impl ConsumerClient {
         let Some((_, fatal)) = last.filter(|(_, record)| record.effect == PoisonEffect::Fatal) else {
             return false;
         };
-        out.event(|| ClientEvent::ConsumerFailed { error: FATAL_RECORD, message: fatal.describe() });
+        out.event(|| ClientEvent::ConsumerFailed {
+            error: ReportedError::FatalRecord,
+            message: fatal.describe(),
+        });
         self.finish(1, out);
         true
     }
 
     /// Terminates the application after an unhandled exception.
     fn fail(&mut self, error: &ClientError, out: &mut Outputs) {
-        out.event(|| ClientEvent::ConsumerFailed { error: error.name(), message: error.message.clone() });
+        out.event(|| ClientEvent::ConsumerFailed {
+            error: ReportedError::Code(error.origin()),
+            message: error.message.clone(),
+        });
         self.finish(1, out);
     }
 

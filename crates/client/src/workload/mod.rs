@@ -27,12 +27,12 @@ use crate::metadata::Metadata;
 
 pub use admin::{AdminClient, AdminSpec};
 pub use consumer::{Assignment, Commit, ConsumerClient, ConsumerSpec, From};
-pub use poison::{FATAL_RECORD, Poison, PoisonEffect, PoisonedRecord};
+pub use poison::{Poison, PoisonEffect, PoisonedRecord};
 pub use polled::{identify_record, parse_message};
 pub use producer::{ProducerClient, ProducerSpec};
 pub use reader::{ReaderClient, ReaderSpec};
 pub use template::{MESSAGE_HEADER, ValueTemplates};
-pub use transactional::{TransactionalClient, TransactionalSpec};
+pub use transactional::{ProducerCall, TransactionalClient, TransactionalSpec};
 
 /// A message rate: `messages` per `per`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

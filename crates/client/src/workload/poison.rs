@@ -9,9 +9,6 @@ use wire::sans_io::Nanos;
 
 use crate::event::{ClientEvent, MessageId, TopicPartition, WarningKind};
 
-/// The `error` of the event with which a client ends at a fatal record. It is not one of Kafka's.
-pub const FATAL_RECORD: &str = "FATAL_RECORD";
-
 /// What processing a record does to the application.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PoisonEffect {

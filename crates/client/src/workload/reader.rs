@@ -15,7 +15,7 @@ use super::polled::Collector;
 use crate::Rng;
 use crate::config::{ConfigError, ConsumerConfig, Settings};
 use crate::consumer::{Consumer, StartAt};
-use crate::event::{ClientEvent, TopicPartition, WholeRecord};
+use crate::event::{ClientEvent, ReportedError, TopicPartition, WholeRecord};
 use crate::io::{Input, Output, Outputs};
 
 /// Configuration of a reader.
@@ -158,7 +158,7 @@ impl ReaderClient {
                 Ok(0) => {}
                 Ok(_) => drop(self.collector.emit(now.mono, Nanos::ZERO, out)),
                 Err(error) => {
-                    let (error, message) = (error.name(), error.message);
+                    let (error, message) = (ReportedError::Code(error.origin()), error.message);
                     out.event(|| ClientEvent::ConsumerFailed { error, message });
                     self.exit(1, out);
                     return false;

@@ -17,16 +17,15 @@ use wire::sans_io::{Endpoint, Instant, Nanos, Now};
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::polled::{identify_record, message_header};
-use super::{
-    FATAL_RECORD, MESSAGE_HEADER, Names, Poison, PoisonEffect, PoisonedRecord, transactional_config,
-};
+use super::{MESSAGE_HEADER, Names, Poison, PoisonEffect, PoisonedRecord, transactional_config};
 use crate::Rng;
 use crate::backoff::fork;
 use crate::config::{ConfigError, Settings};
 use crate::consumer::{Consumer, OffsetAndMetadata, Subscription};
 use crate::error::ClientError;
 use crate::event::{
-    ClientEvent, MessageId, Polled, PolledRecord, SubmittedMessage, TopicPartition, TransactionEnd,
+    ClientEvent, MessageId, Polled, PolledRecord, ReportedError, SubmittedMessage, TopicPartition,
+    TransactionEnd,
 };
 use crate::io::{Input, Output, Outputs};
 use crate::metadata::TopicIndex;
@@ -99,6 +98,17 @@ enum State {
     Closing,
 }
 
+/// A method of Kafka's producer that blocks. It is displayed with its name in Java.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
+#[strum(serialize_all = "camelCase")]
+pub enum ProducerCall {
+    InitTransactions,
+    Flush,
+    SendOffsetsToTransaction,
+    CommitTransaction,
+    AbortTransaction,
+}
+
 /// A program that consumes, transforms and produces.
 #[derive(Clone)]
 pub struct TransactionalClient {
@@ -137,13 +147,13 @@ impl TransactionalClient {
     }
 
     /// Returns the method of the producer in which the program waits for a coordinator or for acknowledgements.
-    pub fn blocking_call(&self) -> Option<&'static str> {
+    pub fn blocking_call(&self) -> Option<ProducerCall> {
         match self.state {
-            State::Initializing => Some("initTransactions"),
-            State::Flushing => Some("flush"),
-            State::SendingOffsets => Some("sendOffsetsToTransaction"),
-            State::Committing => Some("commitTransaction"),
-            State::Aborting => Some("abortTransaction"),
+            State::Initializing => Some(ProducerCall::InitTransactions),
+            State::Flushing => Some(ProducerCall::Flush),
+            State::SendingOffsets => Some(ProducerCall::SendOffsetsToTransaction),
+            State::Committing => Some(ProducerCall::CommitTransaction),
+            State::Aborting => Some(ProducerCall::AbortTransaction),
             State::Polling { .. } | State::Working { .. } | State::Closing => None,
         }
     }
@@ -582,7 +592,7 @@ impl TransactionalClient {
             self.emit_transaction_end(end, out);
         }
         out.event(|| ClientEvent::ProducerFailed {
-            error: error.name(),
+            error: ReportedError::Code(error.origin()),
             message: error.message.clone(),
             illegal_state: error.is_illegal_state(),
         });
@@ -593,7 +603,10 @@ impl TransactionalClient {
     /// Exits at a fatal record. The transaction stays open until a successor or its timeout aborts it.
     fn crash(&mut self, record: &PoisonedRecord, out: &mut Outputs) -> bool {
         self.emit_transaction_end(TransactionEnd::Aborted, out);
-        out.event(|| ClientEvent::ConsumerFailed { error: FATAL_RECORD, message: record.describe() });
+        out.event(|| ClientEvent::ConsumerFailed {
+            error: ReportedError::FatalRecord,
+            message: record.describe(),
+        });
         self.finish(1, out);
         false
     }

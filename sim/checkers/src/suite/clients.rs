@@ -112,7 +112,7 @@ impl Checkers {
                 self.resends.split(producer, records.iter().map(|record| record.number as u32))
             }
             ClientEvent::BatchRetried { partition, error, records } => {
-                self.retried(producer, partition, error, records)
+                self.retried(producer, partition, *error, records)
             }
             ClientEvent::BatchFailed { topic, partition: Some(partition), records, .. } => {
                 let at = TopicPartition { topic: topic.clone(), partition: *partition };

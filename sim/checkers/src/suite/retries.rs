@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use client::{ClientEvent, ResetReason, SubmittedMessage, TopicPartition};
+use wire::ErrorCode;
 
 use super::{Checkers, ClientInfo};
 use crate::evidence::Exemption;
@@ -23,11 +24,11 @@ impl Checkers {
         &mut self,
         producer: u32,
         partition: &TopicPartition,
-        error: &str,
+        error: ErrorCode,
         records: &[SubmittedMessage],
     ) {
         self.resends.retried(producer, records.iter().map(|record| record.number as u32));
-        if error != "OUT_OF_ORDER_SEQUENCE_NUMBER" {
+        if error != ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER {
             return;
         }
         let first = first_message(producer, records);

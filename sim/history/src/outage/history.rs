@@ -7,12 +7,12 @@ use broker_core::authorizer::Denial;
 use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC};
 use broker_core::event::{ChangeReason, Event};
 use client::event::TransactionEnd;
-use client::{ClientEvent, TopicPartition};
+use client::{ClientEvent, ReportedError, TopicPartition};
 use reports::VerbKind;
 use scenario::{ClusterId, Step, Verb};
-use wire::ApiKey;
 use wire::sans_io::Nanos;
 use wire::sorted::SortedMap;
+use wire::{ApiKey, ErrorCode};
 use world::{FaultKind, ProcEvent, ProcId, SimEventKind, SimTime, World};
 
 use super::cause::Chain;
@@ -161,7 +161,7 @@ pub(super) enum How {
 #[derive(Clone)]
 pub(super) struct Failure {
     pub at: SimTime,
-    pub error: Option<&'static str>,
+    pub error: Option<ReportedError>,
     pub message: String,
     pub causes: Option<Chain>,
 }
@@ -169,8 +169,8 @@ pub(super) struct Failure {
 #[derive(Clone, Copy)]
 pub(super) struct ErrorSeen {
     pub at: SimTime,
-    pub api: &'static str,
-    pub error: &'static str,
+    pub api: ApiKey,
+    pub error: ErrorCode,
 }
 
 #[derive(Clone)]
@@ -178,7 +178,7 @@ pub(super) struct FailedBatch {
     pub at: SimTime,
     pub topic: Arc<str>,
     pub partition: Option<i32>,
-    pub error: &'static str,
+    pub error: ErrorCode,
 }
 
 /// The last request of a client on which an intercept acted.
@@ -437,7 +437,7 @@ impl History {
         self.last_change = at;
     }
 
-    fn on_failure(&mut self, at: SimTime, proc: ProcId, error: Option<&'static str>, message: &str) {
+    fn on_failure(&mut self, at: SimTime, proc: ProcId, error: Option<ReportedError>, message: &str) {
         let process = self.process_mut(proc);
         process.end = Some(Interruption { how: How::Failed, from: at, until: None, step: None });
         self.add_failure(proc, Failure { at, error, message: message.to_owned(), causes: None });
@@ -473,7 +473,7 @@ impl History {
                 self.groups.entry(cluster).or_default().entry(group.clone()).or_default().rebalanced_at =
                     Some(at)
             }
-            Event::FetchFailed { error, .. } if error.ends_with("AUTHORIZATION_FAILED") => {
+            Event::FetchFailed { error, .. } if error.is_denial() => {
                 self.process_mut(proc).fetch_denied_at = Some(at)
             }
             Event::TopicDeleted { topic, .. } => _ = self.deleted_topics.insert((cluster, topic.clone()), at),
@@ -527,15 +527,15 @@ impl History {
         let process = self.process_mut(proc);
         match *event {
             ClientEvent::BatchRetried { error, .. } => {
-                process.on_error(ErrorSeen { at, api: "Produce", error })
+                process.on_error(ErrorSeen { at, api: ApiKey::Produce, error })
             }
             ClientEvent::RequestFailed { api, error } => process.on_error(ErrorSeen { at, api, error }),
             ClientEvent::CommitFailed { ref group, error, .. } => {
                 process.commit_group = Some(group.clone());
-                process.on_error(ErrorSeen { at, api: "OffsetCommit", error })
+                process.on_error(ErrorSeen { at, api: ApiKey::OffsetCommit, error })
             }
             // The abort that follows a refusal fails the other batches of the transaction with a mere `KafkaException`.
-            ClientEvent::BatchFailed { error: "UNKNOWN_SERVER_ERROR", .. }
+            ClientEvent::BatchFailed { error: ErrorCode::UNKNOWN_SERVER_ERROR, .. }
                 if process
                     .failed_batch
                     .as_ref()
@@ -605,7 +605,8 @@ impl ProcessHistory {
         // Clients get these in response to their first request in a healthy cluster too.
         if matches!(
             (seen.api, seen.error),
-            (_, "MEMBER_ID_REQUIRED") | ("InitProducerId", "COORDINATOR_LOAD_IN_PROGRESS")
+            (_, ErrorCode::MEMBER_ID_REQUIRED)
+                | (ApiKey::InitProducerId, ErrorCode::COORDINATOR_LOAD_IN_PROGRESS)
         ) {
             return;
         }

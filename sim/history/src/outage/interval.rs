@@ -1,7 +1,8 @@
 //! An outage while it is open, and the list of those that have ended.
 
-use client::TopicPartition;
+use client::{ReportedError, TopicPartition};
 use reports::{OutageCause, OutageKind, OutagePhase, OutageReport};
+use wire::ErrorCode;
 use wire::sans_io::Nanos;
 use world::SimTime;
 
@@ -38,7 +39,7 @@ pub(super) struct Interval {
     pub messages: u64,
     pub failed: u64,
     pub longest_wait: Nanos,
-    pub error: Option<&'static str>,
+    pub error: Option<ReportedError>,
     pub last_failure: Option<SimTime>,
     /// The prefix of partitions, if the scenario has several clusters.
     pub cluster_prefix: String,
@@ -80,7 +81,7 @@ impl Interval {
         }
     }
 
-    pub fn on_failure(&mut self, at: SimTime, error: &'static str, messages: u64) {
+    pub fn on_failure(&mut self, at: SimTime, error: ErrorCode, messages: u64) {
         (self.to, self.last_failure) = (at, Some(at));
         self.messages += messages;
         self.failed += messages;
@@ -88,10 +89,14 @@ impl Interval {
     }
 
     /// Keeps a broker's refusal rather than the timeout that follows from it.
-    pub fn on_error(&mut self, error: &'static str) {
-        if self.error.is_none_or(is_vague) || !is_vague(error) {
-            self.error = Some(error);
+    pub fn on_error(&mut self, error: ErrorCode) {
+        if !self.has_specific_error() || !is_vague(error) {
+            self.error = Some(ReportedError::Code(error));
         }
+    }
+
+    pub fn has_specific_error(&self) -> bool {
+        self.error.is_some_and(|error| !matches!(error, ReportedError::Code(code) if is_vague(code)))
     }
 
     /// Returns true if the cause should be looked up again. The pauses grow with the outage.
@@ -186,7 +191,7 @@ impl Interval {
             messages: self.messages,
             failed: self.failed,
             longest_wait_seconds: seconds(SimTime(self.longest_wait.0)),
-            error: self.error.map(str::to_owned),
+            error: self.error.map(|error| error.name().to_owned()),
             phases: phases.collect(),
             remedy: None,
         })
@@ -194,8 +199,11 @@ impl Interval {
 }
 
 /// Returns true for an error that says only that an attempt did not succeed.
-pub(super) fn is_vague(error: &str) -> bool {
-    matches!(error, "REQUEST_TIMED_OUT" | "NETWORK_EXCEPTION" | "UNKNOWN_SERVER_ERROR")
+pub(super) fn is_vague(error: ErrorCode) -> bool {
+    matches!(
+        error,
+        ErrorCode::REQUEST_TIMED_OUT | ErrorCode::NETWORK_EXCEPTION | ErrorCode::UNKNOWN_SERVER_ERROR
+    )
 }
 
 pub(super) fn seconds(at: SimTime) -> f64 {

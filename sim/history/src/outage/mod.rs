@@ -15,11 +15,12 @@ mod writers;
 
 use std::sync::Arc;
 
-use client::ClientEvent;
 use client::event::TransactionEnd;
+use client::{ClientEvent, ReportedError};
 use reports::{OutageKind, OutageReport};
 use scenario::{ClientKind, ClusterId};
 use wire::sans_io::Nanos;
+use wire::{ApiKey, ErrorCode};
 use world::{ProcEvent, ProcId, ProcState, SimEventKind, SimTime, World};
 
 use calls::BlockingCall;
@@ -98,9 +99,9 @@ impl Outages {
                 client.reader.is_some_and(|reader| readers.on_event(reader, at, proc, event))
             }
             ClientEvent::CommitFailed { error, .. }
-            | ClientEvent::RequestFailed { api: "OffsetCommit", error } => {
+            | ClientEvent::RequestFailed { api: ApiKey::OffsetCommit, error } => {
                 let open = || Box::new(Interval::new(OutageKind::Uncommitted, at));
-                client.commits.get_or_insert_with(open).on_failure(at, error, 0);
+                client.commits.get_or_insert_with(open).on_failure(at, *error, 0);
                 false
             }
             ClientEvent::OffsetsCommitted { .. } => {
@@ -127,8 +128,9 @@ impl Outages {
     }
 
     /// Handles the end of a task of a mirror, whose process goes on without it.
-    pub fn on_task_failure(&mut self, at: SimTime, proc: ProcId, error: &'static str, message: String) {
-        self.history.add_failure(proc, Failure { at, error: Some(error), message, causes: None });
+    pub fn on_task_failure(&mut self, at: SimTime, proc: ProcId, error: ErrorCode, message: String) {
+        let error = Some(ReportedError::Code(error));
+        self.history.add_failure(proc, Failure { at, error, message, causes: None });
         self.next_sample = Some(at);
     }
 

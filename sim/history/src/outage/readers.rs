@@ -11,6 +11,7 @@ use client::consumer::Consumer;
 use client::{ClientEvent, Polled, ResetReason, TopicPartition};
 use reports::{OutageKind, OutageReport};
 use scenario::{ClientKind, ClusterId};
+use wire::ErrorCode;
 use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
@@ -523,7 +524,9 @@ impl Reader {
         let first = resets.first().filter(|_| !diagnosis.history.is_finishing())?;
         let mut interval = Interval::new(OutageKind::Reset, first.at);
         interval.cluster_prefix = diagnosis.qualify("");
-        interval.error = (first.reason == ResetReason::OutOfRange).then_some("OFFSET_OUT_OF_RANGE");
+        if first.reason == ResetReason::OutOfRange {
+            interval.on_error(ErrorCode::OFFSET_OUT_OF_RANGE);
+        }
         for reset in &resets {
             interval.add_partition(&reset.partition);
             interval.messages += reset.to.abs_diff(reset.from);

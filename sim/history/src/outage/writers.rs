@@ -7,7 +7,7 @@ use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
 use super::cause::Diagnosis;
-use super::interval::{Interval, Pace, Subject, is_vague};
+use super::interval::{Interval, Pace, Subject};
 use super::{MIN_OUTAGE, SAMPLE_INTERVAL};
 
 /// The age at which a batch opens an outage, so that no wait of [`MIN_OUTAGE`] falls between two samples.
@@ -60,7 +60,7 @@ impl Writer {
                 let since = records.first().map_or(at, |first| SimTime(first.at.0));
                 let open = self.open.get_or_insert_with(|| Open::new(since));
                 open.pending = open.pending.saturating_sub(records.len() as u64);
-                open.interval.on_failure(at, error, records.len() as u64);
+                open.interval.on_failure(at, *error, records.len() as u64);
                 open.interval.longest_wait = open.interval.longest_wait.max(at.since(since));
                 if let Some(partition) = *partition {
                     open.interval.add_partition(&TopicPartition { topic: topic.clone(), partition });
@@ -113,7 +113,7 @@ impl Writer {
                 chain = diagnosis.sending_backlog(proc, backlog.as_ref()).unwrap_or(chain);
             }
             interval.add_cause(now, chain);
-            if interval.failed == 0 || interval.error.is_none_or(is_vague) {
+            if interval.failed == 0 || !interval.has_specific_error() {
                 diagnosis
                     .error_since(proc, interval.from)
                     .into_iter()

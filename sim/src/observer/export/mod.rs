@@ -384,7 +384,7 @@ impl Export {
                     let Some((process, key)) = open.remove(&record.number) else { continue };
                     let sent = Mop::Send { key, offset: None, value: original(producer, record.number) };
                     let kind = if *fate == FailureOutcome::Failed { Kind::Fail } else { Kind::Info };
-                    self.complete(at, process, kind, F::Send, vec![sent], Some(error));
+                    self.complete(at, process, kind, F::Send, vec![sent], Some(error.name()));
                     if *fate == FailureOutcome::Failed {
                         idle.insert(process);
                     }

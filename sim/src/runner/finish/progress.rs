@@ -6,6 +6,7 @@
 
 use broker_core::event::TopicPartition;
 use scenario::{Client, ClientKind, Cluster, Expect, ExpectField, Matcher, Scenario, Subject, Verb};
+use wire::ErrorCode;
 
 use crate::observer::stats::ClientStats;
 use crate::runner::ScenarioRunner;
@@ -88,7 +89,7 @@ impl ScenarioRunner {
         match (self.missing_partition(topic, partition), stats.last_error) {
             (Some(reason), _) => format!(": {reason}"),
             // Kafka's error for a `send` that was still waiting for metadata when its producer was closed.
-            (None, Some("UNKNOWN_SERVER_ERROR")) if !stats.has_sent_batch => {
+            (None, Some(ErrorCode::UNKNOWN_SERVER_ERROR)) if !stats.has_sent_batch => {
                 format!(": it received no metadata for {topic}")
             }
             (None, error) => error.map_or(String::new(), |error| format!(": {error}")),

@@ -180,7 +180,7 @@ impl ScenarioRunner {
                 processed: stats.processed,
                 committed: stats.committed,
                 aborted: stats.aborted,
-                last_error: stats.last_error.map(str::to_owned),
+                last_error: stats.last_error.map(|error| error.name().to_owned()),
                 latency_ms: quantile(0.5)
                     .zip(quantile(0.99))
                     .zip(quantile(1.0))

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use broker_core::disk::Disk;
 use broker_core::io::{Input, Listener, Output, Outputs};
 use scenario::{Topic, TopicRequest, topic_requests};
-use wire::Rope;
 use wire::acl::AclBinding;
 use wire::messages::create_acls_request::{AclCreation, CreateAclsRequest};
 use wire::messages::create_partitions_request::{
@@ -17,6 +16,7 @@ use wire::messages::create_topics_request::{
 };
 use wire::sans_io::{ConnError, ConnId, Endpoint, Instant, Now};
 use wire::security::{AuthenticationError, ClientSession, Login, SessionContext};
+use wire::{ApiKey, Rope};
 use wire::{DecodeError, ErrorCode, frame};
 use world::Machine;
 
@@ -33,9 +33,9 @@ pub enum TopicError {
     #[error("the declared ACLs were not created: {}", .0.name())]
     AclsRefused(ErrorCode),
     #[error("the response to {api} cannot be decoded: {error}")]
-    Decode { api: &'static str, error: DecodeError },
+    Decode { api: ApiKey, error: DecodeError },
     #[error("no response to {api} from {broker}: {error}")]
-    Connection { api: &'static str, broker: Endpoint, error: ConnError },
+    Connection { api: ApiKey, broker: Endpoint, error: ConnError },
     #[error("the user admin cannot log in to create the topics: {0}")]
     Authentication(AuthenticationError),
 }
@@ -173,13 +173,13 @@ impl TopicCreator {
         }
     }
 
-    fn api(&self) -> &'static str {
+    fn api(&self) -> ApiKey {
         if self.acls.is_some() {
-            return "CreateAcls";
+            return ApiKey::CreateAcls;
         }
         match self.requests[self.completed] {
-            TopicRequest::CreateTopics(_) => "CreateTopics",
-            TopicRequest::CreatePartitions { .. } => "CreatePartitions",
+            TopicRequest::CreateTopics(_) => ApiKey::CreateTopics,
+            TopicRequest::CreatePartitions { .. } => ApiKey::CreatePartitions,
         }
     }
 }

@@ -372,7 +372,9 @@ fn client_field(
         ExpectField::AckedRate => rate(field, matcher, view, |over| stats.acked_rate(view.now(), over)),
         ExpectField::ReceivedRate => rate(field, matcher, view, |over| stats.received_rate(view.now(), over)),
         ExpectField::Latency => latency(matcher, view, stats),
-        ExpectField::LastError => word(matcher, stats.last_error.unwrap_or("none"), "last error"),
+        ExpectField::LastError => {
+            word(matcher, stats.last_error.map_or("none", wire::ErrorCode::name), "last error")
+        }
         other => unreachable!("the parser accepts {other} only for other subjects"),
     }
 }

@@ -330,7 +330,7 @@ impl Consumer {
             },
             outcome => {
                 let error = self.coordinator_disconnected(outcome);
-                out.event(|| ClientEvent::RequestFailed { api: "Heartbeat", error: error.name() });
+                out.event(|| ClientEvent::RequestFailed { api: ApiKey::Heartbeat, error: error.origin() });
                 Err(error)
             }
         };
@@ -363,7 +363,7 @@ impl Consumer {
             self.on_coordinator_response();
             return Ok(());
         }
-        out.event(|| ClientEvent::RequestFailed { api: "Heartbeat", error: error.name() });
+        out.event(|| ClientEvent::RequestFailed { api: ApiKey::Heartbeat, error });
         let id = self.group_mut().id.clone();
         let classic = self.group_mut().classic();
         let failure = || Err(ClientError::from_code(error, None));
@@ -450,7 +450,7 @@ impl Consumer {
             outcome => self.coordinator_disconnected(outcome).code,
         };
         if error != ErrorCode::NONE {
-            out.event(|| ClientEvent::RequestFailed { api: "LeaveGroup", error: error.name() });
+            out.event(|| ClientEvent::RequestFailed { api: ApiKey::LeaveGroup, error });
         }
     }
 }

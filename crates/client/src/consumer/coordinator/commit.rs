@@ -308,7 +308,7 @@ impl Consumer {
             }
         };
         if let Err(error) = &result {
-            out.event(|| ClientEvent::RequestFailed { api: "OffsetCommit", error: error.name() });
+            out.event(|| ClientEvent::RequestFailed { api: ApiKey::OffsetCommit, error: error.origin() });
         }
         self.complete_commit(now, commit.clone(), result, out);
     }
@@ -483,7 +483,7 @@ impl Consumer {
             Err(_) if retriable && matches!(commit.purpose, CommitPurpose::Auto | CommitPurpose::Prepare) => {
             }
             Err(error) => {
-                out.event(|| ClientEvent::CommitFailed { group: id, error: error.name(), offsets });
+                out.event(|| ClientEvent::CommitFailed { group: id, error: error.origin(), offsets });
             }
         }
         let is_fenced = result.as_ref().is_err_and(|error| error.code == ErrorCode::FENCED_INSTANCE_ID);

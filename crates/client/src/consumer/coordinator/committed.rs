@@ -214,7 +214,7 @@ impl Consumer {
                 }
             }
             Err(error) => {
-                out.event(|| ClientEvent::RequestFailed { api: "OffsetFetch", error: error.name() });
+                out.event(|| ClientEvent::RequestFailed { api: ApiKey::OffsetFetch, error: error.origin() });
                 self.on_offset_fetch_failed(now, error);
             }
         }

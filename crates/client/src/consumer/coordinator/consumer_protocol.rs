@@ -345,7 +345,7 @@ impl Consumer {
             },
             outcome => self.coordinator_disconnected(outcome).code,
         };
-        out.event(|| ClientEvent::RequestFailed { api: "ConsumerGroupHeartbeat", error: result.name() });
+        out.event(|| ClientEvent::RequestFailed { api: ApiKey::ConsumerGroupHeartbeat, error: result });
         self.schedule_heartbeat_retry(now);
     }
 
@@ -424,7 +424,7 @@ impl Consumer {
         message: Option<&str>,
         out: &mut Outputs,
     ) {
-        out.event(|| ClientEvent::RequestFailed { api: "ConsumerGroupHeartbeat", error: error.name() });
+        out.event(|| ClientEvent::RequestFailed { api: ApiKey::ConsumerGroupHeartbeat, error });
         self.schedule_heartbeat_retry(now);
         match error {
             ErrorCode::NOT_COORDINATOR | ErrorCode::COORDINATOR_NOT_AVAILABLE => {

@@ -89,7 +89,7 @@ impl Consumer {
         self.group_mut().lookup.in_flight = false;
         let Outcome::Response(frame) = &completion.outcome else {
             let error = transport_error(&completion.outcome);
-            out.event(|| ClientEvent::RequestFailed { api: "FindCoordinator", error: error.name() });
+            out.event(|| ClientEvent::RequestFailed { api: ApiKey::FindCoordinator, error });
             return self.on_coordinator_lookup_failed(now, error, out);
         };
         let response = match completion.decode::<FindCoordinatorRequest<'_>>(frame) {
@@ -105,7 +105,7 @@ impl Consumer {
         };
         let error = ErrorCode(code);
         if error != ErrorCode::NONE {
-            out.event(|| ClientEvent::RequestFailed { api: "FindCoordinator", error: error.name() });
+            out.event(|| ClientEvent::RequestFailed { api: ApiKey::FindCoordinator, error });
             return self.on_coordinator_lookup_failed(now, error, out);
         }
         // As in Kafka, an id that no broker has keeps this connection separate from the one for fetches.

@@ -107,7 +107,7 @@ fn rejected_batch_blocks_later_ones_and_order_is_kept() {
         "batches after a sequence gap are retried without a new epoch"
     );
     let refused = |(_, event): &&(_, ClientEvent)| {
-        matches!(event, ClientEvent::BatchRetried { error: "OUT_OF_ORDER_SEQUENCE_NUMBER", .. })
+        matches!(event, ClientEvent::BatchRetried { error: ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER, .. })
     };
     assert!(
         fake.events.iter().filter(refused).count() > 0,
@@ -178,7 +178,7 @@ fn sequence_gap_after_failed_batch_bumps_the_epoch() {
     fake.run(&mut shop, ms(5000));
     let failed: Vec<_> =
         fake.failed().into_iter().map(|(n, outcome, error, _)| (n, outcome, error)).collect();
-    assert_eq!(failed, [(2, FailureOutcome::Failed, "INVALID_RECORD")]);
+    assert_eq!(failed, [(2, FailureOutcome::Failed, ErrorCode::INVALID_RECORD)]);
     let wanted: Vec<u64> = (0..50).filter(|n| *n != 2).collect();
     assert_eq!(numbers(&fake.partitions[0].values()), wanted);
     assert_eq!(identities(&fake), [(1000, 0), (1000, 1)]);
@@ -256,7 +256,7 @@ fn idempotent_write_authorization_failure_is_fatal() {
     let failed = fake.failed();
     assert_eq!(failed.iter().map(|failed| failed.0).collect::<Vec<_>>(), (0..10).collect::<Vec<_>>());
     let (_, outcome, error, text) = &failed[9];
-    assert_eq!((*outcome, *error), (FailureOutcome::Failed, "UNKNOWN_SERVER_ERROR"));
+    assert_eq!((*outcome, *error), (FailureOutcome::Failed, ErrorCode::UNKNOWN_SERVER_ERROR));
     assert_eq!(text, "Cannot execute transactional method because we are in an error state");
     assert_eq!(fake.partitions[0].end(), 0);
     fake.stop(&mut shop);
@@ -274,7 +274,7 @@ fn denied_producer_id_fails_the_messages_and_is_requested_again() {
     fake.start(&mut shop);
     fake.run(&mut shop, ms(3000));
     let errors: Vec<_> = fake.failed().iter().map(|failed| failed.2).collect();
-    assert_eq!(errors, ["CLUSTER_AUTHORIZATION_FAILED"; 10]);
+    assert_eq!(errors, [ErrorCode::CLUSTER_AUTHORIZATION_FAILED; 10]);
     assert!(fake.count(ApiKey::InitProducerId) > 1 && fake.count(ApiKey::Produce) == 0);
 }
 
@@ -393,7 +393,7 @@ fn check_under_random_faults(size: (&str, &str), linger: (&str, &str), largest: 
                 "seed {seed}: {number} failed with {error}"
             );
             // A partition sees the epochs in order, so none is fenced by its own successor.
-            assert_ne!(error, "INVALID_PRODUCER_EPOCH", "seed {seed}: {number}");
+            assert_ne!(error, ErrorCode::INVALID_PRODUCER_EPOCH, "seed {seed}: {number}");
         }
     }
 }

@@ -91,7 +91,7 @@ fn a_message_waits_for_its_topic_and_fails_after_max_block() {
     assert!(fake.failed().is_empty());
     fake.run(&mut shop, ms(3000));
     let text = "Topic t not present in metadata after 2000 ms.";
-    assert_eq!(fake.failed(), vec![(0, FailureOutcome::Failed, "REQUEST_TIMED_OUT", text.into())]);
+    assert_eq!(fake.failed(), vec![(0, FailureOutcome::Failed, ErrorCode::REQUEST_TIMED_OUT, text.into())]);
     // The application is blocked meanwhile and catches up once the topic exists.
     fake.topic_exists = true;
     fake.run(&mut shop, ms(6000));
@@ -162,19 +162,24 @@ fn retry_after_lost_response_duplicates_without_idempotence() {
 #[test]
 fn failure_is_definite_or_indefinite_depending_on_the_attempts() {
     use ErrorCode as E;
-    let cases: &[(&[RequestAction], &str, FailureOutcome, &str)] = &[
-        (&[RequestAction::Reject(E::INVALID_RECORD)], "all", FailureOutcome::Failed, "INVALID_RECORD"),
+    let cases: &[(&[RequestAction], &str, FailureOutcome, ErrorCode)] = &[
+        (
+            &[RequestAction::Reject(E::INVALID_RECORD)],
+            "all",
+            FailureOutcome::Failed,
+            ErrorCode::INVALID_RECORD,
+        ),
         (
             &[RequestAction::Reject(E::NOT_ENOUGH_REPLICAS); 9],
             "all",
             FailureOutcome::Failed,
-            "REQUEST_TIMED_OUT",
+            ErrorCode::REQUEST_TIMED_OUT,
         ),
         (
             &[RequestAction::ApplyWithError(E::NOT_ENOUGH_REPLICAS_AFTER_APPEND); 9],
             "all",
             FailureOutcome::Indefinite,
-            "REQUEST_TIMED_OUT",
+            ErrorCode::REQUEST_TIMED_OUT,
         ),
         (
             &[
@@ -183,25 +188,25 @@ fn failure_is_definite_or_indefinite_depending_on_the_attempts() {
             ],
             "all",
             FailureOutcome::Indefinite,
-            "INVALID_RECORD",
+            ErrorCode::INVALID_RECORD,
         ),
         (
             &[RequestAction::Disconnect, RequestAction::Reject(E::INVALID_RECORD)],
             "all",
             FailureOutcome::Indefinite,
-            "INVALID_RECORD",
+            ErrorCode::INVALID_RECORD,
         ),
         (
             &[RequestAction::Reject(E::NOT_LEADER_OR_FOLLOWER), RequestAction::Reject(E::INVALID_RECORD)],
             "1",
             FailureOutcome::Failed,
-            "INVALID_RECORD",
+            ErrorCode::INVALID_RECORD,
         ),
         (
             &[RequestAction::Reject(E::NOT_LEADER_OR_FOLLOWER), RequestAction::Reject(E::INVALID_RECORD)],
             "all",
             FailureOutcome::Indefinite,
-            "INVALID_RECORD",
+            ErrorCode::INVALID_RECORD,
         ),
     ];
     for &(script, acks, outcome, error) in cases {
@@ -241,7 +246,7 @@ fn unsent_batch_expires_as_failed_and_sent_batch_as_indefinite() {
         "some records were never sent"
     );
     for (_, _, error, text) in failed {
-        assert_eq!(error, "REQUEST_TIMED_OUT");
+        assert_eq!(error, ErrorCode::REQUEST_TIMED_OUT);
         assert!(text.contains("record(s) for t-0:40"), "{text}");
         assert!(text.ends_with(
             " ms has passed since batch creation. The request has not been sent, or no server response has been \
@@ -402,7 +407,7 @@ fn full_buffer_blocks_and_then_fails() {
     fake.run(&mut shop, ms(4000));
     let failed = fake.failed();
     assert_eq!(failed.len(), 1, "{failed:?}");
-    assert_eq!((failed[0].1, failed[0].2), (FailureOutcome::Failed, "REQUEST_TIMED_OUT"));
+    assert_eq!((failed[0].1, failed[0].2), (FailureOutcome::Failed, ErrorCode::REQUEST_TIMED_OUT));
     assert!(
         failed[0]
             .3
@@ -420,7 +425,7 @@ fn oversized_record_is_rejected_immediately() {
     fake.start(&mut shop);
     fake.run(&mut shop, ms(100));
     let failed = fake.failed();
-    assert_eq!((failed[0].1, failed[0].2), (FailureOutcome::Failed, "MESSAGE_TOO_LARGE"));
+    assert_eq!((failed[0].1, failed[0].2), (FailureOutcome::Failed, ErrorCode::MESSAGE_TOO_LARGE));
     assert!(
         failed[0].3.ends_with(
             "bytes when serialized which is larger than 1000, which is the value of the max.request.size configuration."

@@ -197,9 +197,7 @@ impl Counters {
             Event::TransactionMarkerAppended { partition, .. } if !is_internal(&partition.topic) => {
                 self.stats.count(&partition.topic, |topic| topic.produce_requests += 1);
             }
-            Event::ProduceRefused { partition, error }
-                if !EXPECTED_PRODUCE_ERRORS.iter().any(|expected| expected.name() == error) =>
-            {
+            Event::ProduceRefused { partition, error } if !EXPECTED_PRODUCE_ERRORS.contains(error) => {
                 self.stats.count(&partition.topic, |topic| topic.failed_produce_requests += 1);
             }
             Event::IsrShrunk { .. } => self.isr_shrinks += 1,

@@ -5,6 +5,7 @@ use wire::messages::FetchResponse;
 use wire::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
 use wire::messages::fetch_response::{FetchableTopicResponse, PartitionData};
 use wire::records::{MetadataRecord, PartitionRecord, RemoveTopicRecord, TopicRecord};
+use wire::{ApiKey, ErrorCode};
 
 use super::*;
 
@@ -97,7 +98,7 @@ fn only_unexpected_errors_are_failures() {
     for error in
         [ErrorCode::NOT_LEADER_OR_FOLLOWER, ErrorCode::MESSAGE_TOO_LARGE, ErrorCode::NOT_ENOUGH_REPLICAS]
     {
-        fixture.counters.event(&Event::ProduceRefused { partition: partition(), error: error.name().into() });
+        fixture.counters.event(&Event::ProduceRefused { partition: partition(), error });
     }
     assert_eq!(fixture.values("failedfetchrequests"), [1, 1]);
     assert_eq!(fixture.values("failedproducerequests"), [1, 1]);

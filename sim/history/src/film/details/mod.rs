@@ -146,7 +146,7 @@ impl FilmBuilder {
             }
             SimEventKind::Node(Event::FetchFailed { partition, error }) => {
                 if let Some(index) = self.partition_index(partition) {
-                    let error = self.film.details.texts.index(error);
+                    let error = self.film.details.texts.index(error.name());
                     self.film.details.fetch_errors.push([at.0 as i64, proc.into(), index.into(), error]);
                 }
             }
@@ -199,16 +199,16 @@ impl FilmBuilder {
                 return;
             }
             ClientEvent::BatchRetried { partition, error, records } => {
-                (self.partition_index(partition), records.len(), error, Outcome::Retried)
+                (self.partition_index(partition), records.len(), error.name(), Outcome::Retried)
             }
             ClientEvent::BatchFailed { topic, partition, error, records, .. } => {
                 let partition = partition.map(|number| client::TopicPartition::new(&**topic, number));
                 let index = partition.and_then(|partition| self.known_partition(partition));
-                (index, records.len(), error, Outcome::Failed)
+                (index, records.len(), error.name(), Outcome::Failed)
             }
-            ClientEvent::RequestFailed { error, .. } => (None, 0, error, Outcome::RequestFailed),
+            ClientEvent::RequestFailed { error, .. } => (None, 0, error.name(), Outcome::RequestFailed),
             ClientEvent::ConsumerFailed { error, .. } | ClientEvent::ProducerFailed { error, .. } => {
-                (None, 0, error, Outcome::ClientFailed)
+                (None, 0, error.name(), Outcome::ClientFailed)
             }
             _ => return,
         };

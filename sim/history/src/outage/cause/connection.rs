@@ -3,6 +3,7 @@
 use client::TopicPartition;
 use client::metadata::Metadata;
 use client::net::ConnectionView;
+use wire::ErrorCode;
 use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
@@ -238,9 +239,9 @@ impl Diagnosis<'_> {
         let (name, leader, error) =
             (self.name(client.proc), self.leader_of(at)?, self.recent_refusal(client.proc)?.error);
         let reason = match error {
-            "UNKNOWN_LEADER_EPOCH" => self.stale_metadata(leader).or_else(|| self.lost_metadata()),
-            "FENCED_LEADER_EPOCH" => self.uninformed(client),
-            "UNKNOWN_TOPIC_ID" | "INCONSISTENT_TOPIC_ID" => {
+            ErrorCode::UNKNOWN_LEADER_EPOCH => self.stale_metadata(leader).or_else(|| self.lost_metadata()),
+            ErrorCode::FENCED_LEADER_EPOCH => self.uninformed(client),
+            ErrorCode::UNKNOWN_TOPIC_ID | ErrorCode::INCONSISTENT_TOPIC_ID => {
                 self.uninformed(client).or_else(|| self.recreated(&at.topic))
             }
             _ => None,

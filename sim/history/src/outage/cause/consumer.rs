@@ -4,6 +4,7 @@ use client::config::Isolation;
 use client::consumer::Consumer;
 use client::{Process, ResetReason, TopicPartition};
 use scenario::ClientKind;
+use wire::ErrorCode;
 use wire::sans_io::Nanos;
 use world::{ProcId, ProcState, SimTime};
 
@@ -217,7 +218,8 @@ impl Diagnosis<'_> {
             .or_else(|| self.lagging_source(at, consumer.source_of(at)?))
             // A new leader names no offsets until its high watermark has reached the start of its epoch.
             .or_else(|| {
-                self.recent_refusal(client.proc).filter(|seen| seen.error == "OFFSET_NOT_AVAILABLE")?;
+                self.recent_refusal(client.proc)
+                    .filter(|seen| seen.error == ErrorCode::OFFSET_NOT_AVAILABLE)?;
                 self.not_committing(at)
             })
     }

@@ -3,8 +3,8 @@
 use broker_core::coordinator::TRANSACTION_TOPIC;
 use broker_core::event::ChangeReason;
 use client::TopicPartition;
-use wire::ApiKey;
 use wire::sans_io::Nanos;
+use wire::{ApiKey, ErrorCode};
 use world::SimTime;
 
 use super::connection::Connections;
@@ -56,8 +56,12 @@ impl Diagnosis<'_> {
     /// Explains a client that the coordinator of the partition `at` has just refused, because it is new in that role.
     pub(super) fn coordinator_moved(&self, client: &Connections<'_>, at: &TopicPartition) -> Option<Chain> {
         let error = self.recent_refusal(client.proc)?.error;
-        if !matches!(error, "NOT_COORDINATOR" | "COORDINATOR_NOT_AVAILABLE" | "COORDINATOR_LOAD_IN_PROGRESS")
-        {
+        if !matches!(
+            error,
+            ErrorCode::NOT_COORDINATOR
+                | ErrorCode::COORDINATOR_NOT_AVAILABLE
+                | ErrorCode::COORDINATOR_LOAD_IN_PROGRESS
+        ) {
             return None;
         }
         (self.coordinator_change(at, self.ago(DISCOVERY)))

@@ -1,8 +1,9 @@
 //! Why a process has ended with an error of its own, or is rejected whatever it does.
 
 use broker_core::coordinator::GROUP_TOPIC;
-use client::TopicPartition;
+use client::{ReportedError, TopicPartition};
 use scenario::{Client, ClientKind};
+use wire::ErrorCode;
 use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
@@ -27,8 +28,11 @@ impl Diagnosis<'_> {
         }
         let call = self.blocked_since(proc, self.ago(RECENT));
         let reason = match failure.error {
-            Some("REQUEST_TIMED_OUT") if call.is_some() => call,
-            Some(error) => self.fatal_error(proc, self.wrapped_error(proc, error)).or(call),
+            Some(ReportedError::Code(ErrorCode::REQUEST_TIMED_OUT)) if call.is_some() => call,
+            Some(ReportedError::FatalRecord) => Some(self.fatal_record(proc)),
+            Some(ReportedError::Code(error)) => {
+                self.fatal_error(proc, self.wrapped_error(proc, error)).or(call)
+            }
             None => self.cluster.nodes.values().find_map(|node| self.unresolved(proc, *node)),
         };
         Chain::new("crashed", format!("{name} has ended with an error: {message}"))
@@ -42,15 +46,15 @@ impl Diagnosis<'_> {
     }
 
     /// Returns the error of a batch if a later call of its producer has failed with a mere `KafkaException`.
-    fn wrapped_error(&self, proc: ProcId, error: &'static str) -> &'static str {
+    fn wrapped_error(&self, proc: ProcId, error: ErrorCode) -> ErrorCode {
         let failed = self.past(proc).failed_batch.as_ref().filter(|failed| failed.at >= self.ago(RECENT));
-        failed.filter(|_| error == "UNKNOWN_SERVER_ERROR").map_or(error, |failed| failed.error)
+        failed.filter(|_| error == ErrorCode::UNKNOWN_SERVER_ERROR).map_or(error, |failed| failed.error)
     }
 
     /// Explains the failure of a mirror's task by the clusters that it copies between.
     fn mirror_failure(&self, proc: ProcId, client: &Client, failure: &Failure) -> Option<Chain> {
-        let error = failure.error?;
-        if error == "MESSAGE_TOO_LARGE" {
+        let Some(ReportedError::Code(error)) = failure.error else { return None };
+        if error == ErrorCode::MESSAGE_TOO_LARGE {
             // Kafka's producer names its own limit in the exception.
             let own =
                 ["max.request.size", "buffer.memory"].into_iter().find(|name| failure.message.contains(name));
@@ -69,11 +73,10 @@ impl Diagnosis<'_> {
             Chain::latest(present)
                 .or_else(|| Chain::latest(brokers().filter_map(|node| it.disturbed_since(proc, node, since))))
         });
-        let is_denied = error.ends_with("AUTHORIZATION_FAILED");
         // A former coordinator does not know the task's transaction.
         let moved = || Chain::latest(clusters().filter_map(|it| it.transaction_coordinator_change(since)));
-        (is_denied.then(|| self.denied(proc)))
-            .or_else(|| (error == "INVALID_TXN_STATE").then(moved).flatten())
+        (error.is_denial().then(|| self.denied(proc)))
+            .or_else(|| (error == ErrorCode::INVALID_TXN_STATE).then(moved).flatten())
             .or_else(|| Chain::latest(faults.chain(self.interrupted_since(proc, since))))
     }
 
@@ -121,7 +124,7 @@ impl Diagnosis<'_> {
     }
 
     /// Explains the error with which a client of the scenario has ended.
-    fn fatal_error(&self, proc: ProcId, error: &'static str) -> Option<Chain> {
+    fn fatal_error(&self, proc: ProcId, error: ErrorCode) -> Option<Chain> {
         let Some(client) = self.client_of(proc) else { return self.rejection(proc, error) };
         let past = self.past(proc);
         let (group, topics): (_, Vec<&String>) = match &client.kind {
@@ -141,7 +144,7 @@ impl Diagnosis<'_> {
         };
         let is_transactional = matches!(client.kind, ClientKind::Transactional { .. });
         // Only `commitSync` throws an exception because the group has rebalanced.
-        let is_of_rebalance = !is_transactional && error != "REQUEST_TIMED_OUT";
+        let is_of_rebalance = !is_transactional && error != ErrorCode::REQUEST_TIMED_OUT;
         let rebalance = || {
             self.lost_membership(proc, group?, error)
                 .or_else(|| self.rebalance_trigger(group.filter(|_| is_of_rebalance)?, self.aftermath()))
@@ -153,14 +156,14 @@ impl Diagnosis<'_> {
                 .saturating_sub(self.client_duration(proc, "default.api.timeout.ms").map_or(0, |it| it.0)),
         );
         match error {
-            "OFFSET_OUT_OF_RANGE" => {
+            ErrorCode::OFFSET_OUT_OF_RANGE => {
                 let chain =
                     Chain::new("no_reset", "it does not reset a position that is out of range".to_owned());
                 let absence = self.last_start(proc).and(self.step_if(past.previous_end));
                 let reason = partitions().find_map(|at| self.out_of_range(&at, None, absence.as_ref()));
                 Some(chain.about(self.name(proc)).setting(reset()).perhaps_because(reason))
             }
-            "UNKNOWN_TOPIC_OR_PARTITION" | "UNKNOWN_TOPIC_ID" => {
+            ErrorCode::UNKNOWN_TOPIC_OR_PARTITION | ErrorCode::UNKNOWN_TOPIC_ID => {
                 Chain::latest(topics.iter().filter_map(|topic| {
                     if self.partition_count(topic) == 0 {
                         Some(self.missing(topic, None))
@@ -169,15 +172,15 @@ impl Diagnosis<'_> {
                     }
                 }))
             }
-            "CORRUPT_MESSAGE" => partitions().find_map(|at| self.broken_disk(self.leader_of(&at)?)),
-            _ => (self.intercepted(proc, SimTime(self.now.0.saturating_sub(1_000_000_000))))
-                .or_else(|| self.fatal_record(proc, error))
+            ErrorCode::CORRUPT_MESSAGE => partitions().find_map(|at| self.broken_disk(self.leader_of(&at)?)),
+            _ => (self.just_intercepted(proc))
                 .or_else(|| self.rejection(proc, error))
                 .or_else(|| {
                     self.refusal(proc, past.failed_batch.as_ref().filter(|failed| failed.error == error)?)
                 })
                 .or_else(|| {
-                    (is_transactional && error == "UNKNOWN_SERVER_ERROR").then(|| self.fenced(proc))?
+                    (is_transactional && error == ErrorCode::UNKNOWN_SERVER_ERROR)
+                        .then(|| self.fenced(proc))?
                 })
                 .or_else(|| self.exceeded_poll_interval(proc, self.now))
                 .or_else(rebalance)
@@ -192,8 +195,12 @@ impl Diagnosis<'_> {
         }
     }
 
-    fn fatal_record(&self, proc: ProcId, error: &str) -> Option<Chain> {
-        (error == client::workload::FATAL_RECORD).then(|| {
+    fn just_intercepted(&self, proc: ProcId) -> Option<Chain> {
+        self.intercepted(proc, SimTime(self.now.0.saturating_sub(Nanos::from_secs(1).0)))
+    }
+
+    fn fatal_record(&self, proc: ProcId) -> Chain {
+        self.just_intercepted(proc).unwrap_or_else(|| {
             let text = "that record is fatal for it, and is read again after each start".to_owned();
             Chain::new("fatal_record", text).about(self.name(proc)).setting("poison".to_owned())
         })
@@ -222,7 +229,7 @@ impl Diagnosis<'_> {
     }
 
     /// Explains an error that depends on who the client is or how it is configured.
-    pub(super) fn rejection(&self, proc: ProcId, error: &str) -> Option<Chain> {
+    pub(super) fn rejection(&self, proc: ProcId, error: ErrorCode) -> Option<Chain> {
         let name = self.name(proc);
         let own = |kind, text: &str, setting| {
             Chain::new(kind, text.to_owned()).about(name).setting(self.client_setting(proc, setting))
@@ -235,59 +242,66 @@ impl Diagnosis<'_> {
             )
         };
         Some(match error {
-            _ if error.ends_with("AUTHORIZATION_FAILED") => self.denied(proc),
-            "SASL_AUTHENTICATION_FAILED" | "UNSUPPORTED_SASL_MECHANISM" | "ILLEGAL_SASL_STATE" => {
+            _ if error.is_denial() => self.denied(proc),
+            ErrorCode::SASL_AUTHENTICATION_FAILED
+            | ErrorCode::UNSUPPORTED_SASL_MECHANISM
+            | ErrorCode::ILLEGAL_SASL_STATE => {
                 let chain =
                     Chain::new("authentication", format!("the brokers do not accept the login of {name}"))
                         .about(name);
-                let setting = if error == "SASL_AUTHENTICATION_FAILED" {
+                let setting = if error == ErrorCode::SASL_AUTHENTICATION_FAILED {
                     "password".to_owned()
                 } else {
                     self.client_setting(proc, "sasl.mechanism")
                 };
                 chain.setting(setting).perhaps_because(self.alteration(&["SCRAM-SHA-256", "SCRAM-SHA-512"]))
             }
-            "PRODUCER_FENCED" | "INVALID_PRODUCER_EPOCH" | "INVALID_TXN_STATE" | "TRANSACTION_ABORTABLE" => {
+            ErrorCode::PRODUCER_FENCED
+            | ErrorCode::INVALID_PRODUCER_EPOCH
+            | ErrorCode::INVALID_TXN_STATE
+            | ErrorCode::TRANSACTION_ABORTABLE => {
                 return self.fenced(proc);
             }
-            "INVALID_PRODUCER_ID_MAPPING" => of_nodes(
+            ErrorCode::INVALID_PRODUCER_ID_MAPPING => of_nodes(
                 "id_expired",
                 "its transactional id has expired while it was idle",
                 "transactional.id.expiration.ms",
             ),
-            "INVALID_TRANSACTION_TIMEOUT" => of_nodes(
+            ErrorCode::INVALID_TRANSACTION_TIMEOUT => of_nodes(
                 "timeout_too_long",
                 "its transaction.timeout.ms is above the brokers' limit",
                 "transaction.max.timeout.ms",
             ),
-            "GROUP_MAX_SIZE_REACHED" if self.uses_consumer_protocol(proc) => {
+            ErrorCode::GROUP_MAX_SIZE_REACHED if self.uses_consumer_protocol(proc) => {
                 of_nodes("group_full", "its group is full", "group.consumer.max.size")
             }
-            "GROUP_MAX_SIZE_REACHED" => of_nodes("group_full", "its group is full", "group.max.size"),
-            "OFFSET_METADATA_TOO_LARGE" => {
+            ErrorCode::GROUP_MAX_SIZE_REACHED => {
+                of_nodes("group_full", "its group is full", "group.max.size")
+            }
+            ErrorCode::OFFSET_METADATA_TOO_LARGE => {
                 of_nodes("commit_too_large", "its commit is too large", "offset.metadata.max.bytes")
             }
-            "INVALID_SESSION_TIMEOUT" => own(
+            ErrorCode::INVALID_SESSION_TIMEOUT => own(
                 "invalid_session_timeout",
                 "its session timeout is outside the range that the brokers allow",
                 "session.timeout.ms",
             ),
-            "FENCED_INSTANCE_ID" | "UNRELEASED_INSTANCE_ID" => {
+            ErrorCode::FENCED_INSTANCE_ID | ErrorCode::UNRELEASED_INSTANCE_ID => {
                 own("same_instance_id", "another process has the same instance id", "group.instance.id")
                     .perhaps_because(
                         self.step_if(self.past(proc).previous_end)
-                            .filter(|_| error == "UNRELEASED_INSTANCE_ID"),
+                            .filter(|_| error == ErrorCode::UNRELEASED_INSTANCE_ID),
                     )
             }
-            "INCONSISTENT_GROUP_PROTOCOL" => own(
+            ErrorCode::INCONSISTENT_GROUP_PROTOCOL => own(
                 "other_assignor",
                 "it has no assignor in common with the other members",
                 "partition.assignment.strategy",
             ),
-            "UNSUPPORTED_ASSIGNOR" => {
+            ErrorCode::UNSUPPORTED_ASSIGNOR => {
                 own("other_assignor", "the brokers do not have its assignor", "group.remote.assignor")
             }
-            "UNSUPPORTED_VERSION" if self.uses_consumer_protocol(proc) => {
+            ErrorCode::UNSUPPORTED_VERSION if self.uses_consumer_protocol(proc) => {
                 own("other_protocol", "the brokers do not offer its protocol", "group.protocol")
             }
             _ => return None,

@@ -5,6 +5,7 @@ use broker_core::coordinator::group::{AwaitedMember, RebalanceWait};
 use broker_core::node::Node;
 use client::Process;
 use scenario::{ClientKind, Commit};
+use wire::ErrorCode;
 use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
@@ -340,7 +341,7 @@ impl<'a> Diagnosis<'a> {
 
     /// Explains a consumer that has a partition, but not its group's offset for it.
     pub(super) fn no_offsets(&self, proc: ProcId, group: &str, since: SimTime) -> Option<Chain> {
-        let is_unstable = self.error_since(proc, since) == Some("UNSTABLE_OFFSET_COMMIT");
+        let is_unstable = self.error_since(proc, since) == Some(ErrorCode::UNSTABLE_OFFSET_COMMIT);
         let pending = || self.open_transaction(&self.coordinator_partition(GROUP_TOPIC, group));
         let reason = (is_unstable.then(pending).flatten())
             .or_else(|| self.no_coordinator_for(proc, group, since))

@@ -3,6 +3,7 @@
 use broker_core::coordinator::GROUP_TOPIC;
 use client::workload::PoisonEffect;
 use scenario::ClientKind;
+use wire::ErrorCode;
 use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
@@ -58,15 +59,15 @@ impl Diagnosis<'_> {
     }
 
     /// Explains a consumer that gets `error` because its group has removed it.
-    pub(super) fn lost_membership(&self, proc: ProcId, group: &str, error: &str) -> Option<Chain> {
+    pub(super) fn lost_membership(&self, proc: ProcId, group: &str, error: ErrorCode) -> Option<Chain> {
         // A group of the consumer protocol becomes a classic one when only classic members are left.
         if !matches!(
             error,
-            "UNKNOWN_MEMBER_ID"
-                | "GROUP_ID_NOT_FOUND"
-                | "FENCED_MEMBER_EPOCH"
-                | "STALE_MEMBER_EPOCH"
-                | "ILLEGAL_GENERATION"
+            ErrorCode::UNKNOWN_MEMBER_ID
+                | ErrorCode::GROUP_ID_NOT_FOUND
+                | ErrorCode::FENCED_MEMBER_EPOCH
+                | ErrorCode::STALE_MEMBER_EPOCH
+                | ErrorCode::ILLEGAL_GENERATION
         ) {
             return None;
         }
@@ -78,7 +79,7 @@ impl Diagnosis<'_> {
             let reason = self.lost_records(&at).or_else(|| self.coordinator_change(&at, self.aftermath()));
             let text =
                 format!("the coordinator of group {} does not know {}", self.qualify(group), self.name(proc));
-            (is_known && matches!(error, "UNKNOWN_MEMBER_ID" | "GROUP_ID_NOT_FOUND"))
+            (is_known && matches!(error, ErrorCode::UNKNOWN_MEMBER_ID | ErrorCode::GROUP_ID_NOT_FOUND))
                 .then_some(Chain::new("member_unknown", text).because(reason?))
         };
         // A member that was paused finds out only now.

@@ -29,6 +29,7 @@ use broker_core::metadata::MetadataImage;
 use broker_core::node::Node;
 use client::TopicPartition;
 use scenario::{Client, ClientKind, ClusterId, Scenario};
+use wire::ErrorCode;
 use wire::sans_io::Nanos;
 use world::{ProcId, SimTime, World};
 
@@ -96,7 +97,7 @@ impl<'a> Diagnosis<'a> {
     }
 
     /// Returns the last error that a client got since a time, and prefers a refusal to a lost connection.
-    pub fn error_since(&self, proc: ProcId, since: SimTime) -> Option<&'static str> {
+    pub fn error_since(&self, proc: ProcId, since: SimTime) -> Option<ErrorCode> {
         let past = self.past(proc);
         [past.last_refusal, past.last_error]
             .into_iter()

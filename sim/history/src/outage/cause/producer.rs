@@ -4,6 +4,7 @@ use client::TopicPartition;
 use client::config::Acks;
 use client::producer::Producer;
 use scenario::ClientKind;
+use wire::ErrorCode;
 use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
@@ -191,7 +192,7 @@ impl Diagnosis<'_> {
             self.decided_by(chain, self.topic_setting(topic, setting), Some(topic))
         };
         Some(match error {
-            "MESSAGE_TOO_LARGE" => match self.client_size_limit(proc, failed) {
+            ErrorCode::MESSAGE_TOO_LARGE => match self.client_size_limit(proc, failed) {
                 Some(setting) => {
                     let text = format!("the messages of {name} are larger than it may send");
                     Chain::new("request_too_large", text)
@@ -200,17 +201,17 @@ impl Diagnosis<'_> {
                 }
                 None => of_topic("too_large", "batches of this size", "max.message.bytes"),
             },
-            "RECORD_LIST_TOO_LARGE" => {
+            ErrorCode::RECORD_LIST_TOO_LARGE => {
                 of_topic("too_large", "batches that are larger than a segment", "segment.bytes")
             }
-            "INVALID_RECORD" if self.topic_setting(topic, "cleanup.policy").contains("compact") => {
+            ErrorCode::INVALID_RECORD if self.topic_setting(topic, "cleanup.policy").contains("compact") => {
                 of_topic("no_key", "messages without a key", "cleanup.policy")
             }
-            "INVALID_TIMESTAMP" => self.invalid_timestamp(proc, failed),
-            "INVALID_TOPIC_EXCEPTION" => {
+            ErrorCode::INVALID_TIMESTAMP => self.invalid_timestamp(proc, failed),
+            ErrorCode::INVALID_TOPIC_EXCEPTION => {
                 Chain::new("invalid_topic", refuses("clients")).setting(format!("topic={topic}"))
             }
-            "OUT_OF_ORDER_SEQUENCE_NUMBER" | "UNKNOWN_PRODUCER_ID" => {
+            ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER | ErrorCode::UNKNOWN_PRODUCER_ID => {
                 let at = TopicPartition { topic: failed.topic.clone(), partition: failed.partition? };
                 let text = format!(
                     "{} lacks earlier batches of {name}, and responds with {error}",

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC};
+use wire::ErrorCode;
 use world::ProcId;
 
 use super::{Chain, Diagnosis};
@@ -81,8 +82,9 @@ impl Diagnosis<'_> {
 
     /// Explains a client whose commits are refused, and retried, because they name a partition that no longer exists.
     pub(super) fn commit_for_deleted_topic(&self, proc: ProcId) -> Option<Chain> {
-        self.recent_refusal(proc)
-            .filter(|seen| matches!(seen.error, "UNKNOWN_TOPIC_OR_PARTITION" | "UNKNOWN_TOPIC_ID"))?;
+        self.recent_refusal(proc).filter(|seen| {
+            matches!(seen.error, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION | ErrorCode::UNKNOWN_TOPIC_ID)
+        })?;
         let consumer = self.world.client(proc)?.consumer()?;
         if let Some(at) = consumer.assignment().find(|at| self.partition_state(at).is_none()) {
             return Some(self.missing(&at.topic, Some(at.partition)));

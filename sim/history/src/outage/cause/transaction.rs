@@ -2,6 +2,7 @@
 
 use broker_core::coordinator::TRANSACTION_TOPIC;
 use broker_core::coordinator::transaction::TransactionState;
+use client::workload::ProducerCall;
 use client::{Process, TopicPartition};
 use scenario::{Client, ClientKind};
 use wire::sans_io::Nanos;
@@ -130,8 +131,12 @@ impl<'a> Diagnosis<'a> {
                 .filter(|_| has_failed || producer.is_blocked())
                 .map(|it| Chain::new("transaction_fails", text).about(name).because(it));
         };
-        let group =
-            process.consumer().config().group.as_deref().filter(|_| call == "sendOffsetsToTransaction");
+        let group = process
+            .consumer()
+            .config()
+            .group
+            .as_deref()
+            .filter(|_| call == ProducerCall::SendOffsetsToTransaction);
         let reason = (group.and_then(|_| self.commit_for_deleted_topic(proc)))
             .or(sending)
             .or_else(|| self.intercepted(proc, since))
@@ -139,7 +144,9 @@ impl<'a> Diagnosis<'a> {
             .or_else(|| self.no_transaction_coordinator(&client, id))
             .or_else(|| self.no_coordinator_for(proc, group?, since))
             .or_else(|| {
-                (call == "initTransactions").then(|| self.no_producer_id(&client)).filter(Chain::is_explained)
+                (call == ProducerCall::InitTransactions)
+                    .then(|| self.no_producer_id(&client))
+                    .filter(Chain::is_explained)
             })
             .or_else(|| self.uninformed(&client))
             .or_else(|| self.aborts_everything(proc))

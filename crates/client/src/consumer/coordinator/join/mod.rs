@@ -239,7 +239,7 @@ impl Consumer {
             outcome => Err(self.coordinator_disconnected(outcome)),
         };
         if let Err(error) = result {
-            out.event(|| ClientEvent::RequestFailed { api: "JoinGroup", error: error.name() });
+            out.event(|| ClientEvent::RequestFailed { api: ApiKey::JoinGroup, error: error.origin() });
             self.group_mut().classic().join_state = JoinState::Failed(error);
         }
     }
@@ -396,7 +396,7 @@ impl Consumer {
             outcome => Err(self.coordinator_disconnected(outcome)),
         };
         let result = result.inspect_err(|error| {
-            out.event(|| ClientEvent::RequestFailed { api: "SyncGroup", error: error.name() });
+            out.event(|| ClientEvent::RequestFailed { api: ApiKey::SyncGroup, error: error.origin() });
         });
         self.group_mut().classic().join_state = result.map_or_else(JoinState::Failed, JoinState::Synced);
     }

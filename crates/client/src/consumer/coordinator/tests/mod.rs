@@ -311,7 +311,7 @@ fn assignment_history(fake: &FakeCluster) -> Vec<String> {
         ClientEvent::PartitionsRevoked { partitions, .. } => Some(format!("-{}", numbers(partitions))),
         ClientEvent::PartitionsLost { partitions, .. } => Some(format!("lost {}", numbers(partitions))),
         ClientEvent::CommitFailed { error, .. } => Some(format!("commit failed {error}")),
-        ClientEvent::ConsumerFailed { error, .. } => Some(format!("failed {error}")),
+        ClientEvent::ConsumerFailed { error, .. } => Some(format!("failed {}", error.name())),
         _ => None,
     };
     fake.events.iter().filter_map(|(_, event)| describe(event)).collect()

@@ -1,5 +1,7 @@
 //! Tests of a transactional producer whose application ignores send results.
 
+use wire::{ApiKey, ErrorCode};
+
 use super::*;
 
 /// An application that sends two records and ignores their results.
@@ -64,7 +66,7 @@ fn unsent_batches_fail_immediately_with_their_transaction() {
     fake.run(&mut app, ms(1000));
     assert!(app.producer.must_abort());
     let failed = fake.failed().into_iter().map(|(number, _, error, _)| (number, error)).collect::<Vec<_>>();
-    assert_eq!(failed, [(0, "INVALID_RECORD"), (1, "INVALID_RECORD")]);
+    assert_eq!(failed, [(0, ErrorCode::INVALID_RECORD), (1, ErrorCode::INVALID_RECORD)]);
 }
 
 #[test]

@@ -20,6 +20,7 @@ use wire::messages::list_offsets_response::*;
 use wire::messages::metadata_response::*;
 use wire::sans_io::{ConnId, Instant, Now};
 use wire::sorted::SortedSet;
+use wire::{ApiKey, ErrorCode};
 
 use super::*;
 use crate::Rng;
@@ -252,7 +253,7 @@ impl World {
                 assert!(revoked.is_subset(&process.owned), "only owned partitions are revoked");
                 process.owned = process.owned.difference(&revoked).copied().collect();
             }
-            ClientEvent::ConsumerFailed { error, .. } => panic!("{error}"),
+            ClientEvent::ConsumerFailed { error, .. } => panic!("{error:?}"),
             _ => {}
         }
     }
