@@ -107,6 +107,34 @@ pub enum ChangeReason {
     DirectoryAssigned,
 }
 
+/// The owner of a dynamic setting.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ConfigResource {
+    Topic(Arc<str>),
+    /// One broker, by its decimal id.
+    Broker(String),
+    BrokerDefault,
+    /// A group or a subscription of client metrics, by its type and name.
+    Other(String),
+}
+
+impl ConfigResource {
+    pub fn is_internal_topic(&self) -> bool {
+        matches!(self, ConfigResource::Topic(topic) if topic.starts_with("__"))
+    }
+}
+
+impl core::fmt::Display for ConfigResource {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        match self {
+            ConfigResource::Topic(topic) => write!(f, "topic {topic}"),
+            ConfigResource::Broker(id) => write!(f, "broker {id}"),
+            ConfigResource::BrokerDefault => f.write_str("broker default"),
+            ConfigResource::Other(label) => f.write_str(label),
+        }
+    }
+}
+
 /// Leadership and ISR of a partition, as committed by the controller.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PartitionState {
@@ -301,12 +329,7 @@ pub enum Event {
         reason: ChangeReason,
     },
     /// A dynamic configuration was set (`Some`) or removed.
-    ConfigChanged {
-        /// `topic purchases`, `broker 1`, `broker default`.
-        resource: String,
-        name: String,
-        value: Option<String>,
-    },
+    ConfigChanged { resource: ConfigResource, name: String, value: Option<String> },
 
     // --- replicas
     /// This broker became the leader of a partition.

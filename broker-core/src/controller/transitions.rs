@@ -2,14 +2,14 @@
 
 use alloc::boxed::Box;
 use alloc::format;
-use alloc::string::{String, ToString};
+use alloc::string::String;
 use alloc::vec::Vec;
 use wire::records::{BrokerRegistrationChangeRecord, ConfigRecord, MetadataRecord};
 
 use super::state::{PartitionTransition, State};
 use super::{Active, ControllerResult};
 use crate::config::no_effect_reason;
-use crate::event::{ChangeReason, Event, FenceReason, TopicPartition};
+use crate::event::{ChangeReason, ConfigResource, Event, FenceReason, TopicPartition};
 use crate::metadata::{LeaderRecoveryState, NO_LEADER, ResourceType};
 
 impl Active {
@@ -75,7 +75,7 @@ fn record_event(
             Some(Event::TopicDeleted { topic: topic.name.clone(), topic_id: removed.topic_id })
         }
         MetadataRecord::Config(config) => Some(Event::ConfigChanged {
-            resource: resource_label(config),
+            resource: resource_of(config),
             name: config.name.clone(),
             value: config.value.clone(),
         }),
@@ -89,7 +89,7 @@ fn no_effect_warning(record: &MetadataRecord) -> Option<String> {
         MetadataRecord::Config(config) => {
             let resource = ResourceType::from_id(config.resource_type)?;
             let reason = no_effect_reason(resource, &config.name, config.value.as_deref()?)?;
-            Some(format!("{} of {} has no effect: {reason}", config.name, resource_label(config)))
+            Some(format!("{} of {} has no effect: {reason}", config.name, resource_of(config)))
         }
         MetadataRecord::ClientQuota(quota)
             if !quota.remove && matches!(&*quota.key, "request_percentage" | "connection_creation_rate") =>
@@ -137,14 +137,14 @@ fn partition_changed(transition: PartitionTransition, reason: ChangeReason) -> E
 }
 
 /// Formats a resource as `topic purchases`, `broker 1` or `broker default`.
-fn resource_label(config: &ConfigRecord) -> String {
-    let name = &config.resource_name;
+fn resource_of(config: &ConfigRecord) -> ConfigResource {
+    let name = config.resource_name.clone();
     match ResourceType::from_id(config.resource_type) {
-        Some(ResourceType::Topic) => format!("topic {name}"),
-        Some(ResourceType::Broker) if name.is_empty() => "broker default".to_string(),
-        Some(ResourceType::Broker) => format!("broker {name}"),
-        Some(ResourceType::Group) => format!("group {name}"),
-        Some(other) => format!("{} {name}", other.name()),
-        None => name.clone(),
+        Some(ResourceType::Topic) => ConfigResource::Topic(name.into()),
+        Some(ResourceType::Broker) if name.is_empty() => ConfigResource::BrokerDefault,
+        Some(ResourceType::Broker) => ConfigResource::Broker(name),
+        Some(ResourceType::Group) => ConfigResource::Other(format!("group {name}")),
+        Some(other) => ConfigResource::Other(format!("{} {name}", other.name())),
+        None => ConfigResource::Other(name),
     }
 }

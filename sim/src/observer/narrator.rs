@@ -88,7 +88,7 @@ pub fn node_event(event: &Event) -> Option<(String, Tone)> {
         }
         // The configuration of an internal topic is set when the topic is created, so it is not reported
         // separately.
-        Event::ConfigChanged { resource, .. } if resource.starts_with("topic __") => None,
+        Event::ConfigChanged { resource, .. } if resource.is_internal_topic() => None,
         Event::ConfigChanged { resource, name, value } => {
             entry(format!("{resource}: {name}={}", value.as_deref().unwrap_or("(removed)")), Tone::Plain)
         }

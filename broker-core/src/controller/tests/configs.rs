@@ -8,7 +8,7 @@ use wire::messages::incremental_alter_configs_request::{AlterConfigsResource, Al
 use wire::messages::*;
 
 use super::harness::Cluster;
-use crate::event::Event;
+use crate::event::{ConfigResource, Event};
 use crate::metadata::ResourceType;
 
 const SET: i8 = 0;
@@ -59,7 +59,7 @@ fn settings_of_topics_brokers_and_the_cluster() {
     };
     assert_eq!(value(&cluster, ResourceType::Topic, "orders", "retention.ms").as_deref(), Some("60000"));
     let event = Event::ConfigChanged {
-        resource: "topic orders".into(),
+        resource: ConfigResource::Topic("orders".into()),
         name: "retention.ms".into(),
         value: Some("60000".into()),
     };

@@ -1,5 +1,6 @@
 //! The settings that guarantees depend on: those of each producer, and those of topics and brokers as they change.
 
+use broker_core::event::ConfigResource;
 use broker_core::metadata::{MetadataImage, ResourceType};
 use scenario::{Client, ClientKind, Scenario};
 use wire::sorted::{SortedMap, SortedSet};
@@ -60,12 +61,11 @@ pub struct Settings {
     pub producers: Vec<Producer>,
     /// The `server.properties` of each node.
     nodes: SortedMap<i32, Values>,
-    /// Dynamic settings, by the resource names of `Event::ConfigChanged`.
-    dynamic: SortedMap<String, Values>,
+    dynamic: SortedMap<ConfigResource, Values>,
     /// Topics that had records while `flush.messages` was not 1.
     unflushed: SortedSet<String>,
     /// The lowest `delete.retention.ms` that each resource has had.
-    lowest_marker_retention: SortedMap<String, u64>,
+    lowest_marker_retention: SortedMap<ConfigResource, u64>,
     /// The topics and partitions for which a command requested an unclean election; `None` matches all.
     unclean_requests: SortedSet<(Option<String>, Option<i32>)>,
     without_elr_until: Option<SimTime>,
@@ -86,7 +86,7 @@ impl Settings {
                 .insert(node.id, values.map(|(name, value)| (name.clone(), value.clone())).collect());
         }
         for topic in &scenario.topics {
-            settings.dynamic.insert(format!("topic {}", topic.name), topic.config.clone());
+            settings.dynamic.insert(ConfigResource::Topic(topic.name.as_str().into()), topic.config.clone());
         }
         for client in &scenario.clients {
             match &client.kind {
@@ -106,7 +106,10 @@ impl Settings {
 
     /// Returns whether a topic's own settings, or the defaults of any broker, ask for compaction.
     pub fn may_compact(&self, topic: &str) -> bool {
-        let own = self.dynamic.get(&format!("topic {topic}")).and_then(|values| values.get("cleanup.policy"));
+        let own = self
+            .dynamic
+            .get(&ConfigResource::Topic(topic.into()))
+            .and_then(|values| values.get("cleanup.policy"));
         let defaults = self
             .nodes
             .values()
@@ -123,7 +126,7 @@ impl Settings {
     /// Applies a dynamic setting. `written` lists the topics that have records.
     pub fn changed<'a>(
         &mut self,
-        resource: &str,
+        resource: &ConfigResource,
         name: &str,
         value: Option<&str>,
         written: impl Iterator<Item = &'a str>,
@@ -134,10 +137,10 @@ impl Settings {
         }
         let is_retention = name == MARKER_RETENTION.0 || name == MARKER_RETENTION.1;
         if let Some(millis) = value.filter(|_| is_retention).and_then(|value| value.parse().ok()) {
-            let lowest = self.lowest_marker_retention.entry(resource.to_owned()).or_insert(millis);
+            let lowest = self.lowest_marker_retention.entry(resource.clone()).or_insert(millis);
             *lowest = millis.min(*lowest);
         }
-        let values = self.dynamic.entry(resource.to_owned()).or_default();
+        let values = self.dynamic.entry(resource.clone()).or_default();
         match value {
             Some(value) => values.insert(name.to_owned(), value.to_owned()),
             None => values.remove(name),
@@ -149,8 +152,11 @@ impl Settings {
     pub fn refresh(&mut self, image: &MetadataImage, written: &[&str]) {
         let topics = image.topics.iter().map(|topic| (ResourceType::Topic, &*topic.name));
         for (kind, name) in topics.chain([(ResourceType::Broker, "")]) {
-            let resource =
-                if name.is_empty() { "broker default".to_owned() } else { format!("topic {name}") };
+            let resource = if name.is_empty() {
+                ConfigResource::BrokerDefault
+            } else {
+                ConfigResource::Topic(name.into())
+            };
             for (topic_key, broker_key) in [UNCLEAN, FLUSH, MARKER_RETENTION, (MIN_ISR, MIN_ISR)] {
                 let key = if name.is_empty() { broker_key } else { topic_key };
                 let value = image.configs.value(kind, name, key).map(|value| &**value);
@@ -163,7 +169,7 @@ impl Settings {
 
     /// Forgets the settings of a deleted topic.
     pub fn topic_deleted(&mut self, topic: &str) {
-        let resource = format!("topic {topic}");
+        let resource = ConfigResource::Topic(topic.into());
         self.dynamic.remove(&resource);
         self.lowest_marker_retention.remove(&resource);
         self.unflushed.remove(topic);
@@ -213,8 +219,10 @@ impl Settings {
 
     /// Returns the shortest time for which a topic has kept transaction markers, in milliseconds.
     pub fn marker_retention_ms(&self, topic: &str) -> u64 {
-        let own = format!("topic {topic}");
-        let applies = |resource: &String| *resource == own || resource.starts_with("broker ");
+        let own = ConfigResource::Topic(topic.into());
+        let applies = |resource: &ConfigResource| {
+            *resource == own || matches!(resource, ConfigResource::Broker(_) | ConfigResource::BrokerDefault)
+        };
         let earlier = self.lowest_marker_retention.iter().filter(|(resource, _)| applies(resource));
         earlier.map(|(_, millis)| *millis).fold(self.lowest(topic, MARKER_RETENTION, 86_400_000), u64::min)
     }
@@ -249,17 +257,17 @@ impl Settings {
 
     /// Returns a topic's value on each node, by Kafka's order of precedence; `None` is Kafka's default.
     fn values(&self, topic: &str, (topic_key, broker_key): Key) -> impl Iterator<Item = Option<&str>> {
-        let own = self.dynamic_value(&format!("topic {topic}"), topic_key);
-        let default = self.dynamic_value("broker default", broker_key);
+        let own = self.dynamic_value(&ConfigResource::Topic(topic.into()), topic_key);
+        let default = self.dynamic_value(&ConfigResource::BrokerDefault, broker_key);
         // A topic's own value is the same on every node.
         let nodes = self.nodes.iter().take(if own.is_some() { 1 } else { usize::MAX });
         nodes.map(move |(id, file)| {
-            let node_value = || self.dynamic_value(&format!("broker {id}"), broker_key);
+            let node_value = || self.dynamic_value(&ConfigResource::Broker(id.to_string()), broker_key);
             own.or_else(node_value).or(default).or_else(|| file.get(broker_key).map(|value| value.trim()))
         })
     }
 
-    fn dynamic_value(&self, resource: &str, name: &str) -> Option<&str> {
+    fn dynamic_value(&self, resource: &ConfigResource, name: &str) -> Option<&str> {
         self.dynamic.get(resource)?.get(name).map(|value| value.trim())
     }
 }
@@ -284,9 +292,9 @@ mod tests {
         let allowed = |settings: &Settings, topic, partition| {
             settings.unclean_election_allowed_by(topic, partition).is_some()
         };
-        settings.changed("topic a", UNCLEAN.0, Some("true"), [].into_iter());
+        settings.changed(&ConfigResource::Topic("a".into()), UNCLEAN.0, Some("true"), [].into_iter());
         assert!(allowed(&settings, "a", 0) && !allowed(&settings, "b", 0));
-        settings.changed("topic a", UNCLEAN.0, None, [].into_iter());
+        settings.changed(&ConfigResource::Topic("a".into()), UNCLEAN.0, None, [].into_iter());
         assert!(!allowed(&settings, "a", 0));
         for kind in ["preferred --topic a --partition 0", "UNCLEAN --topic=b --partition 1"] {
             let line = format!("kafka-leader-election --election-type {kind}");
@@ -298,15 +306,20 @@ mod tests {
     #[test]
     fn a_topic_is_flushed_only_if_every_record_was() {
         let mut settings = one_broker();
-        settings.changed("topic new", FLUSH.0, Some("1"), ["old"].into_iter());
-        settings.changed("topic old", FLUSH.0, Some("1"), ["old", "new"].into_iter());
+        settings.changed(&ConfigResource::Topic("new".into()), FLUSH.0, Some("1"), ["old"].into_iter());
+        settings.changed(
+            &ConfigResource::Topic("old".into()),
+            FLUSH.0,
+            Some("1"),
+            ["old", "new"].into_iter(),
+        );
         assert!(settings.durability("new", 3).flushed && !settings.durability("old", 3).flushed);
     }
 
     #[test]
     fn min_insync_replicas_counts_no_more_replicas_than_there_are() {
         let mut settings = one_broker();
-        settings.changed("topic strict", MIN_ISR, Some("3"), [].into_iter());
+        settings.changed(&ConfigResource::Topic("strict".into()), MIN_ISR, Some("3"), [].into_iter());
         let min_isr = |topic, replicas| settings.durability(topic, replicas).min_isr;
         assert_eq!([min_isr("t", 3), min_isr("t", 1), min_isr("strict", 3)], [2, 1, 3]);
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use broker_core::event::{Event, PartitionState, TopicPartition};
+use broker_core::event::{ConfigResource, Event, PartitionState, TopicPartition};
 use broker_core::metadata::MetadataImage;
 use broker_core::node::Node;
 use wire::sorted::SortedMap;
@@ -92,9 +92,12 @@ impl Checkers {
         }
         match event {
             Event::ConfigChanged { resource, name, value } => {
-                let topic = resource.strip_prefix("topic ");
-                let cluster_wide = (&**resource == "broker default").then_some("");
-                if let Some(target) = topic.or(cluster_wide).filter(|_| &**name == MIN_ISR) {
+                let target = match resource {
+                    ConfigResource::Topic(topic) => Some(&**topic),
+                    ConfigResource::BrokerDefault => Some(""),
+                    ConfigResource::Broker(_) | ConfigResource::Other(_) => None,
+                };
+                if let Some(target) = target.filter(|_| &**name == MIN_ISR) {
                     self.min_isr_changes.changed(target, value.as_deref());
                     self.polled_generation = None;
                 }

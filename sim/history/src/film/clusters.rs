@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use broker_core::event::ConfigResource;
 use scenario::ClusterId;
 
 use super::Film;
@@ -29,12 +30,8 @@ impl Film {
                 | FactKind::Group { group: name, .. }
                 | FactKind::Joined { group: name, .. }
                 | FactKind::Left { group: name, .. }
-                | FactKind::Assigned { group: name, .. } => qualify(name, cluster),
-                FactKind::Setting { resource, .. } => {
-                    if let Some(topic) = resource.strip_prefix("topic ") {
-                        *resource = format!("topic {}/{topic}", prefix(cluster));
-                    }
-                }
+                | FactKind::Assigned { group: name, .. }
+                | FactKind::Setting { resource: ConfigResource::Topic(name), .. } => qualify(name, cluster),
                 _ => {}
             }
         }

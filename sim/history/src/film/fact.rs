@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use broker_core::event::{ChangeReason, Event, FenceReason, PartitionState};
+use broker_core::event::{ChangeReason, ConfigResource, Event, FenceReason, PartitionState};
 use client::TopicPartition;
 use reports::VerbKind;
 use scenario::ClusterId;
@@ -96,7 +96,7 @@ pub enum FactKind {
     /// A topic was created or deleted.
     Topic { topic: Arc<str>, exists: bool },
     /// A dynamic setting of a topic or a broker changed. A value of `None` means that it was deleted.
-    Setting { resource: String, name: String, value: Option<String> },
+    Setting { resource: ConfigResource, name: String, value: Option<String> },
     /// A broker was fenced.
     Fenced { broker: i32, reason: FenceReason },
     /// A broker was unfenced.
@@ -162,7 +162,7 @@ impl FactKind {
             Event::TopicDeleted { topic, .. } if !topic.starts_with("__") => {
                 FactKind::Topic { topic: topic.clone(), exists: false }
             }
-            Event::ConfigChanged { resource, name, value } if !resource.starts_with("topic __") => {
+            Event::ConfigChanged { resource, name, value } if !resource.is_internal_topic() => {
                 FactKind::Setting { resource: resource.clone(), name: name.clone(), value: value.clone() }
             }
             Event::BrokerFenced { broker, reason } => FactKind::Fenced { broker: *broker, reason: *reason },
@@ -232,7 +232,7 @@ impl FactKind {
             }
             FactKind::Topic { ref topic, exists } => F::Topic { topic, exists },
             FactKind::Setting { ref resource, ref name, ref value } => {
-                F::Setting { resource, name, value: value.as_deref() }
+                F::Setting { resource: resource.to_string(), name, value: value.as_deref() }
             }
             FactKind::Fenced { broker, reason } => F::Fenced { broker, reason: format!("{reason:?}") },
             FactKind::Unfenced { broker } => F::Unfenced { broker },

@@ -183,7 +183,7 @@ pub(super) enum FactFields<'a> {
         exists: bool,
     },
     Setting {
-        resource: &'a str,
+        resource: String,
         name: &'a str,
         value: Option<&'a str>,
     },
