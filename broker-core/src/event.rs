@@ -69,6 +69,19 @@ pub enum RaftRole {
     Resigned,
 }
 
+/// Reason why the quorum leader resigned.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
+pub enum ResignReason {
+    #[strum(to_string = "shutdown")]
+    Shutdown,
+    #[strum(to_string = "the leader is not in the committed voter set")]
+    RemovedFromVoters,
+    #[strum(to_string = "did not receive fetch request from the majority of the voters")]
+    CheckQuorum,
+    #[strum(to_string = "the controller asked for it")]
+    Requested,
+}
+
 /// Reason why a broker was fenced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum FenceReason {
@@ -248,11 +261,7 @@ pub enum Event {
         pre_vote: bool,
     },
     /// The quorum leader resigned because a majority stopped fetching (check-quorum), or on shutdown.
-    LeaderResigned {
-        epoch: i32,
-        /// Human-readable reason.
-        reason: String,
-    },
+    LeaderResigned { epoch: i32, reason: ResignReason },
     /// The high watermark of the metadata log advanced.
     MetadataCommitted { high_watermark: i64 },
     /// Batches were appended to this node's metadata log.

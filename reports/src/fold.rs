@@ -71,7 +71,13 @@ mod tests {
     use super::*;
 
     fn entry(at_seconds: f64, text: &str, tone: Tone) -> TimelineEntry {
-        TimelineEntry { at_seconds, actor: "controller-101".to_owned(), text: text.to_owned(), tone }
+        TimelineEntry {
+            at_seconds,
+            actor: "controller-101".to_owned(),
+            text: text.to_owned(),
+            tone,
+            kind: crate::EntryKind::Other,
+        }
     }
 
     #[test]

@@ -314,9 +314,33 @@ pub struct TimelineEntry {
     pub actor: String,
     pub text: String,
     pub tone: Tone,
+    pub kind: EntryKind,
 }
 
-/// The kind of a timeline entry, which determines its style in a terminal.
+/// What a timeline entry reports, for code that selects or orders entries. It is in no output.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EntryKind {
+    Step(VerbKind),
+    Node(NodeChange),
+    /// A change of one partition, or of several of an internal topic.
+    Partition {
+        /// False for an internal topic, whose entry does not tell.
+        changes_leader_or_isr: bool,
+        cause: Option<NodeChange>,
+    },
+    Other,
+}
+
+/// A change of whether a node serves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NodeChange {
+    Started,
+    Unfenced,
+    Fenced,
+    ShuttingDown,
+}
+
+/// The style of a timeline entry in a terminal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tone {
     /// A step of the scenario.

@@ -2,7 +2,6 @@
 //! responses (KIP-595, KIP-996).
 
 use alloc::format;
-use alloc::string::ToString;
 use wire::batch::control_batch;
 use wire::error::ErrorCode;
 use wire::records::MetadataRecord;
@@ -12,7 +11,7 @@ use super::records::{kraft_version, leader_change, voters_record};
 use super::rpc::{BeginQuorumEpoch, EndQuorumEpoch, LeaderAndEpoch, Request, Response, Vote};
 use super::state::Role;
 use super::{Api, AppendError, AppendedAt, Io, METADATA_VERSION, Raft};
-use crate::event::Event;
+use crate::event::{Event, ResignReason};
 use crate::mutant::Mutant;
 use crate::net::RaftCall;
 
@@ -345,11 +344,11 @@ impl Raft {
     pub(super) fn poll_leader(&mut self, io: &mut Io<'_>) -> bool {
         let Role::Leader(leader) = &mut self.quorum.role else { return false };
         if self.shutdown.is_some() {
-            self.become_resigned(io, "shutdown");
+            self.become_resigned(io, ResignReason::Shutdown);
             return true;
         }
         if leader.is_removed {
-            self.become_resigned(io, "the leader is not in the committed voter set");
+            self.become_resigned(io, ResignReason::RemovedFromVoters);
             return true;
         }
         if leader.epoch_started && !self.queued_inputs.is_empty() {
@@ -358,7 +357,7 @@ impl Raft {
             return false;
         }
         if leader.check_quorum_deadline.is_some_and(|at| io.now.mono >= at) {
-            self.become_resigned(io, "did not receive fetch request from the majority of the voters");
+            self.become_resigned(io, ResignReason::CheckQuorum);
             return true;
         }
         if !leader.epoch_started && !self.start_epoch(io) {
@@ -468,14 +467,14 @@ impl Raft {
         self.after_transition(io);
     }
 
-    pub(super) fn become_resigned(&mut self, io: &mut Io<'_>, reason: &str) {
+    pub(super) fn become_resigned(&mut self, io: &mut Io<'_>, reason: ResignReason) {
         let Role::Leader(leader) = &self.quorum.role else {
             panic!("only a leader can resign, not {:?}", self.quorum.role.kind())
         };
         let successors = leader.preferred_successors();
         self.quorum.transition_to_resigned(successors, io.now.mono, io.rng);
         let epoch = self.quorum.epoch();
-        io.out.event(|| Event::LeaderResigned { epoch, reason: reason.to_string() });
+        io.out.event(|| Event::LeaderResigned { epoch, reason });
         self.after_transition(io);
     }
 

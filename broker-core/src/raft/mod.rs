@@ -66,7 +66,7 @@ use wire::sorted::SortedMap;
 use crate::Rng;
 use crate::ctx::Ctx;
 use crate::disk::{Disk, DiskError, Ticket};
-use crate::event::RaftRole;
+use crate::event::{RaftRole, ResignReason};
 use crate::io::Outputs;
 use crate::log::{Log, LogError};
 use crate::net::{CallOutcome, RaftApi as Api, RaftCall, RequestToken};
@@ -359,7 +359,7 @@ impl Raft {
         assert!(epoch <= self.quorum.epoch(), "cannot resign from the future epoch {epoch}");
         if self.quorum.is_leader() && self.quorum.epoch() == epoch && !self.is_persisting_election() {
             let mut io = Io::from_ctx(ctx);
-            self.become_resigned(&mut io, "the controller asked for it");
+            self.become_resigned(&mut io, ResignReason::Requested);
             self.run_until_blocked(&mut io);
         }
         self.send_effects(ctx);

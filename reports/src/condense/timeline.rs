@@ -149,7 +149,13 @@ mod tests {
     const TOPICS: [&str; 6] = ["orders", "payments", "refunds", "stock", "users", "visits"];
 
     fn entry(at_seconds: f64, who: &str, text: &str, tone: Tone) -> TimelineEntry {
-        TimelineEntry { at_seconds, actor: who.to_owned(), text: text.to_owned(), tone }
+        TimelineEntry {
+            at_seconds,
+            actor: who.to_owned(),
+            text: text.to_owned(),
+            tone,
+            kind: crate::EntryKind::Other,
+        }
     }
 
     /// One entry for each topic, 100 ms apart and each from another broker.

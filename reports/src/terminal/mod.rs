@@ -515,6 +515,7 @@ mod tests {
                 actor: "controller-101".into(),
                 text: long.into(),
                 tone,
+                kind: crate::EntryKind::Other,
             })
             .into(),
             partitions: vec![PartitionReport {

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use crate::fold::is_event;
-use crate::{TimelineEntry, Tone};
+use crate::{EntryKind, NodeChange, TimelineEntry, Tone};
 
 /// A line is counted if it appears this often between two steps.
 const MIN_REPEATS: usize = 3;
@@ -38,13 +38,13 @@ fn move_fencing_before_its_effects(entries: &mut [TimelineEntry]) {
     let mut start = 0;
     for index in 0..entries.len() {
         let cause = &entries[index];
-        if !(is_event(cause) && cause.text.starts_with("broker-") && cause.text.contains(" fenced: ")) {
+        if cause.kind != EntryKind::Node(NodeChange::Fenced) {
             continue;
         }
         let is_effect = |entry: &&TimelineEntry| {
             entry.actor == cause.actor
                 && (entry.at_seconds - cause.at_seconds).abs() < 0.0005
-                && entry.text.ends_with("(broker fenced)")
+                && matches!(entry.kind, EntryKind::Partition { cause: Some(NodeChange::Fenced), .. })
         };
         let effects = entries[start..index].iter().rev().take_while(is_effect).count();
         entries[index - effects..=index].rotate_right(1);
@@ -96,7 +96,13 @@ mod tests {
     use super::*;
 
     fn entry(at_seconds: f64, text: &str, tone: Tone) -> TimelineEntry {
-        TimelineEntry { at_seconds, actor: "node".to_owned(), text: text.to_owned(), tone }
+        TimelineEntry {
+            at_seconds,
+            actor: "node".to_owned(),
+            text: text.to_owned(),
+            tone,
+            kind: EntryKind::Other,
+        }
     }
 
     fn texts(timeline: &[TimelineEntry]) -> Vec<String> {
@@ -134,6 +140,10 @@ mod tests {
             "t-0: ISR 2,3 -> 3 (broker fenced)",
             "broker-2 fenced: its session expired",
         ];
-        assert_eq!(texts(&lines.map(|text| entry(1.0, text, Tone::Bad))), [1, 0, 3, 2].map(|at| lines[at]));
+        let effect = EntryKind::Partition { changes_leader_or_isr: true, cause: Some(NodeChange::Fenced) };
+        let kinds = [effect, EntryKind::Node(NodeChange::Fenced)];
+        let timeline =
+            [0, 1, 2, 3].map(|at| TimelineEntry { kind: kinds[at % 2], ..entry(1.0, lines[at], Tone::Bad) });
+        assert_eq!(texts(&timeline), [1, 0, 3, 2].map(|at| lines[at]));
     }
 }

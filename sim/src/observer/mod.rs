@@ -40,7 +40,7 @@ use client::workload::Names;
 use history::ClusterState;
 use history::film::{Film, Recorder};
 use history::outage::Outages;
-use reports::Tone;
+use reports::{EntryKind, Tone};
 use scenario::{ClusterId, Scenario};
 use wire::sorted::SortedSet;
 use world::{ProcId, SimEvent, SimTime, World};
@@ -296,8 +296,19 @@ impl Observer {
 
     /// Adds an entry to the timeline, if the timeline has started.
     pub fn add_entry(&mut self, at: SimTime, source: &str, text: String, tone: Tone) {
+        self.add_entry_of_kind(EntryKind::Other, at, source, text, tone);
+    }
+
+    pub fn add_entry_of_kind(
+        &mut self,
+        kind: EntryKind,
+        at: SimTime,
+        source: &str,
+        text: String,
+        tone: Tone,
+    ) {
         let first = self.timeline.entries.len();
-        self.timeline.push(at, source, text, tone);
+        self.timeline.push_of_kind(kind, at, source, text, tone);
         self.film_entries(at, first);
     }
 

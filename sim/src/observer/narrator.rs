@@ -3,10 +3,12 @@
 //! Frequent events such as appends and high watermark updates are left out. The timeline shows changes of
 //! leadership, ISR and liveness, and truncations, with their causes.
 
-use broker_core::event::{ChangeReason, Event, FenceReason, GroupAssignment, PartitionState, TopicPartition};
+use broker_core::event::{
+    ChangeReason, Event, FenceReason, GroupAssignment, PartitionState, ResignReason, TopicPartition,
+};
 use client::ClientEvent;
 use client::event::TransactionEnd;
-use reports::{Tone, condense};
+use reports::{EntryKind, NodeChange, Tone, condense};
 use wire::ErrorCode;
 
 /// Returns the text and tone of the timeline entry for a node's event, or `None` if it has no entry.
@@ -157,6 +159,36 @@ pub fn node_event(event: &Event) -> Option<(String, Tone)> {
         Event::AuthorizationDenied(denial) => entry(denial.to_string(), Tone::Bad),
         Event::Warning { text } => entry(text.clone(), Tone::Bad),
         _ => None,
+    }
+}
+
+/// Returns the kind of the timeline entry for a node's event.
+pub fn entry_kind(event: &Event) -> EntryKind {
+    match event {
+        Event::Started { .. } | Event::RecoveryStarted { .. } => EntryKind::Node(NodeChange::Started),
+        Event::BrokerUnfenced { .. } => EntryKind::Node(NodeChange::Unfenced),
+        Event::BrokerFenced { .. } => EntryKind::Node(NodeChange::Fenced),
+        Event::ControlledShutdownStarted
+        | Event::ControlledShutdownCompleted { .. }
+        | Event::BrokerInControlledShutdown { .. }
+        | Event::LeaderResigned { reason: ResignReason::Shutdown, .. } => {
+            EntryKind::Node(NodeChange::ShuttingDown)
+        }
+        Event::PartitionChanged { before: Some(before), after, reason, .. } => {
+            let has_same_leader = (before.leader, before.leader_epoch) == (after.leader, after.leader_epoch);
+            let has_same_isr =
+                before.isr.len() == after.isr.len() && before.isr.iter().all(|id| after.isr.contains(id));
+            let changes_leader_or_isr =
+                !(has_same_leader && has_same_isr) && internal_change(event).is_none();
+            let cause = match reason {
+                ChangeReason::BrokerFenced => Some(NodeChange::Fenced),
+                ChangeReason::BrokerUnfenced => Some(NodeChange::Unfenced),
+                ChangeReason::ControlledShutdown => Some(NodeChange::ShuttingDown),
+                _ => None,
+            };
+            EntryKind::Partition { changes_leader_or_isr, cause }
+        }
+        _ => EntryKind::Other,
     }
 }
 

@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 use std::sync::Arc;
 
 use broker_core::event::{Event, TopicPartition};
-use reports::{TimelineEntry, Tone};
+use reports::{EntryKind, TimelineEntry, Tone};
 use scenario::Scenario;
 use wire::sorted::{SortedMap, SortedSet};
 use world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
@@ -228,12 +228,24 @@ impl Timeline {
 
     /// Adds an entry and returns its index, or `None` before the first step.
     pub(super) fn push(&mut self, at: SimTime, source: &str, text: String, tone: Tone) -> Option<usize> {
+        self.push_of_kind(EntryKind::Other, at, source, text, tone)
+    }
+
+    pub(super) fn push_of_kind(
+        &mut self,
+        kind: EntryKind,
+        at: SimTime,
+        source: &str,
+        text: String,
+        tone: Tone,
+    ) -> Option<usize> {
         let origin = self.origin?;
         self.entries.push(TimelineEntry {
             at_seconds: (at.0 as f64 - origin.0 as f64) / 1e9,
             actor: truncated(source.to_owned()),
             text: if matches!(tone, Tone::Plain | Tone::Bad) { truncated(text) } else { text },
             tone,
+            kind,
         });
         Some(self.entries.len() - 1)
     }
@@ -255,7 +267,7 @@ impl Timeline {
             return;
         }
         if let Some((partition, reason)) = narrator::internal_change(event) {
-            self.add_internal_change(at, name, partition, reason);
+            self.add_internal_change(narrator::entry_kind(event), at, name, partition, reason);
         } else if let Some((text, tone)) = self.describe(event) {
             // A client with a wrong password is refused again after every backoff.
             let repeats = matches!(event, Event::ConnectionRefused { .. })
@@ -285,12 +297,13 @@ impl Timeline {
                 Ordering::Greater => return,
             }
         }
-        self.push(at, source, text, tone);
+        self.push_of_kind(narrator::entry_kind(event), at, source, text, tone);
     }
 
     /// Adds or updates the single entry for all partitions of an internal topic that change together.
     fn add_internal_change(
         &mut self,
+        kind: EntryKind,
         at: SimTime,
         source: &str,
         partition: &TopicPartition,
@@ -320,7 +333,7 @@ impl Timeline {
             partitions: [index].into_iter().collect(),
             line,
         });
-        self.push(at, source, text(1), Tone::Plain);
+        self.push_of_kind(kind, at, source, text(1), Tone::Plain);
     }
 
     pub(super) fn forget_warnings(&mut self) {

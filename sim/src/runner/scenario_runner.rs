@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
 use checkers::Checker;
-use reports::{StepReport, Tone, VerbKind};
+use reports::{EntryKind, StepReport, Tone, VerbKind};
 use scenario::{ClusterId, Scenario, Step, Target, Verb};
 use wire::sans_io::Nanos;
 use wire::sorted::{SortedMap, SortedSet};
@@ -337,7 +337,7 @@ impl ScenarioRunner {
         }
         let source = if self.in_chaos { "chaos".to_owned() } else { format!("step {}", self.label) };
         self.observer.outages.history.add_step(now, step, &source, &text);
-        self.observer.add_entry(now, &source, text, Tone::Step);
+        self.observer.add_entry_of_kind(EntryKind::Step(step.verb.kind()), now, &source, text, Tone::Step);
         if let Some(note) = step.note.as_ref().filter(|_| !note_follows(&step.verb)) {
             self.observer.add_entry(now, "", note.clone(), Tone::Note);
         }

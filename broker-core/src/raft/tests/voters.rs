@@ -100,11 +100,11 @@ fn a_leader_that_is_removed_leads_until_it_is_committed_and_then_resigns() {
     assert_eq!(cluster.responses, [Response::RemoveVoter(ErrorCode::NONE, None)]);
     cluster.run_until("another leader", secs(5), |c| c.has_converged() && c.leader() != Some(leader));
     let reason = |event: &Event| match event {
-        Event::LeaderResigned { reason, .. } => Some(reason.clone()),
+        Event::LeaderResigned { reason, .. } => Some(*reason),
         _ => None,
     };
     let reasons: Vec<_> = cluster.history.events.iter().filter_map(|(_, _, event)| reason(event)).collect();
-    assert_eq!(reasons, ["the leader is not in the committed voter set"]);
+    assert_eq!(reasons, [crate::event::ResignReason::RemovedFromVoters]);
 }
 
 #[test]

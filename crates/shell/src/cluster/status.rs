@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use reports::condense::{self, MAX_PARTITIONS};
-use reports::{TimelineEntry, Tone};
+use reports::{EntryKind, TimelineEntry, Tone, VerbKind};
 use sim::runner::environment::view::SimView;
 use sim::runner::steps::evaluate::View;
 use wire::sorted::SortedSet;
@@ -115,8 +115,18 @@ pub fn unavailable_nodes(lab: &Lab) -> Vec<String> {
 
 /// True if the entry reports a change of a partition's leader or ISR.
 fn is_change(entry: &TimelineEntry) -> bool {
-    matches!(entry.tone, Tone::Good | Tone::Bad | Tone::Plain)
-        && (entry.text.contains(": leader ") || entry.text.contains("ISR "))
+    matches!(entry.kind, EntryKind::Partition { changes_leader_or_isr: true, .. })
+}
+
+/// True if the entry is a step that can change a leader or an ISR.
+fn is_cause(entry: &TimelineEntry) -> bool {
+    use VerbKind::{Command, Cut, Heal, Kill, Pause, Resume, Start, Stop};
+    match entry.kind {
+        EntryKind::Step(Kill | Stop | Start | Pause | Resume | Cut | Heal) => true,
+        // The text is the user's command line. kcat only reads and writes records.
+        EntryKind::Step(Command) => entry.text.starts_with("kafka-"),
+        _ => false,
+    }
 }
 
 /// Renders the output of `why`: the last change of the cluster, and the outages of clients that are open or ended last.
@@ -141,13 +151,7 @@ fn last_change(lab: &Lab) -> String {
         .iter()
         .position(|entry| is_change(entry) && entry.at_seconds >= at - 0.001)
         .unwrap_or(last);
-    let cause = |entry: &TimelineEntry| {
-        entry.tone == Tone::Step
-            && ["kill ", "stop ", "start ", "pause ", "resume ", "cut ", "heal ", "kafka-"]
-                .iter()
-                .any(|w| entry.text.starts_with(w))
-    };
-    let start = all[..first].iter().rposition(cause).unwrap_or(first);
+    let start = all[..first].iter().rposition(is_cause).unwrap_or(first);
     // The controller logs the fencing after the partition changes that result from it.
     let last = all.iter().rposition(|entry| entry.at_seconds <= at + 0.001).unwrap_or(last);
     let mut printed = SortedSet::new();
@@ -163,9 +167,9 @@ fn last_change(lab: &Lab) -> String {
             continue;
         }
         let is_step = entry.tone == Tone::Step;
-        let is_relevant = cause(entry)
+        let is_relevant = is_cause(entry)
             || is_change(entry)
-            || ["fenced", "unfenced", "shutdown"].iter().any(|w| entry.text.contains(w));
+            || matches!(entry.kind, EntryKind::Node(_) | EntryKind::Partition { cause: Some(_), .. });
         if !is_relevant || !printed.insert((entry.at_seconds.to_bits(), entry.text.clone())) {
             continue;
         }

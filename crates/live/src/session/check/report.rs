@@ -334,7 +334,11 @@ impl Timeline {
         }
         let is_shown = narrator::event_name(event).is_some() && narrator::internal_change(event).is_none();
         let line = narrator::node_event(event).filter(|_| is_shown);
+        let index = self.entries.len();
         self.add_event(at, node, || SimEventKind::Node(event.clone()), line);
+        if let Some(entry) = self.entries.get_mut(index) {
+            entry.kind = narrator::entry_kind(event);
+        }
     }
 
     fn add_event(
@@ -360,6 +364,12 @@ impl Timeline {
     }
 
     fn push(&mut self, at: SimTime, actor: &str, text: String, tone: Tone) {
-        self.entries.push(TimelineEntry { at_seconds: seconds(at), actor: actor.to_owned(), text, tone });
+        self.entries.push(TimelineEntry {
+            at_seconds: seconds(at),
+            actor: actor.to_owned(),
+            text,
+            tone,
+            kind: reports::EntryKind::Other,
+        });
     }
 }
