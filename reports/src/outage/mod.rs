@@ -153,5 +153,7 @@ pub struct CausingStep {
     pub index: usize,
     /// Its name in the timeline: `step 3`, or `chaos`.
     pub label: String,
+    /// The indexes of the `repeat` steps around it, then its own. Empty for a fault of chaos. It is in no output.
+    pub path: Vec<usize>,
     pub at_seconds: f64,
 }

@@ -282,16 +282,15 @@ fn with_default(scenario: &Scenario, cause: &OutageCause) -> Option<Candidate> {
     (removed > 0).then(|| Candidate { text: format!("with the default of {name}"), scenario })
 }
 
-/// Returns the list that has the step of a cause, and its position there. A label such as `step 4.2 #3` has its path.
+/// Returns the list that has the step of a cause, and its position there.
 fn find_step<'a>(scenario: &'a mut Scenario, cause: &OutageCause) -> Option<(&'a mut Vec<Step>, usize)> {
-    let path = cause.step.as_ref()?.label.strip_prefix("step ")?.split(' ').next()?;
-    let mut indexes = path.split('.').map(|index| index.parse::<usize>().ok());
-    let (mut steps, mut index) = (&mut scenario.steps, indexes.next()??);
+    let mut indexes = cause.step.as_ref()?.path.iter().copied();
+    let (mut steps, mut index) = (&mut scenario.steps, indexes.next()?);
     loop {
         let position = steps.iter().position(|step| step.index == index)?;
         let Some(inner) = indexes.next() else { return Some((steps, position)) };
         let Verb::Repeat(repeat) = &mut steps[position].verb else { return None };
-        (steps, index) = (&mut repeat.steps, inner?);
+        (steps, index) = (&mut repeat.steps, inner);
     }
 }
 

@@ -26,6 +26,8 @@ use crate::observer::export::Export;
 pub struct PlannedStep {
     /// `3` is step 3. `4.2 #3` is the third round of step 2 inside the `repeat` that is step 4.
     label: String,
+    /// The indexes of the label, such as 4 and 2.
+    path: Vec<usize>,
     pub step: Step,
     /// The aliases that the enclosing repetitions define for this round.
     bindings: Vec<(String, Target)>,
@@ -35,7 +37,7 @@ impl PlannedStep {
     /// Returns the steps in the order of their execution.
     pub fn expand(steps: &[Step]) -> Vec<PlannedStep> {
         let mut plan = Vec::new();
-        expand_repeats(steps, ("", ""), &[], &mut plan);
+        expand_repeats(steps, (&[], ""), &[], &mut plan);
         plan
     }
 }
@@ -63,8 +65,9 @@ pub struct ScenarioRunner {
     pub(super) halts: Halts,
     plan: Arc<Vec<PlannedStep>>,
     next_step: usize,
-    /// The label of the current step.
+    /// The label and the path of the current step.
     label: String,
+    path: Vec<usize>,
     handle: Option<Arc<Handle>>,
     ignore_failed_expectations: bool,
     pub(super) seed: u64,
@@ -122,6 +125,7 @@ impl ScenarioRunner {
             plan: Arc::new(plan),
             next_step: 0,
             label: String::new(),
+            path: Vec::new(),
             handle: None,
             ignore_failed_expectations: false,
             seed,
@@ -162,7 +166,12 @@ impl ScenarioRunner {
     /// Appends a step to the plan, as the shell and scripts do while the run is in progress.
     pub fn add_step(&mut self, step: Step) {
         let label = step.index.to_string();
-        Arc::make_mut(&mut self.plan).push(PlannedStep { label, step, bindings: Vec::new() });
+        Arc::make_mut(&mut self.plan).push(PlannedStep {
+            label,
+            path: vec![step.index],
+            step,
+            bindings: Vec::new(),
+        });
     }
 
     /// Returns the number of steps, with repetitions expanded.
@@ -268,8 +277,9 @@ impl ScenarioRunner {
         env: &mut E,
         planned: PlannedStep,
     ) -> Result<(), RunFailure> {
-        let PlannedStep { label, step, .. } = planned;
+        let PlannedStep { label, path, step, .. } = planned;
         self.label = label;
+        self.path = path;
         let mut report = self.begin_step(env.now(), &step);
         let result = self.execute(env, &step, &mut report).await;
         self.select(ClusterId::FIRST);
@@ -336,7 +346,8 @@ impl ScenarioRunner {
             listener(step.verb.kind(), &text);
         }
         let source = if self.in_chaos { "chaos".to_owned() } else { format!("step {}", self.label) };
-        self.observer.outages.history.add_step(now, step, &source, &text);
+        let path = if self.in_chaos { &[] } else { self.path.as_slice() };
+        self.observer.outages.history.add_step(now, step, path, &source, &text);
         self.observer.add_entry_of_kind(EntryKind::Step(step.verb.kind()), now, &source, text, Tone::Step);
         if let Some(note) = step.note.as_ref().filter(|_| !note_follows(&step.verb)) {
             self.observer.add_entry(now, "", note.clone(), Tone::Note);
@@ -393,36 +404,33 @@ fn note_follows(verb: &Verb) -> bool {
     matches!(verb, Verb::Expect(_) | Verb::Command(_))
 }
 
-/// Appends the steps to `plan`, with each `repeat` expanded. `prefix` and `suffix` surround a step's index in its label.
+/// Appends the steps to `plan`, with each `repeat` expanded. `outer` and `suffix` tell the
+/// repetitions around them and their rounds.
 fn expand_repeats(
     steps: &[Step],
-    (prefix, suffix): (&str, &str),
+    (outer, suffix): (&[usize], &str),
     bindings: &[(String, Target)],
     plan: &mut Vec<PlannedStep>,
 ) {
     for step in steps {
-        let inner_prefix = format!("{prefix}{}.", step.index);
+        let path = [outer, &[step.index]].concat();
         let inner_suffix = |round: usize| format!("{suffix} #{round}");
         match &step.verb {
             Verb::Repeat(repeat) if repeat.each.is_empty() => {
                 for round in 1..=repeat.times {
-                    expand_repeats(
-                        &repeat.steps,
-                        (&inner_prefix, &inner_suffix(round as usize)),
-                        bindings,
-                        plan,
-                    );
+                    expand_repeats(&repeat.steps, (&path, &inner_suffix(round as usize)), bindings, plan);
                 }
             }
             Verb::Repeat(repeat) => {
                 for (round, target) in (1..).zip(&repeat.each) {
                     let mut bindings = bindings.to_vec();
                     bindings.push((repeat.name.clone().unwrap_or_default(), target.clone()));
-                    expand_repeats(&repeat.steps, (&inner_prefix, &inner_suffix(round)), &bindings, plan);
+                    expand_repeats(&repeat.steps, (&path, &inner_suffix(round)), &bindings, plan);
                 }
             }
             _ => plan.push(PlannedStep {
-                label: format!("{prefix}{}{suffix}", step.index),
+                label: path.iter().map(usize::to_string).collect::<Vec<_>>().join(".") + suffix,
+                path,
                 step: step.clone(),
                 bindings: bindings.to_vec(),
             }),

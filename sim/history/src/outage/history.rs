@@ -65,12 +65,18 @@ pub struct History {
 pub(super) struct StepRecord {
     pub index: usize,
     pub label: String,
+    /// See [`reports::CausingStep::path`].
+    pub path: Vec<usize>,
     pub at: SimTime,
     pub verb: VerbKind,
     /// Its line in the timeline.
     pub text: String,
-    /// The arguments of a command, or the settings that a `start` changes.
+    /// The arguments of a command.
     pub words: Vec<String>,
+    /// The settings that a `start` changes.
+    pub settings: Vec<String>,
+    /// Whether a `start` gives its process another address.
+    pub has_address: bool,
 }
 
 #[derive(Clone, Default)]
@@ -304,21 +310,27 @@ impl History {
     // --- steps
 
     /// Records a step that is about to take effect.
-    pub fn add_step(&mut self, at: SimTime, step: &Step, label: &str, text: &str) {
+    pub fn add_step(&mut self, at: SimTime, step: &Step, path: &[usize], label: &str, text: &str) {
         let words = match &step.verb {
             Verb::Wait(_) | Verb::Expect(_) | Verb::Chaos(_) | Verb::Type(_) | Verb::Roll(_) => return,
             Verb::Command(command) => command.words.clone(),
-            _ => {
-                let settings =
-                    step.setting_changes.iter().flat_map(|it| it.set.keys().chain(&it.unset)).cloned();
-                settings.chain(step.address.iter().map(|_| "address".to_owned())).collect()
-            }
+            _ => Vec::new(),
         };
+        let settings = step.setting_changes.iter().flat_map(|it| it.set.keys().chain(&it.unset)).cloned();
         if matches!(step.verb, Verb::Intercept(_)) {
             self.intercepts.push(self.steps.len());
         }
-        let (label, text) = (label.to_owned(), text.to_owned());
-        self.steps.push(StepRecord { index: step.index, label, at, verb: step.verb.kind(), text, words });
+        self.steps.push(StepRecord {
+            index: step.index,
+            label: label.to_owned(),
+            path: path.to_vec(),
+            at,
+            verb: step.verb.kind(),
+            text: text.to_owned(),
+            words,
+            settings: settings.collect(),
+            has_address: step.address.is_some(),
+        });
         self.last_change = at;
     }
 
@@ -404,8 +416,10 @@ impl History {
     fn on_process_event(&mut self, at: SimTime, proc: ProcId, event: &ProcEvent) {
         let own_step = self.last_step().filter(|step| self.steps[*step].at == at);
         let step = self.last_hit.filter(|(hit, _)| *hit == at).map(|(_, step)| step).or(own_step);
-        let is_address = |word: &String| word == "address" || word == "advertised.listeners";
-        let new_address = own_step.filter(|step| self.steps[*step].words.iter().any(is_address));
+        let moves = |step: &StepRecord| {
+            step.has_address || step.settings.iter().any(|name| name == "advertised.listeners")
+        };
+        let new_address = own_step.filter(|step| moves(&self.steps[*step]));
         let process = self.process_mut(proc);
         let interruption = |how| Some(Interruption { how, from: at, until: None, step });
         let is_ending = process.end.is_some_and(|end| end.until.is_none());

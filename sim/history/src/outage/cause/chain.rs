@@ -19,8 +19,12 @@ impl Chain {
     }
 
     pub fn of_step(step: &StepRecord) -> Chain {
-        let cause =
-            CausingStep { index: step.index, label: step.label.clone(), at_seconds: seconds(step.at) };
+        let cause = CausingStep {
+            index: step.index,
+            label: step.label.clone(),
+            path: step.path.clone(),
+            at_seconds: seconds(step.at),
+        };
         Chain(vec![OutageCause {
             kind: "step",
             text: step.text.clone(),

@@ -54,8 +54,9 @@ impl Diagnosis<'_> {
         topic.and_then(alter).or_else(of_nodes).or_else(|| {
             let mut steps = self.history.steps.iter();
             self.step_if(
-                steps
-                    .rposition(|step| step.verb == VerbKind::Start && step.words.iter().any(|it| it == name)),
+                steps.rposition(|step| {
+                    step.verb == VerbKind::Start && step.settings.iter().any(|it| it == name)
+                }),
             )
         })
     }

@@ -400,8 +400,10 @@ impl Diagnosis<'_> {
         if self.history.unclean_elections.contains_key(&(self.scenario.cluster.id, at.clone())) {
             let chain =
                 Chain::new("unclean_election", "a replica that was out of sync was elected".to_owned());
-            let setting = self.topic_setting(&at.topic, "unclean.leader.election.enable");
-            let command = self.command("kafka-leader-election", &[]).filter(|_| setting.ends_with("false"));
+            let name = "unclean.leader.election.enable";
+            let setting = self.topic_setting(&at.topic, name);
+            let is_disabled = self.topic_value(&at.topic, name).is_some_and(|value| value == "false");
+            let command = self.command("kafka-leader-election", &[]).filter(|_| is_disabled);
             return Some(chain.about(&at.topic).setting(setting).perhaps_because(command.or(fault)));
         }
         let leader = self.leader_of(at)?;

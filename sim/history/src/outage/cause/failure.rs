@@ -188,8 +188,7 @@ impl Diagnosis<'_> {
                 .or_else(|| self.foreign_group(proc, group?))
                 .or_else(|| {
                     let text = "it has no offset to start from".to_owned();
-                    reset()
-                        .ends_with("=none")
+                    (self.client_value(proc, "auto.offset.reset") == Some("none"))
                         .then(|| Chain::new("no_reset", text).about(self.name(proc)).setting(reset()))
                 }),
         }
@@ -317,10 +316,11 @@ impl Diagnosis<'_> {
             ToString::to_string,
         );
         let chain = Chain::new("denied", text).about(self.name(proc));
-        let default = self.node_setting(None, "allow.everyone.if.no.acl.found");
+        let open_to_all = "allow.everyone.if.no.acl.found";
+        let default = self.node_setting(None, open_to_all);
         let command = |parts: &[&str]| self.command("kafka-acls", parts);
         match denial {
-            Some(denial) if denial.acl.is_none() && default.ends_with("true") => {
+            Some(denial) if denial.acl.is_none() && self.node_value(None, open_to_all) == Some("true") => {
                 let text =
                     "only a resource without any ACL is open to everyone, and this one has one".to_owned();
                 let added = command(&["--add", &denial.resource]).or_else(|| command(&["--add"]));

@@ -24,6 +24,8 @@ mod resources;
 mod topic;
 mod transaction;
 
+use std::borrow::Cow;
+
 use broker_core::config::Dynamic;
 use broker_core::metadata::MetadataImage;
 use broker_core::node::Node;
@@ -125,10 +127,6 @@ impl<'a> Diagnosis<'a> {
         self.node_proc(id).map_or_else(|| format!("broker {id}"), |proc| self.name(proc).to_owned())
     }
 
-    fn node_names(&self, ids: &[i32]) -> String {
-        reports::condense::list(ids.iter().map(|id| self.node_name(*id)), ", ")
-    }
-
     fn running_nodes(&self) -> impl Iterator<Item = (ProcId, &'a Node)> + use<'a> {
         let world = self.world;
         self.cluster.nodes.values().filter_map(move |proc| Some((*proc, world.node(*proc)?)))
@@ -141,8 +139,12 @@ impl<'a> Diagnosis<'a> {
 
     // --- settings, as `name=value`
 
-    /// Prefers the value on the node `on`.
     fn node_setting(&self, on: Option<ProcId>, name: &str) -> String {
+        assignment(name, self.node_value(on, name))
+    }
+
+    /// Prefers the value on the node `on`.
+    fn node_value(&self, on: Option<ProcId>, name: &str) -> Option<&'a str> {
         let node = on.and_then(|proc| self.world.node(proc)).or_else(|| Some(self.running_nodes().next()?.1));
         let value = match node {
             Some(node) => {
@@ -151,25 +153,25 @@ impl<'a> Diagnosis<'a> {
             }
             None => self.scenario.cluster.config.get(name).map(String::as_str),
         };
-        let value = value.or_else(|| broker_core::config::node_key(name)?.default);
-        value.map_or_else(|| name.to_owned(), |value| format!("{name}={value}"))
+        value.or_else(|| broker_core::config::node_key(name)?.default)
     }
 
     fn topic_setting(&self, topic: &str, name: &str) -> String {
+        assignment(name, self.topic_value(topic, name).as_deref())
+    }
+
+    fn topic_value(&self, topic: &str, name: &str) -> Option<Cow<'a, str>> {
         let leader =
             self.partition_state(&TopicPartition::new(topic, 0)).and_then(|state| self.node(state.leader));
-        let node =
-            leader.or_else(|| self.running_nodes().map(|(_, node)| node).max_by_key(|it| it.image().offset));
-        node.map_or(name.to_owned(), |node| {
-            let dynamic = Dynamic::for_topic(&node.image().configs, node.config().node_id, topic);
-            format!("{name}={}", node.config().topic_value(dynamic, name))
-        })
+        let node = leader
+            .or_else(|| self.running_nodes().map(|(_, node)| node).max_by_key(|it| it.image().offset))?;
+        let dynamic = Dynamic::for_topic(&node.image().configs, node.config().node_id, topic);
+        Some(node.config().topic_value(dynamic, name))
     }
 
     /// A command's settings are not kept, so it gets only the name.
     fn client_setting(&self, proc: ProcId, name: &str) -> String {
-        let value = self.client_value(proc, name);
-        value.map_or_else(|| name.to_owned(), |value| format!("{name}={value}"))
+        assignment(name, self.client_value(proc, name))
     }
 
     fn client_value(&self, proc: ProcId, name: &str) -> Option<&'a str> {
@@ -207,4 +209,9 @@ fn span(nanos: Nanos) -> String {
         TWO_DAYS.. => format!("{} days", (nanos.0 as f64 / 8.64e12).round() / 10.0),
         _ => format!("{} s", (nanos.0 as f64 / 1e8).round() / 10.0),
     }
+}
+
+/// Returns `name=value`, or only the name if the value is unknown.
+fn assignment(name: &str, value: Option<&str>) -> String {
+    value.map_or_else(|| name.to_owned(), |value| format!("{name}={value}"))
 }

@@ -206,9 +206,15 @@ impl Diagnosis<'_> {
 
     /// Returns the step that last started a node, if it changed settings.
     pub(super) fn changed_settings(&self, proc: ProcId) -> Option<Chain> {
-        let step = self.past(proc).start?.1.filter(|step| !self.history.steps[*step].words.is_empty())?;
+        let step = self.past(proc).start?.1?;
+        let record = &self.history.steps[step];
+        let mut changed: Vec<&str> = record.settings.iter().map(String::as_str).collect();
+        changed.extend(record.has_address.then_some("address"));
+        if changed.is_empty() {
+            return None;
+        }
         let name = self.name(proc);
-        let text = format!("{name} has another {}", self.history.steps[step].words.join(" and "));
+        let text = format!("{name} has another {}", changed.join(" and "));
         Some(Chain::new("new_settings", text).about(name).because(self.step(step)))
     }
 

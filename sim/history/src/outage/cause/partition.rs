@@ -127,7 +127,7 @@ impl<'a> Diagnosis<'a> {
             (replicas, ids) => {
                 let text = format!(
                     "{partition} has no leader, and waits for {}",
-                    self.node_names(ids).replace(", ", " or ")
+                    reports::condense::list(ids.iter().map(|id| self.node_name(*id)), " or ")
                 );
                 match ids.len() < replicas.len() {
                     true => Chain::new(

@@ -204,7 +204,9 @@ impl Diagnosis<'_> {
             ErrorCode::RECORD_LIST_TOO_LARGE => {
                 of_topic("too_large", "batches that are larger than a segment", "segment.bytes")
             }
-            ErrorCode::INVALID_RECORD if self.topic_setting(topic, "cleanup.policy").contains("compact") => {
+            ErrorCode::INVALID_RECORD
+                if self.topic_value(topic, "cleanup.policy").is_some_and(|it| it.contains("compact")) =>
+            {
                 of_topic("no_key", "messages without a key", "cleanup.policy")
             }
             ErrorCode::INVALID_TIMESTAMP => self.invalid_timestamp(proc, failed),

@@ -8,6 +8,8 @@ use world::ProcId;
 
 use super::{Chain, Diagnosis};
 
+const AUTO_CREATE: &str = "auto.create.topics.enable";
+
 impl Diagnosis<'_> {
     /// Explains a topic or a partition that does not exist.
     pub(super) fn missing(&self, topic: &str, partition: Option<i32>) -> Chain {
@@ -31,10 +33,10 @@ impl Diagnosis<'_> {
         let replicas = match topic {
             GROUP_TOPIC => "offsets.topic.replication.factor",
             TRANSACTION_TOPIC => "transaction.state.log.replication.factor",
-            _ => match self.node_setting(None, "auto.create.topics.enable") {
-                setting if setting.ends_with("false") => return chain.setting(setting),
-                _ => "default.replication.factor",
-            },
+            _ if self.node_value(None, AUTO_CREATE) == Some("false") => {
+                return chain.setting(self.node_setting(None, AUTO_CREATE));
+            }
+            _ => "default.replication.factor",
         };
         chain.perhaps_because(self.not_created(replicas))
     }
@@ -70,8 +72,8 @@ impl Diagnosis<'_> {
         let (deletion, count) = (self.deletion(topic)?, self.partition_count(topic));
         let partitions = if count == 1 { "1 partition".to_owned() } else { format!("{count} partitions") };
         let text = format!("topic {} was deleted, and created again with {partitions}", self.qualify(topic));
-        let setting = self.node_setting(None, "auto.create.topics.enable");
-        let is_automatic = setting.ends_with("true")
+        let setting = self.node_setting(None, AUTO_CREATE);
+        let is_automatic = self.node_value(None, AUTO_CREATE) == Some("true")
             && !self.has_command_after(&deletion, "kafka-topics", &["--create", topic]);
         let chain = match is_automatic {
             true => Chain::new("recreated", format!("{text} when a client asked for it")).setting(setting),

@@ -270,13 +270,15 @@ impl<'a> Diagnosis<'a> {
             "hanging_transaction",
             "its coordinator does not know it as open, so nothing will end it".to_owned(),
         );
-        let verification = self.node_setting(self.leader_of(at), "transaction.partition.verification.enable");
+        let verification = "transaction.partition.verification.enable";
         let late = proc.and_then(|proc| {
             self.intercepted(proc, SimTime::ZERO)
                 .or_else(|| self.link_disturbed_since(proc, self.leader_of(at)?, SimTime::ZERO))
         });
-        if verification.ends_with("false") {
-            return Some(chain.setting(verification).perhaps_because(late));
+        if self.node_value(self.leader_of(at), verification) == Some("false") {
+            return Some(
+                chain.setting(self.node_setting(self.leader_of(at), verification)).perhaps_because(late),
+            );
         }
         let lost = self
             .lost_records(&self.coordinator_partition(TRANSACTION_TOPIC, id))
