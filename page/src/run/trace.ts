@@ -60,12 +60,12 @@ export function traceMessage(run: Run, index: number): TraceEvent[] {
     }
   }
   if (acked[index] !== NEVER) events.push({ at: acked[index], who, text: "has the acknowledgement", bad: false });
+  const readers = new Set<string>();
   for (const read of run.reads) {
     if (read.partition !== partition[index] || read.first > offset[index] || offset[index] >= read.next) continue;
     if (read.at < lifetime.from || read.at >= lifetime.to) continue;
-    if (!events.some(({ who, text }) => who === read.client && text === "reads it")) {
-      events.push({ at: read.at, who: read.client, text: "reads it", bad: false });
-    }
+    if (!readers.has(read.client)) events.push({ at: read.at, who: read.client, text: "reads it", bad: false });
+    readers.add(read.client);
   }
   if (lostAt[index] !== NEVER)
     events.push({ at: lostAt[index], who: "the new leader", text: "does not have it: it is lost", bad: true });

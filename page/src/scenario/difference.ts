@@ -43,8 +43,9 @@ function timesOf({ facts, messages, logs, reads }: Run): Times {
   for (const { kind, who, text, at, raw } of facts) {
     if (text === "" || SCENARIO_KINDS.includes(kind)) continue;
     // Steps are numbered differently in a branch, and a branch names the node that a lab has described.
+    const verb = raw.verb ?? "";
     if (kind !== "step") add(`${who} ${text}`, at);
-    else if (!PASSIVE_VERBS.includes(raw.verb ?? "")) add(/^(cut|heal|jam)/.test(text) ? text : (raw.verb ?? ""), at);
+    else if (!PASSIVE_VERBS.includes(verb)) add(verb === "cut" || verb === "heal" ? text : verb, at);
   }
   messages.answered.forEach((at, index) => {
     const result = messages.acked[index] === NEVER ? "failed" : "acknowledged";
