@@ -310,13 +310,10 @@ impl<'a> KeyEvents<'a> {
                 context.seconds(overwrite.at),
                 context.violation.offset.expect("key events exist only for a violation with an offset"),
             );
-            parts.push(format!("offset {offset} has held another record since {at:.3} s"));
+            let noun = if parts.is_empty() { "Offset" } else { "offset" };
+            parts.push(format!("{noun} {offset} has held another record since {at:.3} s"));
         }
-        if parts.is_empty() {
-            return None;
-        }
-        let text = parts.join(", and ") + ".";
-        Some(if self.truncations.is_empty() { text.replacen("offset", "Offset", 1) } else { text })
+        (!parts.is_empty()).then(|| parts.join(", and ") + ".")
     }
 
     /// Returns true if a fact belongs in the table.
