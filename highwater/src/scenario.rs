@@ -178,11 +178,20 @@ impl Scenario {
         let (mut scenario, overrides) = source::apply(&self.file, variant, &self.overrides, &self.mutants)?;
         scenario.functions.extend(self.functions.clone());
         let (program, arguments) = if let Some(argument) = &self.argument {
-            (format!("highwater run {argument}"), source::arguments(variant, &self.overrides, &self.mutants))
+            (
+                format!("highwater run {argument}"),
+                source::arguments(&scenario, variant, &self.overrides, &self.mutants),
+            )
         } else {
             // The command carries the scenario itself, so that it works when copied from a CI log.
             let document = self.file.document(variant, &overrides).map_err(Error::from_options)?.to_string();
-            (format!("printf %s {} | highwater run /dev/stdin", shell_quote(&document)), String::new())
+            (
+                format!(
+                    "printf %s {} | highwater run /dev/stdin",
+                    shell_quote(&scenario.secrets.hide(&document))
+                ),
+                String::new(),
+            )
         };
         scenario.check_programs_allowed().map_err(|refusal| {
             let help = refusal.help("if you trust them, call `Scenario::allow_programs`");

@@ -54,14 +54,17 @@ pub fn apply(
 }
 
 /// Returns the options of `highwater run` for the arguments of [`apply`], each with a leading space.
-pub fn arguments(variant: Option<&str>, overrides: &[String], mutants: &[String]) -> String {
+pub fn arguments(
+    scenario: &Scenario,
+    variant: Option<&str>,
+    overrides: &[String],
+    mutants: &[String],
+) -> String {
     let mut line = String::new();
     if let Some(variant) = variant {
         let _ = write!(line, " --variant {}", shell_quote(variant));
     }
-    for change in overrides {
-        let _ = write!(line, " --set {}", shell_quote(&scenario::secrets::hide(change)));
-    }
+    line += &scenario.secrets.set_options(overrides);
     for mutant in mutants {
         let _ = write!(line, " --mutant {}", shell_quote(mutant));
     }

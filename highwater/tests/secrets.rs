@@ -8,6 +8,8 @@ use serde_json::json;
 /// Every password of the scenario contains this.
 const MARK: &str = "hunter";
 
+const FILES: [&str; 8] = ["film", "html", "svg", "pcap", "trace", "edn", "junit", "sarif"];
+
 fn scenario(mechanism: &str) -> String {
     let topics = "kafka-topics --bootstrap-server broker-1:9092 --list";
     let alter = "kafka-configs --bootstrap-server broker-1:9092 --alter --user carol --add-config";
@@ -41,11 +43,16 @@ fn scenario(mechanism: &str) -> String {
 
 /// Runs the command line and returns its exit code, after checking both streams.
 fn highwater(folder: &Path, args: &str) -> Option<i32> {
+    output_of(folder, args, &["--set", "/cluster/security/users/bob=hunter 9"]).0
+}
+
+/// Also returns both streams. The words of `more` may have spaces.
+fn output_of(folder: &Path, args: &str, more: &[&str]) -> (Option<i32>, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_highwater"));
-    let set = ["--set", "/cluster/security/users/bob=hunter 9"];
-    let done = command.args(args.split(' ')).args(set).current_dir(folder).output().unwrap();
-    assert_clean(args, &[done.stdout, done.stderr].concat());
-    done.status.code()
+    let done = command.args(args.split(' ')).args(more).current_dir(folder).output().unwrap();
+    let output = [done.stdout, done.stderr].concat();
+    assert_clean(args, &output);
+    (done.status.code(), String::from_utf8(output).unwrap())
 }
 
 fn assert_clean(what: &str, bytes: &[u8]) {
@@ -62,7 +69,6 @@ fn assert_clean(what: &str, bytes: &[u8]) {
 
 #[test]
 fn no_output_contains_a_password() {
-    const FILES: [&str; 8] = ["film", "html", "svg", "pcap", "trace", "edn", "junit", "sarif"];
     for mechanism in ["PLAIN", "SCRAM-SHA-256"] {
         let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("secrets-{mechanism}"));
         let _ = std::fs::remove_dir_all(&folder);
@@ -84,4 +90,99 @@ fn no_output_contains_a_password() {
             assert_eq!(highwater(&folder, "run s.json --json"), Some(2));
         }
     }
+}
+
+/// Prints its arguments and the secret variables on both streams. The padding puts a password where a line is cut.
+const PRINT_ALL: &str = r#"all="$* $KAFKA_PASS $API_TOKEN $AWS_SECRET_ACCESS_KEY $DATABASE_URL"
+echo "$all as alice, 1 of 1"; echo "$all" >&2; printf '%385s%s\n' "" "$API_TOKEN"; sleep 2; exit 3"#;
+
+fn folder_with_a_program() -> tempfile::TempDir {
+    let program = json!({
+        "command": ["sh", "app.sh", "hunter-of-bob", "--token", "hunter \"1\"", "--user=carol:hunter2", "-phunter-of-bob"],
+        "env": {
+            "KAFKA_PASS": "hunter-of-bob",
+            "API_TOKEN": "hunter-token",
+            "AWS_SECRET_ACCESS_KEY": "hunter/key",
+            "DATABASE_URL": "postgres://app:hunter3@db/shop",
+            "MODE": "hunter-not-printed",
+        },
+    });
+    let users = json!({ "bob": "hunter-of-bob", "alice": "alice", "dave": 1 });
+    let scenario = json!({
+        "title": "A program with passwords",
+        "cluster": { "brokers": 1, "security": { "mechanism": "PLAIN", "users": users } },
+        "clients": { "app": { "program": program } },
+        "steps": [
+            { "expect": { "client": "app", "printed": "hunter-of-bob hunter-token" }, "within": "1s" },
+            { "expect": { "client": "app", "printed": "hunter-token, never" }, "within": "3s" },
+        ],
+    });
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("s.json"), scenario.to_string()).unwrap();
+    std::fs::write(folder.path().join("app.sh"), PRINT_ALL).unwrap();
+    folder
+}
+
+#[test]
+fn refusals_name_the_variables_of_a_program_without_their_values() {
+    let folder = folder_with_a_program();
+    let refusal = |args: &str, more: &[&str]| {
+        let (code, text) = output_of(folder.path(), args, more);
+        assert_eq!(code, Some(2), "{text}");
+        text
+    };
+    for args in ["run s.json", "sweep s.json --seeds 1..1", "shrink s.json --seed 1"] {
+        let text = refusal(args, &[]);
+        assert!(text.contains("MODE=[hidden] sh app.sh '[hidden]' --token '[hidden]'"), "{text}");
+    }
+    let long = format!("/clients/app/program/env=A={}", "hunter".repeat(9));
+    for set in
+        [long.as_str(), "/clients/app/program/command/4=hunter5", "/clients/nobody/program/env/A=hunter"]
+    {
+        refusal("run s.json --set", &[set]);
+    }
+    let copied = refusal("run s.json --allow-programs --set", &["/clients/app/program/env/MODE=[hidden]"]);
+    assert!(copied.contains("fill it in again"), "{copied}");
+
+    let text = std::fs::read_to_string(folder.path().join("s.json")).unwrap();
+    for broken in [text.replace("\"MODE\":", "\"MODE\""), text.replace("\"title\"", "\"titel\"")] {
+        std::fs::write(folder.path().join("s.json"), broken).unwrap();
+        refusal("run s.json", &[]);
+    }
+}
+
+#[test]
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+fn no_output_contains_a_password_that_a_program_was_given() {
+    let folder = folder_with_a_program();
+    let read = |name: &str| std::fs::read(folder.path().join(name)).unwrap();
+    let fails = |args: &str, more: &[&str]| {
+        let (code, text) = output_of(folder.path(), args, more);
+        assert_eq!(code, Some(1), "{text}");
+        text
+    };
+    let set = "--allow-programs --set /clients/app/program/env/MORE=hunter4";
+    let files: String = FILES.iter().map(|kind| format!(" --{kind} out.{kind}")).collect();
+    fails(&format!("run s.json --seed 1 {set} --github --record r.rec{files}"), &[]);
+    // Without a producer or a consumer, the history is empty.
+    for kind in FILES.iter().filter(|kind| **kind != "edn") {
+        assert_clean(kind, &read(&format!("out.{kind}")));
+    }
+    let report: serde_json::Value =
+        serde_json::from_str(&fails("replay r.rec --allow-programs --json", &[])).unwrap();
+    assert_eq!(report["steps"][0]["held"], true, "an expectation sees the real output");
+    let film = String::from_utf8(read("out.film")).unwrap();
+    assert!(film.contains("@db/shop as alice, 1 of 1"), "short passwords leave other text alone");
+
+    let matrix = "--matrix /clients/app/program/env/MODE=hunter5,hunter6";
+    let text = fails(&format!("sweep s.json --seeds 1..1 {set} {matrix} --junit sweep.xml --json"), &[]);
+    assert!(text.contains("[hidden] 2"), "{text}");
+    assert_clean("the JUnit of a sweep", &read("sweep.xml"));
+
+    let test = "test --seeds 1..1 --env API_TOKEN=hunter-token --junit test.xml --sarif test.sarif --";
+    fails(test, &["sh", "app.sh", "--password", "hunter7"]);
+    assert_clean("the reports of a test", &[read("test.xml"), read("test.sarif")].concat());
+    assert!(String::from_utf8(read("app-seed-1.json")).unwrap().contains("hunter-token"));
+    assert_eq!(output_of(folder.path(), test, &["no-such-program --token hunter8"]).0, Some(2));
+    assert_clean("the reports of an error", &[read("test.xml"), read("test.sarif")].concat());
 }

@@ -239,7 +239,8 @@ impl ClientProcess {
             match RunningProgram::start(&Launch { proc, spec, state_dir, proxy, default_ports, events }) {
                 Ok(program) => program,
                 Err(error) => {
-                    let (name, command) = (self.spec.name.clone(), spec.command[0].clone());
+                    let name = self.spec.name.clone();
+                    let command = scenario::secrets::hide_in_executable(&spec.command[0]);
                     self.control.emit(ProcEvent::OpenFailed { reason: error.to_string() });
                     self.start_error = Some(StartError::Command { name, command, error });
                     return Ok(());

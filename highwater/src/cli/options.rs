@@ -29,6 +29,7 @@ pub fn lines(scenario: &Scenario) -> Vec<String> {
         for owner in &owners {
             options.remove(&format!("{prefix}{owner}.{key}"));
         }
+        let value = scenario.secrets.hide_value(key, value);
         summaries.push(format!("{key} = {value} for {noun} {}", condense::list(owners.iter(), ", ")));
     }
     options.iter().map(|(name, value)| format!("{name} = {value}")).chain(summaries).collect()

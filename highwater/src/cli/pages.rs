@@ -51,10 +51,7 @@ pub fn write(
     let page = |line: &RunSummary| {
         let name = name(plan, line, &mut names);
         let case = &plan.cases[line.case];
-        let cell = case.matrix.iter().map(|(pointer, value)| {
-            format!("{pointer}={}", value.as_str().map_or_else(|| value.to_string(), str::to_owned))
-        });
-        let set: Vec<String> = overrides.iter().cloned().chain(cell).collect();
+        let set = [overrides, &case.cell].concat();
         let (scenario, set) = apply(scenario_file, case.variant.as_deref(), &set, mutants)?;
         let reproduce = plan.reproduce(line.seed, line.case);
         let options =

@@ -213,7 +213,8 @@ fn check_output_paths(args: &RunArgs, mark: &str) -> Result<(), String> {
 /// Returns the command that reproduces a run.
 fn reproduce(args: &RunArgs, scenario: &Scenario, seed: u64) -> String {
     let mut line = format!("highwater run {} --seed {seed}", shell_quote_path(&args.scenario));
-    line += &source::arguments(args.variant.as_deref(), &args.changes.overrides, &args.changes.mutants);
+    line +=
+        &source::arguments(scenario, args.variant.as_deref(), &args.changes.overrides, &args.changes.mutants);
     line += scenario.allow_flag();
     if args.check_determinism {
         line.push_str(" --check-determinism");

@@ -168,8 +168,7 @@ fn origin(args: &ShrinkArgs) -> Result<Origin, String> {
         apply(&file, args.variant.as_deref(), &args.changes.overrides, &args.changes.mutants)?;
     let document = file.document(args.variant.as_deref(), &overrides).map_err(|e| e.to_string())?;
     let variant = args.variant.as_ref().map_or(String::new(), |v| format!(" --variant {}", shell_quote(v)));
-    let sets: String =
-        overrides.iter().map(|s| format!(" --set {}", shell_quote(&scenario::secrets::hide(s)))).collect();
+    let sets = scenario.secrets.set_options(&overrides);
     let flag = scenario.allow_flag();
     Ok(Origin {
         name: file.name,

@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use annotate_snippets::{AnnotationKind, Level, Renderer, Snippet};
 
-use crate::secrets;
+use crate::secrets::Secrets;
 
 /// An error in a source text, with its span and optional help.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,10 +34,13 @@ impl Diagnostic {
     /// Hides the passwords in `source` that the message quotes.
     pub fn without_secrets(mut self, source: &str) -> Diagnostic {
         let is_marked = |secret: &Range<usize>| secret.start < self.span.end && self.span.start < secret.end;
-        for secret in secrets::ranges(source).into_iter().filter(is_marked) {
-            self.text = self.text.replace(&format!("\"{}\"", &source[secret]), wire::security::HIDDEN);
+        let secrets = Secrets::of(&[source]);
+        for secret in secrets.ranges(source).into_iter().filter(is_marked) {
+            for quoted in [format!("\"{}\"", &source[secret.clone()]), quote(&source[secret])] {
+                self.text = self.text.replace(&quoted, wire::security::HIDDEN);
+            }
         }
-        self.text = secrets::hide(&self.text).into_owned();
+        self.text = secrets.hide(&self.text).into_owned();
         self
     }
 
@@ -53,7 +56,7 @@ impl Diagnostic {
         let start = self.span.start.min(end);
         // One character for each byte keeps the spans valid.
         let mut shown = source.to_owned();
-        for secret in secrets::ranges(source) {
+        for secret in Secrets::of(&[source]).ranges(source) {
             shown.replace_range(secret.clone(), &"*".repeat(secret.len()));
         }
         let snippet = Snippet::source(shown.as_str())
@@ -65,6 +68,14 @@ impl Diagnostic {
         }
         let renderer = if color { Renderer::styled() } else { Renderer::plain() };
         renderer.render(&[group])
+    }
+}
+
+/// Quotes a string for a message, shortened if it is long.
+pub fn quote(text: &str) -> String {
+    match text.char_indices().nth(40) {
+        Some((end, _)) => format!("\"{}…\"", &text[..end]),
+        None => format!("\"{text}\""),
     }
 }
 

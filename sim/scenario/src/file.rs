@@ -10,7 +10,7 @@ use crate::diagnostic::Diagnostic;
 use crate::format::program::ProgramHost;
 use crate::format::settings::NodeConfigs;
 use crate::format::{self, build, settings, swarm};
-use crate::secrets;
+use crate::secrets::Secrets;
 use crate::syntax::nearest;
 use crate::syntax::tree::{self, Tree};
 use crate::text::{self, ReadError};
@@ -129,7 +129,15 @@ impl ScenarioFile {
     /// value that is not valid JSON is taken as a string.
     pub fn with_overrides(&self, variant: Option<&str>, overrides: &[String]) -> Result<Scenario, LoadError> {
         let root = self.overridden_tree(variant, overrides)?;
-        self.finish(&root, variant).map_err(|diagnostic| self.invalid_override(overrides, diagnostic))
+        let scenario =
+            self.finish(&root, variant).map_err(|diagnostic| self.invalid_override(overrides, diagnostic))?;
+        // An override may replace only the argument after `--token`, which is recognised in the whole command.
+        let changed = (!overrides.is_empty()).then(|| root.to_json().to_string());
+        Ok(Scenario { secrets: self.secrets(overrides.iter().chain(&changed)), ..scenario })
+    }
+
+    fn secrets<'a>(&'a self, more: impl IntoIterator<Item = &'a String>) -> Secrets {
+        Secrets::of(&more.into_iter().chain([&self.text]).map(String::as_str).collect::<Vec<_>>())
     }
 
     /// Like `with_overrides`, but returns a JSON document without `variants` and without the steps of other
@@ -169,15 +177,13 @@ impl ScenarioFile {
         if overrides.is_empty() || diagnostic.span.start > 0 {
             return self.invalid(diagnostic);
         }
+        let diagnostic = overrides.iter().fold(diagnostic, |diagnostic, change| {
+            Diagnostic { span: 0..change.len(), ..diagnostic }.without_secrets(change)
+        });
+        let secrets = self.secrets(overrides);
+        let options: Vec<String> = overrides.iter().map(|it| format!("--set {}", secrets.hide(it))).collect();
         let help = diagnostic.help.unwrap_or_else(|| OVERRIDE_HELP.to_owned());
-        LoadError::Unreadable {
-            path: format!(
-                "--set {}",
-                overrides.iter().map(|it| secrets::hide(it)).collect::<Vec<_>>().join(" --set ")
-            ),
-            why: diagnostic.text,
-            help,
-        }
+        LoadError::Unreadable { path: options.join(" "), why: diagnostic.text, help }
     }
 
     fn overridden_tree(&self, variant: Option<&str>, overrides: &[String]) -> Result<Tree, LoadError> {
@@ -198,7 +204,7 @@ impl ScenarioFile {
         let mut root = self.variant_tree(variant).map_err(|diagnostic| self.invalid(diagnostic))?;
         for change in overrides {
             let override_error = |why: String| LoadError::Unreadable {
-                path: format!("--set {}", secrets::hide(change)),
+                path: format!("--set {}", self.secrets(overrides).hide(change)),
                 why,
                 help: OVERRIDE_HELP.to_owned(),
             };

@@ -10,9 +10,10 @@
 // Each module imports only those of earlier groups.
 mod checker_names;
 mod event_names;
-pub mod secrets;
 pub mod text;
 pub mod units;
+
+pub mod secrets;
 
 pub mod diagnostic;
 pub mod mutants;

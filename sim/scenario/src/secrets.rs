@@ -1,37 +1,179 @@
-//! Hides passwords in what a run shows: scenario files, `--set` overrides, command lines and settings.
+//! Hides secrets in what a run shows: scenario files, `--set` overrides, command lines, settings, and the output of
+//! programs.
 //!
-//! This adds the `users` of a scenario to the names that [`wire::security::redact`] knows. It works on text, because a
-//! file with a syntax error is quoted too.
+//! A secret is recognised in two ways:
+//!
+//! - by its place, with [`hide`]: the names that [`wire::security::redact`] knows, a scenario's `users`, credentials in
+//!   URLs, a program's secret options, and the value of every variable in its `env`;
+//! - by its value, with [`Secrets`], since a program can be given a password under any name, and can print it.
+//!
+//! Both work on text, because a file with a syntax error is quoted too.
 
 use std::borrow::Cow;
+use std::fmt;
 use std::ops::Range;
+use std::sync::{Arc, LazyLock};
 
+use regex::Regex;
+use reports::RunReport;
 use wire::security::{HIDDEN, secret_ranges};
 
-/// Replaces each password with `[hidden]`. Valid JSON stays valid.
+use crate::text::shell_quote;
+
+/// The ending of an option or a variable whose value is a password.
+const SECRET_NAME: &str =
+    "(?i-u:pass(?:word|wd|phrase)?|[_.-]pwd|secret|token|credentials|(?:api|access|secret|private)[_.-]?key)";
+
+/// A password from this length on is found inside of other words too.
+const DISTINCTIVE_LEN: usize = 8;
+/// A shorter password is hidden only by its place: `1` or `test` in other text is most likely something else.
+const MIN_SEARCHED_LEN: usize = 5;
+
+static SECRET_VARIABLE: LazyLock<Regex> = LazyLock::new(|| compile(&format!("{SECRET_NAME}$")));
+
+static URL_CREDENTIALS: LazyLock<Regex> =
+    LazyLock::new(|| compile(r#"://(?:[^/@:"'\\\x00-\x20]*:)?([^/"\\\x00-\x20]+)@"#));
+
+/// Matches in a program's arguments, which have JSON's escapes and are separated by NUL. The group that takes part in a
+/// match is the password.
+static SECRET_OPTION: LazyLock<Regex> = LazyLock::new(|| {
+    let option = format!("-[A-Za-z0-9_.-]*{SECRET_NAME}");
+    let word = r#"(?:'([^'\x00]*)'|\\"([^\x00]*?)\\"|((?:[^\x00 &;'\]\\]|\\[^"])+))"#;
+    let forms = [
+        format!(r"\x00{option}=([^\x00]+)"),
+        // What begins with two dashes is the next option.
+        format!(r"\x00{option}\x00+(-?[^\x00-][^\x00]*)"),
+        format!(r"\x00(?:--user|-u)(?:=|\x00+)[^\x00:]*:([^\x00]+)"),
+        // Inside of an argument: a script for a shell, a URL's query, a header.
+        format!("(?:{SECRET_NAME}=| {option} +| (?:--user|-u)[ =][^\\x00 :]*:|Bearer ){word}"),
+    ];
+    compile(&forms.join("|"))
+});
+
+fn compile(pattern: &str) -> Regex {
+    Regex::new(pattern).expect("the pattern is valid")
+}
+
+/// Replaces each secret that its place gives away with `[hidden]`. Valid JSON stays valid.
 pub fn hide(text: &str) -> Cow<'_, str> {
-    let mut hidden = Cow::Borrowed(text);
-    for range in ranges(text).into_iter().rev() {
-        let is_bare_json = text[..range.start].trim_end().ends_with("\":");
-        hidden.to_mut().replace_range(range, if is_bare_json { "\"[hidden]\"" } else { HIDDEN });
+    Secrets::default().hide(text)
+}
+
+/// Returns the first word of a command for an error. It has the arguments too if they were not split by mistake.
+pub fn hide_in_executable(word: &str) -> String {
+    Secrets::default().hide_arguments(&[word.to_owned()]).concat()
+}
+
+/// The passwords of a scenario with programs. The default knows none.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct Secrets(Arc<[String]>);
+
+impl fmt::Debug for Secrets {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(HIDDEN)
     }
-    hidden
 }
 
-/// Returns a setting's value without passwords.
-pub fn hide_value(name: &str, value: &str) -> String {
-    let line = format!("{name}={value}");
-    hide(&line).get(name.len() + 1..).unwrap_or(HIDDEN).to_owned()
-}
+impl Secrets {
+    /// Collects the passwords in the texts of a scenario: its file, and its overrides.
+    pub fn of(texts: &[&str]) -> Secrets {
+        // Only a program can move a password to a place that does not give it away.
+        if !texts.iter().any(|text| has_programs(text)) {
+            return Secrets::default();
+        }
+        let (mut known, mut names) = (Vec::new(), Vec::new());
+        for text in texts {
+            for written in passwords(text).into_iter().map(|range| &text[range]) {
+                let decoded: String = serde_json::from_str(&format!("\"{written}\"")).unwrap_or_default();
+                // Output arrives line by line, also that of a key in PEM format.
+                known.extend(decoded.lines().chain([written]).map(str::to_owned));
+            }
+            let named = ["name", "topic", "group", "user"].into_iter().flat_map(|key| values_of(text, key));
+            names.extend(named.map(|range| &text[range]));
+        }
+        known.sort();
+        known.dedup();
+        known.retain(|password| {
+            // To hide the user alice wherever she appears would only tell that her password is her name.
+            let key = format!("\"{password}\":");
+            let is_name = names.contains(&password.as_str()) || texts.iter().any(|text| text.contains(&key));
+            let is_ordinary = password == "false" || password.len() < DISTINCTIVE_LEN && is_number(password);
+            password.len() >= MIN_SEARCHED_LEN && !is_name && !is_ordinary
+        });
+        Secrets(known.into())
+    }
 
-/// Returns the byte ranges of the passwords in a text, in ascending order and without overlaps.
-pub fn ranges(text: &str) -> Vec<Range<usize>> {
-    let mut found = secret_ranges(text);
-    if text.contains("security") {
-        for (at, word) in text.match_indices("users").filter(|(at, _)| text[..*at].ends_with(['"', '/'])) {
-            user_passwords(text, at + word.len(), &mut found);
+    /// Like [`hide`], and also replaces the known passwords.
+    pub fn hide<'a>(&self, text: &'a str) -> Cow<'a, str> {
+        replace(text, self.ranges(text))
+    }
+
+    /// Replaces only the known passwords, so it leaves the text of a scenario without programs as it is.
+    pub fn hide_known<'a>(&self, text: &'a str) -> Cow<'a, str> {
+        replace(text, merged(self.occurrences(text)))
+    }
+
+    /// Returns a setting's value without passwords.
+    pub fn hide_value(&self, name: &str, value: &str) -> String {
+        let line = format!("{name}={value}");
+        self.hide(&line).strip_prefix(&line[..=name.len()]).unwrap_or(HIDDEN).to_owned()
+    }
+
+    /// Replaces the known passwords in the sentences that quote steps, or a program's output or records.
+    pub fn hide_in_report(&self, report: &mut RunReport) {
+        let steps = report.steps.iter_mut().flat_map(|step| [&mut step.text, &mut step.detail]);
+        let violations = report.violations.iter_mut().map(|violation| &mut violation.explanation);
+        for text in steps.chain(violations).chain(&mut report.reason).chain(&mut report.warnings) {
+            *text = self.hide_known(text).into_owned();
         }
     }
+
+    /// Returns a program's command without passwords.
+    pub fn hide_arguments(&self, command: &[String]) -> Vec<String> {
+        // As part of a scenario, so that a report hides the same as the scenario in a film does.
+        let written = serde_json::json!({ "program": { "command": command } }).to_string();
+        let hidden: serde_json::Value = serde_json::from_str(&self.hide(&written)).unwrap_or_default();
+        let word = |at: usize| hidden["program"]["command"][at].as_str().unwrap_or(HIDDEN).to_owned();
+        (0..command.len()).map(word).collect()
+    }
+
+    /// Returns the `--set` options of a command that repeats a run, each with a leading space.
+    pub fn set_options(&self, overrides: &[String]) -> String {
+        overrides.iter().map(|change| format!(" --set {}", shell_quote(&self.hide(change)))).collect()
+    }
+
+    /// Returns the byte ranges that [`Secrets::hide`] replaces, in ascending order and without overlaps.
+    pub fn ranges(&self, text: &str) -> Vec<Range<usize>> {
+        merged([passwords(text), variables(text), self.occurrences(text)].concat())
+    }
+
+    fn occurrences(&self, text: &str) -> Vec<Range<usize>> {
+        let mut found = Vec::new();
+        for password in self.0.iter() {
+            let is_distinctive = password.len() >= DISTINCTIVE_LEN && !is_number(password);
+            let all = text.match_indices(password.as_str()).map(|(at, _)| at..at + password.len());
+            found.extend(all.filter(|range| {
+                is_distinctive
+                    || !continues_word(text[..range.start].chars().rev())
+                        && !continues_word(text[range.end..].chars())
+            }));
+        }
+        found
+    }
+}
+
+fn is_number(text: &str) -> bool {
+    text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// True if these characters make the word beside them part of a longer one, as in `kafka-topics` or `kafka.Kafka`.
+fn continues_word(mut beside: impl Iterator<Item = char>) -> bool {
+    let first = beside.next();
+    let letter = if matches!(first, Some('-' | '_' | '.')) { beside.next() } else { first };
+    letter.is_some_and(char::is_alphanumeric)
+}
+
+fn merged(mut found: Vec<Range<usize>>) -> Vec<Range<usize>> {
     found.sort_by_key(|range| range.start);
     found.dedup_by(|next, last| {
         let overlaps = next.start <= last.end;
@@ -41,21 +183,84 @@ pub fn ranges(text: &str) -> Vec<Range<usize>> {
     found
 }
 
-/// Finds the passwords after the word `users`, which ends at `at`, in a key or in a JSON pointer.
-fn user_passwords(text: &str, at: usize, found: &mut Vec<Range<usize>>) {
+fn replace(text: &str, ranges: Vec<Range<usize>>) -> Cow<'_, str> {
+    let mut hidden = Cow::Borrowed(text);
+    for range in ranges.into_iter().rev() {
+        let before = text[..range.start].trim_end();
+        let is_in_list =
+            (before.ends_with("\",") || before.ends_with("\": [")) && is_number(&text[range.clone()]);
+        let is_bare_json = before.ends_with("\":") || is_in_list;
+        hidden.to_mut().replace_range(range, if is_bare_json { "\"[hidden]\"" } else { HIDDEN });
+    }
+    hidden
+}
+
+fn has_programs(text: &str) -> bool {
+    ["\"program\"", "\"function\"", "/program", "/function"].iter().any(|key| text.contains(key))
+}
+
+/// Finds the values of all variables of programs.
+fn variables(text: &str) -> Vec<Range<usize>> {
+    if has_programs(text) { values_of(text, "env") } else { Vec::new() }
+}
+
+/// Finds the passwords by their places. The ranges may overlap.
+fn passwords(text: &str) -> Vec<Range<usize>> {
+    let mut found = secret_ranges(text);
+    if text.contains("security") {
+        found.extend(values_of(text, "users"));
+    }
+    if text.contains("://") && text.contains('@') {
+        found.extend(captured(&URL_CREDENTIALS, text));
+    }
+    if has_programs(text) {
+        let variables = variables(text);
+        let name_before = |value: &Range<usize>| text[..value.start].trim_end_matches(['"', ':', '=', ' ']);
+        found.extend(variables.iter().filter(|value| SECRET_VARIABLE.is_match(name_before(value))).cloned());
+        // A variable such as JAVA_OPTS has options too. All else becomes NUL, which keeps the positions.
+        let mut arguments = "\0".repeat(text.len());
+        for argument in merged([values_of(text, "command"), variables].concat()) {
+            arguments.replace_range(argument.clone(), &text[argument]);
+        }
+        found.extend(captured(&SECRET_OPTION, &arguments));
+    }
+    found
+}
+
+/// Returns the range of the first group that takes part in each match.
+fn captured(pattern: &Regex, text: &str) -> Vec<Range<usize>> {
+    pattern
+        .captures_iter(text)
+        .filter_map(|groups| Some(groups.iter().skip(1).flatten().next()?.range()))
+        .collect()
+}
+
+/// Finds the strings and numbers below a key, which may be in an object or in a JSON pointer.
+fn values_of(text: &str, key: &str) -> Vec<Range<usize>> {
+    let mut found = Vec::new();
+    for (at, _) in text.match_indices(key).filter(|(at, _)| text[..*at].ends_with(['"', '/'])) {
+        values_after(text, at + key.len(), &mut found);
+    }
+    found
+}
+
+/// Finds the values of the key that ends at `at`.
+fn values_after(text: &str, at: usize, found: &mut Vec<Range<usize>>) {
     let rest = &text[at..];
     let name_len = if rest.starts_with('/') { rest.find(['=', '"', '\n']).unwrap_or(rest.len()) } else { 0 };
     let after = &rest[name_len..];
     let start = match (after.strip_prefix('='), after.strip_prefix('"')) {
-        (Some(value), _) if !value.starts_with(['{', '"']) => {
+        // Inside of a string, this is a path and not the pointer of an override.
+        (Some(_), _) if text[..at].contains('"') => return,
+        (Some(value), _) if !value.starts_with(['{', '"']) && !value.starts_with("[\"") => {
             let start = text.len() - value.len();
-            return found.push(start..start + value.find('\n').unwrap_or(value.len()));
+            return found.push(start..text.len());
         }
         (Some(value), _) => value,
         (_, Some(after)) if after.trim_start().starts_with(':') => &after.trim_start()[1..],
         _ => return,
     };
-    // Everything in the value is secret, except the keys of objects. A client named `users` has objects in an object.
+    // Everything counts, except the keys of objects. A client that is named like the key has objects in an object.
     let (mut at, mut open) = (text.len() - start.len(), Vec::new());
     while let Some(c) = text[at..].chars().next() {
         let rest = &text[at..];
@@ -130,12 +335,75 @@ mod tests {
         }
     }
 
+    #[test]
+    fn variables_and_secret_arguments_of_programs_are_hidden() {
+        let program = |rest: &str| format!(r#"{{"program": {{{rest}}}}}"#);
+        for (text, expected) in [
+            (
+                r#""env": {"MODE": "fast", "N": 5}, "dir": "d""#,
+                r#""env": {"MODE": "*", "N": "*"}, "dir": "d""#,
+            ),
+            (
+                r#""command": ["a", "--token", "x y", "--api-key=z", "b"]"#,
+                r#""command": ["a", "--token", "*", "--api-key=*", "b"]"#,
+            ),
+            (
+                r#""command": ["a", "--pass", 1, "--user", "b:c"]"#,
+                r#""command": ["a", "--pass", "*", "--user", "b:*"]"#,
+            ),
+            (
+                r#""command": ["a", "--no-token", "--user", "b"]"#,
+                r#""command": ["a", "--no-token", "--user", "b"]"#,
+            ),
+            (
+                r#""command": ["a", "pg://b:c@d/e?token=f&g=h"]"#,
+                r#""command": ["a", "pg://b:*@d/e?token=*&g=h"]"#,
+            ),
+            (
+                r#""command": ["sh", "-c", "A_SECRET='x y' a --token \"z\" -u b:c d"]"#,
+                r#""command": ["sh", "-c", "A_SECRET='*' a --token \"*\" -u b:* d"]"#,
+            ),
+            (r#""command": ["/opt/env/a --b=c", "d"]"#, r#""command": ["/opt/env/a --b=c", "d"]"#),
+        ] {
+            assert_eq!(hide(&program(text)), program(expected).replace('*', HIDDEN));
+        }
+        assert_eq!(hide("/clients/a/program/env/MODE=x y"), "/clients/a/program/env/MODE=[hidden]");
+        assert_eq!(
+            hide(r#"/clients/a/program/command=["a","--token","x"]"#),
+            r#"/clients/a/program/command=["a","--token","[hidden]"]"#
+        );
+    }
+
+    #[test]
+    fn known_passwords_are_hidden_anywhere_unless_they_could_be_other_text() {
+        let scenario = serde_json::json!({
+            "security": { "users": { "alice": "alice", "b": 1, "c": "kafka", "d": "long \"one\"", "e": 60000 } },
+            "program": { "env": { "MODE": "fastest", "API_TOKEN": "t0ken-4711", "DB": "pg://app:tiger@db", "USE_TOKEN": false } },
+        });
+        let secrets = Secrets::of(&[&scenario.to_string(), "/clients/a/program/env/A_PWD=other"]);
+        for (text, expected) in [
+            ("alice has 1 of 60000, fastest, false", "alice has 1 of 60000, fastest, false"),
+            ("kafka-topics, org.apache.kafka, tigers", "kafka-topics, org.apache.kafka, tigers"),
+            ("use kafka. Or (tiger), or other", "use *. Or (*), or *"),
+            (r#"-pt0ken-4711 long "one" "long \"one\"""#, r#"-p* * "*""#),
+        ] {
+            assert_eq!(secrets.hide_known(text), expected.replace('*', HIDDEN));
+        }
+    }
+
     proptest! {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn any_text_can_be_scanned(text in "security(\"users\"|/users|password|[=:,{}\\[\\]\"'\\\\/ \né1])*") {
+        fn any_text_can_be_scanned(text in "security(\"users\"|/users|password|\"program\"|\"env\"|\"command\"|--token|://|@|[=:,{}\\[\\]\"'\\\\/ \né1])*") {
             prop_assert!(hide(&text).starts_with("security"));
+            Secrets::of(&[&text]).hide(&text);
+        }
+
+        #[test]
+        fn an_argument_is_hidden_whatever_it_contains(padding in "[\\PC\\\\\"'\n]{0,6}") {
+            let command = ["a", "--token", &format!("hunter{padding}"), "b"].map(str::to_owned);
+            prop_assert_eq!(Secrets::default().hide_arguments(&command), ["a", "--token", HIDDEN, "b"]);
         }
 
         #[test]

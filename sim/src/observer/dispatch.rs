@@ -1,5 +1,7 @@
 //! Takes events from the world, and passes them to the subscribers and to the state of the cluster.
 
+use std::borrow::Cow;
+
 use broker_core::event::Event;
 use checkers::suite::Nodes;
 use reports::{CHECKER, Tone};
@@ -93,6 +95,19 @@ impl Observer {
         self.event_buffer = events;
     }
 
+    /// Returns a printed line without its passwords, if it has any. Subscribers shorten and escape what they quote,
+    /// after which a password could not be recognised.
+    fn hide_in_output(&self, event: &SimEvent) -> Option<SimEvent> {
+        let changed = |text: Cow<'_, str>| if let Cow::Owned(text) = text { Some(text) } else { None };
+        let kind = match &event.kind {
+            // This stream has the results of a program, which only the known passwords may change.
+            SimEventKind::Stdout(text) => SimEventKind::Stdout(changed(self.secrets.hide_known(text))?),
+            SimEventKind::Stderr(text) => SimEventKind::Stderr(changed(self.secrets.hide(text))?),
+            _ => return None,
+        };
+        Some(SimEvent { kind, ..*event })
+    }
+
     #[inline(never)]
     pub(super) fn dispatch(&mut self, world: Option<&World>, sim_event: &SimEvent) {
         let at = sim_event.at;
@@ -119,7 +134,10 @@ impl Observer {
 
         let first_entry = self.timeline.entries.len();
         let cluster = &self.cluster;
-        let observed = Observed { sim_event, proc, process: &process, world, cluster, of_deleted_topic };
+        let hidden = self.hide_in_output(sim_event);
+        let (original, sim_event) = (&sim_event.kind, hidden.as_ref().unwrap_or(sim_event));
+        let observed =
+            Observed { sim_event, original, proc, process: &process, world, cluster, of_deleted_topic };
         for_each_subscriber!(self, |subscriber| subscriber.on_event(&observed));
         if let SimEventKind::Intercept(hit) = &sim_event.kind
             && let Some(text) = self.intercepts.count(hit)

@@ -41,6 +41,7 @@ use history::ClusterState;
 use history::film::{Film, Recorder};
 use history::outage::Outages;
 use reports::{EntryKind, Tone};
+use scenario::secrets::Secrets;
 use scenario::{ClusterId, Scenario};
 use wire::sorted::SortedSet;
 use world::{ProcId, SimEvent, SimTime, World};
@@ -135,6 +136,7 @@ pub struct Observer {
     pub cluster: ClusterState,
     /// The events being dispatched; kept to reuse the allocation.
     event_buffer: Vec<SimEvent>,
+    secrets: Secrets,
 
     // Subscribers.
     /// The checkers, with the guarantees and the findings.
@@ -179,6 +181,7 @@ impl Observer {
             origin: SimTime::ZERO,
             cluster: ClusterState::default(),
             event_buffer: Vec::new(),
+            secrets: scenario.secrets.clone(),
             checkers: Box::new(Checkers::new(scenario)),
             clients: Clients::new(scenario),
             outages: Outages::default(),
@@ -308,6 +311,7 @@ impl Observer {
         tone: Tone,
     ) {
         let first = self.timeline.entries.len();
+        let text = self.secrets.hide_known(&text).into_owned();
         self.timeline.push_of_kind(kind, at, source, text, tone);
         self.film_entries(at, first);
     }

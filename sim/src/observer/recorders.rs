@@ -110,7 +110,7 @@ impl Subscriber for Coverage {
 
 impl Subscriber for Consoles {
     fn on_event(&mut self, event: &Observed<'_>) {
-        match &event.sim_event.kind {
+        match event.original {
             SimEventKind::Stdout(text) => self.entry(event.proc).or_default().stdout.push_str(text),
             SimEventKind::Stderr(text) => self.entry(event.proc).or_default().stderr.push_str(text),
             _ => {}

@@ -4,7 +4,7 @@ use broker_core::event::{PartitionState, TopicPartition};
 use checkers::suite::Nodes;
 use client::ClientEvent;
 use history::ClusterState;
-use world::{ProcId, SimEvent, SimTime, World};
+use world::{ProcId, SimEvent, SimEventKind, SimTime, World};
 
 use super::{ClientRole, ProcessInfo};
 use crate::observer::damage::PartitionKey;
@@ -35,7 +35,10 @@ pub(super) trait Subscriber {
 
 /// An event with its context.
 pub(super) struct Observed<'a> {
+    /// What a process has printed has no passwords here.
     pub sim_event: &'a SimEvent,
+    /// The event with its passwords, for expectations.
+    pub original: &'a SimEventKind,
     pub proc: ProcId,
     pub process: &'a ProcessInfo,
     /// `None` if the event comes from real nodes, whose state cannot be inspected.

@@ -172,7 +172,11 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
     if let Some(WorldError::Program { name, error }) = world.failure()
         && error.prevents_start()
     {
-        return Err(RunError::Program { name: name.clone(), error: error.clone() });
+        let mut error = error.clone();
+        if let ProgramError::Supervisor(supervisor::protocol::Error::Exec { command, .. }) = &mut error {
+            *command = scenario::secrets::hide_in_executable(command);
+        }
+        return Err(RunError::Program { name: name.clone(), error });
     }
     if let Some(dir) = &options.keep_disks {
         keep_disks(&world, &scenario, dir)

@@ -335,9 +335,9 @@ impl ScenarioRunner {
     /// Adds the line of the current step to the timeline.
     pub(super) fn log_step(&mut self, now: SimTime, step: &Step, text: String) {
         let text = if matches!(step.verb, Verb::Command(_) | Verb::Type(_)) {
-            scenario::secrets::hide(&text).into_owned()
+            self.scenario.secrets.hide(&text).into_owned()
         } else {
-            text
+            self.scenario.secrets.hide_known(&text).into_owned()
         };
         if let Some(reel) = self.observer.recorder.builder() {
             reel.step(step.verb.kind());

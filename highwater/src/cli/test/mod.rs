@@ -40,7 +40,8 @@ pub fn test(args: &TestArgs) -> u8 {
         None => test.run(),
     });
     result.unwrap_or_else(|error| {
-        args.ci.report_error(Path::new(&args.command[0]), &error, args.json_on_stdout())
+        let executable = scenario::secrets::hide_in_executable(&args.command[0]);
+        args.ci.report_error(Path::new(&executable), &error, args.json_on_stdout())
     })
 }
 
@@ -72,7 +73,13 @@ impl<'a> Test<'a> {
             .load(&setup.file_name(seeds.0), &setup.document(&setup.faults(seeds.0)))
             .map_err(|error| format!("error: {error}"))?;
         let arguments = format!("{}{}", scenario.allow_flag(), if args.live { " --live" } else { "" });
-        let case = Case { scenario: Arc::new(scenario), variant: None, matrix: Map::new(), arguments };
+        let case = Case {
+            scenario: Arc::new(scenario),
+            variant: None,
+            matrix: Map::new(),
+            cell: Vec::new(),
+            arguments,
+        };
         let fingerprint = file.fingerprint(&[]);
         let plan =
             Plan { scenario: setup.name.clone(), seeds, cases: vec![case], shard: (1, 1), fingerprint };

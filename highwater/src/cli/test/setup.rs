@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
 use scenario::ValueFileError;
+use scenario::secrets::Secrets;
 use serde_json::{Map, Value, json};
 use world::rng::derive;
 
@@ -78,7 +79,7 @@ impl Setup {
             return Err(SetupError::NoMessage(value.chars().take(200).collect()));
         }
         let mut setup = Setup {
-            name: client_name(&args.command),
+            name: client_name(&Secrets::default().hide_arguments(&args.command)),
             from: args.from.clone(),
             to: args.to.clone().filter(|to| to != STDOUT),
             ordered: args.ordered,

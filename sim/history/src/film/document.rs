@@ -31,9 +31,9 @@ pub struct FilmMetadata<'a> {
 impl Film {
     /// Writes the film as one JSON object on one line. `story::film_to_json` writes the whole document.
     pub fn to_json_without_story(&self, metadata: &FilmMetadata<'_>) -> String {
-        let text = scenario::secrets::hide(metadata.text);
-        let set: Vec<String> =
-            metadata.set.iter().map(|change| scenario::secrets::hide(change).into_owned()).collect();
+        let secrets = &metadata.scenario.secrets;
+        let text = secrets.hide(metadata.text);
+        let set: Vec<String> = metadata.set.iter().map(|change| secrets.hide(change).into_owned()).collect();
         let mut out =
             serde_json::to_string(&self.header(&FilmMetadata { text: &text, set: &set, ..*metadata }))
                 .expect("all keys of the head are strings or integers");

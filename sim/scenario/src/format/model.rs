@@ -42,6 +42,8 @@ pub struct Scenario {
     pub swarm: Option<Arc<Swarm>>,
     /// JSON pointer and value of everything that the seed drew.
     pub drawn: Vec<(String, String)>,
+    /// The passwords that its programs may be given or print. They include those of other variants.
+    pub secrets: crate::secrets::Secrets,
     /// The permission to run programs. Without it, a scenario that has any is refused.
     pub program_host: Option<Arc<ProgramHost>>,
     /// The code of the clients of the kind `function`, by name. Only the library API supplies any.

@@ -1,8 +1,10 @@
 //! The client kinds `program` and `function`: a user's own code, and the guarantee that it must give.
 
+use wire::security::HIDDEN;
 use wire::sorted::SortedMap;
 pub use world::program::ProgramHost;
 
+use crate::secrets::Secrets;
 use crate::text::shell_quote;
 use crate::{Client, ClientKind, Scenario};
 
@@ -81,12 +83,12 @@ impl Program {
         self.command.is_empty()
     }
 
-    /// Returns the command with its directory and variables, as a shell would take it.
-    pub fn command_line(&self) -> String {
+    /// Returns the command with its directory and the names of its variables, in a shell's syntax and without secrets.
+    pub fn command_line(&self, secrets: &Secrets) -> String {
         let dir = self.dir.iter().map(|dir| format!("cd {} &&", shell_quote(dir)));
-        let env =
-            self.env.iter().map(|(name, value)| format!("{}={}", shell_quote(name), shell_quote(value)));
-        let words = self.command.iter().map(|word| shell_quote(word).into_owned());
+        let env = self.env.keys().map(|name| format!("{}={HIDDEN}", shell_quote(name)));
+        let words =
+            secrets.hide_arguments(&self.command).into_iter().map(|word| shell_quote(&word).into_owned());
         dir.chain(env).chain(words).collect::<Vec<_>>().join(" ")
     }
 }
@@ -133,7 +135,7 @@ impl Scenario {
             return Err(ProgramsNotAllowed::MissingFunction(client.name.clone()));
         }
         let line = |(client, program): (&Client, &Program)| {
-            let line = format!("    {}: {}", client.name, program.command_line());
+            let line = format!("    {}: {}", client.name, program.command_line(&self.secrets));
             reports::plain::sanitize_line(&line).into_owned()
         };
         let commands: Vec<String> = self.executables().map(line).collect();

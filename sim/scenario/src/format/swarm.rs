@@ -122,6 +122,7 @@ impl Scenario {
         Ok(Scenario {
             about: swarm.about.clone().or(scenario.about),
             drawn,
+            secrets: self.secrets.clone(),
             program_host,
             functions,
             ..scenario

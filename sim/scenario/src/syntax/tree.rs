@@ -113,10 +113,7 @@ impl Tree {
             Kind::Null => "null".to_owned(),
             Kind::Bool(b) => format!("{b}"),
             Kind::Number(n) => format!("the number {n}"),
-            Kind::Text(t) if t.chars().count() > 40 => {
-                format!("the string \"{}…\"", t.chars().take(40).collect::<String>())
-            }
-            Kind::Text(t) => format!("the string \"{t}\""),
+            Kind::Text(t) => format!("the string {}", crate::diagnostic::quote(t)),
             Kind::List(_) => "a list".to_owned(),
             Kind::Map(_) => "an object".to_owned(),
         }

@@ -31,8 +31,10 @@ pub struct Plan {
 pub struct Case {
     pub scenario: Arc<Scenario>,
     pub variant: Option<String>,
-    /// The values that the matrix sets, by JSON pointer.
+    /// The values that the matrix sets, by JSON pointer. A secret one is replaced by its position, as in `[hidden] 2`.
     pub matrix: Map<String, Value>,
+    /// The same as overrides, with their secrets.
+    pub cell: Vec<String>,
     /// The options of `highwater run` that select this case.
     pub arguments: String,
 }
@@ -133,17 +135,33 @@ pub fn cases<E>(
             let scenario = apply(variant.as_deref(), &all)?;
             let mut arguments =
                 variant.as_ref().map_or(String::new(), |v| format!(" --variant {}", shell_quote(v)));
-            for set in &all {
-                arguments.push_str(&format!(" --set {}", shell_quote(&scenario::secrets::hide(set))));
-            }
+            arguments.push_str(&scenario.secrets.set_options(&all));
             arguments.push_str(extra_arguments);
             arguments.push_str(scenario.allow_flag());
-            let value = |text: &str| serde_json::from_str(text).unwrap_or_else(|_| Value::from(text));
-            let matrix = cell.iter().map(|(pointer, text)| (pointer.clone(), value(text))).collect();
-            cases.push(Case { scenario: Arc::new(scenario), variant: variant.clone(), matrix, arguments });
+            let shown = |((pointer, text), (_, axis)): (&(String, String), &(String, Vec<String>))| {
+                (pointer.clone(), shown_value(&scenario, pointer, text, axis))
+            };
+            let matrix = cell.iter().zip(axes).map(shown).collect();
+            cases.push(Case {
+                scenario: Arc::new(scenario),
+                variant: variant.clone(),
+                matrix,
+                cell: set,
+                arguments,
+            });
         }
     }
     Ok(cases)
+}
+
+/// Returns one of the values of an axis for reports, in which it must differ from the others.
+fn shown_value(scenario: &Scenario, pointer: &str, text: &str, axis: &[String]) -> Value {
+    let hidden = scenario.secrets.hide_value(pointer, text);
+    if hidden == text {
+        return serde_json::from_str(text).unwrap_or_else(|_| Value::from(text));
+    }
+    let position = axis.iter().take_while(|other| *other != text).count() + 1;
+    format!("{hidden} {position}").into()
 }
 
 impl Plan {

@@ -40,7 +40,7 @@ impl ScenarioRunner {
             groups.extend(group_reports(&runner.scenario, &view));
             partitions.extend(runner.partition_reports(&view));
         });
-        RunReport {
+        let mut report = RunReport {
             scenario: scenario.name.clone(),
             variant: scenario.variant.clone(),
             title: scenario.title.clone(),
@@ -79,7 +79,9 @@ impl ScenarioRunner {
                 .collect(),
             reproduce: reproduce.to_owned(),
             schedule: self.schedule.iter().map(Scheduled::report).collect(),
-        }
+        };
+        scenario.secrets.hide_in_report(&mut report);
+        report
     }
 
     /// Returns the verdict of a run that reached its end, with the reason unless it passed.
@@ -265,11 +267,11 @@ pub fn effective_options(scenario: &Scenario) -> BTreeMap<String, String> {
             options.insert(format!("{}.{key}", client.name), value.clone());
         }
     }
-    for (client, program) in scenario.programs().filter(|(_, program)| !program.is_function()) {
-        options.insert(format!("{}.command", client.name), program.command_line());
-    }
     for (name, value) in &mut options {
-        *value = scenario::secrets::hide_value(name, value);
+        *value = scenario.secrets.hide_value(name, value);
+    }
+    for (client, program) in scenario.programs().filter(|(_, program)| !program.is_function()) {
+        options.insert(format!("{}.command", client.name), program.command_line(&scenario.secrets));
     }
     options
 }

@@ -7,7 +7,6 @@ use client::Process;
 use client::command::{CommandProcess, CommandSpec};
 use rand_core::SeedableRng;
 use reports::{CommandOutput, StepReport, Tone};
-use scenario::secrets;
 use scenario::{Command, Duration, LAB, LOG_DIR, NodeDef, Pattern, Step, Target, TypedInput, node_config};
 use wire::sorted::SortedMap;
 use world::{ClientFactory, ProcId, ProcSpec};
@@ -88,8 +87,9 @@ impl ScenarioRunner {
         let exit = env.probe().exit_code(proc).unwrap_or(TERMINATED);
         let output = CommandOutput { stdout: console.stdout, stderr: console.stderr, exit: Some(exit) };
         let result = check_output(command, &output, ended);
+        let secrets = &self.scenario.secrets;
         let (stdout, stderr) =
-            (secrets::hide(&output.stdout).into_owned(), secrets::hide(&output.stderr).into_owned());
+            (secrets.hide(&output.stdout).into_owned(), secrets.hide(&output.stderr).into_owned());
         let output = CommandOutput { stdout, stderr, ..output };
         for line in output.stdout.lines().chain(output.stderr.lines()) {
             self.observer.add_entry(env.now(), "", line.to_owned(), Tone::Output);

@@ -68,6 +68,7 @@ pub(crate) fn scenario(
         warnings: names.warnings,
         swarm: None,
         drawn: Vec::new(),
+        secrets: Default::default(),
         program_host: None,
         functions: Default::default(),
     })

@@ -52,7 +52,14 @@ fn environment(tree: &Tree) -> Result<SortedMap<String, String>, Diagnostic> {
         if name == DIR_VARIABLE || name == INSTANCE_VARIABLE {
             return refuse("Highwater sets this variable for each process; choose another name");
         }
-        variables.insert(entry.key.clone(), os_string(&entry.value)?);
+        let value = os_string(&entry.value)?;
+        // The command that a report gives would otherwise run with other values, without saying so.
+        if value == wire::security::HIDDEN {
+            let text =
+                format!("the value of {name} was hidden in the report or film that this is copied from");
+            return Err(Diagnostic::new(entry.value.span.clone(), text).help("fill it in again"));
+        }
+        variables.insert(entry.key.clone(), value);
     }
     Ok(variables)
 }
