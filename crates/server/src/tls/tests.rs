@@ -3,12 +3,11 @@
 use bytes::{Bytes, BytesMut};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
-use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, date_time_ymd};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 
 use super::certificate::Certificate;
-use super::generate::named;
+use super::generate::{Identity, NEVER, authority_extensions, host_names};
 use super::*;
 
 /// From OpenSSL 3.0, which issues a certificate of version 1 unless it is given extensions. The keys protect nothing.
@@ -17,19 +16,25 @@ const OPENSSL_VERSION_1: &str = include_str!("../../tests/data/version-1.pem");
 /// The same subject and issuer, signed by another key.
 const OPENSSL_FORGED: &str = include_str!("../../tests/data/forged.pem");
 
-struct Authority(CertifiedIssuer<'static, KeyPair>);
+struct Authority {
+    identity: Identity,
+    pem: String,
+}
 
 impl Authority {
     fn new() -> Authority {
-        let mut params = named("authority", &[]).unwrap();
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        Authority(CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap())
+        let identity = Identity::new("CN=authority").unwrap();
+        Authority { pem: identity.certify(&identity, &authority_extensions(), NEVER).unwrap(), identity }
     }
 
-    fn issue(&self, name: &str, hosts: &[&str], change: impl FnOnce(&mut CertificateParams)) -> String {
-        let (mut params, key) = (named(name, hosts).unwrap(), KeyPair::generate().unwrap());
-        change(&mut params);
-        key.serialize_pem() + &params.signed_by(&key, &self.0).unwrap().pem()
+    fn issue(&self, name: &str, hosts: &[&str]) -> String {
+        let names = Vec::from_iter((!hosts.is_empty()).then(|| host_names(hosts)));
+        self.issue_with(&format!("CN={name}"), &names, NEVER)
+    }
+
+    fn issue_with(&self, subject: &str, extensions: &[Vec<u8>], end: &str) -> String {
+        let own = Identity::new(subject).unwrap();
+        own.key_pem.clone() + &self.identity.certify(&own, extensions, end).unwrap()
     }
 }
 
@@ -61,8 +66,8 @@ fn connect(client: &Arc<TlsSettings>, server: &TlsSettings) -> Result<Option<Str
 #[test]
 fn client_certificate_is_verified_in_both_versions() {
     let (authority, other) = (Authority::new(), Authority::new());
-    let (trusted, own) = (authority.0.pem(), authority.issue("broker", &["localhost"], |_| {}));
-    let expired = authority.issue("alice", &[], |params| params.not_after = date_time_ymd(2001, 1, 1));
+    let (trusted, own) = (authority.pem.clone(), authority.issue("broker", &["localhost"]));
+    let expired = authority.issue_with("CN=alice", &[], "20010101000000Z");
     for version in ["TLSv1.2", "TLSv1.3"] {
         let version = ("ssl.enabled.protocols", version);
         let connect = |key: Option<&str>, auth: &str| {
@@ -71,7 +76,7 @@ fn client_certificate_is_verified_in_both_versions() {
                 &settings(Some(&own), &trusted, &[version, (REQUIRED.0, auth)]),
             )
         };
-        let alice = authority.issue("alice", &[], |_| {});
+        let alice = authority.issue("alice", &[]);
         assert_eq!(connect(Some(&alice), "required"), Ok(Some("User:CN=alice".to_owned())));
         assert_eq!(connect(Some(&alice), "none"), Ok(None));
         assert_eq!(connect(None, "requested"), Ok(None));
@@ -80,7 +85,7 @@ fn client_certificate_is_verified_in_both_versions() {
             connect(Some(&expired), "requested").unwrap_err(),
             "server: the peer's certificate has expired"
         );
-        let foreign = other.issue("alice", &[], |_| {});
+        let foreign = other.issue("alice", &[]);
         assert!(connect(Some(&foreign), "required").unwrap_err().contains("not signed by a trusted one"));
     }
 }
@@ -136,7 +141,7 @@ fn chains_are_accepted_and_refused_as_by_apache_kafka() {
 fn wildcard_stands_for_one_label_and_an_address_needs_an_alternative_name() {
     let authority = Authority::new();
     let has_host = |common_name: &str, hosts: &[&str], host: &str| {
-        let pem = authority.issue(common_name, hosts, |_| {});
+        let pem = authority.issue(common_name, hosts);
         let certificate =
             Certificate::parse(&CertificateDer::from_pem_slice(pem.as_bytes()).unwrap()).unwrap();
         names::has_host(&certificate, &ServerName::try_from(host).unwrap()).unwrap()
@@ -152,10 +157,10 @@ fn wildcard_stands_for_one_label_and_an_address_needs_an_alternative_name() {
 #[test]
 fn server_needs_the_name_of_its_host_unless_that_check_is_off() {
     let authority = Authority::new();
-    let trusted = authority.0.pem();
+    let trusted = authority.pem.clone();
     let connect = |name: &str, hosts: &[&str], algorithm: &str| {
         let client = settings(None, &trusted, &[("ssl.endpoint.identification.algorithm", algorithm)]);
-        connect(&client, &settings(Some(&authority.issue(name, hosts, |_| {})), &trusted, &[])).is_ok()
+        connect(&client, &settings(Some(&authority.issue(name, hosts)), &trusted, &[])).is_ok()
     };
     assert!(connect("localhost", &[], "https"));
     assert!(!connect("elsewhere", &[], "https"));
@@ -179,8 +184,7 @@ fn certificates_of_plain_openssl_commands_are_accepted() {
         );
     }
     let authority = Authority::new();
-    let pinned =
-        authority.issue("localhost", &[], |params| params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained));
+    let pinned = authority.issue_with("CN=localhost", &authority_extensions(), NEVER);
     let side = settings(Some(&pinned), &pinned, &[REQUIRED]);
     assert_eq!(connect(&side, &side), Ok(Some("User:CN=localhost".to_owned())));
 }
@@ -212,10 +216,10 @@ fn certificate_without_its_key_is_refused() {
 #[test]
 fn subject_is_escaped_and_must_match_a_rule() {
     let authority = Authority::new();
-    let own = authority
-        .issue("localhost", &[], |params| params.distinguished_name.push(DnType::OrganizationName, " é=#+ "));
+    // The organisation is " é=#+ ".
+    let own = authority.issue_with("O=#0c0720c3a93d232b20,CN=localhost", &[], NEVER);
     let side =
-        |rules| settings(Some(&own), &authority.0.pem(), &[REQUIRED, ("ssl.principal.mapping.rules", rules)]);
+        |rules| settings(Some(&own), &authority.pem, &[REQUIRED, ("ssl.principal.mapping.rules", rules)]);
     let principal = |rules| connect(&side(rules), &side(rules));
     assert_eq!(principal("DEFAULT"), Ok(Some(r"User:O=\ é\=\#\+\ ,CN=localhost".to_owned())));
     assert!(

@@ -60,8 +60,8 @@ pub enum SecurityError {
         "{0} cannot be set together with --user or --tls, which set it: for full control, use `highwater broker`"
     )]
     ManagedSetting(String),
-    #[error("cannot generate certificates: {0}")]
-    Generate(#[from] rcgen::Error),
+    #[error("cannot generate certificates, because the system gives no random numbers")]
+    Generate,
     #[error("cannot use {}: {error}", path.display())]
     File { path: PathBuf, error: io::Error },
 }
@@ -97,7 +97,7 @@ impl Security {
             }
         }
         if spec.tls && security.certificates.is_none() {
-            security.certificates = Some(Certificates::generate()?);
+            security.certificates = Some(Certificates::generate().map_err(|_| SecurityError::Generate)?);
         }
         security.authorizer |= spec.authorizer;
         security.own_password = random_text().into();
