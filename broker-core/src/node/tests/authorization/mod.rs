@@ -7,11 +7,12 @@ use alloc::vec::Vec;
 use alloc::{format, vec};
 
 use wire::acl::{Operation, Permission, ResourceType};
+use wire::batch::{BatchBuilder, BatchOptions};
 use wire::frame::{ResponseHeader, encode_any_request};
 use wire::messages::create_acls_request::AclCreation;
 use wire::messages::delete_acls_request::DeleteAclsFilter;
 use wire::messages::*;
-use wire::{ApiKey, Reader};
+use wire::{ApiKey, Reader, Rope};
 
 use super::lab::{Client, TestCluster};
 use crate::Principal;
@@ -407,6 +408,42 @@ fn changed_acls_apply_to_open_connections_and_fetch_sessions() {
         cluster.revoke("User:alice");
     }
     cluster.lab.check_invariants();
+}
+
+/// Version 13 takes the fast path unless the request names a transactional id.
+#[test]
+fn transactional_batch_needs_an_allowed_id_whatever_the_connection_has_written() {
+    let mut cluster = Secured::new();
+    cluster.grant(&["Allow User:alice Write Topic open", "Allow User:alice Write TransactionalId open"]);
+    let mut builder = BatchBuilder::with_capacity(128);
+    builder.append(1_795_209_600_000, None, Some(b"value"), &[]);
+    let options = BatchOptions {
+        transactional: true,
+        producer_id: 7,
+        producer_epoch: 0,
+        base_sequence: 0,
+        ..Default::default()
+    };
+    let batch = Rope::from(builder.finish(&codecs::StdCodecs, &options).unwrap());
+    for version in [9, 13] {
+        let alice = cluster.dial("alice");
+        let produce = |cluster: &mut Secured, id: Option<&'static str>| {
+            let AnyRequest::Produce(mut request) = cluster.request(ApiKey::Produce, version, &["open"])
+            else {
+                unreachable!()
+            };
+            request.transactional_id = id.map(Into::into);
+            request.topic_data[0].partition_data[0].records = Some(batch.clone());
+            errors(&cluster.send(&alice, version, &AnyRequest::Produce(request)))
+        };
+        assert_eq!(produce(&mut cluster, None), [53], "v{version}, on a new connection");
+        assert_eq!(errors(&cluster.ask(&alice, ApiKey::Produce, version, &["open"])), [0; 0]);
+        assert_eq!(produce(&mut cluster, None), [53], "v{version}, with the topic granted");
+        // The id is allowed, and the coordinator then finds that producer 7 does not own it.
+        assert_eq!(produce(&mut cluster, Some("open")), [49], "v{version}");
+        assert_eq!(produce(&mut cluster, None), [53], "v{version}, with the topic and an id granted");
+        assert_eq!(produce(&mut cluster, Some("secret")), [53], "v{version}, with another id granted");
+    }
 }
 
 #[test]
