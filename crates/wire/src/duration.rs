@@ -1,4 +1,4 @@
-//! Durations as users write them: a number and a unit.
+//! Durations as users write them: a number and a unit, or ISO 8601 where Kafka expects that.
 
 use crate::sans_io::Nanos;
 
@@ -19,6 +19,39 @@ pub fn parse(text: &str) -> Option<Nanos> {
     (0.0..MAX_NANOS).contains(&nanos).then(|| Nanos(whole + u64::from(nanos - whole as f64 >= 0.5)))
 }
 
+/// Parses an ISO 8601 duration such as `P1DT2H3M4.5S` into whole milliseconds. As in Java's `Duration.parse`,
+/// letters may have either case, and the duration and each of its numbers may have a sign.
+pub fn parse_iso_ms(text: &str) -> Option<i64> {
+    let sign = if text.starts_with('-') { -1 } else { 1 };
+    let text = text.strip_prefix(['-', '+']).unwrap_or(text).strip_prefix(['P', 'p'])?;
+    let (date, time) = text.split_once(['T', 't']).unwrap_or((text, ""));
+    if date.is_empty() && time.is_empty() {
+        return None;
+    }
+    let date_ms = iso_part_ms(date, &[('D', 86_400_000)])?;
+    let time_ms = iso_part_ms(time, &[('H', 3_600_000), ('M', 60_000), ('S', 1_000)])?;
+    date_ms.checked_add(time_ms)?.checked_mul(sign)
+}
+
+/// Adds up numbers with these units, which must be in this order. Only seconds may have a fraction.
+fn iso_part_ms(mut text: &str, units: &[(char, i64)]) -> Option<i64> {
+    let mut total: i64 = 0;
+    for &(unit, unit_ms) in units {
+        let Some((number, rest)) = text.split_once([unit, unit.to_ascii_lowercase()]) else { continue };
+        let ms = match number.split_once('.') {
+            Some((whole, fraction)) if unit == 'S' && number.contains(char::is_numeric) => {
+                // With three digits of the fraction appended, the seconds are milliseconds.
+                let is_digits = fraction.bytes().all(|byte| byte.is_ascii_digit());
+                alloc::format!("{whole}{fraction:0<3.3}").parse().ok().filter(|_| is_digits)?
+            }
+            _ => number.parse::<i64>().ok()?.checked_mul(unit_ms)?,
+        };
+        total = total.checked_add(ms)?;
+        text = rest;
+    }
+    text.is_empty().then_some(total)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -37,6 +70,31 @@ mod tests {
         }
         for text in ["", "5", "s", "-1s", "5 s", "5sec", "NaNs", "infs", "2500h", "105d"] {
             assert_eq!(parse(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn iso_durations_parse_as_in_java() {
+        for (text, ms) in [
+            ("PT15M", 900_000),
+            ("P1DT2H3M4.5S", 93_784_500),
+            ("P2D", 172_800_000),
+            ("-PT1S", -1_000),
+            ("+PT1H-1M", 3_540_000),
+            ("pt-6h", -21_600_000),
+            ("PT-0.25S", -250),
+            ("PT1.S", 1_000),
+            ("PT0.123456789S", 123),
+            // Java refuses these two.
+            ("PT.5S", 500),
+            ("P1DT", 86_400_000),
+        ] {
+            assert_eq!(parse_iso_ms(text), Some(ms), "{text}");
+        }
+        let malformed = ["", "P", "PT", "15M", "PT1X", "PT1.5M", "P1H", "PT1S1M", "PTS", "PT.S", "PT1.500xS"];
+        let too_long = ["P106751991168D", "P106751991167DT24H"];
+        for text in malformed.into_iter().chain(too_long) {
+            assert_eq!(parse_iso_ms(text), None, "{text}");
         }
     }
 }

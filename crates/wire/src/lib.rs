@@ -11,6 +11,7 @@ extern crate alloc;
 pub mod acl;
 pub mod api;
 pub mod batch;
+pub mod calendar;
 pub mod codec;
 pub mod codecs;
 pub mod config;

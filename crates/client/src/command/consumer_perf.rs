@@ -5,11 +5,12 @@ use alloc::format;
 use alloc::string::{String, ToString};
 
 use wire::Codecs;
+use wire::calendar::DateTime;
 use wire::sans_io::{Instant, Nanos, Now};
 
 use super::CommandSpec;
 use super::console_producer::key_values;
-use super::java::{self, log_time};
+use super::java;
 use super::metrics::Meter;
 use super::options::{Help, Options};
 use super::running::{self, startup_exit_code};
@@ -417,42 +418,24 @@ impl DateFormat {
 
 /// Formats the field for a run of `count` identical pattern letters.
 fn field(letter: char, count: usize, wall_ms: i64) -> String {
-    const MONTHS: [&str; 12] = [
-        "January",
-        "February",
-        "March",
-        "April",
-        "May",
-        "June",
-        "July",
-        "August",
-        "September",
-        "October",
-        "November",
-        "December",
-    ];
-    const DAYS: [&str; 7] = ["Thursday", "Friday", "Saturday", "Sunday", "Monday", "Tuesday", "Wednesday"];
-    // `2026-01-01 00:00:00,000`
-    let time = log_time(wall_ms);
-    let part =
-        |from: usize, to: usize| time.get(from..to).and_then(|text| text.parse().ok()).unwrap_or(0_usize);
+    let time = DateTime::from_unix_ms(wall_ms);
     let name = |name: &str| if count > 3 { name.to_string() } else { name[..3].to_string() };
-    let hour = part(11, 13);
+    let hour = time.hour;
     let number = match letter {
-        'y' if count == 2 => part(2, 4),
-        'y' => part(0, 4),
-        'M' if count > 2 => return name(MONTHS[part(5, 7).clamp(1, 12) - 1]),
-        'M' => part(5, 7),
-        'd' => part(8, 10),
+        'y' if count == 2 => time.year % 100,
+        'y' => time.year,
+        'M' if count > 2 => return name(time.month_name),
+        'M' => time.month,
+        'd' => time.day,
         'H' => hour,
         'k' => (hour + 23) % 24 + 1,
         'K' => hour % 12,
         'h' => (hour + 11) % 12 + 1,
-        'm' => part(14, 16),
-        's' => part(17, 19),
-        'S' => part(20, 23),
+        'm' => time.minute,
+        's' => time.second,
+        'S' => time.millisecond,
         'a' => return if hour < 12 { "AM".into() } else { "PM".into() },
-        'E' => return name(DAYS[wall_ms.div_euclid(86_400_000).rem_euclid(7) as usize]),
+        'E' => return name(time.weekday),
         'z' => return if count > 3 { "Coordinated Universal Time".into() } else { "UTC".into() },
         'Z' => return "+0000".into(),
         _ => return "Z".into(),

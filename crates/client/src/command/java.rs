@@ -8,6 +8,8 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 
+use wire::calendar::{DateTime, days_since_1970};
+
 use super::session::Exception;
 use crate::event::TopicPartition;
 
@@ -157,10 +159,9 @@ pub(super) fn describe_topics_order(names: impl IntoIterator<Item = String>) -> 
 
 /// Formats a wall-clock time as log4j does, in UTC: `2026-01-01 00:00:00,000`.
 pub(super) fn log_time(wall_ms: i64) -> String {
-    let (days, ms) = (wall_ms.div_euclid(86_400_000), wall_ms.rem_euclid(86_400_000));
-    let (year, month, day) = civil_date(days);
-    let (hour, minute, second) = (ms / 3_600_000, ms / 60_000 % 60, ms / 1000 % 60);
-    format!("{year:04}-{month:02}-{day:02} {hour:02}:{minute:02}:{second:02},{:03}", ms % 1000)
+    let DateTime { year, month, day, hour, minute, second, millisecond, .. } =
+        DateTime::from_unix_ms(wall_ms);
+    format!("{year:04}-{month:02}-{day:02} {hour:02}:{minute:02}:{second:02},{millisecond:03}")
 }
 
 /// Parses `YYYY-MM-DDTHH:mm:ss.SSS` into epoch milliseconds (`Utils.getDateTime`). `Z` or an offset such as
@@ -191,30 +192,6 @@ fn zone_minutes(zone: &str) -> Option<i64> {
         _ => None,
     }
     .map(|minutes| if zone.starts_with('-') { -minutes } else { minutes })
-}
-
-/// The inverse of [`civil_date`].
-fn days_since_1970(year: i64, month: i64, day: i64) -> i64 {
-    let year = year - i64::from(month <= 2);
-    let era = year.div_euclid(400);
-    let year_of_era = year.rem_euclid(400);
-    let day_of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
-    let day_of_era = year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year;
-    era * 146_097 + day_of_era - 719_468
-}
-
-/// Year, month and day of a day since 1970-01-01 in the proleptic Gregorian calendar.
-fn civil_date(days: i64) -> (i64, i64, i64) {
-    // Count from 1 March of the year 0, so that leap days come last; 146,097 days are 400 years.
-    let days = days + 719_468;
-    let era = days.div_euclid(146_097);
-    let day_of_era = days.rem_euclid(146_097);
-    let year_of_era = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let shifted_month = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * shifted_month + 2) / 5 + 1;
-    let month = if shifted_month < 10 { shifted_month + 3 } else { shifted_month - 9 };
-    (year_of_era + era * 400 + i64::from(month <= 2), month, day)
 }
 
 /// Formats a table like `ToolsUtils.prettyPrintTable`: columns as wide as their widest cell, with a TAB after

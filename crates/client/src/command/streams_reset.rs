@@ -8,7 +8,6 @@ use alloc::vec::Vec;
 use wire::error::ErrorCode;
 use wire::sorted::SortedMap;
 
-use super::consumer_groups::duration_ms;
 use super::help;
 use super::java::{DEFAULT_CAPACITY, hash_order, parse_date_time, partition_hash_code, string_hash_code};
 use super::options::{Help, Options};
@@ -254,7 +253,7 @@ impl Resetter<'_> {
                 "java.time.format.DateTimeParseException",
                 "Text cannot be parsed to a Duration",
             );
-            let timestamp = s.started_ms().saturating_sub(duration_ms(text).ok_or(invalid)?);
+            let timestamp = s.started_ms().saturating_sub(wire::duration::parse_iso_ms(text).ok_or(invalid)?);
             self.offsets_at(s, partitions, timestamp)
         } else if let Some(path) = options.value("from-file")? {
             let plan = parse_plan(&s.spec.text_file(path)?)?;

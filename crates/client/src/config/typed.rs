@@ -1,6 +1,6 @@
 //! Typed client configs, parsed from string settings.
 
-use alloc::string::{String, ToString};
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
@@ -362,45 +362,11 @@ impl OffsetReset {
             "earliest" => Some(OffsetReset::Earliest),
             "none" => Some(OffsetReset::None),
             text => {
-                let ms = iso_duration_ms(&text.strip_prefix("by_duration:")?.to_ascii_uppercase())?;
-                Some(OffsetReset::ByDuration { ms })
+                let ms = wire::duration::parse_iso_ms(text.strip_prefix("by_duration:")?)?;
+                (ms >= 0).then_some(OffsetReset::ByDuration { ms })
             }
         }
     }
-}
-
-/// Parses a non-negative ISO 8601 duration such as `P1DT2H3M4.5S` into milliseconds.
-fn iso_duration_ms(text: &str) -> Option<i64> {
-    let text = text.strip_prefix('P')?;
-    let (days, time) = match text.split_once('T') {
-        Some((days, time)) if !time.is_empty() => (days, time),
-        Some(_) => return None,
-        None => (text, ""),
-    };
-    if days.is_empty() && time.is_empty() {
-        return None;
-    }
-    let mut total: i64 = 0;
-    if !days.is_empty() {
-        total = days.strip_suffix('D')?.parse::<i64>().ok().filter(|&d| d >= 0)?.checked_mul(86_400_000)?;
-    }
-    let mut rest = time;
-    for (unit, ms) in [('H', 3_600_000), ('M', 60_000)] {
-        if let Some((number, after)) = rest.split_once(unit) {
-            total = total.checked_add(number.parse::<i64>().ok().filter(|&n| n >= 0)?.checked_mul(ms)?)?;
-            rest = after;
-        }
-    }
-    if !rest.is_empty() {
-        let seconds = rest.strip_suffix('S')?;
-        let (whole_seconds, fraction) = seconds.split_once('.').unwrap_or((seconds, ""));
-        let mut digits = fraction.to_string();
-        digits.push_str("000");
-        let ms = digits.get(..3)?.parse::<i64>().ok()?;
-        let whole_seconds = whole_seconds.parse::<i64>().ok().filter(|&s| s >= 0)?;
-        total = total.checked_add(whole_seconds.checked_mul(1000)?)?.checked_add(ms)?;
-    }
-    Some(total)
 }
 
 /// `group.protocol`.
@@ -622,6 +588,8 @@ impl AdminConfig {
 
 #[cfg(test)]
 mod tests {
+    use alloc::string::ToString;
+
     use super::*;
 
     fn settings(pairs: &[(&str, &str)]) -> Settings {

@@ -17,7 +17,6 @@ use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_
 use crate::admin::{GroupListing, result_of};
 use crate::error::ClientError;
 use options::OPTIONS;
-pub(super) use reset::duration_ms;
 
 const ABOUT: &str = "This tool helps to list all consumer groups, describe a consumer group, delete consumer group info, \
                      or reset consumer group offsets.";

@@ -197,7 +197,7 @@ fn target_offsets(
         return offsets_at_time(s, &partitions, timestamp);
     }
     if let Some(text) = options.value("by-duration")? {
-        let ago = duration_ms(text).ok_or_else(|| {
+        let ago = wire::duration::parse_iso_ms(text).ok_or_else(|| {
             Exception::new(
                 "java.time.format.DateTimeParseException",
                 "Text cannot be parsed to a Duration".to_string(),
@@ -312,71 +312,4 @@ fn bad_line(line: &str) -> Interrupt {
         format!("Cannot read \"{line}\" as topic,partition,offset or group,topic,partition,offset"),
     );
     Exception::runtime(cause).into()
-}
-
-/// Parses an ISO 8601 duration (`PnDTnHnMn.nS`) into milliseconds.
-pub(in crate::command) fn duration_ms(text: &str) -> Option<i64> {
-    let (negative, text) = match text.strip_prefix('-') {
-        Some(rest) => (true, rest),
-        None => (false, text.strip_prefix('+').unwrap_or(text)),
-    };
-    let rest = text.strip_prefix(['P', 'p'])?;
-    let (days, time) = match rest.split_once(['T', 't']) {
-        Some((days, time)) => (days, Some(time)),
-        None => (rest, None),
-    };
-    let mut ms = 0;
-    let mut parts = 0;
-    for (text, units) in [(Some(days), &[('D', 86_400_000i64)][..]), (time, &TIME_UNITS[..])] {
-        let Some(mut text) = text else { continue };
-        for (unit, length) in units {
-            let Some(unit_index) = text.find([*unit, unit.to_ascii_lowercase()]) else { continue };
-            ms += decimal_ms(&text[..unit_index], *length)?;
-            text = &text[unit_index + 1..];
-            parts += 1;
-        }
-        if !text.is_empty() {
-            return None;
-        }
-    }
-    (parts > 0).then_some(if negative { -ms } else { ms })
-}
-
-const TIME_UNITS: [(char, i64); 3] = [('H', 3_600_000), ('M', 60_000), ('S', 1_000)];
-
-/// Converts a number of units into milliseconds. Only seconds may have a fraction.
-fn decimal_ms(text: &str, unit: i64) -> Option<i64> {
-    match text.split_once('.') {
-        Some((seconds, fraction)) if unit == 1_000 && !fraction.is_empty() && fraction.len() <= 9 => {
-            let seconds: i64 = if seconds.is_empty() { 0 } else { seconds.parse().ok()? };
-            let digits: String = fraction.chars().chain("000".chars()).take(3).collect();
-            let ms: i64 = digits.parse().ok()?;
-            Some(seconds.checked_mul(1_000)? + if text.starts_with('-') { -ms } else { ms })
-        }
-        Some(_) => None,
-        None => text.parse::<i64>().ok()?.checked_mul(unit),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn durations_parse_as_in_java() {
-        let cases = [
-            ("PT15M", Some(900_000)),
-            ("P1DT2H3M4.5S", Some(93_784_500)),
-            ("-PT1S", Some(-1_000)),
-            ("P2D", Some(172_800_000)),
-            ("pt-6h", Some(-21_600_000)),
-            ("P", None),
-            ("15M", None),
-            ("PT1X", None),
-            ("PT1.5M", None),
-        ];
-        for (text, ms) in cases {
-            assert_eq!(duration_ms(text), ms, "{text}");
-        }
-    }
 }
