@@ -15,7 +15,7 @@ use wire::messages::{
     DescribeConfigsRequest, DescribeConfigsResponse, ListConfigResourcesRequest, ListConfigResourcesResponse,
 };
 
-use super::{View, validate_topic_name};
+use super::View;
 use crate::config::{ConfigEntry, Dynamic, documentation};
 use crate::metadata::ResourceType;
 
@@ -50,7 +50,8 @@ fn describe(
     let configs = &view.image.configs;
     match ResourceType::from_id(resource.resource_type) {
         Some(ResourceType::Topic) => {
-            validate_topic_name(name).map_err(|error| (error.code, error.message.unwrap_or_default()))?;
+            wire::topic_name::validate("Topic name", name)
+                .map_err(|message| (ErrorCode::INVALID_TOPIC_EXCEPTION, message))?;
             match view.image.topics.topic_named(name) {
                 Some(_) => Ok(view.config.describe_topic(Dynamic::for_topic(configs, id, name))),
                 None => Err((ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, String::new())),

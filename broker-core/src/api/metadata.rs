@@ -10,8 +10,9 @@ use wire::messages::metadata_response::{
 };
 use wire::messages::{MetadataRequest, MetadataResponse};
 use wire::sorted::SortedSet;
+use wire::topic_name::{self, is_internal};
 
-use super::{CLUSTER_OPERATIONS, TOPIC_OPERATIONS, View, is_internal, is_valid_topic};
+use super::{CLUSTER_OPERATIONS, TOPIC_OPERATIONS, View};
 use crate::access::NO_OPERATIONS;
 use crate::metadata::{BrokerRegistration, PartitionRegistration, TopicImage};
 
@@ -103,7 +104,7 @@ fn topics_by_name<'a>(
         .map(|t| topic(view, version, t))
         .collect();
     for name in absent {
-        let valid = is_valid_topic(name);
+        let valid = topic_name::is_valid(name);
         let error =
             if valid { ErrorCode::UNKNOWN_TOPIC_OR_PARTITION } else { ErrorCode::INVALID_TOPIC_EXCEPTION };
         if valid && request.allow_auto_topic_creation {

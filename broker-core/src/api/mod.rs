@@ -18,11 +18,8 @@ pub mod security;
 pub mod topic_partitions;
 pub mod versions;
 
-use alloc::format;
-use alloc::string::ToString;
-
 use wire::messages::AnyRequest;
-use wire::{ErrorCode, Reader, Rope};
+use wire::{Reader, Rope};
 
 use crate::config::NodeConfig;
 use crate::ctx::Ctx;
@@ -64,17 +61,6 @@ impl<'a> View<'a> {
     }
 }
 
-/// Returns true for Kafka's internal topics (`Topic.isInternal`).
-pub(crate) fn is_internal(topic: &str) -> bool {
-    matches!(topic, "__consumer_offsets" | "__transaction_state" | "__share_group_state")
-}
-
-/// Returns true if `name` is a legal topic name (`Topic.validate`).
-pub(crate) fn is_valid_topic(name: &str) -> bool {
-    let legal = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-');
-    !matches!(name, "" | "." | "..") && name.len() <= 249 && name.bytes().all(legal)
-}
-
 /// Sends the error response for a request. `body` excludes the header and must have been decoded successfully
 /// before.
 pub fn fail(ctx: &mut Ctx<'_>, token: RequestToken, body: &Rope, error: &ApiError) {
@@ -86,24 +72,6 @@ pub fn fail(ctx: &mut Ctx<'_>, token: RequestToken, body: &Rope, error: &ApiErro
             ctx.net.close(ctx.out, token.conn, alloc::format!("{} failed: {}", token.key, error.code.name()))
         }
     }
-}
-
-/// Validates a topic name, with Kafka's messages (`Topic.validate`).
-pub(crate) fn validate_topic_name(name: &str) -> Result<(), ApiError> {
-    const MAX_NAME_LENGTH: usize = 249;
-    let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
-    let reason = if name.is_empty() {
-        "the empty string is not allowed".to_string()
-    } else if name == "." || name == ".." {
-        format!("'{name}' is not allowed")
-    } else if name.chars().count() > MAX_NAME_LENGTH {
-        format!("the length of '{name}' is longer than the max allowed length {MAX_NAME_LENGTH}")
-    } else if !name.chars().all(allowed) {
-        format!("'{name}' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'")
-    } else {
-        return Ok(());
-    };
-    Err(ApiError::new(ErrorCode::INVALID_TOPIC_EXCEPTION, format!("Topic name is invalid: {reason}")))
 }
 
 #[cfg(test)]

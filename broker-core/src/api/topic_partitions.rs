@@ -10,9 +10,10 @@ use wire::messages::describe_topic_partitions_response::{
 };
 use wire::messages::{DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse};
 use wire::sorted::SortedSet;
+use wire::topic_name::{self, is_internal};
 
 use super::metadata::offline_replicas;
-use super::{TOPIC_OPERATIONS, View, is_internal, is_valid_topic};
+use super::{TOPIC_OPERATIONS, View};
 use crate::metadata::{PartitionRegistration, TopicImage};
 
 /// Handles a DescribeTopicPartitions request.
@@ -124,7 +125,7 @@ impl<'a> Page<'a> {
 }
 
 fn unknown_topic(name: &str) -> DescribeTopicPartitionsResponseTopic<'_> {
-    let error = match is_valid_topic(name) {
+    let error = match topic_name::is_valid(name) {
         true => ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
         false => ErrorCode::INVALID_TOPIC_EXCEPTION,
     };

@@ -12,12 +12,13 @@ use wire::messages::describe_topic_partitions_request::{Cursor, TopicRequest};
 use wire::messages::describe_topic_partitions_response::DescribeTopicPartitionsResponseTopic;
 use wire::messages::metadata_response::MetadataResponseTopic;
 use wire::messages::*;
+use wire::topic_name::{self, is_internal};
 use wire::{ErrorCode, Uuid};
 
 use super::check::{Check, CheckResult, Outcome, check_each, repeated, take_denied};
 use super::refusal;
 use crate::api::metadata::invalid_request_errors;
-use crate::api::{is_internal, is_valid_topic, topic_partitions};
+use crate::api::topic_partitions;
 use crate::error::{ApiError, owned};
 use crate::net::Changes;
 use crate::raft::METADATA_TOPIC;
@@ -56,7 +57,7 @@ pub(super) fn describe_producers(
     request: &mut DescribeProducersRequest<'_>,
 ) -> CheckResult {
     Ok(check_each!(check, Topic, DescribeProducers(DescribeProducersRequest { topics } = request), |topic| {
-        !is_valid_topic(&topic.name) || check.allows_on_topic(Read, &topic.name)
+        !topic_name::is_valid(&topic.name) || check.allows_on_topic(Read, &topic.name)
     }))
 }
 

@@ -7,10 +7,10 @@ use wire::acl::Operation::{Alter, ClusterAction, Describe, IdempotentWrite, Read
 use wire::acl::ResourceType::{self, Group, Topic, TransactionalId};
 use wire::messages::*;
 use wire::sorted::SortedSet;
+use wire::topic_name::is_internal;
 
 use super::check::{Check, CheckResult, Outcome, check_each};
 use super::refusal;
-use crate::api::is_internal;
 
 pub(super) fn init_producer_id(
     check: &mut Check<'_>,

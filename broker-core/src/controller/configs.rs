@@ -15,7 +15,7 @@ use wire::sorted::{SortedMap, SortedSet};
 
 use super::ControllerResult;
 use super::state::{Env, State};
-use crate::api::validate_topic_name;
+use super::topics::validate_topic_name;
 use crate::config::{
     Kind, NodeConfig, group_key, no_effect_reason, node_key, override_refusal, topic_key,
     validate_broker_override, validate_group, validate_topic, validate_topic_values,

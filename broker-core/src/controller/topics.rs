@@ -19,7 +19,6 @@ use super::configs::ConfigOp;
 use super::placement::{PlacementError, place};
 use super::replication::active_replicas;
 use super::state::{Env, State, has_collision_chars, unify_collision_chars};
-use crate::api::validate_topic_name;
 use crate::config::{Dynamic, NodeConfig, Overrides};
 use crate::error::{ApiError, code_and_message, owned};
 use crate::event::ChangeReason;
@@ -488,4 +487,9 @@ fn creation_configs<'a>(topic: &'a CreatableTopic<'_>) -> Result<SortedMap<&'a s
         return Err(ApiError::new(ErrorCode::INVALID_CONFIG, message));
     }
     Ok(topic.configs.iter().filter_map(|c| Some((&*c.name, c.value.as_deref()?))).collect())
+}
+
+pub(super) fn validate_topic_name(name: &str) -> Result<(), ApiError> {
+    wire::topic_name::validate("Topic name", name)
+        .map_err(|message| ApiError::new(ErrorCode::INVALID_TOPIC_EXCEPTION, message))
 }

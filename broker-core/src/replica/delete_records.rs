@@ -8,12 +8,12 @@ use wire::ErrorCode;
 use wire::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use wire::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 use wire::sans_io::Instant;
+use wire::topic_name::is_internal;
 
 use super::ReplicaManager;
 use super::partition::PartitionIx;
 use super::purgatory::DelayedOp;
 use super::session::TopicRef;
-use crate::api::is_internal;
 use crate::ctx::Ctx;
 use crate::event::Event;
 use crate::metadata::MetadataImage;

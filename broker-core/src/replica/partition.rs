@@ -105,7 +105,7 @@ pub(super) struct Partition {
 impl Partition {
     pub(super) fn new(topic: Arc<str>, topic_id: Uuid, index: i32, dir: usize, log: Log) -> Partition {
         Partition {
-            internal: crate::api::is_internal(&topic),
+            internal: wire::topic_name::is_internal(&topic),
             topic,
             topic_id,
             index,

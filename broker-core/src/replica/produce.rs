@@ -12,6 +12,7 @@ use wire::messages::produce_response::{
     BatchIndexAndErrorMessage, LeaderIdAndEpoch, NodeEndpoint, PartitionProduceResponse, TopicProduceResponse,
 };
 use wire::messages::{ProduceRequest, ProduceResponse};
+use wire::topic_name::is_internal;
 use wire::{Compression, ErrorCode, Rope};
 
 use super::ReplicaManager;
@@ -25,7 +26,6 @@ use super::hints::LeaderHint;
 use super::partition::PartitionIx;
 use super::session::{TopicKey, TopicRef};
 use super::verify::VerificationResult;
-use crate::api::is_internal;
 use crate::ctx::Ctx;
 use crate::event::{Event, TopicPartition};
 use crate::log::{LeaderAppendParams, Origin, Verification};

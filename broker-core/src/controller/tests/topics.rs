@@ -9,7 +9,7 @@ use wire::messages::*;
 use wire::{ErrorCode, Uuid};
 
 use super::harness::Cluster;
-use crate::api::validate_topic_name;
+use crate::controller::topics::validate_topic_name;
 use crate::event::Event;
 
 fn sized<'a>(

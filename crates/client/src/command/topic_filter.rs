@@ -7,11 +7,6 @@ use regex::bytes::{Regex, RegexBuilder};
 
 use super::session::Exception;
 
-/// True for Kafka's internal topics.
-pub(super) fn is_internal(topic: &str) -> bool {
-    matches!(topic, "__consumer_offsets" | "__transaction_state" | "__share_group_state")
-}
-
 /// A list of regular expressions, of which one must match the whole name.
 pub(super) struct TopicFilter {
     regex: Regex,
@@ -33,7 +28,7 @@ impl TopicFilter {
     }
 
     pub fn allows(&self, topic: &str, exclude_internal: bool) -> bool {
-        self.regex.is_match(topic.as_bytes()) && !(exclude_internal && is_internal(topic))
+        self.regex.is_match(topic.as_bytes()) && !(exclude_internal && wire::topic_name::is_internal(topic))
     }
 }
 

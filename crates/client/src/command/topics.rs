@@ -9,11 +9,12 @@ use wire::Uuid;
 use wire::config::TOPIC_KEYS;
 use wire::error::ErrorCode;
 use wire::sorted::{SortedMap, SortedSet};
+use wire::topic_name::is_internal;
 
 use super::java::{DEFAULT_CAPACITY, describe_topics_order, hash_order, string_hash_code};
 use super::options::{Help, Options};
 use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get};
-use super::topic_filter::{TopicFilter, is_internal};
+use super::topic_filter::TopicFilter;
 use crate::admin::{
     ConfigEntry, ConfigResource, DEFAULT_PAGE_SIZE, NewPartitions, NewTopic, PartitionDescription,
     Reassignment, TopicDescription, TopicListing, TopicOptions, result_of,

@@ -95,7 +95,10 @@ impl Setting {
             Kind::NonEmpty | Kind::InstanceId if value.is_empty() => {
                 Some("String must be non-empty".to_string())
             }
-            Kind::InstanceId => return check_instance_id(value),
+            Kind::InstanceId => {
+                return wire::topic_name::validate("Group instance id", value)
+                    .map_err(|message| ConfigError::contradiction(self.name, message));
+            }
             Kind::Bool if !["true", "false"].iter().any(|b| value.eq_ignore_ascii_case(b)) => {
                 Some("Expected value to be either true or false".to_string())
             }
@@ -132,22 +135,6 @@ fn number<T: TryFrom<i64>>(value: &str, name: &str, min: i64, max: i64) -> Optio
         Some(n) if n > max => Some(format!("Value must be no more than {max}")),
         Some(_) => None,
     }
-}
-
-/// `JoinGroupRequest.validateGroupInstanceId`.
-fn check_instance_id(id: &str) -> Result<(), ConfigError> {
-    const MAX_LEN: usize = 249;
-    let is_legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
-    let reason = if matches!(id, "." | "..") {
-        format!("'{id}' is not allowed")
-    } else if id.len() > MAX_LEN {
-        format!("the length of '{id}' is longer than the max allowed length {MAX_LEN}")
-    } else if !id.chars().all(is_legal) {
-        format!("'{id}' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'")
-    } else {
-        return Ok(());
-    };
-    Err(ConfigError::contradiction("group.instance.id", format!("Group instance id is invalid: {reason}")))
 }
 
 fn one_of(text: &str, allowed: &[&str]) -> alloc::string::String {

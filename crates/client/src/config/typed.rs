@@ -461,9 +461,6 @@ impl ConsumerConfig {
             return Err(ConfigError::contradiction(setting, reason));
         }
         let set = |name: &str| values.text(name).filter(|text| !text.is_empty()).map(Arc::from);
-        if let Some(instance) = values.text("group.instance.id").filter(|id| !id.is_empty()) {
-            ConsumerConfig::check_instance(instance)?;
-        }
         Ok(ConsumerConfig {
             common: CommonConfig::read(&values)?,
             group_instance: set("group.instance.id"),
@@ -492,25 +489,6 @@ impl ConsumerConfig {
             group_protocol: protocol,
             auto_commit_interval: values.millis("auto.commit.interval.ms"),
         })
-    }
-
-    /// Checks that an instance id follows the rules for topic names
-    /// (`JoinGroupRequest.validateGroupInstanceId`).
-    fn check_instance(id: &str) -> Result<(), ConfigError> {
-        const MAX_LEN: usize = 249;
-        let is_legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
-        let reason = match id {
-            "." | ".." => alloc::format!("'{id}' is not allowed"),
-            _ if id.len() > MAX_LEN => {
-                alloc::format!("the length of '{id}' is longer than the max allowed length {MAX_LEN}")
-            }
-            _ if id.chars().all(is_legal) => return Ok(()),
-            _ => alloc::format!(
-                "'{id}' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'"
-            ),
-        };
-        let reason = alloc::format!("Group instance id is invalid: {reason}");
-        Err(ConfigError::Invalid { name: "group.instance.id".into(), value: id.into(), reason })
     }
 
     /// Rejects settings that do not apply to the chosen group protocol (KIP-848).

@@ -285,7 +285,9 @@ fn describe(s: &mut Session<'_>, options: &Options, entity: &Entity) -> ToolResu
 fn exists(s: &mut Session<'_>, entity: &Entity, name: &str) -> ToolResult<bool> {
     match entity.kind.as_str() {
         "topics" => {
-            validate_topic(name)?;
+            wire::topic_name::validate("Topic name", name).map_err(|message| {
+                Exception::new("org.apache.kafka.common.errors.InvalidTopicException", message)
+            })?;
             let response = s.call(|admin, now| admin.list_topics(now, true))?;
             Ok(future_get(result_of!(response, Topics))?.iter().any(|topic| topic.name == name))
         }
@@ -355,22 +357,6 @@ fn entries(
     entries.retain(|entry| all || source.is_none_or(|source| entry.source == source));
     entries.sort_by(|a, b| a.name.cmp(&b.name));
     Ok(entries)
-}
-
-/// `Topic.validate`.
-fn validate_topic(name: &str) -> Result<(), Exception> {
-    let message = match name {
-        "." | ".." => format!("Topic name is invalid: '{name}' is not allowed"),
-        _ if name.len() > 249 => {
-            format!("Topic name is invalid: the length of '{name}' is longer than the max allowed length 249")
-        }
-        _ if !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte)) => format!(
-            "Topic name is invalid: '{name}' contains one or more characters other than ASCII alphanumerics, '.', '_' \
-             and '-'"
-        ),
-        _ => return Ok(()),
-    };
-    Err(Exception::new("org.apache.kafka.common.errors.InvalidTopicException", message))
 }
 
 fn entry_line(entry: &ConfigEntry) -> String {
