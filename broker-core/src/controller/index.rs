@@ -1,8 +1,9 @@
 //! Index from brokers to their partitions, so that fencing a broker visits only its own partitions.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use wire::Uuid;
+use wire::sorted::SortedMap;
 
 use crate::metadata::{MetadataImage, NO_LEADER, PartitionRegistration, TopicIdPartition, directory};
 
@@ -11,10 +12,10 @@ type Set = BTreeSet<TopicIdPartition>;
 /// Partitions by leader, ISR member, ELR member and directory. Updated incrementally along with an image.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct PartitionIndex {
-    in_isr: BTreeMap<i32, Set>,
-    in_elr: BTreeMap<i32, Set>,
-    led_by: BTreeMap<i32, Set>,
-    in_directory: BTreeMap<Uuid, Set>,
+    in_isr: SortedMap<i32, Set>,
+    in_elr: SortedMap<i32, Set>,
+    led_by: SortedMap<i32, Set>,
+    in_directory: SortedMap<Uuid, Set>,
     imbalanced: Set,
     reassigning: Set,
 }
@@ -109,7 +110,7 @@ fn set_membership(partitions: &mut Set, id: TopicIdPartition, belongs: bool) {
     }
 }
 
-fn move_between<K: Ord + Copy>(sets: &mut BTreeMap<K, Set>, id: TopicIdPartition, from: &[K], to: &[K]) {
+fn move_between<K: Ord + Copy>(sets: &mut SortedMap<K, Set>, id: TopicIdPartition, from: &[K], to: &[K]) {
     for key in from.iter().filter(|k| !to.contains(k)) {
         if let Some(set) = sets.get_mut(key) {
             set.remove(&id);

@@ -265,7 +265,7 @@ impl BrokerLifecycle {
             max_supported_version: range.max,
         });
         let mut log_dirs = self.identity.directories.clone();
-        log_dirs.sort();
+        log_dirs.sort_unstable();
         let request = BrokerRegistrationRequest {
             broker_id: config.node_id,
             cluster_id: self.identity.cluster_id.as_str().into(),

@@ -3,6 +3,7 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::sync::Arc;
 use wire::Uuid;
+use wire::sorted::SortedSet;
 
 use super::configs::ConfigKey;
 use super::partition_set::PartitionSet;
@@ -20,9 +21,9 @@ pub struct ImageDelta {
     /// Created or changed partitions, excluding those of deleted topics.
     pub partitions: PartitionSet,
     /// Brokers that were registered, changed or unregistered.
-    pub brokers: BTreeSet<i32>,
+    pub brokers: SortedSet<i32>,
     /// Controllers that were registered or unregistered.
-    pub controllers: BTreeSet<i32>,
+    pub controllers: SortedSet<i32>,
     /// Resources whose settings changed.
     pub configs: BTreeSet<ConfigKey>,
     pub features: bool,

@@ -29,7 +29,7 @@ use hashbrown::HashMap;
 use wire::frame::{encode_any_response, encode_request, encode_response, encode_response_at};
 use wire::messages::{AnyResponse, EnvelopeResponse};
 use wire::sans_io::{ConnError, ConnId, Endpoint, Instant, Nanos, Now};
-use wire::sorted::DueSet;
+use wire::sorted::{DueSet, SortedMap};
 use wire::{ApiKey, EncodeError, Message, Request, Rope};
 
 pub(crate) use amendment::{Amendment, Changes};
@@ -143,7 +143,7 @@ pub struct Net {
     /// Unmuted inbound connections that have a queued frame.
     ready: VecDeque<ConnId>,
     channels: BTreeMap<(Peer, ConnClass), Channel>,
-    endpoints: BTreeMap<Peer, Endpoint>,
+    endpoints: SortedMap<Peer, Endpoint>,
     outcomes: VecDeque<(Call, CallOutcome)>,
     active_controller: Option<i32>,
     node_id: i32,

@@ -3,11 +3,11 @@
 //! A position in the log is an offset together with the epoch of the preceding record. If the log starts
 //! above 0, a snapshot covers the state up to that offset.
 
-use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use wire::sans_io::{Instant, Now};
+use wire::sorted::SortedMap;
 use wire::{Codecs, Rope, Uuid};
 
 use super::RaftConfig;
@@ -48,7 +48,7 @@ pub(super) enum FetchValidation {
 #[derive(Clone, Debug)]
 pub(super) struct MetadataLog {
     log: Log,
-    snapshots: BTreeMap<OffsetAndEpoch, SnapshotFile>,
+    snapshots: SortedMap<OffsetAndEpoch, SnapshotFile>,
 }
 
 impl MetadataLog {
@@ -75,7 +75,7 @@ impl MetadataLog {
         if !disk.exists(&format!("{dir}/partition.metadata")) {
             LogDir::write_partition_metadata(disk, &dir, Uuid::METADATA_TOPIC);
         }
-        let mut log = MetadataLog { log, snapshots: BTreeMap::new() };
+        let mut log = MetadataLog { log, snapshots: SortedMap::new() };
         log.recover_snapshots(disk, codecs)?;
         log.truncate_to_latest_snapshot(now, disk)?;
         Ok((log, recovered))
@@ -355,11 +355,11 @@ impl MetadataLog {
     }
 
     fn delete_snapshots_before(&mut self, disk: &mut dyn Disk, id: OffsetAndEpoch) {
-        let keep = self.snapshots.split_off(&id);
-        for old in core::mem::replace(&mut self.snapshots, keep).into_keys() {
+        for (&old, _) in self.snapshots.range(..id) {
             // A file that cannot be removed now is removed the next time the log is opened.
             let _ = disk.remove(&SnapshotName::complete(old).path(self.dir()));
         }
+        self.snapshots.retain(|kept, _| *kept >= id);
     }
 
     /// Registers the complete snapshots and removes the others. If the log starts above 0, a snapshot must
@@ -410,7 +410,7 @@ mod tests {
         let now = Now::default();
         let config = LogConfig::default();
         let (log, _) = Log::open("data/log-0", config, LoadState::NEW, now, &mut disk, &StdCodecs).unwrap();
-        let mut log = MetadataLog { log, snapshots: BTreeMap::new() };
+        let mut log = MetadataLog { log, snapshots: SortedMap::new() };
         for (offset, epoch) in epochs.bytes().enumerate() {
             let record = ControlRecord::SnapshotFooter(SnapshotFooterRecord { version: 0 });
             let epoch = i32::from(epoch - b'0');

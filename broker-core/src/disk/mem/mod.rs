@@ -127,9 +127,10 @@ impl MemDisk {
     /// Creates an empty disk whose syncs complete immediately. Collect their tickets with
     /// [`MemDisk::take_synced`].
     pub fn new() -> MemDisk {
-        let root = Node::Dir { cache: BTreeMap::new(), durable: BTreeMap::new() };
+        let mut nodes = BTreeMap::new();
+        nodes.insert(ROOT, Node::Dir { cache: BTreeMap::new(), durable: BTreeMap::new() });
         MemDisk {
-            nodes: BTreeMap::from([(ROOT, root)]),
+            nodes,
             open: BTreeMap::new(),
             next: 1,
             pending: BTreeMap::new(),

@@ -19,10 +19,11 @@ mod copy;
 mod txns;
 
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use wire::batch::{Batch, Batches};
 use wire::sans_io::Now;
+use wire::sorted::SortedMap;
 use wire::{Codecs, Rope};
 
 use super::offset_map::OffsetMap;
@@ -101,7 +102,7 @@ pub(super) struct CleanerPass {
     last_mapped: i64,
     txns: CleanedTxns,
     /// Epoch and last offset of each producer.
-    last_records: BTreeMap<i64, (i16, Option<i64>)>,
+    last_records: SortedMap<i64, (i16, Option<i64>)>,
     stage: Stage,
     /// Remaining groups, each given as the base offsets of the segments to merge.
     groups: VecDeque<Vec<i64>>,

@@ -21,6 +21,7 @@ use alloc::collections::{BTreeMap, VecDeque};
 pub(super) use batch::ProducerBatch;
 pub(super) use snapshot::{snapshot_offset, snapshot_offsets};
 use wire::batch::increment_sequence;
+use wire::sorted::SortedMap;
 
 /// Number of batches retained per producer, equal to a client's maximum number of in-flight requests.
 const NUM_BATCHES_TO_RETAIN: usize = 5;
@@ -481,7 +482,7 @@ impl ProducerStateManager {
     }
 
     /// Returns each producer's epoch and last offset, which the cleaner must preserve.
-    pub fn last_records(&self) -> BTreeMap<i64, (i16, Option<i64>)> {
+    pub fn last_records(&self) -> SortedMap<i64, (i16, Option<i64>)> {
         let last = |p: &ProducerEntry| (p.epoch, p.batches.back().map(|b| b.last_offset));
         self.by_id.iter().map(|(id, p)| (*id, last(p))).collect()
     }

@@ -15,6 +15,7 @@ use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use wire::sans_io::{Instant, Nanos};
+use wire::sorted::SortedMap;
 use wire::{ErrorCode, Uuid};
 
 use super::super::ReplicaManager;
@@ -50,7 +51,7 @@ pub(in crate::replica) struct LogMove {
 /// The moves of a broker.
 #[derive(Clone, Debug, Default)]
 pub(in crate::replica) struct Moves {
-    pub active: BTreeMap<PartitionIx, LogMove>,
+    pub active: SortedMap<PartitionIx, LogMove>,
     /// Target directories of replicas that this broker does not have yet.
     pub preferred_dirs: BTreeMap<(Arc<str>, i32), usize>,
 }

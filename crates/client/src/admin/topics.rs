@@ -22,7 +22,7 @@ use wire::messages::describe_topic_partitions_request::{
 use wire::messages::describe_topic_partitions_response::DescribeTopicPartitionsResponsePartition;
 use wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
 use wire::sans_io::Now;
-use wire::sorted::SortedMap;
+use wire::sorted::{ColdSort, SortedMap};
 
 use super::{
     Admin, AdminResult, CallId, CreatedTopic, NewPartitions, NewTopic, NextRequest, Op, PartitionDescription,
@@ -51,7 +51,7 @@ impl Admin {
             return self.start_completed(AdminResult::TopicDescriptions(SortedMap::new()));
         }
         let mut remaining = names.to_vec();
-        remaining.sort();
+        remaining.sort_unstable();
         remaining.dedup();
         let op = DescribeTopicPartitions { remaining, limit, page: None, partial: None };
         self.start(now, "describeTopicPartitions", Route::Any, Box::new(op))
@@ -177,7 +177,7 @@ impl Op for ListTopics {
                 internal: topic.is_internal,
             })
             .collect();
-        topics.sort_by(|a, b| a.name.cmp(&b.name));
+        topics.cold_sort_by(|a, b| a.name.cmp(&b.name));
         Step::Done(AdminResult::Topics(Ok(topics)))
     }
 
@@ -327,7 +327,7 @@ impl Op for DescribeTopicsByMetadata {
                 };
             let description = to_result(topic.error_code, None, || {
                 let mut partitions: Vec<_> = topic.partitions.iter().map(partition).collect();
-                partitions.sort_by_key(|p| p.partition);
+                partitions.cold_sort_by_key(|p| p.partition);
                 TopicDescription {
                     name: name.clone(),
                     id: topic.topic_id,

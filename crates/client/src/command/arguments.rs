@@ -249,7 +249,7 @@ fn find(parser: &Parser, name: &str) -> Result<&'static Arg, String> {
         [] => Err(format!("unrecognized arguments: '{name}'")),
         _ => {
             let mut names: Vec<&str> = similar.iter().map(|arg| arg.name).collect();
-            names.sort();
+            names.sort_unstable();
             Err(format!("ambiguous option: {name} could match {}", names.join(", ")))
         }
     }

@@ -4,7 +4,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use wire::sorted::{SortedMap, SortedSet};
+use wire::sorted::{ColdSort, SortedMap, SortedSet};
 
 use super::{MISSING, future_get_unchecked, group_ids, print_error};
 use crate::admin::{CommittedOffset, GroupDescription, MemberDescription, result_of};
@@ -64,7 +64,7 @@ fn offset_rows(s: &mut Session<'_>, id: &str, group: &GroupDescription) -> ToolR
     )?;
     let mut members: Vec<&MemberDescription> =
         group.members.iter().filter(|m| !m.assignment.is_empty()).collect();
-    members.sort_by_key(|m| core::cmp::Reverse(m.assignment.len()));
+    members.cold_sort_by_key(|m| core::cmp::Reverse(m.assignment.len()));
     let mut offset_rows = Vec::new();
     for member in &members {
         let member_info = (member.id.clone(), member.host.clone(), member.client_id.clone());
@@ -90,7 +90,7 @@ fn partition_rows(
         partitions.iter().filter(|tp| leaders.get(*tp) != Some(&None)).cloned().collect();
     let ends = log_offsets(s, &with_leader, -1)?;
     let mut sorted = partitions.to_vec();
-    sorted.sort();
+    sorted.sort_unstable();
     let row = |partition: TopicPartition| Row {
         committed: committed.get(&partition).cloned(),
         end: ends.get(&partition).copied(),

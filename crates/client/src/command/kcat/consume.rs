@@ -237,7 +237,7 @@ impl KcatConsumer {
     /// Reports a new assignment, and sets the start offsets that depend on it or on the end of a partition.
     fn follow_assignment(&mut self, terminal: &mut Terminal<'_>) {
         let mut assigned: Vec<TopicPartition> = self.consumer.assignment().cloned().collect();
-        assigned.sort();
+        assigned.sort_unstable();
         if !assigned.iter().eq(self.partitions.keys()) {
             self.report_rebalance("revoked", terminal);
             self.partitions =
