@@ -46,6 +46,7 @@ fn every_form_of_import_closes_a_cycle() {
         "use crate::Thing;",
         "use crate::Renamed;",
         "use crate::Wrapper;",
+        "use crate::FromGlob;",
         "fn f<'a>(_: &'a str) { ('\"', '\\''); crate::high::run() }",
         "#[cfg(test)] fn t<A, B>() {} use crate::high;",
         "#[cfg(not(test))] use crate::high;",
@@ -79,9 +80,13 @@ fn tests_comments_and_literals_import_nothing() {
 /// Returns a crate whose module `high` imports `low`, which has this text.
 fn example(low: &str) -> Crate {
     let lib = "mod low; mod high; pub use high::{Thing, Other as Renamed}; pub use wire::Foreign;
-               pub struct Wrapper(Thing);";
-    let files =
-        [("lib.rs", lib), ("low.rs", low), ("high/mod.rs", "mod part;"), ("high/part.rs", "use crate::low;")];
+               pub use high::part::*; pub struct Wrapper(Thing);";
+    let files = [
+        ("lib.rs", lib),
+        ("low.rs", low),
+        ("high/mod.rs", "mod part;"),
+        ("high/part.rs", "use crate::{low, FromGlob};"),
+    ];
     Crate::read(&|name| files.iter().find(|file| file.0 == name).map(|file| file.1.to_owned()))
 }
 
@@ -108,6 +113,8 @@ struct Crate {
     modules: BTreeSet<String>,
     /// For each name that `lib.rs` imports, the first segment of its path.
     origins: BTreeMap<String, String>,
+    /// The modules whose items `lib.rs` imports with `*`.
+    globs: Vec<String>,
     uses: Vec<Use>,
 }
 
@@ -170,7 +177,7 @@ impl Crate {
                 }
                 ["use", ..] if module.is_empty() => {
                     let len = tokens[at..].iter().position(|token| *token == ";").expect("`use` ends");
-                    names = self.scan_root_use(&tokens[at + 1..at + len]);
+                    self.scan_root_use(&tokens[at + 1..at + len]);
                     at += len;
                 }
                 [name, ..] if module.is_empty() => names.push(name),
@@ -193,9 +200,8 @@ impl Crate {
         declared
     }
 
-    /// Records where the names of a `use` in `lib.rs` come from. A glob hides its names, so they count as
-    /// items of `lib.rs`, and this returns the module that they depend on.
-    fn scan_root_use<'a>(&mut self, path: &[&'a str]) -> Vec<&'a str> {
+    /// Records where the names of a `use` in `lib.rs` come from.
+    fn scan_root_use(&mut self, path: &[&str]) {
         let path = if matches!(path[0], "crate" | "self") { &path[2..] } else { path };
         assert_ne!(path[0], "{", "lib.rs needs one `use` for each module");
         for (at, name) in path.iter().enumerate() {
@@ -203,7 +209,9 @@ impl Crate {
                 self.origins.insert((*name).to_owned(), path[0].to_owned());
             }
         }
-        if path.contains(&"*") { vec![path[0]] } else { Vec::new() }
+        if path.contains(&"*") {
+            self.globs.push(path[0].to_owned());
+        }
     }
 
     fn imports(&self) -> Imports<'_> {
@@ -213,8 +221,13 @@ impl Crate {
                 self.modules.iter().map(String::as_str).collect()
             } else if self.modules.contains(name) {
                 vec![name.as_str()]
+            } else if let Some(origin) = self.origins.get(name).filter(|_| name != "*") {
+                vec![origin.as_str()]
+            } else if self.uses.iter().any(|other| other.module == ROOT && other.name == *name) {
+                vec![ROOT]
             } else {
-                vec![self.origins.get(name).map_or(ROOT, String::as_str)]
+                // The name could come from any of them.
+                self.globs.iter().map(String::as_str).collect()
             };
             for target in targets.into_iter().filter(|target| target != module) {
                 imports.entry(module).or_default().entry(target).or_default().insert(file);
