@@ -25,7 +25,6 @@ use crate::config::NodeConfig;
 use crate::ctx::Ctx;
 use crate::error::ApiError;
 use crate::error::response::error_response;
-pub use crate::error::{self, response as error_response};
 use crate::metadata::MetadataImage;
 use crate::net::RequestToken;
 

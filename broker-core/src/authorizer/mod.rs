@@ -28,9 +28,7 @@ pub(crate) use check::Check;
 use check::{Outcome, Refusal};
 use rules::Rule;
 
-pub use crate::config::{AuthorizerConfig, STANDARD_AUTHORIZER};
 use crate::ctx::Ctx;
-pub use crate::denial::Denial;
 use crate::metadata::MetadataImage;
 use crate::net::{Amendment, RequestToken};
 

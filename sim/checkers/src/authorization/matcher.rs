@@ -1,6 +1,6 @@
 //! Kafka's rules for matching ACLs, as a scan of all of them. It shares no code with the index of the nodes.
 
-use broker_core::authorizer::AuthorizerConfig;
+use broker_core::config::AuthorizerConfig;
 use broker_core::io::Listener;
 use broker_core::metadata::AclImage;
 use broker_core::node::Node;

@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
-use broker_core::authorizer::Denial;
 use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC};
+use broker_core::denial::Denial;
 use broker_core::event::{ChangeReason, Event};
 use client::event::TransactionEnd;
 use client::{ClientEvent, ReportedError, TopicPartition};

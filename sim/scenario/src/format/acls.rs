@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use broker_core::authorizer::STANDARD_AUTHORIZER;
+use broker_core::config::STANDARD_AUTHORIZER;
 use wire::acl::{
     AclBinding, AclEntry, CLUSTER_NAME, Operation, PatternType, Permission, ResourcePattern, ResourceType,
     WILDCARD,

@@ -4,8 +4,8 @@
 mod coordinators;
 mod partitions;
 
-use broker_core::api::error::ApiError;
-use broker_core::api::error_response::error_response as controller_error;
+use broker_core::error::ApiError;
+use broker_core::error::response::error_response as controller_error;
 use wire::frame::encode_any_response;
 use wire::messages::*;
 use wire::{ApiKey, ErrorCode, Rope};
