@@ -13,7 +13,7 @@
 //! Only the current ownership and the last offset of each partition are kept, so memory and work do not grow
 //! with time.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use broker_core::event::{Event, GroupAssignment, TopicPartition};
@@ -41,7 +41,7 @@ struct Group {
     /// The translated offsets that a mirror may commit.
     translated: BTreeSet<(TopicPartition, i64)>,
     /// The process that was assigned each partition last, with its generation.
-    last_owners: BTreeMap<TopicPartition, (usize, (u32, i32))>,
+    last_owners: SortedMap<TopicPartition, (usize, (u32, i32))>,
 }
 
 #[derive(Clone, Debug, Default)]

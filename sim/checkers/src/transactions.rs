@@ -15,8 +15,9 @@
 //! [`OpenTransactions`] inspects the brokers at the end of a run: every transaction that is open in a log
 //! must be known to a coordinator, which will end it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
+use wire::sorted::{SortedMap, SortedSet};
 use world::SimTime;
 
 use crate::Checker;
@@ -112,20 +113,20 @@ struct ReadState {
 #[derive(Clone, Debug, Default)]
 pub struct Transactions {
     /// The topics that transactional clients write to.
-    topics: BTreeSet<String>,
+    topics: SortedSet<String>,
     /// The transactions by index, except finished ones that have no records left.
     all: BTreeMap<usize, Transaction>,
     next: usize,
     /// The open transaction of each client, by client index.
-    current: BTreeMap<usize, usize>,
+    current: SortedMap<usize, usize>,
     /// The transaction of the record at each partition and offset.
     by_record: BTreeMap<(PartitionIndex, i64), usize>,
     /// The producer id of each transactional id.
-    producers: BTreeMap<String, i64>,
+    producers: SortedMap<String, i64>,
     /// The transactional id of each producer id, including producer ids that have since been replaced.
     ids: BTreeMap<i64, String>,
     /// The start time of each transactional id's last committed transaction.
-    last_committed: BTreeMap<String, SimTime>,
+    last_committed: SortedMap<String, SimTime>,
     /// For each partition and producer: the offsets of its markers in ascending order, and whether each
     /// commits.
     markers: BTreeMap<(PartitionIndex, i64), Vec<(i64, bool)>>,
@@ -251,7 +252,7 @@ impl Transactions {
 
     /// Forgets the records of a deleted topic. A new topic of the same name starts at offset 0.
     pub fn topic_deleted(&mut self, topic: &str, history: &History) {
-        let mut partitions: BTreeSet<PartitionIndex> = self.by_record.keys().map(|(at, _)| *at).collect();
+        let mut partitions: SortedSet<PartitionIndex> = self.by_record.keys().map(|(at, _)| *at).collect();
         partitions.extend(self.markers.keys().map(|(at, _)| *at));
         for at in partitions.into_iter().filter(|at| history.name(*at).0 == topic) {
             self.log_start(at, i64::MAX);
@@ -390,7 +391,7 @@ impl Transactions {
 #[derive(Clone, Debug, Default)]
 pub struct OpenTransactions {
     open: Vec<((String, i32), i64, i64)>,
-    unfinished: BTreeSet<i64>,
+    unfinished: SortedSet<i64>,
 }
 
 impl OpenTransactions {

@@ -1,6 +1,6 @@
 //! Rejects topics that Kafka's controller cannot create, however the requests are split.
 
-use std::collections::BTreeMap;
+use wire::sorted::SortedMap;
 
 use crate::diagnostic::Diagnostic;
 use crate::format::settings::find_setting;
@@ -66,7 +66,7 @@ fn internal_topic_fits(root: &Tree, scenario: &Scenario, topic: &InternalTopic) 
 /// the names within one request.
 fn names_do_not_collide(root: &Tree, scenario: &Scenario) -> Result<(), Diagnostic> {
     let mut trees = root.field("topics").map_or(&[][..], Tree::one_or_many).iter();
-    let mut existing: BTreeMap<String, String> = BTreeMap::new();
+    let mut existing: SortedMap<String, String> = SortedMap::new();
     for request in topic_requests(&scenario.topics) {
         let TopicRequest::CreateTopics(topics) = request else { continue };
         for (topic, tree) in topics.iter().zip(&mut trees) {

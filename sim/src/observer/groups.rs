@@ -11,6 +11,7 @@ use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC, partition_for};
 use checkers::history::PartitionIndex;
 use client::{Polled, TopicPartition};
 use scenario::{ClientKind, Scenario};
+use wire::sorted::{SortedMap, SortedSet};
 
 /// The records of one poll and one partition, while they are being processed.
 #[derive(Clone, Debug)]
@@ -39,7 +40,7 @@ pub struct Processed {
     pub records: u64,
     /// Number of those that had been processed before.
     pub reprocessed: u64,
-    seen: BTreeMap<PartitionIndex, Vec<u64>>,
+    seen: SortedMap<PartitionIndex, Vec<u64>>,
     /// Offsets that retention deleted before they were processed.
     expired: BTreeMap<PartitionIndex, BTreeSet<i64>>,
 }
@@ -87,8 +88,8 @@ struct Worker {
 #[derive(Clone, Debug, Default)]
 pub struct Processing {
     /// Keyed by client index.
-    workers: BTreeMap<usize, Worker>,
-    groups: BTreeMap<String, Processed>,
+    workers: SortedMap<usize, Worker>,
+    groups: SortedMap<String, Processed>,
     /// Earliest time at which a record is finished.
     due: Option<u64>,
 }
@@ -208,8 +209,8 @@ impl Processing {
 /// The groups and transactional ids of a scenario, each of which has a coordinator.
 #[derive(Clone, Debug, Default)]
 pub struct CoordinatorKeys {
-    groups: BTreeSet<String>,
-    transactional_ids: BTreeSet<String>,
+    groups: SortedSet<String>,
+    transactional_ids: SortedSet<String>,
 }
 
 impl CoordinatorKeys {

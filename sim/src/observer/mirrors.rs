@@ -1,7 +1,6 @@
 //! Collects what the checks of mirrors need: the events of mirrors, and the writes and reads of all other clients. Unlike
 //! the other checkers, this state spans all clusters.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use checkers::Violation;
@@ -12,7 +11,7 @@ use client::mirror::{Flow, FlowConfig, Level, MirrorConfig, MirrorEvent, MirrorE
 use client::{ClientEvent, SubmittedMessage, TopicPartition};
 use reports::{MirrorReport, Tone};
 use scenario::{ClusterId, Scenario};
-use wire::sorted::SortedMap;
+use wire::sorted::{SortedMap, SortedSet};
 use world::{ProcId, SimEventKind, SimTime};
 
 use super::subscriber::{Observed, Subscriber};
@@ -59,19 +58,19 @@ pub struct Mirrors {
     /// In the order of their first start.
     pub flows: Vec<StartedFlow>,
     /// By source and target.
-    pub journals: BTreeMap<(Place, Place), Journal>,
-    pub writes: BTreeMap<Place, Writes>,
+    pub journals: SortedMap<(Place, Place), Journal>,
+    pub writes: SortedMap<Place, Writes>,
     /// By group.
-    pub reads: BTreeMap<Arc<str>, BTreeMap<Place, Reads>>,
+    pub reads: SortedMap<Arc<str>, SortedMap<Place, Reads>>,
     /// By topic.
-    pub write_moves: BTreeMap<Arc<str>, Moves>,
+    pub write_moves: SortedMap<Arc<str>, Moves>,
     /// By group.
-    pub read_moves: BTreeMap<Arc<str>, Moves>,
+    pub read_moves: SortedMap<Arc<str>, Moves>,
     groups: SortedMap<Member, Arc<str>>,
     /// The groups for which an offset was translated, each with the partition on the target.
-    translated: BTreeSet<(Arc<str>, Place)>,
+    translated: SortedSet<(Arc<str>, Place)>,
     /// The lines that the timeline has once.
-    narrated: BTreeSet<String>,
+    narrated: SortedSet<String>,
     /// The figures after the mirrors have stopped.
     pub final_reports: Option<Vec<MirrorReport>>,
 }
@@ -82,14 +81,14 @@ impl Mirrors {
             Box::new(Mirrors {
                 scenario: Arc::new(scenario.clone()),
                 flows: Vec::new(),
-                journals: BTreeMap::new(),
-                writes: BTreeMap::new(),
-                reads: BTreeMap::new(),
-                write_moves: BTreeMap::new(),
-                read_moves: BTreeMap::new(),
+                journals: SortedMap::new(),
+                writes: SortedMap::new(),
+                reads: SortedMap::new(),
+                write_moves: SortedMap::new(),
+                read_moves: SortedMap::new(),
                 groups: SortedMap::new(),
-                translated: BTreeSet::new(),
-                narrated: BTreeSet::new(),
+                translated: SortedSet::new(),
+                narrated: SortedSet::new(),
                 final_reports: None,
             })
         })

@@ -9,6 +9,7 @@ use client::ClientEvent;
 use reports::ProgramReport;
 use scenario::Scenario;
 use wire::TopicPartition;
+use wire::sorted::SortedMap;
 use world::{SimEventKind, SimTime};
 
 use super::subscriber::{Observed, Subscriber};
@@ -20,7 +21,7 @@ pub struct ProgramVerdicts {
     pub programs: Programs,
     pub(super) scenario: Arc<Scenario>,
     /// The index of each process's program, in the order of [`Scenario::programs`].
-    indexes: BTreeMap<Arc<str>, usize>,
+    indexes: SortedMap<Arc<str>, usize>,
     /// Empty until the end of the run.
     pub reports: BTreeMap<String, ProgramReport>,
 }
@@ -29,7 +30,7 @@ impl ProgramVerdicts {
     pub(super) fn new(scenario: &Scenario) -> Option<Box<ProgramVerdicts>> {
         // All programs use the same cluster.
         scenario.programs().next().filter(|(client, _)| client.clusters[0] == scenario.cluster.id)?;
-        let (mut programs, mut indexes) = (Vec::new(), BTreeMap::new());
+        let (mut programs, mut indexes) = (Vec::new(), SortedMap::new());
         for (index, (client, program)) in scenario.programs().enumerate() {
             programs.push((client.name.clone(), program.delivery.clone()));
             indexes.extend(client.processes().into_iter().map(|process| (process.into(), index)));

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use client::ClientEvent;
 use client::event::WarningKind;
+use wire::sorted::SortedMap;
 use world::{ProcId, SimTime};
 
 /// Further warnings are dropped until the buffered ones are taken.
@@ -25,7 +26,7 @@ pub struct LoggedWarning {
 pub struct SessionLog {
     warnings: Vec<LoggedWarning>,
     /// The group that each command's consumer has joined.
-    groups: BTreeMap<ProcId, String>,
+    groups: SortedMap<ProcId, String>,
     /// The number of acknowledged messages, by topic and second of virtual time.
     acked: BTreeMap<String, BTreeMap<u64, u64>>,
 }

@@ -11,7 +11,7 @@
 mod matcher;
 mod needs;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use broker_core::io::{Listener, Output};
 use broker_core::metadata::AclImage;
@@ -21,6 +21,7 @@ use wire::fast_path::{self, fetch};
 use wire::frame::{RequestHeader, ResponseHeader};
 use wire::messages::{AnyRequest, AnyResponse, FetchRequest};
 use wire::sans_io::ConnId;
+use wire::sorted::SortedMap;
 use wire::{ApiKey, Message as _, Reader, Rope, Uuid};
 use world::{InputFilter, Inspector, ProcId};
 
@@ -33,13 +34,13 @@ const MAX_PENDING: usize = 64;
 /// Checks the nodes of all clusters that have an authorizer.
 #[derive(Clone, Default)]
 pub struct AuthorizedAccess {
-    nodes: BTreeMap<ProcId, NodeState>,
+    nodes: SortedMap<ProcId, NodeState>,
 }
 
 #[derive(Clone, Default)]
 struct NodeState {
     /// The connections of principals that are not super users.
-    connections: BTreeMap<ConnId, Connection>,
+    connections: SortedMap<ConnId, Connection>,
     /// The cluster's id and the ACLs, if the node was the active controller after its last input.
     as_controller: Option<(String, AclImage)>,
 }

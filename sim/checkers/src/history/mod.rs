@@ -10,6 +10,8 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
+use wire::sorted::SortedMap;
+
 /// Identifies a message by its producer and its number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Message {
@@ -186,9 +188,9 @@ impl Partition {
 #[derive(Clone, Debug, Default)]
 pub struct History {
     partitions: Vec<Partition>,
-    topic_numbers: BTreeMap<String, usize>,
+    topic_numbers: SortedMap<String, usize>,
     /// Keyed by topic number and partition.
-    index: BTreeMap<(usize, i32), PartitionIndex>,
+    index: SortedMap<(usize, i32), PartitionIndex>,
     /// Cache of the most recently used indexes, keyed by the low bits of the partition number.
     recent: [usize; 8],
     /// Indexed by topic and client, because a transactional client copies the same messages into another

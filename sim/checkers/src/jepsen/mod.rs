@@ -24,7 +24,9 @@ mod precommitted_read;
 mod sends;
 mod unseen;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+
+use wire::sorted::SortedMap;
 
 pub use analysis::Analysis;
 pub use ops::{F, History, Key, KeyName, Kind, Mop, Op};
@@ -101,7 +103,7 @@ impl Verdict {
 /// Checks a history for anomalies.
 pub fn check(history: &History, options: &Options) -> Verdict {
     let analysis = Analysis::new(history);
-    let mut cases: BTreeMap<&'static str, Vec<Case>> = BTreeMap::new();
+    let mut cases: SortedMap<&'static str, Vec<Case>> = SortedMap::new();
     let mut add = |name, new: Vec<Case>| cases.entry(name).or_default().extend(new);
     add("inconsistent-offsets", inconsistent_offsets::find(&analysis));
     add("duplicate", duplicate::find(&analysis));

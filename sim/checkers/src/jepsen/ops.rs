@@ -9,6 +9,7 @@ use std::fmt;
 use std::ops::Range;
 
 use scenario::diagnostic::Diagnostic;
+use wire::sorted::SortedMap;
 
 use crate::edn::{Form, Forms, Node};
 
@@ -176,7 +177,7 @@ struct HistoryParser {
     /// The number of maps read so far, including those of non-client processes.
     maps: i64,
     /// The open invocation of each process.
-    open: BTreeMap<i64, usize>,
+    open: SortedMap<i64, usize>,
     /// The invocation that sends each key and value.
     sent: BTreeMap<(Key, i64), usize>,
     keys: Keys,

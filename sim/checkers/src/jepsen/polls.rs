@@ -5,7 +5,7 @@
 //! checked but do not advance the position, because the same consumer must repeat them. An assignment without
 //! the key clears the position.
 
-use std::collections::BTreeMap;
+use wire::sorted::{SortedMap, SortedSet};
 
 use super::Case;
 use super::analysis::{Analysis, abbreviate, polls};
@@ -15,14 +15,14 @@ use super::ops::{F, Key, Kind, Op};
 #[derive(Default)]
 struct Consumer {
     /// For each key: the last operation that polled it, and the last value received.
-    last: BTreeMap<Key, (usize, Option<i64>)>,
+    last: SortedMap<Key, (usize, Option<i64>)>,
     /// True if a group assigns its partitions.
     subscribed: bool,
 }
 
 /// Returns the skips and the nonmonotonic polls.
 pub fn find(analysis: &Analysis<'_>) -> (Vec<Case>, Vec<Case>) {
-    let mut consumers: BTreeMap<i64, Consumer> = BTreeMap::new();
+    let mut consumers: SortedMap<i64, Consumer> = SortedMap::new();
     let (mut skips, mut backward) = (Vec::new(), Vec::new());
     for (index, op) in analysis.history.ops.iter().enumerate() {
         let consumer = consumers.entry(op.process).or_default();
@@ -40,7 +40,7 @@ pub fn find(analysis: &Analysis<'_>) -> (Vec<Case>, Vec<Case>) {
 impl Consumer {
     fn on_assignment(&mut self, op: &Op) {
         if matches!(op.kind, Kind::Ok | Kind::Info) {
-            let kept: std::collections::BTreeSet<Key> = op.keys.iter().copied().collect();
+            let kept: SortedSet<Key> = op.keys.iter().copied().collect();
             self.last.retain(|key, _| kept.contains(key));
             self.subscribed = op.f == F::Subscribe;
         }

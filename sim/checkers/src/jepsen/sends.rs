@@ -1,24 +1,24 @@
 //! `nonmonotonic-send`: a process's later sends to a key must come after its earlier ones in the log.
 
-use std::collections::BTreeMap;
+use wire::sorted::{SortedMap, SortedSet};
 
 use super::Case;
 use super::analysis::{Analysis, sends};
 use super::ops::{F, Key, Kind};
 
 /// For each key: a process's last operation that sent to it, and the last value.
-type LastSends = BTreeMap<Key, (usize, i64)>;
+type LastSends = SortedMap<Key, (usize, i64)>;
 
 /// Returns every send that precedes the process's previous send in the log.
 pub fn find(analysis: &Analysis<'_>) -> Vec<Case> {
-    let mut processes: BTreeMap<i64, LastSends> = BTreeMap::new();
+    let mut processes: SortedMap<i64, LastSends> = SortedMap::new();
     let mut cases = Vec::new();
     let ops = analysis.history.ops.iter().enumerate();
     for (index, op) in ops.filter(|(_, op)| matches!(op.kind, Kind::Ok | Kind::Info)) {
         let last = processes.entry(op.process).or_default();
         match op.f {
             F::Assign | F::Subscribe => {
-                let kept: std::collections::BTreeSet<Key> = op.keys.iter().copied().collect();
+                let kept: SortedSet<Key> = op.keys.iter().copied().collect();
                 last.retain(|key, _| kept.contains(key));
             }
             F::Send | F::Txn => {

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use wire::sorted::SortedMap;
 use wire::{ErrorCode, TopicPartition};
 
 use super::ClusterEvidence;
@@ -18,7 +19,7 @@ use crate::mistake::Mistake;
 /// The commits of all programs.
 #[derive(Clone, Debug, Default)]
 pub struct Commits {
-    partitions: BTreeMap<(Arc<str>, TopicPartition), Offsets>,
+    partitions: SortedMap<(Arc<str>, TopicPartition), Offsets>,
     regressions: Vec<Regression>,
 }
 

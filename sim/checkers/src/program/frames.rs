@@ -10,6 +10,7 @@ use wire::frame::{RequestHeader, ResponseHeader};
 use wire::framing::decode_versioned_or_later;
 use wire::messages::{AnyRequest, AnyResponse, FetchResponse, OffsetFetchResponse, ProduceRequest};
 use wire::records::ConsumerProtocolAssignment;
+use wire::sorted::SortedSet;
 use wire::{ApiKey, ErrorCode, Reader, Rope, TopicPartition, Uuid};
 
 /// The limit for the decompressed size of a batch.
@@ -100,7 +101,7 @@ pub struct FetchedPartition {
 impl FetchedPartition {
     /// Returns the batches that a consumer passes on: no markers, and with `read_committed` no aborted records.
     pub fn visible_batches(&self, read_committed: bool) -> impl Iterator<Item = Batch> {
-        let (mut aborted, mut aborting) = (self.aborted.iter().peekable(), BTreeSet::new());
+        let (mut aborted, mut aborting) = (self.aborted.iter().peekable(), SortedSet::new());
         Batches::new(&self.batches).map_while(Result::ok).filter(move |batch| {
             let header = &batch.header;
             while let Some((_, producer_id)) = aborted.next_if(|(first, _)| *first < batch_end(header)) {

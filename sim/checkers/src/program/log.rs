@@ -1,8 +1,9 @@
 //! The committed records that the final reader found, and the Produce request that wrote each of them.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 
 use client::WholeRecord;
+use wire::sorted::SortedSet;
 use wire::{ErrorCode, TopicPartition};
 use world::SimTime;
 
@@ -149,7 +150,7 @@ impl Placement {
     pub fn new(journals: &[Journal], log: &FinalLog, cluster: &dyn ClusterEvidence) -> Placement {
         let mut placement = Placement::default();
         let last_of_key = placement.tie_all(journals, log, cluster);
-        let compacted: BTreeSet<&str> =
+        let compacted: SortedSet<&str> =
             log.0.keys().map(|at| &*at.topic).filter(|topic| cluster.may_compact(topic)).collect();
         for (id, attempt, sent) in all_sends(journals) {
             let partition = &attempt.partition;

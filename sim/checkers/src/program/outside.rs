@@ -10,6 +10,7 @@ use std::sync::Arc;
 use client::WholeRecord;
 use reports::{ProgramReport, ProgramWarning, condense};
 use scenario::program::{Delivery, Guarantee, InputFilter, Sink};
+use wire::sorted::SortedSet;
 use wire::{ApiKey, TopicPartition, Uuid};
 use world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
 
@@ -177,7 +178,7 @@ impl Recorded<'_> {
 
 impl<'a> OutsideClients<'a> {
     pub fn new(recorded: &'a Recorded<'a>) -> OutsideClients<'a> {
-        let clients: BTreeSet<&Arc<str>> = recorded.traffic.iter().map(|traffic| traffic.client).collect();
+        let clients: SortedSet<&Arc<str>> = recorded.traffic.iter().map(|traffic| traffic.client).collect();
         let clients: Vec<&Arc<str>> = clients.into_iter().collect();
         let journals = clients.iter().map(|client| (display_name(client), None)).collect();
         let mut programs = Programs::with_names(MessageNames::outside(InputIds::default()), journals);

@@ -6,8 +6,9 @@
 //! leader that the others follow. The check runs when another voter grants its vote, which never happens in a
 //! quorum of one. Majorities are left to `ElectionSafety`.
 
+use wire::sorted::{SortedMap, SortedSet};
+
 use crate::{Checker, Observation};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of epochs kept for each candidate. A vote is for a recent epoch unless the voter was paused;
 /// votes for older epochs are not checked.
@@ -15,7 +16,7 @@ const KEPT_EPOCHS: usize = 8;
 
 /// For each candidate: the latest epochs in which it received a pre-vote.
 #[derive(Clone, Debug, Default)]
-pub struct PreVotes(BTreeMap<i32, BTreeSet<i32>>);
+pub struct PreVotes(SortedMap<i32, SortedSet<i32>>);
 
 impl PreVotes {
     /// Records a pre-vote for a candidate.

@@ -80,7 +80,7 @@ pub struct Checkers {
     history: History,
     positions: Positions,
     transactions: Transactions,
-    final_reads: BTreeMap<(String, i32), FinalRead>,
+    final_reads: SortedMap<(String, i32), FinalRead>,
     replicas: Replicas,
     incarnations: Incarnations,
     quorum: Quorum,
@@ -102,7 +102,7 @@ pub struct Checkers {
     /// The messages that programs' records name, for each topic that programs have written to.
     program_writes: BTreeMap<Arc<str>, BTreeSet<Message>>,
     /// The offsets of the records that mirrors have copied here. They are known only at the end of a run.
-    mirrored: BTreeMap<PartitionIndex, Bits>,
+    mirrored: SortedMap<PartitionIndex, Bits>,
     /// Present only with real nodes, whose logs the checkers cannot see.
     real_nodes: Option<RealNodeEvidence>,
     /// The brokers that have started and are still opening their logs.
@@ -129,7 +129,7 @@ impl Checkers {
                 ClientKind::Transactional { to, .. } => Some(to.to_string()),
                 _ => None,
             })),
-            final_reads: BTreeMap::new(),
+            final_reads: SortedMap::new(),
             replicas: Replicas::default(),
             incarnations: Incarnations::default(),
             quorum: Quorum::default(),
@@ -145,7 +145,7 @@ impl Checkers {
             producer_ids: SortedMap::new(),
             transactional_ids: SortedMap::new(),
             program_writes: BTreeMap::new(),
-            mirrored: BTreeMap::new(),
+            mirrored: SortedMap::new(),
             real_nodes: None,
             loading: SortedSet::new(),
             covered: false,

@@ -22,6 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use checkers::jepsen::{F, Kind};
 use client::{ClientEvent, FailureOutcome, MessageId, Polled};
 use scenario::{Client, ClientKind, ClusterId, Scenario};
+use wire::sorted::{SortedMap, SortedSet};
 
 /// A Jepsen process number.
 type Process = u32;
@@ -57,7 +58,7 @@ struct Entry {
     f: F,
     payload: Payload,
     error: Option<&'static str>,
-    rebalanced: BTreeSet<usize>,
+    rebalanced: SortedSet<usize>,
 }
 
 /// A client's role in the history, with the state of its operations.
@@ -74,7 +75,7 @@ enum Role {
     Consumer {
         /// Topics of a group subscription, or `None` if the partitions are assigned manually.
         subscription: Option<Vec<String>>,
-        assigned: BTreeSet<usize>,
+        assigned: SortedSet<usize>,
         process: Option<Process>,
         /// Number of the last poll, and the index of its completion entry.
         last: Option<(u64, usize)>,
@@ -99,7 +100,7 @@ struct Transaction {
     next: u64,
     /// Send of each copy, by the copier's message number.
     sends: BTreeMap<u64, Mop>,
-    rebalanced: BTreeSet<usize>,
+    rebalanced: SortedSet<usize>,
 }
 
 #[derive(Clone, Debug)]
@@ -124,17 +125,17 @@ pub struct Export {
     selected: ClusterId,
     /// Topic, with its prefix, and partition of each key.
     keys: Vec<(String, i32)>,
-    key_index: BTreeMap<(String, i32), usize>,
+    key_index: SortedMap<(String, i32), usize>,
     /// Topics, with their prefix, that clients write to, which the final reader reads. `copied_to` is the subset that copiers
     /// write to.
-    written: BTreeSet<String>,
-    copied_to: BTreeSet<String>,
+    written: SortedSet<String>,
+    copied_to: SortedSet<String>,
     entries: Vec<Entry>,
     processes: Process,
     /// Keyed by the process's index among the observer's clients.
-    clients: BTreeMap<usize, ClientState>,
+    clients: SortedMap<usize, ClientState>,
     /// The final reader of each cluster.
-    readers: BTreeMap<ClusterId, Process>,
+    readers: SortedMap<ClusterId, Process>,
     /// Number of the final reader's last poll.
     last_read: u64,
     /// Number of times that each message was sent to each key in a transaction.
@@ -155,13 +156,13 @@ impl Export {
             has_programs: scenario.programs().next().is_some(),
             program_processes: Vec::new(),
             keys: Vec::new(),
-            key_index: BTreeMap::new(),
-            written: BTreeSet::new(),
-            copied_to: BTreeSet::new(),
+            key_index: SortedMap::new(),
+            written: SortedSet::new(),
+            copied_to: SortedSet::new(),
             entries: Vec::new(),
             processes: 0,
-            clients: BTreeMap::new(),
-            readers: BTreeMap::new(),
+            clients: SortedMap::new(),
+            readers: SortedMap::new(),
             prefixes: scenario.clusters().map(|cluster| cluster.qualify("")).collect(),
             selected: scenario.cluster.id,
             last_read: 0,
@@ -467,7 +468,7 @@ impl Export {
     // --- operations
 
     fn push_entry(&mut self, at: u64, process: Process, kind: Kind, f: F, payload: Payload) {
-        let (error, rebalanced) = (None, BTreeSet::new());
+        let (error, rebalanced) = (None, SortedSet::new());
         self.entries.push(Entry { at, process, kind, f, payload, error, rebalanced });
     }
 

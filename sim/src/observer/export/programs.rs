@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use checkers::jepsen::{F, Kind};
 use checkers::program::{Operations, Outcome, RecordId, SendOperation};
 use client::MessageId;
+use wire::sorted::SortedMap;
 
 use super::{Export, Mop, Payload, Process, Value};
 
@@ -24,7 +25,7 @@ impl Export {
     pub(super) fn add_programs(&mut self, operations: &Operations, end: u64) {
         let ids = self.number_records(&operations.sends);
         self.identify_polled_records(&operations.sends, &ids);
-        let mut by_process: BTreeMap<&str, Indexes> = BTreeMap::new();
+        let mut by_process: SortedMap<&str, Indexes> = SortedMap::new();
         let mut transactions = BTreeMap::new();
         for (index, send) in operations.sends.iter().enumerate() {
             let writes = &mut by_process.entry(&send.process).or_default().writes;
@@ -51,7 +52,7 @@ impl Export {
 
     /// Makes each process of a program a producer, and numbers its records.
     fn number_records(&mut self, sends: &[SendOperation]) -> Vec<MessageId> {
-        let mut next: BTreeMap<&str, MessageId> = BTreeMap::new();
+        let mut next: SortedMap<&str, MessageId> = SortedMap::new();
         let mut ids = Vec::new();
         for send in sends {
             let id = next.entry(&send.process).or_insert_with(|| {

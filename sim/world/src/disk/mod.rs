@@ -26,6 +26,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use wire::sans_io::Nanos;
 use wire::sorted::DueSet;
+use wire::sorted::SortedMap;
 
 pub use fault::{After, CorruptionTarget, DiskFault, FaultKind};
 pub use port::DiskPort;
@@ -144,7 +145,7 @@ pub struct SimDisk {
     free_inodes: Vec<InodeId>,
     handles: Vec<Handle>,
     free_handles: Vec<u32>,
-    syncing: BTreeMap<u32, PendingSync>,
+    syncing: SortedMap<u32, PendingSync>,
     next_ticket: u32,
     next_change: u64,
     /// Scheduled write-backs, earliest first.
@@ -161,7 +162,7 @@ pub struct SimDisk {
     volumes: Vec<space::Volume>,
     /// For each file that was written while the disk had a fault, the offset of the first such byte. These bytes are
     /// read from the page cache without a stall.
-    cached_from: BTreeMap<InodeId, u64>,
+    cached_from: SortedMap<InodeId, u64>,
     sync_rng: SimRng,
     writeback_rng: SimRng,
     power_rng: SimRng,
@@ -188,7 +189,7 @@ impl SimDisk {
             free_inodes: Vec::new(),
             handles: Vec::new(),
             free_handles: Vec::new(),
-            syncing: BTreeMap::new(),
+            syncing: SortedMap::new(),
             next_ticket: 0,
             next_change: 0,
             writeback: DueSet::default(),
@@ -198,7 +199,7 @@ impl SimDisk {
             has_faked_sync: false,
             used: 0,
             volumes: Vec::new(),
-            cached_from: BTreeMap::new(),
+            cached_from: SortedMap::new(),
             sync_rng: derive(seed, &format!("disk/{host}/sync")),
             writeback_rng: derive(seed, &format!("disk/{host}/writeback")),
             power_rng: derive(seed, &format!("disk/{host}/power")),

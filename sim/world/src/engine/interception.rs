@@ -4,11 +4,10 @@
 //! it. Links therefore apply to both as usual, also to an injected error. While no rule acts, frames pass without
 //! taking time, and the digest is that of a run without it.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
 use wire::Rope;
 use wire::sans_io::{ConnError, ConnId};
+use wire::sorted::SortedMap;
 
 use super::World;
 use super::process::{InboxItem, ProcessFactory};
@@ -25,8 +24,8 @@ use crate::queue::Kind;
 pub(super) struct Interception {
     machine: Interceptor,
     /// The connections from clients, by the node's process and its id for them.
-    keys: BTreeMap<(u32, ConnId), ConnKey>,
-    sockets: BTreeMap<ConnKey, Socket>,
+    keys: SortedMap<(u32, ConnId), ConnKey>,
+    sockets: SortedMap<ConnKey, Socket>,
     opened: u64,
     /// The time of the earliest [`Kind::Intercept`] in the event queue.
     timer: Option<SimTime>,

@@ -5,12 +5,13 @@
 //! would have done the work: its frames are held back, and its connection is not read, until the stall has passed.
 //! To the other processes this looks like a slow network, so it cannot break a guarantee.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use broker_core::io::Output;
 use broker_core::net::{ConnClass, Peer};
 use wire::Rope;
 use wire::sans_io::ConnId;
+use wire::sorted::SortedMap;
 
 use super::World;
 use super::process::{InboxItem, Slot};
@@ -53,9 +54,9 @@ pub(super) struct Blocked {
 /// The blocked workers of a node.
 #[derive(Clone, Debug, Default)]
 pub(super) struct DiskWaits {
-    pub workers: BTreeMap<Worker, Blocked>,
+    pub workers: SortedMap<Worker, Blocked>,
     /// The time at which the writes in progress in each directory end.
-    writes: BTreeMap<String, SimTime>,
+    writes: SortedMap<String, SimTime>,
 }
 
 impl World {

@@ -18,10 +18,9 @@ mod rule;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
-
 use wire::Rope;
 use wire::messages::MetadataResponse;
+use wire::sorted::SortedMap;
 
 use crate::{ProcId, SimTime};
 use connection::Connection;
@@ -113,7 +112,7 @@ pub enum Signal {
 /// The rules, and the state of all connections between clients and brokers.
 #[derive(Clone, Debug, Default)]
 pub struct Interceptor {
-    connections: BTreeMap<ConnKey, Connection>,
+    connections: SortedMap<ConnKey, Connection>,
     shared: Shared,
 }
 

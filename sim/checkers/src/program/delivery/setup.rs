@@ -1,9 +1,8 @@
 //! Recognizes a `delivery` that does not describe its program, so that a run which has checked nothing does not pass.
 
-use std::collections::BTreeSet;
-
 use reports::condense;
 use scenario::program::Delivery;
+use wire::sorted::SortedSet;
 
 use super::{Input, Judgement, Traces};
 use crate::history::Message;
@@ -122,7 +121,7 @@ impl Case<'_> {
 
     /// Returns a sentence, after a full stop, that lists the topics that the program wrote to, or an empty string.
     pub(super) fn other_written_topics(&self) -> String {
-        let topics: BTreeSet<&str> =
+        let topics: SortedSet<&str> =
             self.journal.output.attempts.iter().map(|attempt| &*attempt.partition.topic).collect();
         match topics.is_empty() {
             true => String::new(),

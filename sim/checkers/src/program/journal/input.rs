@@ -1,10 +1,11 @@
 //! The part of a journal about the input topic: fetches, commits, assignments and start positions.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use scenario::program::{Delivery, InputFilter};
 use wire::batch::Batches;
+use wire::sorted::{SortedMap, SortedSet};
 use wire::{ErrorCode, TopicPartition};
 
 use super::{Act, Answer, MAX_REPEATS, RunId, Shared, Stamp};
@@ -21,15 +22,15 @@ const MAX_OTHER_TOPICS: usize = 8;
 pub struct Input {
     pub topic: Option<Arc<str>>,
     only: Option<InputFilter>,
-    pub partitions: BTreeMap<i32, InputPartition>,
+    pub partitions: SortedMap<i32, InputPartition>,
     /// The records that Fetch responses had, by message, partition and offset. A client may have discarded one before
     /// the application saw it. Aborted records that a `read_committed` client must skip are left out.
     pub fetched: BTreeMap<(Message, i32, i64), Fetched>,
     /// The other topics that were fetched.
-    pub other_topics: BTreeSet<Arc<str>>,
+    pub other_topics: SortedSet<Arc<str>>,
     /// The first Fetch response that had transactional records, at the level `read_uncommitted`.
     pub first_dirty_read: Option<Act>,
-    readers: BTreeMap<(RunId, i32), Reader>,
+    readers: SortedMap<(RunId, i32), Reader>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -47,7 +48,7 @@ pub struct Fetched {
 pub struct InputPartition {
     /// In the order of their requests. The repetition of a commit is left out.
     pub commits: Vec<Commit>,
-    pub groups: BTreeSet<Arc<str>>,
+    pub groups: SortedSet<Arc<str>>,
     /// The assignments that had this partition.
     pub owners: Vec<Act>,
     pub jumps: Vec<Jump>,
@@ -97,7 +98,7 @@ pub enum JumpReason {
 #[derive(Clone, Debug, Default)]
 struct Reader {
     /// The offset of the last Fetch to each broker, which a fetch session need not repeat.
-    sessions: BTreeMap<i32, i64>,
+    sessions: SortedMap<i32, i64>,
     /// The highest offset that was asked for or that follows a fetched batch.
     reach: Option<i64>,
     last_record: Option<i64>,
@@ -126,7 +127,7 @@ impl InputPartition {
     const fn new() -> InputPartition {
         InputPartition {
             commits: Vec::new(),
-            groups: BTreeSet::new(),
+            groups: SortedSet::new(),
             owners: Vec::new(),
             jumps: Vec::new(),
             covered: BTreeMap::new(),
@@ -160,11 +161,11 @@ impl Input {
         Input {
             topic: delivery.and_then(|delivery| delivery.from.as_deref()).map(Arc::from),
             only: delivery.and_then(|delivery| delivery.only.clone()),
-            partitions: BTreeMap::new(),
+            partitions: SortedMap::new(),
             fetched: BTreeMap::new(),
-            other_topics: BTreeSet::new(),
+            other_topics: SortedSet::new(),
             first_dirty_read: None,
-            readers: BTreeMap::new(),
+            readers: SortedMap::new(),
         }
     }
 

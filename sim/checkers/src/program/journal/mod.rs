@@ -7,11 +7,11 @@ mod input;
 mod output;
 mod reads;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use scenario::program::{Delivery, Guarantee, Sink};
 use wire::sans_io::{ConnId, Nanos};
+use wire::sorted::{SortedMap, SortedSet};
 use wire::{ApiKey, ErrorCode, Rope, TopicPartition};
 use world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
 
@@ -96,9 +96,9 @@ pub struct Run {
     last_assignment: Option<Stamp>,
     /// The time at which the run left its group at least `max_poll_interval` after an assignment, until it joins again.
     left_late: Option<Stamp>,
-    open: BTreeMap<(ConnId, i32), OpenRequest>,
+    open: SortedMap<(ConnId, i32), OpenRequest>,
     /// The connections of libraries that keep the timestamp of a record when they retry it.
-    keep_timestamps: BTreeSet<ConnId>,
+    keep_timestamps: SortedSet<ConnId>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -192,7 +192,7 @@ pub struct Journal {
     pub delivery: Option<Delivery>,
     pub runs: Vec<Run>,
     /// The latest run of each instance.
-    pub latest: BTreeMap<Arc<str>, RunId>,
+    pub latest: SortedMap<Arc<str>, RunId>,
     pub input: Input,
     pub output: Output,
     pub reads: Reads,
@@ -214,7 +214,7 @@ impl Journal {
             output: Output::new(delivery.as_ref()),
             delivery,
             runs: Vec::new(),
-            latest: BTreeMap::new(),
+            latest: SortedMap::new(),
             poll_timeouts: None,
             last_activity: SimTime::ZERO,
             stopped_at: None,
@@ -324,8 +324,8 @@ impl Journal {
             max_poll_interval: None,
             last_assignment: None,
             left_late: None,
-            open: BTreeMap::new(),
-            keep_timestamps: BTreeSet::new(),
+            open: SortedMap::new(),
+            keep_timestamps: SortedSet::new(),
         });
     }
 

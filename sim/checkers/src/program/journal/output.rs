@@ -6,6 +6,7 @@ use std::sync::Arc;
 use client::WholeRecord;
 use scenario::program::{Delivery, Sink};
 use wire::sans_io::{ConnId, Nanos};
+use wire::sorted::SortedMap;
 use wire::{ErrorCode, TopicPartition};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
@@ -46,7 +47,7 @@ pub struct Output {
     /// The number of attempts since the last acknowledged one, and the latest attempt, by run and content of the batch.
     repeats: BTreeMap<(RunId, u64), (usize, usize)>,
     /// The timeout and the latest transaction of each transactional id of each run.
-    producers: BTreeMap<(RunId, String), (Nanos, Option<usize>)>,
+    producers: SortedMap<(RunId, String), (Nanos, Option<usize>)>,
 }
 
 /// One batch in one Produce request.

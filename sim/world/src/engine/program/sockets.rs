@@ -3,8 +3,9 @@
 //! The network carries frames. On a connection to a node, they are those of Kafka's protocol. Between two programs, each
 //! write travels as one frame, whose size prefix the receiver does not see.
 
-use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
+
+use wire::sorted::SortedMap;
 
 use crate::net::BROKER_PORT;
 use broker_core::io::Listener;
@@ -34,8 +35,8 @@ const MAX_RESPONSE_BYTES: i32 = 100 << 20;
 /// The connections of a program.
 #[derive(Default)]
 pub(super) struct Sockets {
-    by_conn: BTreeMap<ConnId, Socket>,
-    conns: BTreeMap<SocketId, ConnId>,
+    by_conn: SortedMap<ConnId, Socket>,
+    conns: SortedMap<SocketId, ConnId>,
     accepted: u64,
     /// A second of virtual time, and the number of connections that were opened in it.
     connects: (u64, u32),
