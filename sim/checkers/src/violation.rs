@@ -10,7 +10,7 @@ use world::SimTime;
 use crate::Checker;
 use crate::exemption_kind::ExemptionKind;
 use crate::history::Message;
-use crate::program::Mistake;
+use crate::mistake::Mistake;
 use crate::transactions::Outcome;
 
 /// The partition, quorum, broker or program that a finding concerns.
