@@ -47,7 +47,7 @@ impl Place {
     }
 }
 
-/// A JSON text that holds a step, a list of steps, or a topic.
+/// A JSON text that holds a step, a list of steps, a topic, or the options of a check.
 #[derive(Debug)]
 pub struct Fragment<'a> {
     text: &'a str,
@@ -61,6 +61,10 @@ impl<'a> Fragment<'a> {
             text,
             root: root.ok_or_else(|| Diagnostic::new(0..0, "found nothing, expected a JSON object"))?,
         })
+    }
+
+    pub fn root(&self) -> &Tree {
+        &self.root
     }
 
     /// Validates all steps. The `index` of each, also within a `repeat`, is its byte offset in the text.

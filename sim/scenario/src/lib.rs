@@ -51,7 +51,7 @@ pub use format::step::{Step, parse_step};
 pub use format::swarm::Swarm;
 pub use format::value_templates::{ValueFileError, read_value_lines};
 pub use format::verbs::*;
-pub use syntax::{nearest, schema, tree};
+pub use syntax::{nearest, read, schema, tree};
 pub use topic_requests::{TopicRequest, topic_requests};
 pub use units::{Duration, DurationRange};
 

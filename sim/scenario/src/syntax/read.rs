@@ -16,7 +16,7 @@ pub(crate) fn scalar_to_string(tree: &Tree) -> String {
 
 impl Tree {
     /// Returns the value of a required key.
-    pub(crate) fn required(&self, key: &str) -> Result<&Tree, Diagnostic> {
+    pub fn required(&self, key: &str) -> Result<&Tree, Diagnostic> {
         let missing = || {
             Diagnostic::new(
                 self.span.start..self.span.start + 1,
@@ -27,7 +27,7 @@ impl Tree {
     }
 
     /// Parses the value of an optional key.
-    pub(crate) fn optional<'t, T>(
+    pub fn optional<'t, T>(
         &'t self,
         key: &str,
         read: impl FnOnce(&'t Tree) -> Result<T, Diagnostic>,
@@ -36,11 +36,11 @@ impl Tree {
     }
 }
 
-pub(crate) fn text(tree: &Tree) -> Result<&str, Diagnostic> {
+pub fn text(tree: &Tree) -> Result<&str, Diagnostic> {
     tree.text().ok_or_else(|| Schema::Text.mismatch(tree))
 }
 
-pub(crate) fn string(tree: &Tree) -> Result<String, Diagnostic> {
+pub fn string(tree: &Tree) -> Result<String, Diagnostic> {
     text(tree).map(str::to_owned)
 }
 
@@ -63,7 +63,7 @@ pub(crate) fn integer<T: TryFrom<i64>>(tree: &Tree) -> Result<T, Diagnostic> {
     number.ok_or_else(|| Schema::Int(0, i64::MAX).mismatch(tree))
 }
 
-pub(crate) fn duration(tree: &Tree) -> Result<Duration, Diagnostic> {
+pub fn duration(tree: &Tree) -> Result<Duration, Diagnostic> {
     with_unit(tree, Schema::Duration, units::duration)
 }
 
@@ -94,6 +94,15 @@ pub(crate) fn size(tree: &Tree) -> Result<u64, Diagnostic> {
 pub(crate) fn share(tree: &Tree) -> Result<f64, Diagnostic> {
     let share = tree.number().and_then(|n| n.parse().ok());
     share.ok_or_else(|| Schema::Share.mismatch(tree))
+}
+
+/// Parses the name of one of `all`.
+pub fn one_of<T: Copy>(tree: &Tree, all: &[T], name: fn(T) -> &'static str) -> Result<T, Diagnostic> {
+    all.iter().copied().find(|value| tree.text() == Some(name(*value))).ok_or_else(|| {
+        let names: Vec<&str> = all.iter().map(|value| name(*value)).collect();
+        let message = format!("found {}, expected one of {}", tree.describe(), names.join(", "));
+        Diagnostic::new(tree.span.clone(), message)
+    })
 }
 
 fn with_unit<T>(tree: &Tree, schema: Schema, read: impl FnOnce(&str) -> Option<T>) -> Result<T, Diagnostic> {

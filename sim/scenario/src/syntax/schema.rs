@@ -69,6 +69,7 @@ pub enum ObjectId {
     Bounds,
     Chaos,
     ChaosKeep,
+    Check,
     Client,
     ClockChange,
     Cluster,

@@ -1,14 +1,15 @@
 //! The options of a check, and their JSON form.
 
-use std::ops::Range;
 use std::time::Duration;
 
 use checkers::Checker;
 use checkers::program::outside::{IdSource, OutsideDelivery};
-use scenario::nearest::suggestion;
+use scenario::diagnostic::Diagnostic;
+use scenario::fragment::{Fragment, Place};
 use scenario::program::{Guarantee, InputFilter};
-use scenario::tree::{self, Kind, Tree};
-use scenario::units;
+use scenario::read;
+use scenario::schema::{Object, ObjectId, Schema, opt, req};
+use scenario::tree::{Kind, Tree};
 
 use super::CheckError;
 
@@ -16,6 +17,33 @@ const DEFAULT_WITHIN: Duration = Duration::from_secs(5);
 /// The findings that a test may accept. Those of a delivery depend on its guarantee instead.
 const ALLOWABLE: [Checker; 4] =
     [Checker::LostWrite, Checker::Duplicate, Checker::InconsistentOffsets, Checker::CommittedOffsetMonotonic];
+
+const OPTIONS: Object = Object {
+    id: ObjectId::Check,
+    name: "a check",
+    doc: "What the clients of a real cluster must have done.",
+    fields: &[
+        opt("delivery", Schema::Json, "A delivery, or a list of them."),
+        opt("within", Schema::Duration, "The time for the results that are missing."),
+        opt("allow", Schema::Json, "A finding that is only a warning, or a list of them."),
+        opt("html", Schema::Bool, "If true, the response has a page."),
+    ],
+};
+
+const DELIVERY: Object = Object {
+    id: ObjectId::Delivery,
+    name: "a delivery",
+    doc: "A result belongs to the input with the same id.",
+    fields: &[
+        req("from", Schema::Text, "The topic of the inputs."),
+        req("to", Schema::Text, "The topic of the results."),
+        opt("guarantee", Schema::Text, "The number of results for each input."),
+        opt("ordered", Schema::Bool, "If true, the results for each key are in the order of their inputs."),
+        opt("only", Schema::Text, "A regular expression that selects the inputs."),
+        opt("id", Schema::Text, "The place of an input's id."),
+        opt("result_id", Schema::Text, "The place of a result's id."),
+    ],
+};
 
 #[derive(Clone, Debug)]
 pub struct CheckOptions {
@@ -34,143 +62,71 @@ impl Default for CheckOptions {
     }
 }
 
-/// A value of the document, with its place.
-struct Field<'a> {
-    source: &'a str,
-    pointer: String,
-    tree: &'a Tree,
-}
-
 impl CheckOptions {
     /// Parses a JSON object. A blank text gives the defaults.
     pub fn parse(json: &str) -> Result<CheckOptions, CheckError> {
         if json.trim().is_empty() {
             return Ok(CheckOptions::default());
         }
-        let tree =
-            tree::parse(json).map_err(|error| malformed(json, &error.span, None, error.text, error.help))?;
-        let root = Field { source: json, pointer: String::new(), tree: &tree };
-        root.check_keys(&["delivery", "within", "allow", "html"])?;
-        let list = |key: &str| root.child(key).map_or_else(Vec::new, |field| field.items());
-        let delivery = list("delivery").iter().map(Field::delivery).collect::<Result<Vec<_>, _>>()?;
-        if let Some(within) = root.child("within").filter(|_| delivery.is_empty()) {
-            let message = "\"within\" is the time for a delivery, and there is none".to_owned();
-            return Err(within.error(message, Some("add a \"delivery\", or leave it out".to_owned())));
-        }
-        let allowed = |name: &Field<'_>| name.one_of(&ALLOWABLE, Checker::name);
-        Ok(CheckOptions {
-            delivery,
-            within: root.optional("within", Field::duration)?.unwrap_or(DEFAULT_WITHIN),
-            allow: list("allow").iter().map(allowed).collect::<Result<_, _>>()?,
-            html: root.optional("html", Field::boolean)?.unwrap_or(false),
-        })
-    }
-}
-
-impl<'a> Field<'a> {
-    fn delivery(&self) -> Result<OutsideDelivery, CheckError> {
-        self.check_keys(&["from", "to", "guarantee", "ordered", "only", "id", "result_id"])?;
-        let topic = |key: &str| {
-            let missing = || self.error(format!("a delivery needs the topic \"{key}\""), None);
-            self.child(key).ok_or_else(missing)?.text().map(str::to_owned)
+        let malformed = |Place { pointer, line, column }, Diagnostic { text: message, help, .. }| {
+            CheckError::Malformed { message, pointer, line: Some(line), column: Some(column), help }
         };
-        let (from, to) = (topic("from")?, topic("to")?);
-        if from == to {
-            return Err(self.error("\"from\" and \"to\" are the same topic".to_owned(), None));
-        }
-        let guarantee = self.optional("guarantee", |field| field.one_of(&Guarantee::ALL, Guarantee::name))?;
-        Ok(OutsideDelivery {
-            from,
-            to,
-            guarantee: guarantee.unwrap_or(Guarantee::AtLeastOnce),
-            ordered: self.optional("ordered", Field::boolean)?.unwrap_or(false),
-            only: self.optional("only", |field| field.parsed("a regular expression", InputFilter::new))?,
-            id: self.optional("id", |field| field.parsed("the place of an id", str::parse::<IdSource>))?,
-            result_id: self
-                .optional("result_id", |field| field.parsed("the place of an id", str::parse::<IdSource>))?,
-        })
-    }
-
-    fn check_keys(&self, known: &[&str]) -> Result<(), CheckError> {
-        let Kind::Map(entries) = &self.tree.kind else { return Err(self.expected("an object", None)) };
-        let Some(unknown) = entries.iter().find(|entry| !known.contains(&&*entry.key)) else { return Ok(()) };
-        let pointer = format!("{}/{}", self.pointer, unknown.key.replace('~', "~0").replace('/', "~1"));
-        let (message, help) = (format!("unknown key {:?}", unknown.key), suggestion(&unknown.key, known));
-        Err(malformed(self.source, &unknown.key_span, Some(pointer), message, help))
-    }
-
-    /// Returns the value of a key, unless it is absent or `null`.
-    fn child(&self, key: &str) -> Option<Field<'a>> {
-        let tree = self.tree.field(key).filter(|tree| !matches!(tree.kind, Kind::Null))?;
-        Some(Field { source: self.source, pointer: format!("{}/{key}", self.pointer), tree })
-    }
-
-    fn optional<T>(
-        &self,
-        key: &str,
-        read: impl Fn(&Field<'a>) -> Result<T, CheckError>,
-    ) -> Result<Option<T>, CheckError> {
-        self.child(key).as_ref().map(read).transpose()
-    }
-
-    /// Returns the items of a list, or else the value itself.
-    fn items(&self) -> Vec<Field<'a>> {
-        let is_list = matches!(self.tree.kind, Kind::List(_));
-        let pointer =
-            |index: usize| if is_list { format!("{}/{index}", self.pointer) } else { self.pointer.clone() };
-        let items = self.tree.one_or_many().iter().enumerate();
-        items.map(|(index, tree)| Field { source: self.source, pointer: pointer(index), tree }).collect()
-    }
-
-    fn text(&self) -> Result<&'a str, CheckError> {
-        self.tree.text().ok_or_else(|| self.expected("a string", None))
-    }
-
-    fn boolean(&self) -> Result<bool, CheckError> {
-        self.tree.boolean().ok_or_else(|| self.expected("true or false", None))
-    }
-
-    fn duration(&self) -> Result<Duration, CheckError> {
-        let duration = self.tree.text().and_then(units::duration);
-        duration
-            .map(|duration| Duration::from_nanos(duration.0))
-            .ok_or_else(|| self.expected("a duration such as \"5s\"", None))
-    }
-
-    fn one_of<T: Copy>(&self, all: &[T], name: fn(T) -> &'static str) -> Result<T, CheckError> {
-        let (text, names) = (self.text()?, all.iter().map(|value| name(*value)).collect::<Vec<_>>());
-        let found = all.iter().copied().find(|value| name(*value) == text);
-        found.ok_or_else(|| self.expected(&format!("one of {}", names.join(", ")), None))
-    }
-
-    fn parsed<T, E: ToString>(
-        &self,
-        what: &str,
-        parse: impl Fn(&str) -> Result<T, E>,
-    ) -> Result<T, CheckError> {
-        parse(self.text()?).map_err(|error| self.expected(what, Some(error.to_string())))
-    }
-
-    fn expected(&self, what: &str, help: Option<String>) -> CheckError {
-        self.error(format!("found {}, expected {what}", self.tree.describe()), help)
-    }
-
-    fn error(&self, message: String, help: Option<String>) -> CheckError {
-        malformed(self.source, &self.tree.span, Some(self.pointer.clone()), message, help)
+        let fragment = Fragment::parse(json)
+            .map_err(|error| malformed(Place::in_text(json, error.span.start), error))?;
+        options(fragment.root()).map_err(|error| malformed(fragment.place(error.span.start), error))
     }
 }
 
-fn malformed(
-    source: &str,
-    span: &Range<usize>,
-    pointer: Option<String>,
-    message: String,
-    help: Option<String>,
-) -> CheckError {
-    let before = source.get(..span.start).unwrap_or(source);
-    let (line, column) =
-        (before.split('\n').count(), before.chars().rev().take_while(|c| *c != '\n').count() + 1);
-    CheckError::Malformed { message, pointer, line: Some(line), column: Some(column), help }
+fn options(tree: &Tree) -> Result<CheckOptions, Diagnostic> {
+    let tree = validated(tree, &OPTIONS)?;
+    let list = |key: &str| tree.field(key).into_iter().flat_map(Tree::one_or_many);
+    let delivery = list("delivery").map(delivery).collect::<Result<Vec<_>, _>>()?;
+    if let Some(within) = tree.field("within").filter(|_| delivery.is_empty()) {
+        let message = "\"within\" is the time for a delivery, and there is none";
+        return Err(Diagnostic::new(within.span.clone(), message).help("add a \"delivery\", or leave it out"));
+    }
+    let within = tree.optional("within", read::duration)?;
+    let allow = list("allow").map(|name| read::one_of(name, &ALLOWABLE, Checker::name));
+    Ok(CheckOptions {
+        delivery,
+        within: within.map_or(DEFAULT_WITHIN, |within| Duration::from_nanos(within.0)),
+        allow: allow.collect::<Result<_, _>>()?,
+        html: tree.field("html").and_then(Tree::boolean).unwrap_or(false),
+    })
+}
+
+fn delivery(tree: &Tree) -> Result<OutsideDelivery, Diagnostic> {
+    let tree = validated(tree, &DELIVERY)?;
+    let (from, to) = (read::string(tree.required("from")?)?, read::string(tree.required("to")?)?);
+    if from == to {
+        return Err(Diagnostic::new(tree.span, "\"from\" and \"to\" are the same topic"));
+    }
+    Ok(OutsideDelivery {
+        from,
+        to,
+        guarantee: Guarantee::of_delivery(&tree)?,
+        ordered: tree.field("ordered").and_then(Tree::boolean).unwrap_or(false),
+        only: tree.optional("only", InputFilter::read)?,
+        id: tree.optional("id", id_source)?,
+        result_id: tree.optional("result_id", id_source)?,
+    })
+}
+
+fn id_source(tree: &Tree) -> Result<IdSource, Diagnostic> {
+    let message = format!("found {}, expected the place of an id", tree.describe());
+    let source = read::text(tree)?.parse::<IdSource>();
+    source.map_err(|error| Diagnostic::new(tree.span.clone(), message).help(error.to_string()))
+}
+
+/// Validates an object. Returns it without the keys that are `null`, which callers send for a default.
+fn validated(tree: &Tree, object: &'static Object) -> Result<Tree, Diagnostic> {
+    let mut tree = tree.clone();
+    if let Kind::Map(entries) = &mut tree.kind {
+        let is_known = |key: &str| object.fields.iter().any(|field| field.name == key);
+        entries.retain(|entry| !(matches!(entry.value.kind, Kind::Null) && is_known(&entry.key)));
+    }
+    Schema::Object(object).check(&tree)?;
+    Ok(tree)
 }
 
 #[cfg(test)]
@@ -180,9 +136,9 @@ mod tests {
     #[test]
     fn a_mistake_is_reported_with_its_place() {
         let cases = [
-            ("[]", "", 1, "expected an object"),
+            ("[]", "", 1, "(an object)"),
             (r#"{"deliveries":[]}"#, "/deliveries", 2, "unknown key"),
-            (r#"{"delivery":{"from":"a"}}"#, "/delivery", 13, "needs the topic \"to\""),
+            (r#"{"delivery":{"from":"a"}}"#, "/delivery", 13, "needs the key \"to\""),
             (r#"{"delivery":[{"from":"a","to":"a"}]}"#, "/delivery/0", 14, "the same topic"),
             (
                 r#"{"delivery":[{"from":"a","to":"b","guarantee":"once"}]}"#,
@@ -214,5 +170,14 @@ mod tests {
             assert_eq!((pointer.as_deref(), line, column), (Some(place), Some(1), Some(at)), "{json}");
             assert!(message.contains(text), "{json}: {message}");
         }
+    }
+
+    #[test]
+    fn null_is_the_default_of_a_known_key() {
+        let json = r#"{"delivery":{"from":"a","to":"b","id":null},"within":null,"allow":"duplicate"}"#;
+        let options = CheckOptions::parse(json).unwrap();
+        assert_eq!((options.within, options.allow), (DEFAULT_WITHIN, vec![Checker::Duplicate]));
+        assert!(options.delivery[0].id.is_none());
+        assert!(CheckOptions::parse(r#"{"withn":null}"#).is_err());
     }
 }

@@ -79,23 +79,30 @@ fn delivery(tree: &Tree) -> Result<Delivery, Diagnostic> {
         }
         topic => Sink::Topic(topic.to_owned()),
     };
-    let guarantee = match tree.field("guarantee").and_then(Tree::text) {
-        Some("at_most_once") => Guarantee::AtMostOnce,
-        Some("exactly_once") => Guarantee::ExactlyOnce,
-        _ => Guarantee::AtLeastOnce,
-    };
+    let guarantee = Guarantee::of_delivery(tree)?;
     let ordered = tree.field("ordered").and_then(Tree::boolean).unwrap_or(false);
     if let Some(only) = tree.field("only").filter(|_| from.is_none()) {
         return Err(Diagnostic::new(only.span.clone(), "\"only\" selects inputs, and there are none")
             .help("name the input topic in \"from\""));
     }
-    Ok(Delivery { from, to: sink, guarantee, ordered, only: tree.optional("only", input_filter)? })
+    Ok(Delivery { from, to: sink, guarantee, ordered, only: tree.optional("only", InputFilter::read)? })
 }
 
-fn input_filter(tree: &Tree) -> Result<InputFilter, Diagnostic> {
-    InputFilter::new(read::text(tree)?).map_err(|error| {
-        Diagnostic::new(tree.span.clone(), "this is not a regular expression").help(error.to_string())
-    })
+impl Guarantee {
+    /// Returns the guarantee that a delivery names, or the default.
+    pub fn of_delivery(delivery: &Tree) -> Result<Guarantee, Diagnostic> {
+        let named =
+            delivery.optional("guarantee", |it| read::one_of(it, &Guarantee::ALL, Guarantee::name))?;
+        Ok(named.unwrap_or(Guarantee::AtLeastOnce))
+    }
+}
+
+impl InputFilter {
+    pub fn read(tree: &Tree) -> Result<InputFilter, Diagnostic> {
+        InputFilter::new(read::text(tree)?).map_err(|error| {
+            Diagnostic::new(tree.span.clone(), "this is not a regular expression").help(error.to_string())
+        })
+    }
 }
 
 /// Checks the names of the topics in a program's `delivery`.
