@@ -1,4 +1,4 @@
-//! Checks the page's hand-written types of a film against real films.
+//! Checks the page's hand-written types of a film against real films, and that these can be read back.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -26,7 +26,12 @@ fn film_of(lab: &str) -> Value {
         set: &[],
         report: &outcome.report,
     };
-    serde_json::from_str(&story::film_to_json(outcome.film.as_ref().unwrap(), &about)).unwrap()
+    let film = outcome.film.as_ref().unwrap();
+    let text = story::film_to_json(film, &about);
+    // The story is derived from the document in memory, so this is what shows that reading loses nothing.
+    let read_back = story::add_to(film.document(&about).to_json()).unwrap();
+    assert!(read_back == text, "{lab} has another story when it is read from its text");
+    serde_json::from_str(&text).unwrap()
 }
 
 /// Adds every key at any depth, with the TypeScript name of its value's type.

@@ -9,7 +9,7 @@ use crate::{FailoverReport, GroupFailover, MirrorReport};
 
 /// See [`MirrorReport`].
 #[derive(Serialize)]
-pub struct Mirror<'a> {
+pub(super) struct Mirror<'a> {
     source: &'a str,
     target: &'a str,
     topic: &'a str,

@@ -17,7 +17,7 @@ use crate::{
     ClientReport, GroupReport, PartitionReport, ProgramReport, RunReport, StepReport, VerbKind,
     ViolationReport,
 };
-pub use mirror::Mirror;
+use mirror::Mirror;
 
 /// Returns the document as one JSON object.
 pub fn document(report: &RunReport) -> Value {
@@ -29,9 +29,9 @@ pub fn to_value(format: &impl Serialize) -> Value {
     serde_json::to_value(format).expect("all keys of an output format are strings")
 }
 
-/// The result of one run. A film includes the public fields.
+/// The result of one run.
 #[derive(Serialize)]
-pub struct Document<'a> {
+struct Document<'a> {
     scenario: &'a str,
     variant: Option<&'a str>,
     seed: u64,
@@ -46,18 +46,18 @@ pub struct Document<'a> {
     frame_bytes: Option<u64>,
     #[serde(skip_serializing_if = "<[String]>::is_empty")]
     clusters: &'a [String],
-    pub steps: Vec<Step<'a>>,
-    pub violations: Vec<Violation<'a>>,
-    pub outages: Vec<Outage<'a>>,
-    pub clients: Named<'a, Client<'a>>,
+    steps: Vec<Step<'a>>,
+    violations: Vec<Violation<'a>>,
+    outages: Vec<Outage<'a>>,
+    clients: Named<'a, Client<'a>>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     programs: BTreeMap<&'a str, Program<'a>>,
-    pub groups: Named<'a, Group<'a>>,
+    groups: Named<'a, Group<'a>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub mirrors: Vec<Mirror<'a>>,
+    mirrors: Vec<Mirror<'a>>,
     partitions: Named<'a, Partition<'a>>,
     coverage: Coverage<'a>,
-    pub options: &'a BTreeMap<String, String>,
+    options: &'a BTreeMap<String, String>,
     reproduce: &'a str,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     schedule: Vec<ScheduledStep<'a>>,
@@ -66,7 +66,7 @@ pub struct Document<'a> {
 }
 
 /// A list that is written as an object, in its own order.
-pub struct Named<'a, T>(Vec<(&'a str, T)>);
+struct Named<'a, T>(Vec<(&'a str, T)>);
 
 impl<T: Serialize> Serialize for Named<'_, T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -76,7 +76,7 @@ impl<T: Serialize> Serialize for Named<'_, T> {
 
 /// See [`StepReport`].
 #[derive(Serialize)]
-pub struct Step<'a> {
+struct Step<'a> {
     index: usize,
     verb: VerbKind,
     at_seconds: f64,
@@ -94,7 +94,7 @@ struct Output<'a> {
 
 /// See [`ViolationReport`].
 #[derive(Serialize)]
-pub struct Violation<'a> {
+struct Violation<'a> {
     name: &'a str,
     promised: bool,
     reason: Option<&'a str>,
@@ -126,7 +126,7 @@ struct Remedy<'a> {
 
 /// See [`ClientReport`].
 #[derive(Serialize)]
-pub struct Client<'a> {
+struct Client<'a> {
     sent: u64,
     acked: u64,
     failed: u64,
@@ -173,7 +173,7 @@ struct Warning<'a> {
 
 /// See [`GroupReport`].
 #[derive(Serialize)]
-pub struct Group<'a> {
+struct Group<'a> {
     state: &'a str,
     members: u64,
     rebalances: u64,
@@ -212,7 +212,7 @@ struct ScheduledStep<'a> {
 
 impl<'a> Document<'a> {
     /// Borrows the content of a report.
-    pub fn of(report: &'a RunReport) -> Document<'a> {
+    fn of(report: &'a RunReport) -> Document<'a> {
         let simulated = !report.is_live();
         let scheduled = |s: &'a crate::ScheduledStep| ScheduledStep {
             chaos: s.chaos,

@@ -3,8 +3,7 @@
 use serde::Serialize;
 
 use crate::curve::Count;
-use crate::input::Reason;
-use crate::run::{Skipped, Status};
+use crate::run::{Reason, Skipped, Status};
 use crate::spans::Micros;
 
 /// A statement about a subject at a time. Brokers of a partition are given by id, other processes by name.

@@ -3,18 +3,16 @@
 //! They are derived here once, and stored in the film. The page looks them up; the SVG and the terminal call this crate.
 //! Start reading at [`Story`].
 //!
-//! 1. `input` reads the film's JSON document, so a film of an earlier build gets a story too.
-//! 2. [`run`] reconstructs the state over time.
-//! 3. `headline` selects a [`Claim`] only where that state shows it. There is no fallback: what the film does not tell is
+//! 1. [`run`] reconstructs the state over time from the film's [`Document`], so a film of an earlier build gets a story too.
+//! 2. `headline` selects a [`Claim`] only where that state shows it. There is no fallback: what the film does not tell is
 //!    not said. `text` words the claims, and `why` builds the chains.
-//! 4. `stored` writes the result.
+//! 3. `stored` writes the result.
 //!
 //! `sim/tests/claims` checks every claim against the nodes and clients of the run itself.
 
 mod claim;
 pub mod curve;
 mod headline;
-mod input;
 mod outcome;
 pub mod run;
 pub mod spans;
@@ -26,14 +24,15 @@ pub mod words;
 
 use history::film::Film;
 use history::film::document::FilmMetadata;
+use history::film::format::Document;
+pub use history::film::format::{FilmError, Link};
 use reports::{Answer, ReplicaPhase, RibbonRow, RunReport};
 use scenario::Scenario;
 
 pub use claim::Claim;
 pub use headline::Headline;
 use headline::{Narrator, Point};
-use input::Document;
-pub use input::{Client, FilmError, HostFault, Link, Reason};
+pub use run::Reason;
 use run::{ReplicaState, Run, Status};
 use spans::Micros;
 pub use subject::Subject;
@@ -47,27 +46,34 @@ pub struct Story {
 
 /// Writes a film with its story: one JSON object on one line.
 pub fn film_to_json(film: &Film, metadata: &FilmMetadata<'_>) -> String {
-    add_to(film.to_json_without_story(metadata)).expect("a film that this build has written can be read")
+    let document = film.document(metadata);
+    with_story(document.to_json(), &Story::of_own(document))
 }
 
-/// Adds the story to the document of a film that has none.
-pub fn add_to(mut document: String) -> Result<String, FilmError> {
-    let parsed = Document::parse(&document)?;
-    if parsed.story.is_none() {
-        let story = Story { run: Run::read(parsed)? }.to_json();
-        // A film's last key is `complete`. One that a tool has rewritten gets the story at its end.
-        let end = document.trim_end().len() - 1;
-        let at = document[..end].strip_suffix(",\"complete\":true").map_or(end, str::len);
-        document.insert_str(at, &format!(",\"story\":{story}"));
+/// Adds the story to the text of a film that has none.
+pub fn add_to(film: String) -> Result<String, FilmError> {
+    let document = Document::parse(&film)?;
+    if document.story.is_some() {
+        return Ok(film);
     }
-    Ok(document)
+    Ok(with_story(film, &Story { run: Run::read(document)? }))
+}
+
+fn with_story(mut film: String, story: &Story) -> String {
+    // A film's last key is `complete`. One that a tool has rewritten gets the story at its end.
+    let end = film.trim_end().len() - 1;
+    let at = film[..end].strip_suffix(",\"complete\":true").map_or(end, str::len);
+    film.insert_str(at, &format!(",\"story\":{}", story.to_json()));
+    film
 }
 
 impl Story {
     pub fn of(film: &Film, scenario: &Scenario, report: &RunReport) -> Story {
-        let document =
-            film.to_json_without_story(&FilmMetadata { program: "", scenario, text: "", set: &[], report });
-        Story::read(&document).expect("a film that this build has written can be read")
+        Story::of_own(film.document(&FilmMetadata { program: "", scenario, text: "", set: &[], report }))
+    }
+
+    fn of_own(document: Document) -> Story {
+        Story { run: Run::read(document).expect("the tables of a recording are in range") }
     }
 
     pub fn read(document: &str) -> Result<Story, FilmError> {

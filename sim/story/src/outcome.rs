@@ -38,7 +38,7 @@ pub(crate) fn outcome(run: &Run) -> Vec<(Subject, Claim)> {
 
 /// Returns the duplicates that the final read has found, if there was one.
 pub(crate) fn duplicates(run: &Run, topic: &Topic) -> Option<Claim> {
-    let result = |name: &String| run.results.clients.get(name).map(|result| result.duplicated);
+    let result = |name: &String| run.results.duplicated(name);
     let messages: i64 = topic.producers.iter().map(result).sum::<Option<i64>>()?;
     // The figures are those of a producer, so they are the topic's only if it wrote to no other.
     let is_shared = run.topics.iter().any(|other| {

@@ -1,7 +1,6 @@
 //! Values that change over time, represented as consecutive spans.
 
-/// Microseconds since step 0 started, as in a film.
-pub type Micros = i64;
+pub use history::film::format::Micros;
 
 /// A value and the time interval in which it holds.
 #[derive(Clone, Debug, PartialEq)]

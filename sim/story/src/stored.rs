@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use history::film::format::{Fact, Kind};
 use serde::Serialize;
 
 use crate::claim::Claim;
 use crate::curve::Count;
-use crate::input::Kind;
 use crate::run::Owner;
 use crate::spans::Micros;
 use crate::text::Part;
@@ -223,10 +223,10 @@ impl Story {
         const AT_ONCE: Micros = 50_000;
         let facts = &self.run.facts;
         let notes = facts.iter().enumerate().filter(|(_, fact)| matches!(fact.kind, Kind::Note));
-        let note = |(index, note): (usize, &crate::input::Fact)| {
+        let note = |(index, note): (usize, &Fact)| {
             let next = facts[index..].iter().find(|fact| match &fact.kind {
                 Kind::Step { verb } => !matches!(&**verb, "wait" | "expect" | "command" | "type"),
-                Kind::Partition { .. } | Kind::Left { .. } | Kind::Assigned { .. } | Kind::Elected => {
+                Kind::Partition { .. } | Kind::Left { .. } | Kind::Assigned { .. } | Kind::Elected { .. } => {
                     fact.at > note.at + AT_ONCE
                 }
                 _ => false,

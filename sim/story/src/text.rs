@@ -4,8 +4,7 @@ use serde::Serialize;
 
 use crate::claim::Claim;
 use crate::curve::Count;
-use crate::input::Reason;
-use crate::run::{Run, Skipped, Status};
+use crate::run::{Reason, Run, Skipped, Status};
 use crate::spans::Micros;
 use crate::words::{self, count, is_or_are, list, plural, short_list};
 

@@ -1,10 +1,10 @@
 //! The chains of causes: from a change of a subject back to a step, with the cuts and settings that took part.
 
+use history::film::format::{Fact, Kind, Link};
 use serde::Serialize;
 
 use crate::Subject;
-use crate::input::{Fact, Kind, Link, Reason};
-use crate::run::{Group, Message, Partition, Run, Skipped};
+use crate::run::{Group, Message, Partition, Reason, Run, Skipped};
 use crate::spans::Micros;
 use crate::words::{count, duration, short_list, timestamp};
 
@@ -58,7 +58,8 @@ pub(crate) fn chains(run: &Run, subject: Subject) -> Vec<Chain> {
         Subject::Quorum(index) => {
             let controllers = &run.quorums[index].controllers;
             let concerns = |fact: &Fact| {
-                matches!(fact.kind, Kind::Elected | Kind::Process { .. }) && controllers.contains(&fact.who)
+                matches!(fact.kind, Kind::Elected { .. } | Kind::Process { .. })
+                    && controllers.contains(&fact.who)
             };
             chains_of(run, concerns)
         }
@@ -70,7 +71,7 @@ pub(crate) fn chains(run: &Run, subject: Subject) -> Vec<Chain> {
                 .collect();
             chains_of(run, |fact| match &fact.kind {
                 Kind::Transaction { id, .. } => {
-                    !fact.text.is_empty() && ids.iter().any(|own| id.starts_with(own))
+                    !fact.text().is_empty() && ids.iter().any(|own| id.starts_with(own))
                 }
                 Kind::Process { .. } => writers.contains(&fact.who),
                 _ => false,
@@ -104,7 +105,7 @@ fn chain_of(run: &Run, index: usize) -> Chain {
         Kind::Truncated { .. } => format!("Why did {} cut its log?", fact.who),
         Kind::Assigned { .. } => "Why were the partitions assigned?".to_owned(),
         Kind::Left { member, .. } => format!("Why is {member} out?"),
-        Kind::Elected => "Why was there an election?".to_owned(),
+        Kind::Elected { .. } => "Why was there an election?".to_owned(),
         _ => "Why?".to_owned(),
     };
     Chain { from: fact.at, title, links: causes(run, index) }
@@ -122,7 +123,7 @@ fn causes(run: &Run, first: usize) -> Vec<Cause> {
             break;
         }
         // That a process runs says that it was started.
-        let is_start = matches!(&fact.kind, Kind::Process { event } if event == "started");
+        let is_start = matches!(&fact.kind, Kind::Process { event, .. } if event == "started");
         if is_start && links.last().is_some_and(|last| last.word == format!("{} running", fact.who)) {
             break;
         }
@@ -161,11 +162,11 @@ fn causes(run: &Run, first: usize) -> Vec<Cause> {
 
 /// Returns the first failed fetch of a follower that a fact removes from the ISR, of those since its last append.
 fn failed_fetch(run: &Run, index: usize) -> Option<Cause> {
-    let Kind::Partition { partition, reason: Reason::AlterPartition, .. } = run.facts[index].kind else {
+    let Kind::Partition { partition, .. } = run.facts[index].kind else {
         return None;
     };
     let partition = &run.partitions[partition];
-    let commit = partition.commit_of(index)?;
+    let commit = partition.commit_of(index).filter(|it| it.reason == Reason::AlterPartition)?;
     commit.before.isr.iter().filter(|id| !commit.after.isr.contains(id)).find_map(|id| {
         let log = partition.logs.get(id)?;
         let is_last =
@@ -182,11 +183,12 @@ fn explaining_cut(run: &Run, index: usize) -> Option<&Link> {
     let (these, those) = match &fact.kind {
         Kind::Fenced { broker, .. } => (vec![name(broker)], vec![fact.who.clone()]),
         Kind::Left { member, .. } => (vec![member.clone()], vec![fact.who.clone()]),
-        Kind::Elected => {
+        Kind::Elected { .. } => {
             run.quorum(&fact.cluster).map(|it| (it.controllers.clone(), it.controllers.clone()))?
         }
-        Kind::Partition { partition, reason: Reason::AlterPartition, .. } => {
-            let commit = run.partitions[*partition].commit_of(index)?;
+        Kind::Partition { partition, .. } => {
+            let commit = run.partitions[*partition].commit_of(index);
+            let commit = commit.filter(|it| it.reason == Reason::AlterPartition)?;
             let removed = commit.before.isr.iter().filter(|id| !commit.after.isr.contains(id));
             (removed.map(name).collect(), commit.before.leader.iter().map(name).collect())
         }
@@ -196,7 +198,8 @@ fn explaining_cut(run: &Run, index: usize) -> Option<&Link> {
 }
 
 fn describe(run: &Run, index: usize) -> String {
-    let Fact { kind, who, cluster, text, .. } = &run.facts[index];
+    let Fact { kind, who, cluster, .. } = &run.facts[index];
+    let text = run.facts[index].text();
     let name = |id: &i32| run.node_name(cluster, *id);
     let ids = |ids: &[i32]| ids.iter().map(i32::to_string).collect::<Vec<_>>().join(" ");
     match kind {
@@ -209,15 +212,15 @@ fn describe(run: &Run, index: usize) -> String {
             Some(it) => format!("ISR {}", ids(&it.after.isr)),
             None => format!("state of {}", run.partitions[*partition].name),
         },
-        Kind::Process { event } => format!("{who} {}", event.replace('_', " ")),
+        Kind::Process { event, .. } => format!("{who} {}", event.replace('_', " ")),
         Kind::Fenced { broker, .. } => format!("{} fenced", name(broker)),
         Kind::Unfenced { broker } => format!("{} unfenced", name(broker)),
-        Kind::Registered { broker } => format!("{} registered", name(broker)),
+        Kind::Registered { broker, .. } => format!("{} registered", name(broker)),
         Kind::Leaving { broker } => format!("{} shuts down", name(broker)),
         Kind::Leads { .. } => format!("{who} takes the lead"),
         Kind::Follows { leader, .. } if *leader >= 0 => format!("{who} follows {}", name(leader)),
         Kind::Follows { .. } => format!("{who} has no leader"),
-        Kind::Elected => format!("{who} elected"),
+        Kind::Elected { .. } => format!("{who} elected"),
         Kind::Truncated { to, .. } => format!("log cut to {}", count(*to)),
         Kind::Assigned { .. } => "partitions assigned".to_owned(),
         Kind::Group { state, .. } => state.clone(),
@@ -226,7 +229,7 @@ fn describe(run: &Run, index: usize) -> String {
         Kind::Transaction { id, state } => format!("{id}: {state}"),
         _ if text.chars().count() > 60 => format!("{}…", text.chars().take(58).collect::<String>()),
         _ if text.is_empty() => format!("event of {who}"),
-        _ => text.clone(),
+        _ => text.to_owned(),
     }
 }
 

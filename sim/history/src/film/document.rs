@@ -1,18 +1,16 @@
-//! The film as a JSON document. `docs/film.md` describes it.
+//! Converts a recording to the [`Document`] of its film.
 
 use reports::outage::OutageReport;
 use reports::{RunReport, Tone};
 use scenario::program::Sink;
 use scenario::{Client, ClientKind, Cluster, ClusterId, NodeDef, Scenario, Step, Target, Verb};
-use world::SimTime;
+use serde_json::{Map, Value};
+use world::{CapturedFrame, SimTime};
 
-use super::fact::Fact;
-use super::format;
-use super::table::{Table, column};
+use super::fact::{Fact, FactKind};
+use super::format::{self, Columns, Document, FORMAT, Micros};
+use super::table::Table;
 use super::{Fate, Film, Message};
-
-/// The format version. Incremented when a reader of earlier films would misread a new one.
-pub const FORMAT: u64 = 1;
 
 /// The information about a run that a film contains besides the recording.
 #[derive(Clone, Copy, Debug)]
@@ -29,162 +27,133 @@ pub struct FilmMetadata<'a> {
 }
 
 impl Film {
-    /// Writes the film as one JSON object on one line. `story::film_to_json` writes the whole document.
-    pub fn to_json_without_story(&self, metadata: &FilmMetadata<'_>) -> String {
-        let secrets = &metadata.scenario.secrets;
-        let text = secrets.hide(metadata.text);
-        let set: Vec<String> = metadata.set.iter().map(|change| secrets.hide(change).into_owned()).collect();
-        let mut out =
-            serde_json::to_string(&self.header(&FilmMetadata { text: &text, set: &set, ..*metadata }))
-                .expect("all keys of the head are strings or integers");
-        out.reserve(64 * self.frames.len());
-        // The tables are streamed into the same object.
-        assert_eq!(out.pop(), Some('}'));
-        out.push(',');
-        let mut table = |name: &str, write: &dyn Fn(&mut String)| {
-            out.push_str(&format!("\"{name}\":"));
-            write(&mut out);
-            out.push(',');
-        };
-        let appends = ["at", "process", "partition", "first", "last", "epoch"];
+    /// Returns the film without its story. `story::film_to_json` writes the whole film.
+    pub fn document(&self, metadata: &FilmMetadata<'_>) -> Document {
+        let FilmMetadata { program, scenario, report, .. } = *metadata;
+        let (details, progress) = (&self.details, &self.progress);
+        let mut json = reports::json::document(report);
         let log = ["at", "process", "partition", "offset"];
-        table("appends", &|out| self.with_relative_times(&self.appends).write(appends, out));
-        table("ends", &|out| self.with_relative_times(&self.ends).write(log, out));
-        table("starts", &|out| self.with_relative_times(&self.starts).write(log, out));
-        table("watermarks", &|out| self.with_relative_times(&self.watermarks).write(log, out));
-        let reads = ["at", "process", "partition", "first", "last"];
-        table("reads", &|out| self.with_relative_times(&self.reads).write(reads, out));
-        table("commits", &|out| {
-            self.with_relative_times(&self.commits).write(["at", "group", "partition", "offset"], out)
-        });
-        table("markers", &|out| self.write_markers(out));
+        let records = ["at", "partition", "offset", "epoch", "key", "key_number", "value", "value_number"];
+        let ranges = ["at", "process", "partition", "first", "last"];
         let transactional = ["at", "process", "partition", "first", "last", "producer"];
-        table("transactional", &|out| {
-            self.with_relative_times(&self.progress.transactional).write(transactional, out)
-        });
         let processing = ["at", "process", "partition", "offset", "delay", "each"];
-        table("processing", &|out| {
-            self.with_relative_times(&self.progress.processing).write(processing, out)
-        });
-        table("messages", &|out| self.write_messages(metadata.scenario, out));
-        table("frames", &|out| self.write_frames(out));
-        self.write_details(metadata.scenario, &mut out);
-        out.push_str("\"complete\":true}\n");
-        out
-    }
-
-    /// Converts a time to microseconds since the start of step 0.
-    pub(super) fn micros(&self, at: SimTime) -> i64 {
-        (at.since(self.origin).0 / 1_000) as i64
-    }
-
-    pub(super) fn with_relative_times<const N: usize>(&self, table: &Table<N>) -> Table<N> {
-        let mut table = table.clone();
-        table.0.iter_mut().for_each(|row| row[0] = self.micros(SimTime(row[0] as u64)));
-        table
-    }
-
-    /// Returns all fields of the document except the tables.
-    fn header<'a>(&'a self, metadata: &FilmMetadata<'a>) -> format::Head<'a> {
-        let FilmMetadata { program, scenario, text, set, report } = *metadata;
-        let partitions = self.partitions.iter().enumerate().map(|(index, partition)| format::Partition {
-            topic: &partition.topic,
-            partition: partition.partition,
-            replicas: self.replicas(index as u32),
-            cluster: self.cluster_name(self.partition_clusters.get(index).copied()),
-        });
-        let reports::json::Document { steps, violations, clients, groups, options, mirrors, .. } =
-            reports::json::Document::of(report);
-        format::Head {
+        let errors = ["at", "process", "partition", "count", "error", "outcome"];
+        let mut markers = self.columns(&self.markers, ["at", "process", "partition", "offset", "commit"]);
+        markers.add("producer", &mut progress.marker_producers.iter().copied());
+        Document {
             film: FORMAT,
-            program,
-            scenario: format::Scenario {
-                name: &scenario.name,
-                title: &scenario.title,
-                about: scenario.about.as_deref(),
-                variant: scenario.variant.as_deref(),
-                seed: report.seed,
-                set,
-                text,
-                targets_coordinator: scenario.steps.iter().any(targets_coordinator),
-            },
-            digest: &report.digest,
-            verdict: report.verdict.name(),
-            why: report.reason.as_deref(),
-            reproduce: &report.reproduce,
+            program: program.to_owned(),
+            scenario: scenario_of(metadata),
+            digest: report.digest.clone(),
+            verdict: report.verdict.name().to_owned(),
+            why: report.reason.clone(),
+            reproduce: report.reproduce.clone(),
             end: self.micros(self.end),
-            processes: self.processes.iter().map(|name| &**name).collect(),
-            clusters: &self.clusters,
-            nodes: scenario
-                .clusters()
-                .flat_map(|cluster| cluster.nodes.iter().map(|def| node(cluster, def)))
-                .collect(),
+            processes: self.processes.iter().map(ToString::to_string).collect(),
+            clusters: self.clusters.clone(),
+            nodes: scenario.clusters().flat_map(|it| it.nodes.iter().map(|def| node(it, def))).collect(),
             clients: scenario.clients.iter().map(|def| client(scenario, def)).collect(),
-            groups: self.groups.iter().map(|name| &**name).collect(),
-            partitions: partitions.collect(),
+            groups: self.groups.iter().map(ToString::to_string).collect(),
+            partitions: (0..self.partitions.len()).map(|index| self.partition(index)).collect(),
             fates: &Fate::NAMES,
             apis: self.apis(),
-            results: format::Results { clients, groups, options, mirrors },
-            steps,
-            violations,
+            results: take_results(&mut json),
+            steps: take_list(&mut json, "steps"),
+            violations: take_list(&mut json, "violations"),
             outages: reports::outage::grouped(&report.outages).iter().map(|group| outage(group[0])).collect(),
             facts: self.facts.iter().map(|fact| self.fact(fact, report)).collect(),
+            appends: self.columns(&self.appends, ["at", "process", "partition", "first", "last", "epoch"]),
+            ends: self.columns(&self.ends, log),
+            starts: self.columns(&self.starts, log),
+            watermarks: self.columns(&self.watermarks, log),
+            reads: self.columns(&self.reads, ranges),
+            commits: self.columns(&self.commits, ["at", "group", "partition", "offset"]),
+            markers,
+            transactional: Some(self.columns(&progress.transactional, transactional)),
+            processing: Some(self.columns(&progress.processing, processing)),
+            messages: self.message_columns(scenario),
+            frames: self.frame_columns(),
+            links: Some(details.faults.links(|at| self.micros(at))),
+            faults: details.faults.of_hosts(|at| self.micros(at)),
+            voters: self.voters(scenario),
+            texts: details.texts.all.clone(),
+            errors: Some(self.columns(&details.errors, errors)),
+            resends: Some(self.columns(&details.resends, ["at", "process", "count"])),
+            positions: self.columns(&details.positions, log),
+            coordinators: Some(self.columns(&details.coordinators, ["at", "group", "process"])),
+            removed_commits: Some(self.columns(&details.removed_commits, ["at", "group", "partition"])),
+            records: self.columns(&details.records, records),
+            compactions: Some(self.columns(&details.compactions, ranges)),
+            offline: Some(self.columns(&details.offline, ["at", "process", "partition"])),
+            fetch_errors: Some(self.columns(&details.fetch_errors, ["at", "process", "partition", "error"])),
+            story: None,
+            complete: true,
         }
     }
 
-    fn cluster_name(&self, id: Option<ClusterId>) -> Option<&str> {
-        self.clusters.get(id?.index()).map(String::as_str)
+    fn micros(&self, at: SimTime) -> Micros {
+        (at.since(self.origin).0 / 1_000) as i64
     }
 
-    /// Returns the replicas of a partition in its first recorded state.
-    fn replicas(&self, index: u32) -> Vec<i32> {
-        let first = self.facts.iter().find_map(|fact| match &fact.kind {
-            super::fact::FactKind::Partition { partition, state, .. } if *partition == index => Some(state),
+    /// Converts a table whose first column is the time.
+    fn columns<const N: usize>(&self, table: &Table<N>, names: [&str; N]) -> Columns {
+        let mut columns = Columns::default();
+        columns.add(names[0], &mut table.0.iter().map(|row| self.micros(SimTime(row[0] as u64))));
+        for (index, name) in names.into_iter().enumerate().skip(1) {
+            columns.add(name, &mut table.0.iter().map(|row| row[index]));
+        }
+        columns
+    }
+
+    /// Returns "" if the scenario has no `clusters`.
+    fn cluster_name(&self, id: Option<ClusterId>) -> String {
+        id.and_then(|id| self.clusters.get(id.index())).cloned().unwrap_or_default()
+    }
+
+    fn partition(&self, index: usize) -> format::Partition {
+        let first_state = self.facts.iter().find_map(|fact| match &fact.kind {
+            FactKind::Partition { partition, state, .. } if *partition as usize == index => Some(state),
             _ => None,
         });
-        first.map_or_else(Vec::new, |state| state.replicas.clone())
+        format::Partition {
+            topic: self.partitions[index].topic.to_string(),
+            partition: self.partitions[index].partition,
+            replicas: first_state.map_or_else(Vec::new, |state| state.replicas.clone()),
+            cluster: self.cluster_name(self.partition_clusters.get(index).copied()),
+        }
     }
 
     /// Returns the names of the APIs that were used, by API key.
-    fn apis(&self) -> format::Apis {
+    fn apis(&self) -> Map<String, Value> {
         let mut keys: Vec<i16> = self.frames.iter().map(|frame| frame.api).collect();
         keys.sort_unstable();
         keys.dedup();
-        format::Apis(
-            keys.into_iter().filter_map(|key| Some((key, wire::ApiKey::from_i16(key)?.name()))).collect(),
-        )
+        let entry = |key: i16| Some((key.to_string(), wire::ApiKey::from_i16(key)?.name().into()));
+        keys.into_iter().filter_map(entry).collect()
     }
 
-    fn fact<'a>(&'a self, fact: &'a Fact, report: &'a RunReport) -> format::Fact<'a> {
+    fn fact(&self, fact: &Fact, report: &RunReport) -> format::Fact {
         let line = fact.line.and_then(|line| report.timeline.get(line));
         let source = match (line, fact.proc) {
             (Some(line), _) => Some(line.actor.as_str()),
             (None, Some(proc)) => self.processes.get(proc as usize).map(|name| &**name),
             (None, None) => None,
         };
-        let fields = fact.kind.fields(|at| self.micros(at));
+        let kind = fact.kind.to_format(|at| self.micros(at));
         format::Fact {
             at: self.micros(fact.at),
-            kind: (&fields).into(),
-            who: source.filter(|source| !source.is_empty()),
+            kind_name: (&kind).into(),
+            who: source.unwrap_or_default().to_owned(),
             cluster: self.cluster_name(fact.cluster),
             cause: fact.cause,
             frame: fact.frame,
-            text: line.map(|line| line.text.as_str()),
+            text: line.map(|line| line.text.clone()),
             tone: line.and_then(|line| tone(line.tone)),
-            fields,
+            kind,
         }
     }
 
-    fn write_markers(&self, out: &mut String) {
-        let markers =
-            self.with_relative_times(&self.markers).0.into_iter().zip(&self.progress.marker_producers);
-        let rows = markers
-            .map(|([at, proc, partition, offset, commit], id)| [at, proc, partition, offset, commit, *id]);
-        Table(rows.collect()).write(["at", "process", "partition", "offset", "commit", "producer"], out);
-    }
-
-    fn write_messages(&self, scenario: &Scenario, out: &mut String) {
+    fn message_columns(&self, scenario: &Scenario) -> Columns {
         let keys = self.keys(scenario);
         let all = || {
             self.messages.iter().flat_map(|(proc, messages)| {
@@ -192,46 +161,85 @@ impl Film {
             })
         };
         let optional = |value: Option<i64>| value.unwrap_or(-1);
-        let mut write = |name, value_of: &dyn Fn(u32, usize, &Message) -> i64| {
-            out.push(if name == "process" { '{' } else { ',' });
-            column(name, all().map(|(proc, number, message)| value_of(proc, number, message)), out);
+        let mut columns = Columns::default();
+        let mut add = |name, value_of: &dyn Fn(u32, usize, &Message) -> i64| {
+            columns.add(name, &mut all().map(|(proc, number, message)| value_of(proc, number, message)));
         };
-        write("process", &|proc, _, _| proc.into());
-        write("number", &|_, number, _| number as i64);
-        write("partition", &|_, _, m| optional(m.partition.map(i64::from)));
-        write("offset", &|_, _, m| optional(m.offset));
-        write("made", &|_, _, m| self.micros(SimTime(m.created)));
-        write("answered", &|_, _, m| optional(m.completed.map(|at| self.micros(SimTime(at)))));
-        write("fate", &|_, _, m| m.fate as i64);
-        write("key", &|proc, number, _| keys.key_of(proc, number as u64));
-        out.push('}');
+        add("process", &|proc, _, _| proc.into());
+        add("number", &|_, number, _| number as i64);
+        add("partition", &|_, _, m| optional(m.partition.map(i64::from)));
+        add("offset", &|_, _, m| optional(m.offset));
+        add("made", &|_, _, m| self.micros(SimTime(m.created)));
+        add("answered", &|_, _, m| optional(m.completed.map(|at| self.micros(SimTime(at)))));
+        add("fate", &|_, _, m| m.fate as i64);
+        add("key", &|proc, number, _| keys.key_of(proc, number as u64));
+        columns
     }
 
-    fn write_frames(&self, out: &mut String) {
-        let mut write = |name, value_of: &dyn Fn(usize, &world::CapturedFrame) -> i64| {
-            out.push(if name == "sent" { '{' } else { ',' });
-            column(name, self.frames.iter().enumerate().map(|(index, frame)| value_of(index, frame)), out);
+    fn frame_columns(&self) -> Columns {
+        let mut columns = Columns::default();
+        let mut add = |name, value_of: &dyn Fn(usize, &CapturedFrame) -> i64| {
+            columns.add(name, &mut self.frames.iter().enumerate().map(|(index, it)| value_of(index, it)));
         };
-        write("sent", &|_, f| self.micros(f.sent));
-        write("taken", &|_, f| f.taken.map_or(-1, |index| self.micros(index) - self.micros(f.sent)));
-        write("from", &|_, f| f.from.into());
-        write("to", &|_, f| f.to.into());
-        write("api", &|_, f| f.api.into());
-        write("answer", &|_, f| f.is_response.into());
-        write("bytes", &|_, f| f.bytes.into());
-        write("cause", &|index, f| f.cause.map_or(0, |cause| index as i64 - i64::from(cause)));
-        out.push('}');
+        add("sent", &|_, f| self.micros(f.sent));
+        add("taken", &|_, f| f.taken.map_or(-1, |index| self.micros(index) - self.micros(f.sent)));
+        add("from", &|_, f| f.from.into());
+        add("to", &|_, f| f.to.into());
+        add("api", &|_, f| f.api.into());
+        add("answer", &|_, f| f.is_response.into());
+        add("bytes", &|_, f| f.bytes.into());
+        add("cause", &|index, f| f.cause.map_or(0, |cause| index as i64 - i64::from(cause)));
+        columns
+    }
+
+    /// Returns the voters of each cluster at the start, followed by all changes.
+    fn voters(&self, scenario: &Scenario) -> Vec<format::Voters> {
+        let initial = scenario.clusters().map(|cluster| {
+            let voters = cluster.nodes.iter().filter(|node| node.controller && node.voter);
+            (self.origin, cluster.id, voters.map(|node| node.id).collect())
+        });
+        let changes = self.details.voters.iter().filter(|(at, ..)| *at >= self.origin).cloned();
+        let entry = |(at, id, voters): (SimTime, ClusterId, Vec<i32>)| format::Voters {
+            at: self.micros(at),
+            cluster: self.cluster_name(Some(id)),
+            voters,
+        };
+        initial.chain(changes).map(entry).collect()
     }
 }
 
-fn outage(outage: &OutageReport) -> format::Outage<'_> {
+fn scenario_of(metadata: &FilmMetadata<'_>) -> format::Scenario {
+    let FilmMetadata { scenario, text, set, report, .. } = *metadata;
+    format::Scenario {
+        name: scenario.name.clone(),
+        title: scenario.title.clone(),
+        about: scenario.about.clone(),
+        variant: scenario.variant.clone(),
+        seed: report.seed,
+        set: set.iter().map(|change| scenario.secrets.hide(change).into_owned()).collect(),
+        text: scenario.secrets.hide(text).into_owned(),
+        targets_coordinator: scenario.steps.iter().any(targets_coordinator),
+    }
+}
+
+/// Takes the figures out of the document of `run --json`. That has `mirrors` only if there are any.
+fn take_results(report: &mut Value) -> Map<String, Value> {
+    let entry = |key: &str| Some((key.to_owned(), report.get_mut(key)?.take()));
+    ["clients", "groups", "options", "mirrors"].into_iter().filter_map(entry).collect()
+}
+
+fn take_list(report: &mut Value, key: &str) -> Vec<Value> {
+    std::mem::take(report[key].as_array_mut().expect("the document of a run has this list"))
+}
+
+fn outage(outage: &OutageReport) -> format::Outage {
     let micros = |seconds: f64| (seconds * 1e6).round() as i64;
     format::Outage {
         from: micros(outage.from_seconds),
         to: micros(outage.to_seconds),
         summary: reports::outage::summary(outage),
         causes: reports::outage::clauses(outage.causes()).collect(),
-        remedy: outage.remedy.as_ref().map(|remedy| remedy.text.as_str()),
+        remedy: outage.remedy.as_ref().map(|remedy| remedy.text.clone()),
     }
 }
 
@@ -251,23 +259,19 @@ fn tone(tone: Tone) -> Option<&'static str> {
     }
 }
 
-fn name_of(cluster: &Cluster) -> Option<&str> {
-    Some(cluster.name.as_str()).filter(|name| !name.is_empty())
-}
-
-fn node<'a>(cluster: &'a Cluster, node: &'a NodeDef) -> format::Node<'a> {
+fn node(cluster: &Cluster, node: &NodeDef) -> format::Node {
     let roles = [("broker", node.broker), ("controller", node.controller)];
-    let roles = roles.iter().filter(|(_, has)| *has).map(|(role, _)| *role).collect();
+    let roles = roles.iter().filter(|(_, has)| *has).map(|(role, _)| role.to_string()).collect();
     format::Node {
-        name: &node.name,
+        name: node.name.clone(),
         id: node.id,
         roles,
-        rack: node.rack.as_deref(),
-        cluster: name_of(cluster),
+        rack: node.rack.clone(),
+        cluster: cluster.name.clone(),
     }
 }
 
-fn client<'a>(scenario: &'a Scenario, client: &'a Client) -> format::Client<'a> {
+fn client(scenario: &Scenario, client: &Client) -> format::Client {
     let (kind, group, topics) = match &client.kind {
         ClientKind::Producer { topic, .. } => ("producer", None, vec![topic.clone()]),
         ClientKind::Consumer { topics, group, partitions, .. } => {
@@ -296,13 +300,13 @@ fn client<'a>(scenario: &'a Scenario, client: &'a Client) -> format::Client<'a> 
     format::Client {
         acks: matches!(kind, "producer" | "transactional")
             .then(|| setting("acks", "all"))
-            .map(|acks| if acks == "-1" { "all" } else { acks }),
-        isolation: (kind == "consumer").then(|| setting("isolation.level", "read_uncommitted")),
-        name: &client.name,
-        kind,
+            .map(|acks| if acks == "-1" { "all" } else { acks }.to_owned()),
+        isolation: (kind == "consumer").then(|| setting("isolation.level", "read_uncommitted").to_owned()),
+        name: client.name.clone(),
+        kind: kind.to_owned(),
         processes: client.processes(),
         group: group.map(|group| first.qualify(&group)),
         topics: clusters.flat_map(|cluster| topics.iter().map(|topic| cluster.qualify(topic))).collect(),
-        cluster: name_of(first),
+        cluster: first.name.clone(),
     }
 }

@@ -9,7 +9,7 @@ use reports::VerbKind;
 use scenario::ClusterId;
 use world::{ProcEvent, SimTime};
 
-use super::format::{FactFields, Member};
+use super::format::{Kind, Member};
 
 /// An event in a film.
 #[derive(Clone, Debug, PartialEq)]
@@ -204,63 +204,79 @@ impl FactKind {
     }
 
     /// Converts to the format of a film. `micros` converts a time.
-    pub(super) fn fields(&self, micros: impl Fn(SimTime) -> i64) -> FactFields<'_> {
-        use FactFields as F;
-        match *self {
-            FactKind::Step { verb } => F::Step { verb },
-            FactKind::Note => F::Note {},
-            FactKind::Section => F::Section {},
-            FactKind::Output => F::Output {},
-            FactKind::Violation { number } => F::Violation { violation: number },
-            FactKind::Line { event } => F::Line { event: Some(event).filter(|event| !event.is_empty()) },
-            FactKind::Process(ref event) => process(event),
-            FactKind::Disk => F::Disk {},
-            FactKind::Clock => F::Clock {},
-            FactKind::Partition { partition, ref state, reason, .. } => F::Partition {
-                partition,
+    pub(super) fn to_format(&self, micros: impl Fn(SimTime) -> i64) -> Kind {
+        let index = |partition: u32| partition as usize;
+        let indexes = |partitions: Vec<u32>| partitions.into_iter().map(index).collect();
+        let text = |text: Arc<str>| text.to_string();
+        match self.clone() {
+            FactKind::Step { verb } => Kind::Step { verb: verb.word().to_owned() },
+            FactKind::Note => Kind::Note,
+            FactKind::Section => Kind::Section,
+            FactKind::Output => Kind::Output,
+            FactKind::Violation { number } => Kind::Violation { violation: number },
+            FactKind::Line { event } => Kind::Line { event: (!event.is_empty()).then(|| event.to_owned()) },
+            FactKind::Process(event) => process(&event),
+            FactKind::Disk => Kind::Disk,
+            FactKind::Clock => Kind::Clock,
+            FactKind::Partition { partition, state, reason, .. } => Kind::Partition {
+                partition: index(partition),
                 leader: state.leader,
                 epoch: state.leader_epoch,
-                replicas: &state.replicas,
-                isr: &state.isr,
-                elr: &state.elr,
+                replicas: state.replicas,
+                isr: state.isr,
+                elr: state.elr,
                 reason: reason.map_or_else(|| "Loaded".to_owned(), |reason| format!("{reason:?}")),
             },
-            FactKind::BecameLeader { partition, epoch, offset } => F::Leads { partition, epoch, offset },
-            FactKind::BecameFollower { partition, epoch, leader } => F::Follows { partition, epoch, leader },
+            FactKind::BecameLeader { partition, epoch, offset } => {
+                Kind::Leads { partition: index(partition), epoch, offset }
+            }
+            FactKind::BecameFollower { partition, epoch, leader } => {
+                Kind::Follows { partition: index(partition), epoch, leader }
+            }
             FactKind::Truncated { partition, from, to, watermark } => {
-                F::Truncated { partition, from, to, watermark }
+                Kind::Truncated { partition: index(partition), from, to, watermark }
             }
-            FactKind::Topic { ref topic, exists } => F::Topic { topic, exists },
-            FactKind::Setting { ref resource, ref name, ref value } => {
-                F::Setting { resource: resource.to_string(), name, value: value.as_deref() }
+            FactKind::Topic { topic, exists } => Kind::Topic { topic: text(topic), exists },
+            FactKind::Setting { resource, name, value } => {
+                Kind::Setting { resource: resource.to_string(), name, value }
             }
-            FactKind::Fenced { broker, reason } => F::Fenced { broker, reason: format!("{reason:?}") },
-            FactKind::Unfenced { broker } => F::Unfenced { broker },
-            FactKind::Registered { broker, clean } => F::Registered { broker, clean },
-            FactKind::ShuttingDown { broker } => F::Leaving { broker },
-            FactKind::Controller { active, epoch } => F::Controller { active, epoch },
-            FactKind::Elected { epoch, ref votes } => F::Elected { epoch, votes },
-            FactKind::Group { ref group, state, generation } => F::Group { group, state, generation },
-            FactKind::Joined { ref group, ref client } => F::Joined { group, client },
-            FactKind::Left { ref group, ref member, ref client, ref reason } => {
-                F::Left { group, member, client: client.as_deref(), why: reason }
+            FactKind::Fenced { broker, reason } => Kind::Fenced { broker, reason: format!("{reason:?}") },
+            FactKind::Unfenced { broker } => Kind::Unfenced { broker },
+            FactKind::Registered { broker, clean } => Kind::Registered { broker, clean },
+            FactKind::ShuttingDown { broker } => Kind::Leaving { broker },
+            FactKind::Controller { active, epoch } => Kind::Controller { active, epoch },
+            FactKind::Elected { epoch, votes } => Kind::Elected { epoch, votes },
+            FactKind::Group { group, state, generation } => {
+                Kind::Group { group: text(group), state: state.to_owned(), generation }
             }
-            FactKind::Assigned { ref group, generation, ref members } => {
-                let members = members.iter().map(|(client, partitions)| Member { client, partitions });
-                F::Assigned { group, generation, members: members.collect() }
+            FactKind::Joined { group, client } => Kind::Joined { group: text(group), client: text(client) },
+            FactKind::Left { group, member, client, reason } => Kind::Left {
+                group: text(group),
+                member: text(member),
+                client: client.map(text),
+                why: text(reason),
+            },
+            FactKind::Assigned { group, generation, members } => {
+                let member = |(client, owned)| Member { client: text(client), partitions: indexes(owned) };
+                let members = members.into_iter().map(member).collect();
+                Kind::Assigned { group: text(group), generation, members }
             }
-            FactKind::Owns { ref partitions, lost } => F::Owns { partitions, lost },
-            FactKind::Position { partition, from, to } => F::Position { partition, from, to },
-            FactKind::Transaction { ref id, state } => F::Transaction { id, state },
+            FactKind::Owns { partitions, lost } => Kind::Owns { partitions: indexes(partitions), lost },
+            FactKind::Position { partition, from, to } => {
+                Kind::Position { partition: index(partition), from, to }
+            }
+            FactKind::Transaction { id, state } => {
+                Kind::Transaction { id: text(id), state: state.to_owned() }
+            }
             FactKind::Acknowledged { partition, count, since } => {
-                F::Acknowledged { partition, count, since: micros(since) }
+                Kind::Acknowledged { partition, count, since: micros(since) }
             }
         }
     }
 }
 
 /// Returns the name of a process event and the resulting state, as JSON.
-fn process(event: &ProcEvent) -> FactFields<'static> {
+fn process(event: &ProcEvent) -> Kind {
     let (event, state) = match event {
         ProcEvent::Started { .. } => ("started", "starting"),
         ProcEvent::Running => ("running", "running"),
@@ -275,5 +291,5 @@ fn process(event: &ProcEvent) -> FactFields<'static> {
         ProcEvent::Wiped => ("wiped", "down"),
         ProcEvent::Restored { .. } => ("restored", "down"),
     };
-    FactFields::Process { event, state }
+    Kind::Process { event: event.to_owned(), state }
 }

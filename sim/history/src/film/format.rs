@@ -1,191 +1,298 @@
-//! The format of a film, except for its tables of numbers. `docs/film.md` describes it, and `page/src/film/format.ts` reads it.
+//! The document of a film, for writing and for reading. `docs/film.md` describes it, and `page/src/film/format.ts` reads it.
 //!
 //! The names and the order of the fields are a public interface. `None` is written as `null` unless a field says otherwise.
+//! Keys that earlier builds did not write are optional, and those that only the page needs are not read.
 
-use std::collections::BTreeMap;
+use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
 
-use reports::{VerbKind, json as report};
-use serde::Serialize;
+pub use super::read::FilmError;
+pub use super::table::Columns;
 
-/// The keys before the tables.
-#[derive(Serialize)]
-pub(super) struct Head<'a> {
+/// The format version. Incremented when a reader of earlier films would misread a new one.
+pub const FORMAT: u64 = 1;
+
+/// Microseconds since step 0 started.
+pub type Micros = i64;
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Document {
     pub film: u64,
-    pub program: &'a str,
-    pub scenario: Scenario<'a>,
-    pub digest: &'a str,
-    pub verdict: &'static str,
-    pub why: Option<&'a str>,
-    pub reproduce: &'a str,
-    pub end: i64,
-    pub processes: Vec<&'a str>,
-    #[serde(skip_serializing_if = "<[String]>::is_empty")]
-    pub clusters: &'a [String],
-    pub nodes: Vec<Node<'a>>,
-    pub clients: Vec<Client<'a>>,
-    pub groups: Vec<&'a str>,
-    pub partitions: Vec<Partition<'a>>,
-    pub fates: &'static [&'static str],
-    pub apis: Apis,
-    pub results: Results<'a>,
-    pub steps: Vec<report::Step<'a>>,
-    pub violations: Vec<report::Violation<'a>>,
-    pub outages: Vec<Outage<'a>>,
-    pub facts: Vec<Fact<'a>>,
-}
-
-/// The worst of the outages that have one cause.
-#[derive(Serialize)]
-pub(super) struct Outage<'a> {
-    pub from: i64,
-    pub to: i64,
-    pub summary: String,
-    pub causes: Vec<String>,
-    pub remedy: Option<&'a str>,
-}
-
-#[derive(Serialize)]
-pub(super) struct Scenario<'a> {
-    pub name: &'a str,
-    pub title: &'a str,
-    pub about: Option<&'a str>,
-    pub variant: Option<&'a str>,
-    pub seed: u64,
-    pub set: &'a [String],
-    pub text: &'a str,
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub targets_coordinator: bool,
-}
-
-#[derive(Serialize)]
-pub(super) struct Node<'a> {
-    pub name: &'a str,
-    pub id: i32,
-    pub roles: Vec<&'static str>,
-    pub rack: Option<&'a str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub cluster: Option<&'a str>,
-}
-
-#[derive(Serialize)]
-pub(super) struct Client<'a> {
-    pub name: &'a str,
-    pub kind: &'static str,
+    #[serde(skip_deserializing)]
+    pub program: String,
+    pub scenario: Scenario,
+    pub digest: String,
+    pub verdict: String,
+    pub why: Option<String>,
+    #[serde(skip_deserializing)]
+    pub reproduce: String,
+    pub end: Micros,
     pub processes: Vec<String>,
-    pub group: Option<String>,
-    pub topics: Vec<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub acks: Option<&'a str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub isolation: Option<&'a str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub cluster: Option<&'a str>,
+    #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
+    pub clusters: Vec<String>,
+    pub nodes: Vec<Node>,
+    pub clients: Vec<Client>,
+    pub groups: Vec<String>,
+    pub partitions: Vec<Partition>,
+    #[serde(skip_deserializing)]
+    pub fates: &'static [&'static str],
+    /// The names of requests, by API key.
+    #[serde(skip_deserializing)]
+    pub apis: Map<String, Value>,
+    /// This and the next two are parts of the document of `run --json`, whose format [`reports::json`] defines.
+    pub results: Map<String, Value>,
+    #[serde(default)]
+    pub steps: Vec<Value>,
+    pub violations: Vec<Value>,
+    #[serde(skip_deserializing)]
+    pub outages: Vec<Outage>,
+    pub facts: Vec<Fact>,
+    pub appends: Columns,
+    pub ends: Columns,
+    pub starts: Columns,
+    pub watermarks: Columns,
+    pub reads: Columns,
+    pub commits: Columns,
+    pub markers: Columns,
+    pub transactional: Option<Columns>,
+    pub processing: Option<Columns>,
+    pub messages: Columns,
+    pub frames: Columns,
+    pub links: Option<Vec<Link>>,
+    #[serde(default)]
+    pub faults: Vec<HostFault>,
+    #[serde(default)]
+    pub voters: Vec<Voters>,
+    #[serde(default)]
+    pub texts: Vec<String>,
+    pub errors: Option<Columns>,
+    pub resends: Option<Columns>,
+    #[serde(skip_deserializing)]
+    pub positions: Columns,
+    pub coordinators: Option<Columns>,
+    pub removed_commits: Option<Columns>,
+    #[serde(skip_deserializing)]
+    pub records: Columns,
+    pub compactions: Option<Columns>,
+    pub offline: Option<Columns>,
+    pub fetch_errors: Option<Columns>,
+    /// Tells whether a film that was read has a story. That is derived from this document, and inserted into its text.
+    #[serde(skip_serializing)]
+    pub story: Option<IgnoredAny>,
+    /// Written last, so a truncated film lacks it.
+    pub complete: bool,
 }
 
-#[derive(Serialize)]
-pub(super) struct Partition<'a> {
-    pub topic: &'a str,
-    pub partition: i32,
-    pub replicas: Vec<i32>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub cluster: Option<&'a str>,
-}
+impl Document {
+    /// Writes one JSON object on one line.
+    pub fn to_json(&self) -> String {
+        serde_json::to_string(self).expect("all keys of a film are strings") + "\n"
+    }
 
-/// The names of requests, written as an object whose keys are their API keys.
-pub(super) struct Apis(pub Vec<(i16, &'static str)>);
-
-impl Serialize for Apis {
-    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_map(self.0.iter().copied())
+    /// Returns true if the film shows real nodes.
+    pub fn is_live(&self) -> bool {
+        self.digest.is_empty()
     }
 }
 
-#[derive(Serialize)]
-pub(super) struct Results<'a> {
-    pub clients: report::Named<'a, report::Client<'a>>,
-    pub groups: report::Named<'a, report::Group<'a>>,
-    pub options: &'a BTreeMap<String, String>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub mirrors: Vec<report::Mirror<'a>>,
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Scenario {
+    #[serde(skip_deserializing)]
+    pub name: String,
+    pub title: String,
+    #[serde(skip_deserializing)]
+    pub about: Option<String>,
+    #[serde(skip_deserializing)]
+    pub variant: Option<String>,
+    pub seed: u64,
+    #[serde(skip_deserializing)]
+    pub set: Vec<String>,
+    #[serde(skip_deserializing)]
+    pub text: String,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub targets_coordinator: bool,
 }
 
-#[derive(Serialize)]
-pub(super) struct Fact<'a> {
-    pub at: i64,
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Node {
+    pub name: String,
+    pub id: i32,
+    pub roles: Vec<String>,
+    pub rack: Option<String>,
+    /// Empty, here and below, if the scenario has no `clusters`.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub cluster: String,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Client {
+    pub name: String,
+    pub kind: String,
+    pub processes: Vec<String>,
+    pub group: Option<String>,
+    pub topics: Vec<String>,
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    pub acks: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub isolation: Option<String>,
+    #[serde(skip_deserializing, skip_serializing_if = "String::is_empty")]
+    pub cluster: String,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Partition {
+    pub topic: String,
+    pub partition: i32,
+    #[serde(skip_deserializing)]
+    pub replicas: Vec<i32>,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub cluster: String,
+}
+
+/// The worst of the outages that have one cause.
+#[derive(Debug, Serialize)]
+pub struct Outage {
+    pub from: Micros,
+    pub to: Micros,
+    pub summary: String,
+    pub causes: Vec<String>,
+    pub remedy: Option<String>,
+}
+
+/// A fault of all links from the hosts `from` to the hosts `to`, and back unless it is `one_way`.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Link {
+    pub kind: String,
+    pub from: Vec<String>,
+    pub to: Vec<String>,
+    pub one_way: bool,
+    pub since: Micros,
+    pub until: Option<Micros>,
+}
+
+impl Link {
+    pub fn holds_at(&self, at: Micros) -> bool {
+        self.since <= at && self.until.is_none_or(|until| at < until)
+    }
+
+    /// Returns the start, and the end if it has one.
+    pub fn bounds(&self) -> impl Iterator<Item = Micros> + use<> {
+        std::iter::once(self.since).chain(self.until)
+    }
+}
+
+/// A fault of a disk or a clock.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct HostFault {
+    pub process: String,
+    #[serde(skip_deserializing)]
     pub kind: &'static str,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub who: Option<&'a str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub cluster: Option<&'a str>,
+    pub text: String,
+    pub since: Micros,
+    pub until: Option<Micros>,
+}
+
+impl HostFault {
+    pub fn holds_at(&self, at: Micros) -> bool {
+        self.since <= at && self.until.is_none_or(|until| at < until)
+    }
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Voters {
+    pub at: Micros,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub cluster: String,
+    pub voters: Vec<i32>,
+}
+
+#[derive(Debug, Serialize)]
+pub struct Fact {
+    pub at: Micros,
+    /// The name of `kind`. It is a field of its own because other keys follow it before those of the kind.
+    #[serde(rename = "kind")]
+    pub(super) kind_name: &'static str,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub who: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub cluster: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cause: Option<usize>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub frame: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub text: Option<&'a str>,
+    pub text: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tone: Option<&'static str>,
     #[serde(flatten)]
-    pub fields: FactFields<'a>,
+    pub kind: Kind,
+}
+
+impl Fact {
+    /// Returns its line of the timeline, or "" if it has none.
+    pub fn text(&self) -> &str {
+        self.text.as_deref().unwrap_or_default()
+    }
 }
 
 /// The keys that depend on the kind of a fact. The name of a variant is the value of `kind`.
-#[derive(Serialize, strum::IntoStaticStr)]
+#[derive(Debug, Serialize, strum::IntoStaticStr)]
 #[serde(untagged)]
 #[strum(serialize_all = "lowercase")]
-pub(super) enum FactFields<'a> {
+pub enum Kind {
     Step {
-        verb: VerbKind,
+        verb: String,
     },
-    Note {},
-    Section {},
-    Output {},
+    Note,
+    Section,
+    Output,
     Violation {
         violation: usize,
     },
     Line {
         #[serde(skip_serializing_if = "Option::is_none")]
-        event: Option<&'static str>,
+        event: Option<String>,
     },
     Process {
-        event: &'static str,
+        event: String,
         state: &'static str,
     },
-    Disk {},
-    Clock {},
+    Disk,
+    Clock,
     Partition {
-        partition: u32,
+        partition: usize,
         leader: i32,
         epoch: i32,
-        replicas: &'a [i32],
-        isr: &'a [i32],
-        elr: &'a [i32],
+        replicas: Vec<i32>,
+        isr: Vec<i32>,
+        elr: Vec<i32>,
         reason: String,
     },
     Leads {
-        partition: u32,
+        partition: usize,
         epoch: i32,
         offset: i64,
     },
     Follows {
-        partition: u32,
+        partition: usize,
         epoch: i32,
         leader: i32,
     },
     Truncated {
-        partition: u32,
+        partition: usize,
         from: i64,
         to: i64,
         watermark: i64,
     },
     Topic {
-        topic: &'a str,
+        topic: String,
         exists: bool,
     },
     Setting {
         resource: String,
-        name: &'a str,
-        value: Option<&'a str>,
+        name: String,
+        value: Option<String>,
     },
     Fenced {
         broker: i32,
@@ -207,51 +314,53 @@ pub(super) enum FactFields<'a> {
     },
     Elected {
         epoch: i32,
-        votes: &'a [i32],
+        votes: Vec<i32>,
     },
     Group {
-        group: &'a str,
-        state: &'static str,
+        group: String,
+        state: String,
         generation: i32,
     },
     Joined {
-        group: &'a str,
-        client: &'a str,
+        group: String,
+        client: String,
     },
     Left {
-        group: &'a str,
-        member: &'a str,
+        group: String,
+        member: String,
         #[serde(skip_serializing_if = "Option::is_none")]
-        client: Option<&'a str>,
-        why: &'a str,
+        client: Option<String>,
+        why: String,
     },
     Assigned {
-        group: &'a str,
+        group: String,
         generation: i32,
-        members: Vec<Member<'a>>,
+        members: Vec<Member>,
     },
     Owns {
-        partitions: &'a [u32],
+        partitions: Vec<usize>,
         lost: bool,
     },
     Position {
-        partition: u32,
+        partition: usize,
         from: i64,
         to: i64,
     },
     Transaction {
-        id: &'a str,
-        state: &'static str,
+        id: String,
+        state: String,
     },
     Acknowledged {
         partition: Option<u32>,
         count: u64,
-        since: i64,
+        since: Micros,
     },
+    /// A kind that only the page needs, or that a later build has added. It is never written.
+    Unread,
 }
 
-#[derive(Serialize)]
-pub(super) struct Member<'a> {
-    pub client: &'a str,
-    pub partitions: &'a [u32],
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Member {
+    pub client: String,
+    pub partitions: Vec<usize>,
 }

@@ -6,7 +6,8 @@
 //! - Without a film, the cost is one branch per event.
 //! - Nothing is sampled. High-volume data (frames, appends, messages, …) is kept in numeric [`table`]s.
 //!   Everything else is a [`fact`], and [`causes`] links each fact to its cause.
-//! - [`document`] writes the film as JSON, to which the crate `story` adds its sentences. `docs/film.md` describes the format.
+//! - [`document`] converts a recording to the types of [`format`](mod@format), which are written as JSON and read from it.
+//!   The crate `story` adds the sentences. `docs/film.md` describes the format.
 
 mod builder;
 pub mod causes;
@@ -14,11 +15,12 @@ mod clusters;
 mod details;
 pub mod document;
 pub mod fact;
-mod format;
+pub mod format;
 mod keys;
 mod live;
 mod messages;
 mod progress;
+mod read;
 mod stalls;
 pub mod table;
 

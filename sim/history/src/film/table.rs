@@ -3,6 +3,11 @@
 //! A column changes little from row to row, so its deltas are small and repetitive and compress well: a film
 //! of 65,000 frames is smaller than a photograph.
 
+use std::fmt;
+
+use serde::de::{MapAccess, Visitor};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
 /// Rows of `N` numbers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Table<const N: usize>(pub Vec<[i64; N]>);
@@ -17,32 +22,50 @@ impl<const N: usize> Table<N> {
     pub fn push(&mut self, row: [i64; N]) {
         self.0.push(row);
     }
+}
 
-    /// Writes the table as a JSON object with an array for each column.
-    pub fn write(&self, columns: [&str; N], out: &mut String) {
-        out.push('{');
-        for (index, name) in columns.iter().enumerate() {
-            if index > 0 {
-                out.push(',');
-            }
-            column(name, self.0.iter().map(|row| row[index]), out);
-        }
-        out.push('}');
+/// A table as a document has it: an object with an array for each column. Each number is the difference from the
+/// previous one, starting from 0.
+#[derive(Debug, Default)]
+pub struct Columns(Vec<(String, Vec<i64>)>);
+
+impl Columns {
+    pub(super) fn add(&mut self, name: &str, values: &mut dyn Iterator<Item = i64>) {
+        let mut previous = 0;
+        let differences = values.map(|value| value.wrapping_sub(std::mem::replace(&mut previous, value)));
+        self.0.push((name.to_owned(), differences.collect()));
+    }
+
+    /// Returns the differences in a column.
+    pub fn get(&self, name: &str) -> Option<&[i64]> {
+        // Of two equal keys in JSON, the last one counts.
+        self.0.iter().rfind(|(known, _)| known == name).map(|(_, column)| column.as_slice())
     }
 }
 
-/// Writes `"name":[…]` with each number as the difference from the previous one, starting from 0.
-pub fn column(name: &str, numbers: impl Iterator<Item = i64>, out: &mut String) {
-    out.push('"');
-    out.push_str(name);
-    out.push_str("\":[");
-    let (mut previous, mut digits) = (0, itoa::Buffer::new());
-    for (index, number) in numbers.enumerate() {
-        if index > 0 {
-            out.push(',');
-        }
-        out.push_str(digits.format(number.wrapping_sub(previous)));
-        previous = number;
+impl Serialize for Columns {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_map(self.0.iter().map(|(name, column)| (name, column)))
     }
-    out.push(']');
+}
+
+impl<'de> Deserialize<'de> for Columns {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Columns, D::Error> {
+        deserializer.deserialize_map(Columns::default())
+    }
+}
+
+impl<'de> Visitor<'de> for Columns {
+    type Value = Columns;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("a table")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(mut self, mut map: A) -> Result<Columns, A::Error> {
+        while let Some(column) = map.next_entry()? {
+            self.0.push(column);
+        }
+        Ok(self)
+    }
 }

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use history::film::format::{Kind, Link};
+
 use super::{
     Headline, JUST_BEFORE, Narrator, Point, cut_claims, finding_headline, finding_point, status_changes,
     status_since,
 };
 use crate::claim::Claim;
 use crate::curve::{Count, Episodes};
-use crate::input::{Kind, Link};
 use crate::run::{Finding, Group, Owner, Partition, Run, Skipped, Topic};
 use crate::spans::{self, Micros, Span};
 

@@ -2,9 +2,8 @@
 
 use super::Headline;
 use crate::claim::Claim;
-use crate::input::Mirror;
 use crate::outcome;
-use crate::run::{Partition, Run, Topic};
+use crate::run::{Mirror, Partition, Run, Topic};
 
 /// Returns the figures of a mirror, for the first partition of its topic.
 pub(super) fn headline(run: &Run, partition: &Partition) -> Option<Headline> {
@@ -61,12 +60,14 @@ fn copied(mirror: &Mirror) -> Claim {
 }
 
 fn moved_groups(mirror: &Mirror) -> impl Iterator<Item = Claim> {
-    mirror.failover.iter().flat_map(|failover| &failover.groups).map(|(group, reads)| Claim::GroupMoved {
-        group: group.clone(),
-        source: mirror.source.clone(),
-        target: mirror.target.clone(),
-        reread: reads.reread,
-        skipped: reads.skipped,
+    mirror.failover.iter().flat_map(|failover| &failover.groups).map(|(group, reread, skipped)| {
+        Claim::GroupMoved {
+            group: group.clone(),
+            source: mirror.source.clone(),
+            target: mirror.target.clone(),
+            reread: *reread,
+            skipped: *skipped,
+        }
     })
 }
 

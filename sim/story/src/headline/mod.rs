@@ -6,9 +6,10 @@ mod partition;
 mod quorum;
 mod transactions;
 
+use history::film::format::Link;
+
 use crate::Subject;
 use crate::claim::Claim;
-use crate::input::Link;
 use crate::run::{Finding, Process, Run, Status};
 use crate::spans::Micros;
 

@@ -2,15 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use history::film::format::{HostFault, Kind, Link};
+
 use super::{
     Headline, JUST_BEFORE, NOTICEABLE, Narrator, Point, cut_claims, finding_headline, finding_point, mirror,
     status_changes, status_since,
 };
 use crate::claim::Claim;
 use crate::curve::{Count, Curve, Episodes};
-use crate::input::{HostFault, Kind, Link, Reason};
 use crate::outcome;
-use crate::run::{Commit, Finding, Leadership, Partition, Process, Run, Status, Topic};
+use crate::run::{Commit, Finding, Leadership, Partition, Process, Reason, Run, Status, Topic};
 use crate::spans::{self, Micros};
 
 /// A producer's queue is abnormal from when it exceeds the first number until it is down to the second.

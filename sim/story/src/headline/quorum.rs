@@ -1,8 +1,9 @@
 //! The claims about a quorum.
 
+use history::film::format::Link;
+
 use super::{Headline, Narrator, Point, cut_claims};
 use crate::claim::Claim;
-use crate::input::Link;
 use crate::run::{Quorum, Run};
 use crate::spans::Micros;
 

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use history::film::Fate;
+use history::film::format::{Document, FilmError, Kind};
 
 use super::{Owner, Run};
 use crate::curve::{Count, Curve};
-use crate::input::{Document, FilmError, Kind};
 use crate::spans::{self, Micros, Span};
 
 /// The reason why a group never processed a message.
@@ -184,7 +184,7 @@ impl Run {
             ended.insert(&self.processes[by].name);
         }
         group.repeated_after = ended.into_iter().filter(|_| all_ended).cloned().collect();
-        let reported = self.results.groups.get(&group.name).map(|result| result.reprocessed);
+        let reported = self.results.reprocessed(&group.name);
         group.repeated = self.as_reported(repeats, reported);
         handled
     }
@@ -251,7 +251,7 @@ impl Run {
             all.extend(&changes);
             lags.push(Curve::sum(changes));
         }
-        let reported = self.results.groups.get(&group.name).and_then(|result| result.missed);
+        let reported = self.results.missed(&group.name);
         reasons.dedup();
         if reasons.len() == 1 && reported == Some(missed.len() as i64) {
             group.skipped = reasons.remove(0);

@@ -6,30 +6,22 @@ mod owners;
 mod partition;
 mod process;
 mod quorum;
+mod results;
 mod topic;
 mod transactions;
 
+use history::film::format::{Client, Document, Fact, FilmError, HostFault, Kind, Link, Node};
+
 use crate::curve::{Count, Curve};
-use crate::input::{Client, Document, Fact, FilmError, HostFault, Kind, Link, Node, Results};
 use crate::spans::Micros;
 pub use group::{Group, Skipped};
 pub use owners::Owner;
-pub use partition::{Commit, Leadership, Partition, ReplicaState};
+pub use partition::{Commit, Leadership, Partition, Reason, ReplicaState};
 pub use process::{Process, Status};
 pub use quorum::Quorum;
+pub use results::{Failover, Finding, Mirror, Results};
 pub use topic::{Message, Topic};
 pub use transactions::Transactions;
-
-/// A violation, with its time in the film.
-#[derive(Clone, Debug)]
-pub struct Finding {
-    pub at: Micros,
-    pub guaranteed: bool,
-    pub name: String,
-    pub subject: String,
-    pub cluster: String,
-    pub explanation: String,
-}
 
 #[derive(Debug)]
 pub struct Run {
@@ -61,26 +53,22 @@ pub struct Run {
 
 impl Run {
     pub(crate) fn read(mut document: Document) -> Result<Run, FilmError> {
-        let results = Results {
-            clients: std::mem::take(&mut document.results.clients),
-            groups: std::mem::take(&mut document.results.groups),
-            options: std::mem::take(&mut document.results.options),
-            mirrors: std::mem::take(&mut document.results.mirrors),
-        };
+        name_leaving_members(&mut document.facts);
+        let findings = results::findings(&document);
         let mut run = Run {
             title: document.scenario.title.clone(),
             seed: document.scenario.seed,
             end: document.end,
-            failure: failure(&document),
+            failure: results::failure(&document, &findings),
             targets_coordinator: document.scenario.targets_coordinator,
             processes: process::read(&document),
             nodes: document.nodes.clone(),
             clients: document.clients.clone(),
-            findings: findings(&document),
+            findings,
             facts: std::mem::take(&mut document.facts),
             links: document.links.take(),
             faults: std::mem::take(&mut document.faults),
-            results,
+            results: Results::read(std::mem::take(&mut document.results)),
             partitions: Vec::new(),
             topics: Vec::new(),
             groups: Vec::new(),
@@ -182,58 +170,17 @@ impl Run {
 
     /// Returns a setting that the scenario gives to the client with this process.
     pub fn client_setting(&self, process: &str, setting: &str) -> Option<&str> {
-        let client = self.client(process)?;
-        self.results.options.get(&format!("{}.{setting}", client.name)).map(String::as_str)
+        self.results.setting(&self.client(process)?.name, setting)
     }
 }
 
-impl Link {
-    pub fn holds_at(&self, at: Micros) -> bool {
-        self.since <= at && self.until.is_none_or(|until| at < until)
+/// Replaces the id of each member that leaves by its name, which sentences use.
+fn name_leaving_members(facts: &mut [Fact]) {
+    const UUID_LEN: usize = 36;
+    for fact in facts {
+        let Kind::Left { member, client, .. } = &mut fact.kind else { continue };
+        // An id begins with the `client.id` or the `group.instance.id`.
+        let prefix = member.len().checked_sub(UUID_LEN + 1).and_then(|end| member.get(..end));
+        *member = client.take().unwrap_or_else(|| prefix.unwrap_or(member).to_owned());
     }
-
-    /// Returns the start, and the end if it has one.
-    pub fn bounds(&self) -> impl Iterator<Item = Micros> + use<> {
-        std::iter::once(self.since).chain(self.until)
-    }
-}
-
-impl HostFault {
-    pub fn holds_at(&self, at: Micros) -> bool {
-        self.since <= at && self.until.is_none_or(|until| at < until)
-    }
-}
-
-fn failure(document: &Document) -> Option<String> {
-    if document.verdict == "pass" {
-        return None;
-    }
-    let step = document.steps.iter().find(|step| step.held == Some(false));
-    let step = step.map(|step| format!("step {} ({}): {}", step.index, step.verb, step.detail));
-    let violation = document.violations.iter().find(|found| found.promised);
-    let violation = violation.map(|found| format!("{} on {}", found.name, found.subject));
-    let reason = document.why.clone().or(step).or(violation).unwrap_or_else(|| document.verdict.clone());
-    Some(reason.lines().next().unwrap_or_default().to_owned())
-}
-
-fn findings(document: &Document) -> Vec<Finding> {
-    let mut times: Vec<Micros> =
-        document.violations.iter().map(|found| (found.at_seconds * 1e6).round() as Micros).collect();
-    // The fact of a violation has its exact time.
-    for fact in &document.facts {
-        if let Kind::Violation { violation } = fact.kind
-            && let Some(at) = times.get_mut(violation)
-        {
-            *at = fact.at;
-        }
-    }
-    let findings = document.violations.iter().zip(times).map(|(found, at)| Finding {
-        at: at.clamp(0, document.end),
-        guaranteed: found.promised,
-        name: found.name.clone(),
-        subject: found.subject.clone(),
-        cluster: found.cluster.clone(),
-        explanation: found.explanation.clone(),
-    });
-    findings.collect()
 }

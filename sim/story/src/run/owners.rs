@@ -6,8 +6,9 @@
 
 use std::collections::BTreeSet;
 
+use history::film::format::{Fact, Kind};
+
 use super::{Group, Run, Status};
-use crate::input::{Fact, Kind};
 use crate::spans::{self, Micros, Span};
 
 /// The member that reads a partition, or else the one that it is still assigned to.
@@ -63,7 +64,7 @@ impl<'a> Views<'a> {
             {
                 *held = Assignment::default();
             }
-            Kind::Owns { partitions } if partitions.contains(&partition) => {
+            Kind::Owns { partitions, .. } if partitions.contains(&partition) => {
                 self.claimants.insert(&fact.who);
                 if is_holder {
                     (held.confirmed, held.stale) = (true, false);

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use history::film::format::{Document, FilmError, Kind};
+
 use super::log::{Change, Log, compare};
 use super::{Run, Status, Transactions};
 use crate::curve::{Count, Curve, Episodes};
-use crate::input::{Document, FilmError, Kind, Reason};
 use crate::spans::{self, Micros, Span};
 
 /// What the controller has committed for a partition. A deleted partition has no replicas.
@@ -16,6 +17,21 @@ pub struct Leadership {
     /// Sorted.
     pub isr: Vec<i32>,
     pub elr: Vec<i32>,
+}
+
+/// The reason for a change of a partition. It has the names of a film's `reason`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, strum::EnumString)]
+pub enum Reason {
+    BrokerFenced,
+    BrokerUnfenced,
+    ControlledShutdown,
+    BrokerRegistered,
+    AlterPartition,
+    PreferredElection,
+    UncleanElection,
+    Reassignment,
+    LogDirFailure,
+    Other,
 }
 
 /// A change of the leader, the ISR or the replicas.
@@ -218,7 +234,7 @@ impl Run {
         let mut states = vec![vec![(0, Leadership::default())]; partitions.len()];
         for (index, fact) in self.facts.iter().enumerate() {
             match &fact.kind {
-                Kind::Partition { partition, leader, replicas, isr, elr, reason } => {
+                Kind::Partition { partition, leader, replicas, isr, elr, reason, .. } => {
                     let mut isr = isr.clone();
                     isr.sort_unstable();
                     let leader = (*leader >= 0).then_some(*leader);
@@ -229,7 +245,8 @@ impl Run {
                     if !before.replicas.is_empty()
                         && before != (Leadership { elr: before.elr.clone(), ..after.clone() })
                     {
-                        let commit = Commit { at: fact.at, fact: index, before, after, reason: *reason };
+                        let reason = reason.parse().unwrap_or(Reason::Other);
+                        let commit = Commit { at: fact.at, fact: index, before, after, reason };
                         partitions[*partition].commits.push(commit);
                     }
                 }
@@ -251,7 +268,7 @@ impl Run {
                         .filter(applies)
                         .for_each(|partition| partition.settings.push(index));
                 }
-                Kind::Leads { partition }
+                Kind::Leads { partition, .. }
                 | Kind::Follows { partition, .. }
                 | Kind::Truncated { partition, .. } => {
                     partitions[*partition].replica_facts.push(index);

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use crate::input::{Document, Kind};
+use history::film::format::{Document, Kind};
+
 use crate::spans::{self, Micros, Span};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
@@ -84,7 +85,7 @@ impl Process {
 pub(super) fn read(document: &Document) -> Vec<Process> {
     let mut events: BTreeMap<&str, Vec<(Micros, &str)>> = BTreeMap::new();
     for fact in &document.facts {
-        if let Kind::Process { event } = &fact.kind {
+        if let Kind::Process { event, .. } = &fact.kind {
             events.entry(&fact.who).or_default().push((fact.at, event));
         }
     }

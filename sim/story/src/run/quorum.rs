@@ -1,8 +1,9 @@
 //! The voters and the leader of each cluster's quorum, and the health of its partitions.
 
+use history::film::format::{Document, Kind};
+
 use super::Run;
 use crate::curve::{Count, Curve};
-use crate::input::{Document, Kind};
 use crate::spans::{self, Micros, Span};
 
 #[derive(Clone, Debug)]
@@ -63,11 +64,11 @@ impl Run {
         for fact in self.facts.iter().filter(|fact| fact.cluster == cluster) {
             let ends = match &fact.kind {
                 Kind::Process { .. } => self.process(&fact.who).exits.contains(&fact.at),
-                Kind::Controller { active } => !active,
+                Kind::Controller { active, .. } => !active,
                 Kind::Line { event } => event.as_deref() == Some("LeaderResigned"),
                 _ => false,
             };
-            if matches!(fact.kind, Kind::Elected) {
+            if matches!(fact.kind, Kind::Elected { .. }) {
                 terms.push((fact.at, Some(&fact.who)));
             } else if ends && terms[terms.len() - 1].1 == Some(&fact.who) {
                 terms.push((fact.at, None));

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use history::film::Fate;
+use history::film::format::{Document, Fact, FilmError, Kind};
 
 use super::{Partition, Run};
 use crate::curve::{Count, Curve, Episodes};
-use crate::input::{Document, Fact, FilmError, Kind};
 use crate::spans::{self, Micros, Span};
 
 #[derive(Clone, Copy, Debug)]
@@ -119,7 +119,7 @@ impl Run {
             let are_simulated = topic.producers.iter().all(is_simulated);
             topic.longest_wait = longest_wait(&topic.messages).filter(|_| are_simulated);
             topic.failed_logins = self.failed_logins(topic);
-            topic.is_keyless = document.messages.has("key")
+            topic.is_keyless = document.messages.get("key").is_some()
                 && are_simulated
                 && topic.messages.iter().all(|message| message.key.is_none());
             let name = |process: i64| &self.processes[process as usize].name;
@@ -139,7 +139,7 @@ impl Run {
     fn failed_logins(&self, topic: &Topic) -> Vec<(String, Episodes)> {
         // These are the words of Kafka's `NetworkClient`.
         let is_failure = |fact: &&Fact| {
-            matches!(fact.kind, Kind::Line { .. }) && fact.text.contains("failed authentication due to")
+            matches!(fact.kind, Kind::Line { .. }) && fact.text().contains("failed authentication due to")
         };
         if topic.messages.is_empty() {
             return Vec::new();
@@ -168,7 +168,7 @@ impl Run {
             Fate::Aborted,
         ];
         let table = &document.messages;
-        let keys = document.rows(Some(table).filter(|table| table.has("key")), ["key"])?;
+        let keys = document.rows(Some(table).filter(|table| table.get("key").is_some()), ["key"])?;
         let rows = document.rows(table, ["process", "partition", "offset", "made", "answered", "fate"])?;
         let known = |value: i64| (value >= 0).then_some(value);
         let messages = rows.into_iter().enumerate().map(

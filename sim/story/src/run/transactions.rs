@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use history::film::Fate;
+use history::film::format::{Document, FilmError};
 
 use super::log::Log;
 use super::{Partition, Run};
 use crate::curve::{Count, Curve};
-use crate::input::{Document, FilmError};
 use crate::spans::Micros;
 
 #[derive(Clone, Debug)]

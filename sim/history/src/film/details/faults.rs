@@ -5,8 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use serde::Serialize;
 use world::{FaultKind, SimTime, World};
+
+use crate::film::format::{HostFault, Link};
 
 type Name = Arc<str>;
 
@@ -47,31 +48,11 @@ impl<K: Ord + Clone> Intervals<K> {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Faults {
+pub(in crate::film) struct Faults {
     /// Kind, sending host and receiving host.
     links: Intervals<(&'static str, Name, Name)>,
     /// Host, kind and text.
     hosts: Intervals<(Name, &'static str, &'static str)>,
-}
-
-/// A fault of all links from the hosts `from` to the hosts `to`, and back unless it is `one_way`.
-#[derive(Debug, Serialize)]
-pub(super) struct LinkFault<'a> {
-    kind: &'static str,
-    from: Vec<&'a str>,
-    to: Vec<&'a str>,
-    one_way: bool,
-    since: i64,
-    until: Option<i64>,
-}
-
-#[derive(Debug, Serialize)]
-pub(super) struct HostFault<'a> {
-    process: &'a str,
-    kind: &'static str,
-    text: &'static str,
-    since: i64,
-    until: Option<i64>,
 }
 
 impl Faults {
@@ -98,7 +79,7 @@ impl Faults {
     }
 
     /// Returns the faults of links in the order of their starts, with the links of one interval grouped.
-    pub fn links(&self, micros: impl Fn(SimTime) -> i64) -> Vec<LinkFault<'_>> {
+    pub fn links(&self, micros: impl Fn(SimTime) -> i64) -> Vec<Link> {
         let mut by_interval: BTreeMap<_, BTreeSet<(&str, &str)>> = BTreeMap::new();
         for ((kind, from, to), interval) in self.links.all() {
             by_interval.entry((interval, *kind)).or_default().insert((from, to));
@@ -109,7 +90,8 @@ impl Faults {
             for one_way in [false, true] {
                 let of_kind = pairs.iter().filter(|(from, to)| pairs.contains(&(*to, *from)) != one_way);
                 for (from, to) in sides(of_kind.copied().collect(), one_way) {
-                    faults.push(LinkFault { kind, from, to, one_way, since, until });
+                    let [from, to] = [from, to].map(|side| side.into_iter().map(str::to_owned).collect());
+                    faults.push(Link { kind: kind.to_owned(), from, to, one_way, since, until });
                 }
             }
         }
@@ -117,11 +99,11 @@ impl Faults {
     }
 
     /// Returns the faults of disks and clocks in the order of their starts.
-    pub fn of_hosts(&self, micros: impl Fn(SimTime) -> i64) -> Vec<HostFault<'_>> {
+    pub fn of_hosts(&self, micros: impl Fn(SimTime) -> i64) -> Vec<HostFault> {
         let faults = self.hosts.all().map(|((process, kind, text), (since, until))| HostFault {
-            process,
+            process: process.to_string(),
             kind,
-            text,
+            text: text.to_string(),
             since: micros(since),
             until: until.map(&micros),
         });

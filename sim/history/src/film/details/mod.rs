@@ -11,28 +11,27 @@ use std::collections::BTreeMap;
 use broker_core::coordinator::GROUP_TOPIC;
 use broker_core::event::Event;
 use client::ClientEvent;
-use scenario::{ClusterId, Scenario};
-use serde::Serialize;
+use scenario::ClusterId;
 use world::{ProcEvent, ProcId, SimEvent, SimEventKind, SimTime, World};
 
+use super::FilmBuilder;
 use super::table::Table;
-use super::{Film, FilmBuilder};
 
 /// The recorded details of a film. The first column of each table is the time.
 #[derive(Clone, Debug, Default)]
 pub struct Details {
-    faults: faults::Faults,
-    voters: Vec<(SimTime, ClusterId, Vec<i32>)>,
-    texts: Texts,
-    errors: Table<6>,
-    resends: Table<3>,
-    positions: Table<4>,
-    coordinators: Table<3>,
-    removed_commits: Table<3>,
-    records: Table<8>,
-    compactions: Table<5>,
-    offline: Table<3>,
-    fetch_errors: Table<4>,
+    pub(super) faults: faults::Faults,
+    pub(super) voters: Vec<(SimTime, ClusterId, Vec<i32>)>,
+    pub(super) texts: Texts,
+    pub(super) errors: Table<6>,
+    pub(super) resends: Table<3>,
+    pub(super) positions: Table<4>,
+    pub(super) coordinators: Table<3>,
+    pub(super) removed_commits: Table<3>,
+    pub(super) records: Table<8>,
+    pub(super) compactions: Table<5>,
+    pub(super) offline: Table<3>,
+    pub(super) fetch_errors: Table<4>,
     group_coordinators: BTreeMap<ClusterId, takeover::Coordinators>,
     /// The process that coordinates each group now.
     coordinator_of: BTreeMap<i64, u32>,
@@ -44,8 +43,8 @@ pub struct Details {
 
 /// Strings that tables refer to by index.
 #[derive(Clone, Debug, Default)]
-struct Texts {
-    all: Vec<String>,
+pub(super) struct Texts {
+    pub(super) all: Vec<String>,
     indexes: BTreeMap<String, i64>,
 }
 
@@ -68,14 +67,6 @@ enum Outcome {
     Failed,
     RequestFailed,
     ClientFailed,
-}
-
-#[derive(Serialize)]
-struct Voters<'a> {
-    at: i64,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    cluster: Option<&'a str>,
-    voters: Vec<i32>,
 }
 
 impl FilmBuilder {
@@ -216,59 +207,4 @@ impl FilmBuilder {
         let (partition, error) = (partition.map_or(-1, i64::from), details.texts.index(error));
         details.errors.push([at, proc, partition, count as i64, error, outcome as i64]);
     }
-}
-
-impl Film {
-    /// Writes the keys of the details, each followed by a comma.
-    pub(super) fn write_details(&self, scenario: &Scenario, out: &mut String) {
-        let details = &self.details;
-        write_key("links", &details.faults.links(|at| self.micros(at)), out);
-        write_key("faults", &details.faults.of_hosts(|at| self.micros(at)), out);
-        write_key("voters", &self.voters(scenario), out);
-        write_key("texts", &details.texts.all, out);
-        let errors = ["at", "process", "partition", "count", "error", "outcome"];
-        self.write_table("errors", &details.errors, errors, out);
-        self.write_table("resends", &details.resends, ["at", "process", "count"], out);
-        self.write_table("positions", &details.positions, ["at", "process", "partition", "offset"], out);
-        self.write_table("coordinators", &details.coordinators, ["at", "group", "process"], out);
-        self.write_table("removed_commits", &details.removed_commits, ["at", "group", "partition"], out);
-        let records = ["at", "partition", "offset", "epoch", "key", "key_number", "value", "value_number"];
-        self.write_table("records", &details.records, records, out);
-        let compactions = ["at", "process", "partition", "first", "last"];
-        self.write_table("compactions", &details.compactions, compactions, out);
-        self.write_table("offline", &details.offline, ["at", "process", "partition"], out);
-        self.write_table("fetch_errors", &details.fetch_errors, ["at", "process", "partition", "error"], out);
-    }
-
-    fn write_table<const N: usize>(
-        &self,
-        name: &str,
-        table: &Table<N>,
-        columns: [&str; N],
-        out: &mut String,
-    ) {
-        out.push_str(&format!("\"{name}\":"));
-        self.with_relative_times(table).write(columns, out);
-        out.push(',');
-    }
-
-    /// Returns the voters of each cluster at the start, followed by all changes.
-    fn voters(&self, scenario: &Scenario) -> Vec<Voters<'_>> {
-        let initial = scenario.clusters().map(|cluster| {
-            let voters = cluster.nodes.iter().filter(|node| node.controller && node.voter);
-            (self.origin, cluster.id, voters.map(|node| node.id).collect())
-        });
-        let changes = self.details.voters.iter().filter(|(at, ..)| *at >= self.origin).cloned();
-        let entry = |(at, id, voters): (SimTime, ClusterId, Vec<i32>)| Voters {
-            at: self.micros(at),
-            cluster: self.clusters.get(id.index()).map(String::as_str),
-            voters,
-        };
-        initial.chain(changes).map(entry).collect()
-    }
-}
-
-fn write_key(name: &str, value: &impl Serialize, out: &mut String) {
-    let value = serde_json::to_string(value).expect("all keys of the details are strings");
-    out.push_str(&format!("\"{name}\":{value},"));
 }

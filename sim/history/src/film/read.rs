@@ -1,0 +1,182 @@
+//! Reads the document of a film, of this or an earlier build. The file may be damaged or hostile.
+
+use serde::de::{DeserializeOwned, Error};
+use serde::{Deserialize, Deserializer};
+use serde_json::{Map, Value};
+
+use super::format::{Columns, Document, FORMAT, Fact, Kind, Micros};
+
+/// No time or offset of a run is larger, and sums of a few such numbers cannot overflow.
+const MAX_NUMBER: i64 = 1 << 53;
+
+/// The most records that the rows of one table may span. Claims visit each of them.
+const MAX_RECORDS: i64 = 1 << 31;
+
+/// The reason why a text is not a usable film.
+#[derive(Debug, thiserror::Error)]
+pub enum FilmError {
+    #[error("the film is damaged: {0}\n  = help: write it again with highwater run --film FILE")]
+    Syntax(#[from] serde_json::Error),
+    #[error(
+        "the film has the format {0}, expected {FORMAT}\n  = help: open it with the highwater that wrote it"
+    )]
+    Version(u64),
+    #[error(
+        "the film is damaged: {0} is out of range\n  = help: write it again with highwater run --film FILE"
+    )]
+    Range(String),
+}
+
+impl Document {
+    /// Parses a film, and checks the times and indexes outside its tables.
+    pub fn parse(text: &str) -> Result<Document, FilmError> {
+        let document: Document = serde_json::from_str(text)?;
+        if document.film != FORMAT {
+            return Err(FilmError::Version(document.film));
+        }
+        let is_time = |at: Micros| (0..MAX_NUMBER).contains(&at);
+        let known = |partition: &usize| *partition < document.partitions.len();
+        let is_valid = |fact: &Fact| match &fact.kind {
+            Kind::Partition { partition, .. }
+            | Kind::Leads { partition, .. }
+            | Kind::Follows { partition, .. }
+            | Kind::Truncated { partition, .. }
+            | Kind::Position { partition, .. } => known(partition),
+            Kind::Assigned { members, .. } => members.iter().flat_map(|member| &member.partitions).all(known),
+            _ => true,
+        };
+        let is_cause = |cause: usize| cause < document.facts.len();
+        let wrong = |fact: &Fact| !is_time(fact.at) || !is_valid(fact) || !fact.cause.is_none_or(is_cause);
+        if let Some(index) = document.facts.iter().position(wrong) {
+            return Err(FilmError::Range(format!("a field of fact {index}")));
+        }
+        let links = document.links.iter().flatten().flat_map(|link| [link.since, link.until.unwrap_or(0)]);
+        let faults = document.faults.iter().flat_map(|fault| [fault.since, fault.until.unwrap_or(0)]);
+        let voters = document.voters.iter().map(|change| change.at);
+        if !links.chain(faults).chain(voters).chain([document.end]).all(is_time) {
+            return Err(FilmError::Range("a time".to_owned()));
+        }
+        Ok(document)
+    }
+
+    /// Decodes these columns of a table. Indexes are checked, and a table that is absent has no rows.
+    pub fn rows<'a, const N: usize>(
+        &self,
+        table: impl Into<Option<&'a Columns>>,
+        columns: [&str; N],
+    ) -> Result<Vec<[i64; N]>, FilmError> {
+        let Some(table) = table.into() else { return Ok(Vec::new()) };
+        let mut rows = vec![[0; N]; table.get(columns[0]).map_or(0, <[i64]>::len)];
+        for (index, name) in columns.into_iter().enumerate() {
+            let error = || FilmError::Range(format!("the column \"{name}\" of a table"));
+            let range = match name {
+                "process" | "from" | "to" => 0..self.processes.len() as i64,
+                "partition" => -1..self.partitions.len() as i64,
+                "group" => 0..self.groups.len() as i64,
+                _ => -1..MAX_NUMBER,
+            };
+            let column = table.get(name).filter(|column| column.len() == rows.len()).ok_or_else(error)?;
+            let mut sum: i64 = 0;
+            for (row, difference) in rows.iter_mut().zip(column) {
+                sum = sum.wrapping_add(*difference);
+                // A client can send any API key, and commit any offset.
+                let is_any = matches!(name, "api" | "offset");
+                row[index] = if is_any { sum.clamp(range.start, range.end - 1) } else { sum };
+                if !range.contains(&row[index]) {
+                    return Err(error());
+                }
+            }
+        }
+        if let Some(first) = columns.iter().position(|name| *name == "first") {
+            let sizes = rows.iter().map(|row| (row[first + 1] - row[first]).abs());
+            if sizes.fold(0, i64::saturating_add) > MAX_RECORDS {
+                return Err(FilmError::Range("the number of records of a table".to_owned()));
+            }
+        }
+        Ok(rows)
+    }
+}
+
+/// The keys of a fact. They are read by hand, because serde's code for a flattened enum of this size is slow to compile.
+struct Fields(Map<String, Value>);
+
+impl Fields {
+    fn get<T: DeserializeOwned>(&self, key: &str) -> Result<T, String> {
+        let value = self.0.get(key).unwrap_or(&Value::Null);
+        T::deserialize(value).map_err(|error| format!("the field `{key}` of a fact: {error}"))
+    }
+
+    /// Reads the keys that sentences depend on. The others get 0 or nothing, so an earlier film may lack them.
+    fn kind(&self) -> Result<Kind, String> {
+        let (partition, broker) = (|| self.get("partition"), || self.get("broker"));
+        let text = |key| self.get::<String>(key);
+        Ok(match &*text("kind")? {
+            "step" => Kind::Step { verb: text("verb")? },
+            "note" => Kind::Note,
+            "violation" => Kind::Violation { violation: self.get("violation")? },
+            "line" => Kind::Line { event: self.get("event")? },
+            "process" => Kind::Process { event: text("event")?, state: "" },
+            "partition" => Kind::Partition {
+                partition: partition()?,
+                leader: self.get("leader")?,
+                epoch: 0,
+                replicas: self.get("replicas")?,
+                isr: self.get("isr")?,
+                elr: self.get("elr")?,
+                reason: text("reason")?,
+            },
+            "leads" => Kind::Leads { partition: partition()?, epoch: 0, offset: 0 },
+            "follows" => Kind::Follows { partition: partition()?, epoch: 0, leader: self.get("leader")? },
+            "truncated" => {
+                Kind::Truncated { partition: partition()?, from: 0, to: self.get("to")?, watermark: 0 }
+            }
+            "topic" => Kind::Topic { topic: text("topic")?, exists: self.get("exists")? },
+            "setting" => {
+                Kind::Setting { resource: text("resource")?, name: text("name")?, value: self.get("value")? }
+            }
+            "fenced" => Kind::Fenced { broker: broker()?, reason: text("reason")? },
+            "unfenced" => Kind::Unfenced { broker: broker()? },
+            "registered" => Kind::Registered { broker: broker()?, clean: false },
+            "leaving" => Kind::Leaving { broker: broker()? },
+            "controller" => Kind::Controller { active: self.get("active")?, epoch: 0 },
+            "elected" => Kind::Elected { epoch: 0, votes: Vec::new() },
+            "group" => Kind::Group { group: text("group")?, state: text("state")?, generation: 0 },
+            "joined" => Kind::Joined { group: text("group")?, client: text("client")? },
+            "left" => Kind::Left {
+                group: text("group")?,
+                member: text("member")?,
+                client: self.get("client")?,
+                why: text("why")?,
+            },
+            "assigned" => {
+                Kind::Assigned { group: text("group")?, generation: 0, members: self.get("members")? }
+            }
+            "owns" => Kind::Owns { partitions: self.get("partitions")?, lost: false },
+            "position" => Kind::Position { partition: partition()?, from: 0, to: 0 },
+            "transaction" => Kind::Transaction { id: text("id")?, state: text("state")? },
+            _ => Kind::Unread,
+        })
+    }
+
+    fn fact(&self) -> Result<Fact, String> {
+        let kind = self.kind()?;
+        let name = |key| self.get::<Option<String>>(key).map(Option::unwrap_or_default);
+        Ok(Fact {
+            at: self.get("at")?,
+            kind_name: (&kind).into(),
+            who: name("who")?,
+            cluster: name("cluster")?,
+            cause: self.get("cause")?,
+            frame: None,
+            text: self.get("text")?,
+            tone: None,
+            kind,
+        })
+    }
+}
+
+impl<'de> Deserialize<'de> for Fact {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Fact, D::Error> {
+        Fields(Map::deserialize(deserializer)?).fact().map_err(D::Error::custom)
+    }
+}
