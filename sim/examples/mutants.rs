@@ -12,6 +12,10 @@ use std::process::ExitCode;
 
 use scenario::mutants::Mutant;
 use search::hunt::{self, Hunt};
+use search::sweep::pool;
+
+/// The exit code after Ctrl-C. The results are incomplete then, so none are printed or written.
+const INTERRUPTED: u8 = 130;
 
 fn main() -> ExitCode {
     let (mut budget, mut jobs, mut write, mut names) = (60.0, 2, false, Vec::new());
@@ -31,6 +35,9 @@ fn main() -> ExitCode {
     if let Some(seeds) = silence {
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
         let false_alarms = hunt::false_alarms(&names, seeds, jobs);
+        if pool::interrupted() {
+            return ExitCode::from(INTERRUPTED);
+        }
         false_alarms.iter().for_each(|line| println!("{line}"));
         println!("{} runs reported a violation without a mutant", false_alarms.len());
         return ExitCode::from(u8::from(!false_alarms.is_empty()));
@@ -44,6 +51,9 @@ fn main() -> ExitCode {
     for mutant in selected {
         let hunt = Hunt { mutant: Some(mutant), budget_seconds: budget, jobs };
         let result = hunt::explore(&hunt);
+        if pool::interrupted() {
+            return ExitCode::from(INTERRUPTED);
+        }
         println!("{}", result.summary());
         missed += usize::from(result.caught.is_none());
         found.push(result);

@@ -4,15 +4,17 @@
 //! The search is blind: the scenarios contain no step that targets a mutant.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use reports::{RunReport, Verdict};
 use scenario::mutants::catalogue::{CATALOGUE, Entry, UNPROVEN};
 use scenario::mutants::{Mutant, add_override};
 use scenario::{Cluster, Scenario};
 use sim::runner::{self, RunOptions};
+
+use crate::sweep::pool;
 
 /// The exploration scenarios, in the order in which they are tried.
 pub const SCENARIOS: [&str; 10] = [
@@ -139,75 +141,53 @@ pub fn entry(mutant: Mutant) -> Option<&'static Entry> {
 
 /// Sweeps the scenarios in turn until an expected checker fires or the budget is spent.
 pub fn explore(hunt: &Hunt) -> HuntResult {
-    let entry = hunt.mutant.and_then(entry);
-    let scenarios: Vec<(&'static str, Scenario)> =
-        SCENARIOS.iter().map(|name| (*name, scenario(name, hunt.mutant))).collect();
-    let elapsed = runner::stopwatch();
-    // `first` is the number of the first run that caught the mutant. Earlier runs are still awaited, so the
-    // result does not depend on thread timing.
-    let (next, runs, first) = (AtomicU64::new(0), AtomicU64::new(0), AtomicU64::new(u64::MAX));
-    let results = Mutex::new((BTreeMap::new(), BTreeMap::new()));
-    let work = || {
-        loop {
-            let n = next.fetch_add(1, Ordering::SeqCst);
-            if n > first.load(Ordering::SeqCst) || elapsed() >= hunt.budget_seconds {
-                return;
-            }
-            let (name, scenario) = &scenarios[(n % scenarios.len() as u64) as usize];
-            let seed = n / scenarios.len() as u64 + 1;
-            let found = findings(scenario, seed);
-            runs.fetch_add(1, Ordering::SeqCst);
-            let mut results = results.lock().expect("no worker panics while holding the results lock");
-            for checker in found {
-                results.1.entry(checker.clone()).or_insert((0, *name, seed)).0 += 1;
-                if entry.is_some_and(|e| e.is_caught_by(&checker)) {
-                    first.fetch_min(n, Ordering::SeqCst);
-                    results.0.entry(n).or_insert(Caught { checker, scenario: name, seed });
-                }
+    let (entry, elapsed) = (hunt.mutant.and_then(entry), runner::stopwatch());
+    let mut result =
+        HuntResult { mutant: hunt.mutant, caught: None, runs: 0, seconds: 0.0, found: BTreeMap::new() };
+    sweep(&SCENARIOS, hunt, u64::MAX, &mut |scenario, seed, found| {
+        result.runs += 1;
+        for checker in found {
+            result.found.entry(checker.clone()).or_insert((0, scenario, seed)).0 += 1;
+            if entry.is_some_and(|entry| entry.is_caught_by(&checker)) {
+                result.caught.get_or_insert(Caught { checker, scenario, seed });
             }
         }
-    };
-    std::thread::scope(|scope| {
-        for _ in 0..hunt.jobs.max(1) {
-            scope.spawn(work);
-        }
+        if result.caught.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     });
-    let (mut caught, found): (BTreeMap<u64, Caught>, _) =
-        results.into_inner().expect("no worker panicked while holding the results lock");
-    let caught = caught.pop_first().map(|(_, caught)| caught);
-    HuntResult { mutant: hunt.mutant, caught, runs: runs.into_inner(), seconds: elapsed(), found }
+    HuntResult { seconds: elapsed(), ..result }
 }
 
 /// Runs the named scenarios (all, if `names` is empty) without a mutant for the seeds 1 to `seeds`. Returns
 /// their findings, which should be none.
 pub fn false_alarms(names: &[&str], seeds: u64, jobs: usize) -> Vec<String> {
-    let wanted = SCENARIOS.into_iter().filter(|name| names.is_empty() || names.contains(name));
-    let scenarios: Vec<(&'static str, Scenario)> = wanted.map(|name| (name, scenario(name, None))).collect();
-    let (next, alarms) = (AtomicU64::new(0), Mutex::new(BTreeMap::new()));
-    let work = || {
-        loop {
-            let n = next.fetch_add(1, Ordering::SeqCst);
-            let (seed, at) = (n / scenarios.len() as u64 + 1, n % scenarios.len() as u64);
-            if seed > seeds {
-                return;
-            }
-            let (name, scenario) = &scenarios[at as usize];
-            let found = findings(scenario, seed);
-            if !found.is_empty() {
-                alarms
-                    .lock()
-                    .expect("no worker panics while holding the results lock")
-                    .insert((at, seed), (*name, found));
-            }
-        }
+    let mut alarms = Vec::new();
+    let hunt = Hunt { mutant: None, budget_seconds: f64::INFINITY, jobs };
+    for name in SCENARIOS.into_iter().filter(|name| names.is_empty() || names.contains(name)) {
+        sweep(&[name], &hunt, seeds, &mut |name, seed, found| {
+            alarms.extend((!found.is_empty()).then(|| format!("{name} seed {seed}: {found:?}")));
+            ControlFlow::Continue(())
+        });
+    }
+    alarms
+}
+
+/// Makes up to `runs` runs, of the scenarios in turn from seed 1. Passes on the name, the seed and the findings of
+/// each, in that order of runs.
+fn sweep(
+    names: &[&'static str],
+    hunt: &Hunt,
+    runs: u64,
+    on_run: &mut dyn FnMut(&'static str, u64, Vec<String>) -> ControlFlow<()>,
+) {
+    let scenarios: Vec<_> = names.iter().map(|name| (*name, scenario(name, hunt.mutant))).collect();
+    let execute = move |number: u64| {
+        let (name, scenario) = &scenarios[(number % scenarios.len() as u64) as usize];
+        let seed = number / scenarios.len() as u64 + 1;
+        Ok::<_, Infallible>((*name, seed, findings(scenario, seed)))
     };
-    std::thread::scope(|scope| {
-        for _ in 0..jobs.max(1) {
-            scope.spawn(work);
-        }
-    });
-    let alarms = alarms.into_inner().expect("no worker panicked while holding the results lock");
-    alarms.into_iter().map(|((_, seed), (name, found))| format!("{name} seed {seed}: {found:?}")).collect()
+    let budget = Some(hunt.budget_seconds);
+    pool::run(runs, execute, hunt.jobs.max(1), budget, |(name, seed, found)| on_run(name, seed, found))
+        .expect("the threads of a search can be started");
 }
 
 /// Returns the reason why no checker is required to catch a mutant, if there is one.

@@ -4,6 +4,8 @@
 //! independent, so [`sweep::pool`] spreads them over threads without changing a result. Start reading at [`sweep`].
 
 // Each module imports only those of earlier groups.
+mod trial;
+
 pub mod explain;
 pub mod sweep;
 

@@ -4,11 +4,11 @@
 //! finds anything new.
 
 use reports::{OutageCause, OutageKind, OutageReport, RemedyReport, RunReport, Verdict};
-use scenario::{Client, ClientKind, Duration, RollUntil, Scenario, Step, Verb};
+use scenario::{Client, ClientKind, RollUntil, Scenario, Step, Verb};
 use sim::runner::{self, RunError, RunOptions};
-use wire::sorted::SortedMap;
 
-use crate::explain::trial::{fault_recurred, paced};
+use crate::explain::change::set;
+use crate::trial::{Budget, Remedy, Trials};
 
 /// The number of runs for all outages together, unless the effort is unlimited.
 const MAX_TRIALS: usize = 4;
@@ -16,12 +16,6 @@ const MAX_TRIALS: usize = 4;
 const MAX_GROUPS: usize = 5;
 /// The seconds by which an outage may move in another run and still be the same one.
 const SLACK: f64 = 5.0;
-
-/// A changed scenario, with a phrase such as "with 3 replicas of topic orders".
-struct Candidate {
-    text: String,
-    scenario: Scenario,
-}
 
 /// Adds a remedy to the worst outage of each of the worst causes. `unlimited` removes the limit on the number of runs.
 pub fn try_remedies(
@@ -38,39 +32,19 @@ pub fn try_remedies(
         |outage: &OutageReport| report.outages.iter().position(|known| std::ptr::eq(known, outage));
     let groups = reports::outage::grouped(&report.outages);
     let worst: Vec<usize> = groups.iter().take(MAX_GROUPS).filter_map(|group| index_of(group[0])).collect();
-    let mut tried: Vec<(String, Option<RunReport>)> = Vec::new();
-    for index in worst {
-        let outage = &report.outages[index];
-        let remedy = candidates(&scenario, outage).into_iter().find_map(|candidate| {
-            if !tried.iter().any(|(text, _)| *text == candidate.text)
-                && (unlimited || tried.len() < MAX_TRIALS)
-            {
-                tried.push((candidate.text.clone(), run(candidate.scenario, options, report)));
-            }
-            let result =
-                improvement(outage, tried.iter().find(|(text, _)| *text == candidate.text)?.1.as_ref()?)?;
-            let text = format!("{}, {result}", candidate.text);
-            Some(RemedyReport { text, settings: vec![candidate.text], helps: Some(true) })
-        });
+    let mut trials =
+        Trials::new(options, report, Budget::Runs(if unlimited { usize::MAX } else { MAX_TRIALS }));
+    let try_for = |index: &usize| {
+        let outage = &report.outages[*index];
+        let (Remedy { text, settings, .. }, result) =
+            trials.first_effective(candidates(&scenario, outage), |trial| improvement(outage, trial))?;
+        Some(RemedyReport { text: format!("{text}, {result}"), settings, helps: Some(true) })
+    };
+    let remedies: Vec<Option<RemedyReport>> = worst.iter().map(try_for).collect();
+    for (index, remedy) in worst.into_iter().zip(remedies) {
         report.outages[index].remedy = remedy;
     }
     Ok(())
-}
-
-/// Returns the report of the changed scenario, unless that run is not comparable.
-fn run(scenario: Scenario, options: &RunOptions, original: &RunReport) -> Option<RunReport> {
-    let options = RunOptions {
-        time_limit: Some(Duration(((2.0 * original.virtual_seconds + 60.0) * 1e9) as u64)),
-        ignore_failed_expectations: true,
-        handle: options.handle.clone(),
-        ..RunOptions::of_seed(options.seed)
-    };
-    let outcome = runner::run(&paced(scenario, &original.steps), &options).ok()?;
-    let is_known = |name: &str| original.violations.iter().any(|known| known.name == name);
-    let is_comparable = outcome.failure.is_none()
-        && outcome.report.violations.iter().all(|found| is_known(&found.name))
-        && original.steps.iter().all(|step| fault_recurred(step, &outcome.report.steps));
-    is_comparable.then_some(outcome.report)
 }
 
 /// Describes what has become of an outage in another run, if it is at most half as bad.
@@ -114,9 +88,9 @@ fn improvement(outage: &OutageReport, after: &RunReport) -> Option<String> {
 }
 
 /// Returns the changes that address the causes of an outage, the most promising first.
-fn candidates(scenario: &Scenario, outage: &OutageReport) -> Vec<Candidate> {
+fn candidates(scenario: &Scenario, outage: &OutageReport) -> Vec<Remedy> {
     let causes = outage.causes();
-    let mut all: Vec<Candidate> = Vec::new();
+    let mut all: Vec<Remedy> = Vec::new();
     let ends_session =
         ["leader_session", "follower_session", "member_session", "log_recovery", "transaction_timeout"];
     if causes.iter().any(|cause| ends_session.contains(&cause.kind)) {
@@ -130,7 +104,7 @@ fn candidates(scenario: &Scenario, outage: &OutageReport) -> Vec<Candidate> {
     all
 }
 
-fn for_cause(scenario: &Scenario, cause: &OutageCause) -> Option<Candidate> {
+fn for_cause(scenario: &Scenario, cause: &OutageCause) -> Option<Remedy> {
     let (name, value) =
         cause.setting.as_deref().map(|it| it.split_once('=').unwrap_or((it, ""))).unwrap_or_default();
     let (actor, number) = (cause.actor.as_deref().unwrap_or_default(), value.parse::<u64>().ok());
@@ -175,11 +149,12 @@ fn for_cause(scenario: &Scenario, cause: &OutageCause) -> Option<Candidate> {
     }
 }
 
-fn set(config: &mut SortedMap<String, String>, name: &str, value: &str) -> bool {
-    config.insert(name.to_owned(), value.to_owned()).as_deref() != Some(value)
+/// `text` is a phrase such as "with 3 replicas of topic orders".
+fn remedy(text: String, scenario: Scenario) -> Remedy {
+    Remedy { settings: vec![text.clone()], text, scenario }
 }
 
-fn with_node_settings(scenario: &Scenario, settings: &[(&str, &str)]) -> Option<Candidate> {
+fn with_node_settings(scenario: &Scenario, settings: &[(&str, &str)]) -> Option<Remedy> {
     let mut scenario = scenario.clone();
     let mut has_changed = false;
     for cluster in
@@ -191,29 +166,28 @@ fn with_node_settings(scenario: &Scenario, settings: &[(&str, &str)]) -> Option<
         }
     }
     let settings: Vec<String> = settings.iter().map(|(name, value)| format!("{name}={value}")).collect();
-    has_changed.then(|| Candidate { text: format!("with {}", settings.join(" and ")), scenario })
+    has_changed.then(|| remedy(format!("with {}", settings.join(" and ")), scenario))
 }
 
-fn with_topic_setting(scenario: &Scenario, topic: &str, name: &str, value: &str) -> Option<Candidate> {
+fn with_topic_setting(scenario: &Scenario, topic: &str, name: &str, value: &str) -> Option<Remedy> {
     let mut scenario = scenario.clone();
     let config = &mut scenario.topics.iter_mut().find(|known| known.name == topic)?.config;
-    set(config, name, value)
-        .then(|| Candidate { text: format!("with {name}={value} for topic {topic}"), scenario })
+    set(config, name, value).then(|| remedy(format!("with {name}={value} for topic {topic}"), scenario))
 }
 
 fn client_of<'a>(scenario: &'a mut Scenario, process: &str) -> Option<&'a mut Client> {
     scenario.clients.iter_mut().find(|client| client.processes().iter().any(|name| name == process))
 }
 
-fn with_client_setting(scenario: &Scenario, process: &str, name: &str, value: &str) -> Option<Candidate> {
+fn with_client_setting(scenario: &Scenario, process: &str, name: &str, value: &str) -> Option<Remedy> {
     let mut scenario = scenario.clone();
     let client = client_of(&mut scenario, process)?;
     let text = format!("with {name}={value} for {}", client.name);
-    set(&mut client.config, name, value).then_some(Candidate { text, scenario })
+    set(&mut client.config, name, value).then(|| remedy(text, scenario))
 }
 
 /// Changes a setting of all clients in the group of a process.
-fn with_group_setting(scenario: &Scenario, process: &str, name: &str, value: &str) -> Option<Candidate> {
+fn with_group_setting(scenario: &Scenario, process: &str, name: &str, value: &str) -> Option<Remedy> {
     let group_of = |client: &Client| match &client.kind {
         ClientKind::Consumer { group, .. } => group.clone(),
         ClientKind::Transactional { group, .. } => Some(group.clone()),
@@ -223,20 +197,20 @@ fn with_group_setting(scenario: &Scenario, process: &str, name: &str, value: &st
     let group = group_of(client_of(&mut scenario, process)?)?;
     let members = scenario.clients.iter_mut().filter(|client| group_of(client).as_ref() == Some(&group));
     let changed = members.filter_map(|client| set(&mut client.config, name, value).then_some(())).count();
-    (changed > 0).then(|| Candidate { text: format!("with {name}={value} in group {group}"), scenario })
+    (changed > 0).then(|| remedy(format!("with {name}={value} in group {group}"), scenario))
 }
 
-fn with_more_instances(scenario: &Scenario, process: &str) -> Option<Candidate> {
+fn with_more_instances(scenario: &Scenario, process: &str) -> Option<Remedy> {
     let partitions = scenario.topics.iter().map(|topic| topic.partitions as u32).max()?;
     let mut scenario = scenario.clone();
     let client = client_of(&mut scenario, process).filter(|client| client.instances < partitions)?;
     client.instances = partitions.min(client.instances * 8);
     let text = format!("with {} instances of {}", client.instances, client.name);
-    Some(Candidate { text, scenario })
+    Some(remedy(text, scenario))
 }
 
 /// Gives a topic three replicas, or one more if it has them, as far as there are brokers.
-fn with_more_replicas(scenario: &Scenario, topic: &str) -> Option<Candidate> {
+fn with_more_replicas(scenario: &Scenario, topic: &str) -> Option<Remedy> {
     let brokers = scenario.cluster.brokers();
     let more =
         |replicas: usize| Some((replicas + 1).max(3).min(brokers.len())).filter(|more| *more > replicas);
@@ -259,11 +233,11 @@ fn with_more_replicas(scenario: &Scenario, topic: &str) -> Option<Candidate> {
             brokers.iter().copied().filter(|id| !ids.contains(id)).take(replicas - ids.len()).collect();
         ids.extend(others);
     }
-    Some(Candidate { text: format!("with {replicas} replicas of topic {topic}"), scenario })
+    Some(remedy(format!("with {replicas} replicas of topic {topic}"), scenario))
 }
 
 /// Removes the setting of a cause from wherever the scenario sets it.
-fn with_default(scenario: &Scenario, cause: &OutageCause) -> Option<Candidate> {
+fn with_default(scenario: &Scenario, cause: &OutageCause) -> Option<Remedy> {
     let (name, value) = cause.setting.as_ref()?.split_once('=')?;
     // The defaults of these would trade the outage for a risk of losing messages.
     if matches!(name, "min.insync.replicas" | "auto.offset.reset" | "flush.messages") {
@@ -279,7 +253,7 @@ fn with_default(scenario: &Scenario, cause: &OutageCause) -> Option<Candidate> {
         .filter(|config| config.get(name).is_some_and(|it| it == value))
         .filter_map(|it| it.remove(name))
         .count();
-    (removed > 0).then(|| Candidate { text: format!("with the default of {name}"), scenario })
+    (removed > 0).then(|| remedy(format!("with the default of {name}"), scenario))
 }
 
 /// Returns the list that has the step of a cause, and its position there.
@@ -294,7 +268,7 @@ fn find_step<'a>(scenario: &'a mut Scenario, cause: &OutageCause) -> Option<(&'a
     }
 }
 
-fn with_stop(scenario: &Scenario, root: &OutageCause) -> Option<Candidate> {
+fn with_stop(scenario: &Scenario, root: &OutageCause) -> Option<Remedy> {
     let mut scenario = scenario.clone();
     let (steps, position) = find_step(&mut scenario, root)?;
     let verb = &mut steps[position].verb;
@@ -303,19 +277,19 @@ fn with_stop(scenario: &Scenario, root: &OutageCause) -> Option<Candidate> {
         Verb::Roll(roll) if roll.kills => roll.kills = false,
         _ => return None,
     }
-    Some(Candidate { text: format!("with stop instead of kill in {}", root.step.as_ref()?.label), scenario })
+    Some(remedy(format!("with stop instead of kill in {}", root.step.as_ref()?.label), scenario))
 }
 
-fn with_patient_roll(scenario: &Scenario, root: &OutageCause) -> Option<Candidate> {
+fn with_patient_roll(scenario: &Scenario, root: &OutageCause) -> Option<Remedy> {
     let mut scenario = scenario.clone();
     let (steps, position) = find_step(&mut scenario, root)?;
     let Verb::Roll(roll) = &mut steps[position].verb else { return None };
     let was_hasty = std::mem::replace(&mut roll.until, RollUntil::InSync) != RollUntil::InSync;
-    was_hasty.then(|| Candidate { text: "with a roll that waits for the ISR".to_owned(), scenario })
+    was_hasty.then(|| remedy("with a roll that waits for the ISR".to_owned(), scenario))
 }
 
 /// Limits the reassignments of a scenario to a quarter of the hosts' bandwidth.
-fn with_throttle(scenario: &Scenario) -> Option<Candidate> {
+fn with_throttle(scenario: &Scenario) -> Option<Remedy> {
     let (rate, mut scenario) = (scenario.cluster.host.bandwidth? / 4, scenario.clone());
     let commands = scenario.steps.iter_mut().filter_map(|step| match &mut step.verb {
         Verb::Command(command) => Some(&mut command.words),
@@ -327,11 +301,11 @@ fn with_throttle(scenario: &Scenario) -> Option<Candidate> {
     reassignments
         .find(|words| !has(words, "--throttle"))?
         .extend(["--throttle".to_owned(), rate.to_string()]);
-    Some(Candidate { text: format!("with --throttle {rate} for the reassignment"), scenario })
+    Some(remedy(format!("with --throttle {rate} for the reassignment"), scenario))
 }
 
 /// Limits the size of every partition, so that all replicas together fill at most half of a disk.
-fn with_size_retention(scenario: &Scenario) -> Option<Candidate> {
+fn with_size_retention(scenario: &Scenario) -> Option<Remedy> {
     let partitions: u64 = scenario.topics.iter().map(|topic| topic.partitions as u64).sum();
     let bytes = (scenario.cluster.host.disk? / 4).checked_div(partitions)?.to_string();
     let settings = [
@@ -344,7 +318,7 @@ fn with_size_retention(scenario: &Scenario) -> Option<Candidate> {
 }
 
 /// Removes a step that is an operator's decision, as opposed to a fault.
-fn without_step(scenario: &Scenario, root: &OutageCause) -> Option<Candidate> {
+fn without_step(scenario: &Scenario, root: &OutageCause) -> Option<Remedy> {
     let mut scenario = scenario.clone();
     let (steps, position) = find_step(&mut scenario, root)?;
     let text = match &mut steps[position] {
@@ -358,5 +332,5 @@ fn without_step(scenario: &Scenario, root: &OutageCause) -> Option<Candidate> {
         }
         _ => return None,
     };
-    Some(Candidate { text: format!("{text} {}", root.step.as_ref()?.label), scenario })
+    Some(remedy(format!("{text} {}", root.step.as_ref()?.label), scenario))
 }

@@ -136,6 +136,6 @@ impl<'a> Change<'a> {
 }
 
 /// Sets a value and returns true if it changed.
-fn set(config: &mut SortedMap<String, String>, name: &str, value: &str) -> bool {
+pub(crate) fn set(config: &mut SortedMap<String, String>, name: &str, value: &str) -> bool {
     config.insert(name.to_owned(), value.to_owned()).as_deref() != Some(value)
 }

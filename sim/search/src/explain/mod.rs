@@ -4,13 +4,13 @@
 //! The first run records nothing for this purpose. If it has findings, the same seed is replayed, event for
 //! event and at the same cost, while a [`Recording`] keeps the events that concern them. [`explanation`]
 //! summarizes these in at most five sentences and a table. [`remedy`] lists changes that might have prevented
-//! the finding, and [`trial`] runs the same seed with each change in turn until one does.
+//! the finding, and `trial` runs the same seed with each change in turn until one does.
 
 pub mod change;
 pub mod circumstances;
+mod effect;
 pub mod explanation;
 pub mod remedy;
-pub mod trial;
 
 use checkers::evidence::settings::Settings;
 use checkers::suite::Finding;
@@ -20,11 +20,13 @@ use scenario::Scenario;
 use sim::observer::recording::{Recording, Watch};
 use sim::runner::{self, RunError, RunOptions};
 
+use crate::trial::{Budget, TRIAL_RATIO, Trials};
 use explanation::Context;
-use trial::Trials;
 
 /// Maximum number of findings to explain for a run. Further ones nearly always have the same cause.
 const MAX_EXPLAINED: usize = 8;
+/// The virtual time for all trials together, as a multiple of the run's length. The run and its replay add two more.
+const TOTAL_RATIO: f64 = 7.0;
 
 /// Adds explanations of a run's findings to its report. Remedies are tried until one helps or the time budget
 /// is spent; `unlimited` removes the budget.
@@ -58,7 +60,8 @@ pub fn explain(
         .collect();
     let replay = runner::run(scenario, &RunOptions { recordings, ..RunOptions::of_seed(options.seed) })?;
     let mut explanations = Vec::new();
-    let mut trials = Trials::new(scenario, options, report, unlimited);
+    let seed_only = RunOptions::of_seed(options.seed);
+    let mut trials = Trials::new(&seed_only, report, budget(scenario, report, unlimited));
     for ((finding, recording), violation) in explained.iter().zip(&replay.recordings).zip(&report.violations)
     {
         let scenario = &scenario.seen_from(recording.cluster);
@@ -69,15 +72,25 @@ pub fn explain(
             acks: acks(scenario, finding),
             facts: &recording.facts,
         });
-        let remedies = remedy::candidates(scenario, finding, &report.steps, violation.at_seconds);
-        let remedy = trials.first_effective(violation, remedies);
-        let remedy = remedy.map(|r| RemedyReport { text: r.text, settings: r.settings, helps: Some(true) });
+        // A remedy that was tried for another finding costs nothing, so it comes first.
+        let mut remedies: Vec<_> = trials.tried().cloned().collect();
+        remedies.extend(remedy::candidates(scenario, finding, &report.steps, violation.at_seconds));
+        let helps = |trial: &RunReport| effect::prevents(scenario, violation, report, trial).then_some(());
+        let remedy = trials.first_effective(remedies, helps);
+        let remedy =
+            remedy.map(|(r, ())| RemedyReport { text: r.text, settings: r.settings, helps: Some(true) });
         explanations.push((explanation.text, ExplanationReport { rows: explanation.rows, remedy }));
     }
     for (violation, (text, explanation)) in report.violations.iter_mut().zip(explanations) {
         (violation.explanation, violation.analysis) = (text, Some(explanation));
     }
     Ok(())
+}
+
+fn budget(scenario: &Scenario, report: &RunReport, unlimited: bool) -> Budget {
+    // A virtual second of a program costs hundreds of times as much as one of the cluster.
+    let ratio = if scenario.programs().next().is_some() { TRIAL_RATIO } else { TOTAL_RATIO };
+    Budget::VirtualSeconds(if unlimited { f64::INFINITY } else { ratio * report.virtual_seconds })
 }
 
 /// Returns the `acks` of the producer of a finding's message, or of the topic's producers if they all have the same.

@@ -1,7 +1,7 @@
 //! Candidate remedies for a finding: small changes to the scenario, most likely first.
 //!
 //! A remedy changes one setting or removes one step. It is reported only after a rerun has shown that it
-//! helps: see [`trial`](super::trial).
+//! helps: see `trial`.
 
 use checkers::suite::Finding;
 use checkers::{Checker, ExemptionKind};
@@ -11,17 +11,7 @@ use scenario::mutants::Mutant;
 use wire::sorted::SortedMap;
 
 use super::change::Change;
-
-/// A change that may prevent a finding.
-#[derive(Clone, Debug)]
-pub struct Remedy {
-    /// A human-readable description.
-    pub text: String,
-    /// One line for each changed setting or removed step.
-    pub settings: Vec<String>,
-    /// The scenario with the change applied.
-    pub scenario: Scenario,
-}
+use crate::trial::Remedy;
 
 /// Returns the candidate remedies for a finding, most likely first. `steps` are those of the run that found
 /// it.

@@ -1,0 +1,136 @@
+//! Verifies remedies for findings and outages before they are reported, by rerunning the same seed with the change.
+//!
+//! A trial counts only if it is comparable to the original run: it finished, the same faults occurred, and no checker
+//! found anything new. The caller then judges whether the remedy has helped.
+
+use std::collections::BTreeMap;
+
+use reports::{RunReport, StepReport};
+use scenario::{Duration, Scenario, VerbKind};
+use sim::runner::{self, RunOptions};
+
+/// The virtual time for one trial, as a multiple of the original run's length.
+pub const TRIAL_RATIO: f64 = 2.0;
+
+/// A change that may prevent a finding or shorten an outage.
+#[derive(Clone, Debug)]
+pub struct Remedy {
+    /// A human-readable description.
+    pub text: String,
+    /// One line for each changed setting or removed step. Remedies with the same lines are tried once.
+    pub settings: Vec<String>,
+    /// The scenario with the change applied.
+    pub scenario: Scenario,
+}
+
+/// What is left for further trials.
+#[derive(Clone, Copy, Debug)]
+pub enum Budget {
+    VirtualSeconds(f64),
+    /// Each run may take a minute more than [`TRIAL_RATIO`] allows.
+    Runs(usize),
+}
+
+impl Budget {
+    /// Returns the time limit of the next trial in virtual seconds, or `None` if the budget is spent.
+    fn time_limit(self, original_seconds: f64) -> Option<f64> {
+        let longest = TRIAL_RATIO * original_seconds;
+        match self {
+            Budget::VirtualSeconds(left) => (left >= original_seconds).then_some(longest.min(left)),
+            Budget::Runs(left) => (left > 0).then_some(longest + 60.0),
+        }
+    }
+
+    fn spend(&mut self, virtual_seconds: f64) {
+        match self {
+            Budget::VirtualSeconds(left) => *left -= virtual_seconds,
+            Budget::Runs(left) => *left -= 1,
+        }
+    }
+}
+
+/// The remedies that have been tried for one run.
+pub struct Trials<'a> {
+    /// Trials use its seed and its handle.
+    options: &'a RunOptions,
+    original: &'a RunReport,
+    budget: Budget,
+    /// Each with the report of its trial, if that is comparable.
+    tried: Vec<(Remedy, Option<RunReport>)>,
+}
+
+impl<'a> Trials<'a> {
+    pub fn new(options: &'a RunOptions, original: &'a RunReport, budget: Budget) -> Trials<'a> {
+        Trials { options, original, budget, tried: Vec::new() }
+    }
+
+    /// Returns the remedies that had a comparable trial, in the order in which they were tried.
+    pub fn tried(&self) -> impl Iterator<Item = &Remedy> {
+        self.tried.iter().filter(|(_, report)| report.is_some()).map(|(remedy, _)| remedy)
+    }
+
+    /// Returns the first remedy for whose trial `judge` returns a result. Once the budget is spent, only those count
+    /// that have been tried before.
+    pub fn first_effective<T>(
+        &mut self,
+        remedies: Vec<Remedy>,
+        judge: impl Fn(&RunReport) -> Option<T>,
+    ) -> Option<(Remedy, T)> {
+        remedies.into_iter().find_map(|remedy| {
+            let result = judge(self.report_with(&remedy)?)?;
+            Some((remedy, result))
+        })
+    }
+
+    fn report_with(&mut self, remedy: &Remedy) -> Option<&RunReport> {
+        if let Some(known) = self.tried.iter().position(|(known, _)| known.settings == remedy.settings) {
+            return self.tried[known].1.as_ref();
+        }
+        let limit = self.budget.time_limit(self.original.virtual_seconds)?;
+        let options = RunOptions {
+            time_limit: Some(Duration((limit * 1e9) as u64)),
+            ignore_failed_expectations: true,
+            handle: self.options.handle.clone(),
+            ..RunOptions::of_seed(self.options.seed)
+        };
+        // A remedy that makes the scenario invalid does not help.
+        let outcome = runner::run(&paced(remedy.scenario.clone(), &self.original.steps), &options).ok();
+        self.budget.spend(outcome.as_ref().map_or(0.0, |outcome| outcome.report.virtual_seconds));
+        let report = outcome.filter(|outcome| outcome.failure.is_none()).map(|outcome| outcome.report);
+        self.tried.push((remedy.clone(), report.filter(|report| self.is_comparable(report))));
+        self.tried.last()?.1.as_ref()
+    }
+
+    fn is_comparable(&self, trial: &RunReport) -> bool {
+        let is_known = |name: &str| self.original.violations.iter().any(|known| known.name == name);
+        trial.violations.iter().all(|found| is_known(&found.name))
+            && self.original.steps.iter().all(|step| fault_recurred(step, &trial.steps))
+    }
+}
+
+/// Keeps the steps at about their original times: each expectation waits at most as long as it took in the
+/// original run, plus one second.
+fn paced(mut scenario: Scenario, steps: &[StepReport]) -> Scenario {
+    let mut started_at = 0.0;
+    let mut took: BTreeMap<usize, f64> = BTreeMap::new();
+    for step in steps {
+        let longest = took.entry(step.index).or_default();
+        *longest = longest.max(step.at_seconds - started_at);
+        started_at = step.at_seconds;
+    }
+    for step in &mut scenario.steps {
+        if let (Some(within), Some(took)) = (step.verb.within_mut(), took.get(&step.index)) {
+            *within = (*within).min(Duration(((took + 1.0) * 1e9) as u64));
+        }
+    }
+    scenario
+}
+
+/// Returns true if a fault of the original run also occurred in a trial. A removed step has no report there,
+/// and repair steps are ignored because they may have nothing left to repair.
+fn fault_recurred(step: &StepReport, tried: &[StepReport]) -> bool {
+    let is_passive = step.verb == VerbKind::Wait || step.verb.is_check() || step.verb.is_recovery();
+    let matters = step.held == Some(true) && !is_passive;
+    let mut same = tried.iter().filter(|other| other.index == step.index).peekable();
+    !matters || same.peek().is_none() || same.any(|other| other.held == Some(true))
+}
