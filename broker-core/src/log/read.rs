@@ -84,11 +84,6 @@ impl Log {
         Ok(start)
     }
 
-    /// Returns the location of an offset between the log start and end offsets.
-    pub fn offset_metadata(&self, disk: &mut dyn Disk, offset: i64) -> Result<OffsetMetadata, ReadError> {
-        self.locate(disk, offset).map(|(metadata, _)| metadata)
-    }
-
     /// Returns the location of the log end offset.
     pub fn end_metadata(&self) -> OffsetMetadata {
         let active = self.active();

@@ -133,11 +133,6 @@ impl ConfigResource {
     pub fn broker(id: i32) -> ConfigResource {
         ConfigResource { kind: 4, name: alloc::format!("{id}") }
     }
-
-    /// The cluster-wide defaults of brokers.
-    pub fn broker_default() -> ConfigResource {
-        ConfigResource { kind: 4, name: String::new() }
-    }
 }
 
 /// An entry in the result of `describeConfigs`.

@@ -140,10 +140,6 @@ impl<K: Ord> SortedSet<K> {
         self.iter().all(|key| other.contains(key))
     }
 
-    pub fn is_superset(&self, other: &Self) -> bool {
-        other.is_subset(self)
-    }
-
     pub fn is_disjoint(&self, other: &Self) -> bool {
         self.intersection(other).next().is_none()
     }

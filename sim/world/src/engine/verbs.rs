@@ -112,15 +112,6 @@ impl World {
         self.emit(Some(id), SimEventKind::Proc(ProcEvent::Killed));
     }
 
-    /// kill -9 from within a step of the world. The runtime reaps the process afterwards.
-    pub fn kill_now(&mut self, p: u32) {
-        if self.procs[p as usize].is_alive() {
-            self.kill_verb(ProcId(p));
-            self.end_process(p, ProcState::Down, ExitKind::Killed);
-            self.killed(ProcId(p));
-        }
-    }
-
     pub(super) fn paused(&mut self, id: ProcId) {
         self.digest_verb(id.0, "pause");
         self.procs[id.0 as usize].paused = true;
@@ -475,11 +466,6 @@ impl World {
         self.digest_verb(host, &format!("snapshot {name}"));
         let image = self.hosts[host as usize].disk.image(&self.chunks);
         self.snapshots.insert(name.to_owned(), std::sync::Arc::new(image));
-    }
-
-    /// Returns true if there is a snapshot called `name`.
-    pub fn has_snapshot(&self, name: &str) -> bool {
-        self.snapshots.contains_key(name)
     }
 
     /// Gives a process that is down a healthy disk with a snapshot's content. The content is not adapted: the

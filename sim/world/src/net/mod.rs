@@ -292,11 +292,6 @@ impl Net {
         self.by_proc.push(Vec::new());
     }
 
-    /// Returns true if a host is powered on.
-    pub fn host_is_on(&self, host: u32) -> bool {
-        self.host_on[host as usize]
-    }
-
     /// Powers a host on or off. The connections of its processes are handled separately, by
     /// `Net::process_exited`.
     pub fn set_host_on(&mut self, host: u32, on: bool) {
