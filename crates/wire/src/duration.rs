@@ -25,7 +25,7 @@ pub fn parse_iso_ms(text: &str) -> Option<i64> {
     let sign = if text.starts_with('-') { -1 } else { 1 };
     let text = text.strip_prefix(['-', '+']).unwrap_or(text).strip_prefix(['P', 'p'])?;
     let (date, time) = text.split_once(['T', 't']).unwrap_or((text, ""));
-    if date.is_empty() && time.is_empty() {
+    if text.ends_with('T') || date.is_empty() && time.is_empty() {
         return None;
     }
     let date_ms = iso_part_ms(date, &[('D', 86_400_000)])?;
@@ -33,16 +33,16 @@ pub fn parse_iso_ms(text: &str) -> Option<i64> {
     date_ms.checked_add(time_ms)?.checked_mul(sign)
 }
 
-/// Adds up numbers with these units, which must be in this order. Only seconds may have a fraction.
+/// Adds up numbers with these units, which must be in this order. Only seconds may have a fraction, of up to nine digits.
 fn iso_part_ms(mut text: &str, units: &[(char, i64)]) -> Option<i64> {
     let mut total: i64 = 0;
     for &(unit, unit_ms) in units {
         let Some((number, rest)) = text.split_once([unit, unit.to_ascii_lowercase()]) else { continue };
-        let ms = match number.split_once('.') {
-            Some((whole, fraction)) if unit == 'S' && number.contains(char::is_numeric) => {
+        let ms = match number.split_once(['.', ',']) {
+            Some((whole, fraction)) if unit == 'S' && whole.ends_with(char::is_numeric) => {
                 // With three digits of the fraction appended, the seconds are milliseconds.
-                let is_digits = fraction.bytes().all(|byte| byte.is_ascii_digit());
-                alloc::format!("{whole}{fraction:0<3.3}").parse().ok().filter(|_| is_digits)?
+                let is_valid = fraction.len() <= 9 && fraction.bytes().all(|byte| byte.is_ascii_digit());
+                alloc::format!("{whole}{fraction:0<3.3}").parse().ok().filter(|_| is_valid)?
             }
             _ => number.parse::<i64>().ok()?.checked_mul(unit_ms)?,
         };
@@ -85,15 +85,14 @@ mod tests {
             ("PT-0.25S", -250),
             ("PT1.S", 1_000),
             ("PT0.123456789S", 123),
-            // Java refuses these two.
-            ("PT.5S", 500),
-            ("P1DT", 86_400_000),
+            ("PT1,5S", 1_500),
         ] {
             assert_eq!(parse_iso_ms(text), Some(ms), "{text}");
         }
         let malformed = ["", "P", "PT", "15M", "PT1X", "PT1.5M", "P1H", "PT1S1M", "PTS", "PT.S", "PT1.500xS"];
-        let too_long = ["P106751991168D", "P106751991167DT24H"];
-        for text in malformed.into_iter().chain(too_long) {
+        let incomplete = ["PT.5S", "PT-.5S", "P1DT"];
+        let too_long = ["P106751991168D", "P106751991167DT24H", "PT0.1234567890S"];
+        for text in malformed.into_iter().chain(incomplete).chain(too_long) {
             assert_eq!(parse_iso_ms(text), None, "{text}");
         }
     }
