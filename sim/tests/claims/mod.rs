@@ -306,6 +306,29 @@ fn any_api_key_and_any_committed_offset_can_be_read() {
 }
 
 #[test]
+fn a_film_with_a_damaged_report_is_refused() {
+    use serde_json::{Value, json};
+    let mut film: Value = serde_json::from_str(&old_film()).unwrap();
+    film["steps"] = json!([{ "index": 0, "verb": "wait", "held": null, "detail": "" }]);
+    film["violations"] =
+        json!([{ "name": "a", "promised": false, "at_seconds": 1, "subject": "b", "explanation": "c" }]);
+    film["results"]["mirrors"] = json!([]);
+    for (pointer, value, part) in [
+        ("/results/clients", json!({ "shop": {} }), "`results.clients`"),
+        ("/results/groups/billing/reprocessed", json!("58"), "`results.groups`"),
+        ("/results/options", json!({ "shop.acks": 1 }), "`results.options`"),
+        ("/results/mirrors", json!([{ "source": "a" }]), "`results.mirrors`"),
+        ("/steps/0/held", json!("no"), "`steps`"),
+        ("/violations/0/at_seconds", Value::Null, "`violations`"),
+    ] {
+        let mut damaged = film.clone();
+        *damaged.pointer_mut(pointer).unwrap() = value;
+        let error = story::add_to(damaged.to_string()).unwrap_err().to_string();
+        assert!(error.contains("the film is damaged") && error.contains(part), "{pointer}: {error}");
+    }
+}
+
+#[test]
 fn a_damaged_film_is_refused_or_told_but_never_panics() {
     use rand_core::{Rng, SeedableRng};
     let film = old_film();

@@ -28,11 +28,15 @@ pub enum FilmError {
 }
 
 impl Document {
-    /// Parses a film, and checks the times and indexes outside its tables.
+    /// Parses a film, and checks the parts of its report, and the times and indexes outside its tables.
     pub fn parse(text: &str) -> Result<Document, FilmError> {
         let document: Document = serde_json::from_str(text)?;
         if document.film != FORMAT {
             return Err(FilmError::Version(document.film));
+        }
+        if let Some(key) = damaged_part_of_report(&document) {
+            let reason = format!("a value in `{key}` is missing or has the wrong type");
+            return Err(FilmError::Syntax(Error::custom(reason)));
         }
         let is_time = |at: Micros| (0..MAX_NUMBER).contains(&at);
         let known = |partition: &usize| *partition < document.partitions.len();
@@ -95,6 +99,54 @@ impl Document {
         }
         Ok(rows)
     }
+}
+
+/// Checks the values of the report that sentences depend on, which would otherwise tell of a 0 that no run has had.
+fn damaged_part_of_report(document: &Document) -> Option<&'static str> {
+    let result = |key: &str| document.results.get(key).unwrap_or(&Value::Null);
+    let are_mirrors = |list: &Value| list.as_array().is_some_and(|all| all.iter().all(is_mirror));
+    let parts = [
+        ("results.clients", each_value(result("clients"), |client| client["duplicated"].is_i64())),
+        ("results.groups", each_value(result("groups"), is_group)),
+        ("results.options", each_value(result("options"), Value::is_string)),
+        ("results.mirrors", document.results.get("mirrors").is_none_or(are_mirrors)),
+        ("steps", document.steps.iter().all(is_step)),
+        ("violations", document.violations.iter().all(is_violation)),
+    ];
+    parts.into_iter().find(|(_, is_valid)| !is_valid).map(|(key, _)| key)
+}
+
+fn is_group(group: &Value) -> bool {
+    group["reprocessed"].is_i64() && (group["missed"].is_null() || group["missed"].is_i64())
+}
+
+fn is_mirror(mirror: &Value) -> bool {
+    let failover = &mirror["failover"];
+    let has_groups = each_value(&failover["groups"], |it| has(it, &["reread", "skipped"], Value::is_i64));
+    has(mirror, &["source", "target", "topic", "remote_topic"], Value::is_string)
+        && has(mirror, &["copied", "duplicated", "aborted", "shifted"], Value::is_i64)
+        && (failover.is_null() || failover["missing"].is_i64() && has_groups)
+}
+
+fn is_step(step: &Value) -> bool {
+    step["index"].is_u64()
+        && has(step, &["verb", "detail"], Value::is_string)
+        && (step["held"].is_null() || step["held"].is_boolean())
+}
+
+fn is_violation(violation: &Value) -> bool {
+    has(violation, &["name", "subject", "explanation"], Value::is_string)
+        && violation["promised"].is_boolean()
+        && violation["at_seconds"].is_number()
+        && violation.get("cluster").is_none_or(Value::is_string)
+}
+
+fn has(object: &Value, keys: &[&str], is_valid: fn(&Value) -> bool) -> bool {
+    keys.iter().all(|key| is_valid(&object[*key]))
+}
+
+fn each_value(object: &Value, is_valid: fn(&Value) -> bool) -> bool {
+    object.as_object().is_some_and(|entries| entries.values().all(is_valid))
 }
 
 /// The keys of a fact. They are read by hand, because serde's code for a flattened enum of this size is slow to compile.

@@ -1,4 +1,4 @@
-//! The parts of the run's report that a film includes. A value that a damaged film lacks counts as 0 or as empty.
+//! The parts of the run's report that a film includes. `Document::parse` has checked the types of their values.
 
 use history::film::format::{Document, Kind, Micros};
 use serde_json::{Map, Value};
