@@ -1,5 +1,6 @@
 //! The statements that a film makes about a run. `text.rs` has their wording.
 
+use history::film::format::Fault;
 use serde::Serialize;
 
 use crate::curve::Count;
@@ -81,10 +82,10 @@ pub enum Claim {
     LeadsAgain {
         broker: String,
     },
-    /// A disk or a clock has a fault, in the words of the film's `faults`.
+    /// A disk or a clock has a fault.
     Faulty {
         process: String,
-        fault: String,
+        fault: Fault,
     },
     UnderReplicated {
         partitions: Count,

@@ -1,5 +1,6 @@
 //! The wording of claims.
 
+use history::film::format::Fault;
 use serde::Serialize;
 
 use crate::claim::Claim;
@@ -176,7 +177,7 @@ impl Claim {
             FetchFailed { broker, error } => format!("A fetch of {broker} has failed with {error}."),
             LeadsNothing { broker, topic } => format!("But {broker} leads no partition of {topic}."),
             LeadsAgain { broker } => format!("{broker} leads again."),
-            Faulty { process, fault } => fault_sentence(process, fault),
+            Faulty { process, fault } => fault_sentence(process, *fault),
             LoginFailed { client } => format!("{client} has failed to log in."),
             LongestWait { longest, .. } => {
                 format!("No message ever waits longer than {}.", words::duration(*longest))
@@ -355,13 +356,13 @@ impl Claim {
     }
 }
 
-fn fault_sentence(process: &str, fault: &str) -> String {
+fn fault_sentence(process: &str, fault: Fault) -> String {
     match fault {
-        "wrong clock" => format!("The clock of {process} is wrong."),
-        "disk full" => format!("The disk of {process} is full."),
-        "slow disk" => format!("The disk of {process} is slow."),
-        "disk skips syncs" => format!("The disk of {process} skips syncs."),
-        _ => format!("The disk of {process} has a fault."),
+        Fault::WrongClock => format!("The clock of {process} is wrong."),
+        Fault::DiskFull => format!("The disk of {process} is full."),
+        Fault::SlowDisk => format!("The disk of {process} is slow."),
+        Fault::DiskSkipsSyncs => format!("The disk of {process} skips syncs."),
+        Fault::DiskErrors | Fault::DiskOffline => format!("The disk of {process} has a fault."),
     }
 }
 

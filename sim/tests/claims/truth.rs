@@ -128,7 +128,9 @@ impl Truth<'_> {
                 leaders.all(|id| self.broker(id) != *broker)
             }
             Faulty { process, fault } => match self.world.host(process)? {
-                host if fault == "wrong clock" => self.world.has_clock_fault(host),
+                host if *fault == history::film::format::Fault::WrongClock => {
+                    self.world.has_clock_fault(host)
+                }
                 host => self.world.disk(host).started_faults().next().is_some(),
             },
             UnderReplicated { partitions, of } => {

@@ -53,7 +53,7 @@ pub fn other_faults(run: &Run, with_controllers: bool) -> Vec<Fault> {
         text: text.to_owned(),
     };
     let mut faults: Vec<Fault> =
-        run.faults.iter().map(|it| fault(it.since, it.until, &it.process, &it.text)).collect();
+        run.faults.iter().map(|it| fault(it.since, it.until, &it.process, it.fault.into())).collect();
     for link in run.links.iter().flatten().filter(|link| link.kind == "slow") {
         faults.push(fault(link.since, link.until, &short_list(&run.host_names(&link.from)), "slow link"));
     }

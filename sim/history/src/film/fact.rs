@@ -237,9 +237,7 @@ impl FactKind {
                 Kind::Truncated { partition: index(partition), from, to, watermark }
             }
             FactKind::Topic { topic, exists } => Kind::Topic { topic: text(topic), exists },
-            FactKind::Setting { resource, name, value } => {
-                Kind::Setting { resource: resource.to_string(), name, value }
-            }
+            FactKind::Setting { resource, name, value } => Kind::Setting { resource, name, value },
             FactKind::Fenced { broker, reason } => Kind::Fenced { broker, reason: format!("{reason:?}") },
             FactKind::Unfenced { broker } => Kind::Unfenced { broker },
             FactKind::Registered { broker, clean } => Kind::Registered { broker, clean },

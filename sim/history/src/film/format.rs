@@ -3,8 +3,9 @@
 //! The names and the order of the fields are a public interface. `None` is written as `null` unless a field says otherwise.
 //! Keys that earlier builds did not write are optional, and those that only the page needs are not read.
 
+use broker_core::event::ConfigResource;
 use serde::de::IgnoredAny;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 use serde_json::{Map, Value};
 
 pub use super::read::FilmError;
@@ -188,9 +189,47 @@ pub struct HostFault {
     pub process: String,
     #[serde(skip_deserializing)]
     pub kind: &'static str,
-    pub text: String,
+    #[serde(rename = "text")]
+    pub fault: Fault,
     pub since: Micros,
     pub until: Option<Micros>,
+}
+
+/// What is wrong with a disk or a clock. Films have these words, so they cannot change.
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Serialize,
+    Deserialize,
+    strum::IntoStaticStr,
+    strum::EnumString,
+)]
+#[serde(into = "&str", from = "String")]
+pub enum Fault {
+    #[strum(to_string = "disk errors")]
+    DiskErrors,
+    #[strum(to_string = "disk full")]
+    DiskFull,
+    #[strum(to_string = "disk offline")]
+    DiskOffline,
+    #[strum(to_string = "disk skips syncs")]
+    DiskSkipsSyncs,
+    #[strum(to_string = "slow disk")]
+    SlowDisk,
+    #[strum(to_string = "wrong clock")]
+    WrongClock,
+}
+
+impl From<String> for Fault {
+    fn from(text: String) -> Fault {
+        // A later build may have more faults of disks.
+        text.parse().unwrap_or(Fault::DiskErrors)
+    }
 }
 
 impl HostFault {
@@ -290,7 +329,8 @@ pub enum Kind {
         exists: bool,
     },
     Setting {
-        resource: String,
+        #[serde(serialize_with = "as_text")]
+        resource: ConfigResource,
         name: String,
         value: Option<String>,
     },
@@ -355,8 +395,14 @@ pub enum Kind {
         count: u64,
         since: Micros,
     },
+    /// A `Line` about a failed authentication, which a story tells apart. It is never written.
+    LoginFailed,
     /// A kind that only the page needs, or that a later build has added. It is never written.
     Unread,
+}
+
+fn as_text<S: Serializer>(resource: &ConfigResource, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_str(resource)
 }
 
 #[derive(Debug, Serialize, Deserialize)]

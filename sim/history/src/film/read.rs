@@ -1,5 +1,6 @@
 //! Reads the document of a film, of this or an earlier build. The file may be damaged or hostile.
 
+use broker_core::event::ConfigResource;
 use serde::de::{DeserializeOwned, Error};
 use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value};
@@ -183,9 +184,11 @@ impl Fields {
                 Kind::Truncated { partition: partition()?, from: 0, to: self.get("to")?, watermark: 0 }
             }
             "topic" => Kind::Topic { topic: text("topic")?, exists: self.get("exists")? },
-            "setting" => {
-                Kind::Setting { resource: text("resource")?, name: text("name")?, value: self.get("value")? }
-            }
+            "setting" => Kind::Setting {
+                resource: resource(text("resource")?),
+                name: text("name")?,
+                value: self.get("value")?,
+            },
             "fenced" => Kind::Fenced { broker: broker()?, reason: text("reason")? },
             "unfenced" => Kind::Unfenced { broker: broker()? },
             "registered" => Kind::Registered { broker: broker()?, clean: false },
@@ -224,6 +227,16 @@ impl Fields {
             tone: None,
             kind,
         })
+    }
+}
+
+/// Reads the resource of a setting, which a film has as `topic orders`, `broker 1` or `broker default`.
+fn resource(text: String) -> ConfigResource {
+    match text.split_once(' ') {
+        Some(("topic", topic)) => ConfigResource::Topic(topic.into()),
+        Some(("broker", "default")) => ConfigResource::BrokerDefault,
+        Some(("broker", id)) => ConfigResource::Broker(id.to_owned()),
+        _ => ConfigResource::Other(text),
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use history::film::format::{HostFault, Kind, Link};
+use wire::ErrorCode;
 
 use super::{
     Headline, JUST_BEFORE, NOTICEABLE, Narrator, Point, cut_claims, finding_headline, finding_point, mirror,
@@ -211,7 +212,7 @@ impl<'a> Replicas<'a> {
 
     fn fault(&self, at: Micros) -> Option<Claim> {
         let fault = self.faults.iter().find(|fault| fault.holds_at(at))?;
-        Some(Claim::Faulty { process: fault.process.clone(), fault: fault.text.clone() })
+        Some(Claim::Faulty { process: fault.process.clone(), fault: fault.fault })
     }
 
     fn login_failure(&self, at: Micros) -> Option<Claim> {
@@ -451,7 +452,7 @@ impl<'a> Replicas<'a> {
             let is_down =
                 |at: Micros| partition.brokers.iter().any(|id| self.broker(*id).at(at).value == Status::Dead);
             let is_refusal = |at: Micros| {
-                matches!(self.last_error(episode.from, at), Some(Claim::LastError { error, .. }) if error == "NOT_ENOUGH_REPLICAS")
+                matches!(self.last_error(episode.from, at), Some(Claim::LastError { error, .. }) if error == ErrorCode::NOT_ENOUGH_REPLICAS.name())
             };
             times.max_by_key(|at| {
                 (changes.contains(&spans::at(&partition.history, *at).from), is_refusal(*at), is_down(*at), *at)

@@ -10,6 +10,7 @@ mod results;
 mod topic;
 mod transactions;
 
+use broker_core::event::ConfigResource;
 use history::film::format::{Client, Document, Fact, FilmError, HostFault, Kind, Link, Node};
 
 use crate::curve::{Count, Curve};
@@ -54,6 +55,7 @@ pub struct Run {
 impl Run {
     pub(crate) fn read(mut document: Document) -> Result<Run, FilmError> {
         name_leaving_members(&mut document.facts);
+        mark_failed_logins(&mut document.facts);
         let findings = results::findings(&document);
         let mut run = Run {
             title: document.scenario.title.clone(),
@@ -131,18 +133,19 @@ impl Run {
 
     /// Returns the value of a dynamic setting of a topic, or else the default of its cluster.
     pub fn setting(&self, partition: &Partition, setting: &str, at: Micros) -> Option<&str> {
-        let value = |wanted: &str| {
+        let value = |wanted: &ConfigResource| {
             let changes = partition.settings.iter().rev().map(|index| &self.facts[*index]);
             let mut values = changes.filter(|fact| fact.at <= at).filter_map(|fact| match &fact.kind {
                 Kind::Setting { resource, name, value } if resource == wanted && name == setting => {
                     Some(value.as_deref())
                 }
-                Kind::Topic { exists: false, .. } if wanted != "broker default" => Some(None),
+                Kind::Topic { exists: false, .. } if *wanted != ConfigResource::BrokerDefault => Some(None),
                 _ => None,
             });
             values.next().flatten()
         };
-        value(&format!("topic {}", partition.topic_name)).or_else(|| value("broker default"))
+        value(&ConfigResource::Topic(partition.topic_name.as_str().into()))
+            .or_else(|| value(&ConfigResource::BrokerDefault))
     }
 
     pub fn client(&self, process: &str) -> Option<&Client> {
@@ -171,6 +174,16 @@ impl Run {
     /// Returns a setting that the scenario gives to the client with this process.
     pub fn client_setting(&self, process: &str, setting: &str) -> Option<&str> {
         self.results.setting(&self.client(process)?.name, setting)
+    }
+}
+
+/// A film has only the line of a failed authentication, in the words of Kafka's `NetworkClient`. Users' programs print
+/// the same words.
+fn mark_failed_logins(facts: &mut [Fact]) {
+    for fact in facts {
+        if matches!(fact.kind, Kind::Line { .. }) && fact.text().contains("failed authentication due to") {
+            fact.kind = Kind::LoginFailed;
+        }
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use broker_core::event::ConfigResource;
 use history::film::format::{Document, FilmError, Kind};
 
 use super::log::{Change, Log, compare};
@@ -259,9 +260,9 @@ impl Run {
                     }
                 }
                 Kind::Setting { resource, .. } => {
-                    let applies = |partition: &&mut Partition| match resource.strip_prefix("topic ") {
-                        Some(topic) => partition.topic_name == topic,
-                        None => partition.cluster == fact.cluster,
+                    let applies = |partition: &&mut Partition| match resource {
+                        ConfigResource::Topic(topic) => partition.topic_name == **topic,
+                        _ => partition.cluster == fact.cluster,
                     };
                     partitions
                         .iter_mut()

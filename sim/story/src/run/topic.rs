@@ -137,14 +137,11 @@ impl Run {
     }
 
     fn failed_logins(&self, topic: &Topic) -> Vec<(String, Episodes)> {
-        // These are the words of Kafka's `NetworkClient`.
-        let is_failure = |fact: &&Fact| {
-            matches!(fact.kind, Kind::Line { .. }) && fact.text().contains("failed authentication due to")
-        };
         if topic.messages.is_empty() {
             return Vec::new();
         }
-        let failures: Vec<&Fact> = self.facts.iter().filter(is_failure).collect();
+        let failures: Vec<&Fact> =
+            self.facts.iter().filter(|fact| matches!(fact.kind, Kind::LoginFailed)).collect();
         let of_producer = |messages: &[Message]| {
             let name = &self.processes[messages[0].producer].name;
             let own = failures.iter().filter(|fact| fact.who == *name);

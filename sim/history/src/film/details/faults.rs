@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use world::{FaultKind, SimTime, World};
 
-use crate::film::format::{HostFault, Link};
+use crate::film::format::{Fault, HostFault, Link};
 
 type Name = Arc<str>;
 
@@ -51,8 +51,8 @@ impl<K: Ord + Clone> Intervals<K> {
 pub(in crate::film) struct Faults {
     /// Kind, sending host and receiving host.
     links: Intervals<(&'static str, Name, Name)>,
-    /// Host, kind and text.
-    hosts: Intervals<(Name, &'static str, &'static str)>,
+    /// Host, kind and fault.
+    hosts: Intervals<(Name, &'static str, Fault)>,
 }
 
 impl Faults {
@@ -71,9 +71,9 @@ impl Faults {
 
     pub fn update_hosts(&mut self, world: &World, at: SimTime) {
         let faulty = world.hosts().flat_map(|host| {
-            let disk = world.disk(host).started_faults().map(|fault| ("disk", disk_text(&fault.kind)));
-            let clock = world.has_clock_fault(host).then_some(("clock", "wrong clock"));
-            disk.chain(clock).map(move |(kind, text)| (world.host_name(host).clone(), kind, text))
+            let disk = world.disk(host).started_faults().map(|fault| ("disk", disk_fault(&fault.kind)));
+            let clock = world.has_clock_fault(host).then_some(("clock", Fault::WrongClock));
+            disk.chain(clock).map(move |(kind, fault)| (world.host_name(host).clone(), kind, fault))
         });
         self.hosts.update(at, faulty.collect());
     }
@@ -100,10 +100,10 @@ impl Faults {
 
     /// Returns the faults of disks and clocks in the order of their starts.
     pub fn of_hosts(&self, micros: impl Fn(SimTime) -> i64) -> Vec<HostFault> {
-        let faults = self.hosts.all().map(|((process, kind, text), (since, until))| HostFault {
+        let faults = self.hosts.all().map(|((process, kind, fault), (since, until))| HostFault {
             process: process.to_string(),
             kind,
-            text: text.to_string(),
+            fault: *fault,
             since: micros(since),
             until: until.map(&micros),
         });
@@ -132,12 +132,12 @@ fn sides<'a>(mut pairs: BTreeSet<(&'a str, &'a str)>, one_way: bool) -> Vec<(Vec
     }
 }
 
-fn disk_text(kind: &FaultKind) -> &'static str {
+fn disk_fault(kind: &FaultKind) -> Fault {
     match kind {
-        FaultKind::Full => "disk full",
-        FaultKind::Slow(_) => "slow disk",
-        FaultKind::LyingSync => "disk skips syncs",
-        FaultKind::Offline => "disk offline",
-        _ => "disk errors",
+        FaultKind::Full => Fault::DiskFull,
+        FaultKind::Slow(_) => Fault::SlowDisk,
+        FaultKind::LyingSync => Fault::DiskSkipsSyncs,
+        FaultKind::Offline => Fault::DiskOffline,
+        _ => Fault::DiskErrors,
     }
 }
