@@ -24,7 +24,8 @@ impl PreVotes {
         let known = self.0.entry(candidate).or_default();
         known.insert(epoch);
         if known.len() > KEPT_EPOCHS {
-            known.pop_first();
+            let oldest = *known.iter().next().expect("an epoch was inserted above");
+            known.remove(&oldest);
         }
     }
 

@@ -413,7 +413,8 @@ impl Journal {
         };
         let open = &mut self.runs[act.run].open;
         if open.len() >= MAX_OPEN_REQUESTS {
-            open.pop_first();
+            let first = *open.keys().next().expect("a full map has a key");
+            open.remove(&first);
         }
         open.insert((conn, header.correlation_id), OpenRequest { header, sent: act.at, broker, awaits });
     }
