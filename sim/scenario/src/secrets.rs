@@ -17,6 +17,7 @@ use std::sync::{Arc, LazyLock};
 use regex::Regex;
 use reports::RunReport;
 use wire::security::{HIDDEN, secret_ranges};
+use wire::sorted::ColdSort;
 
 use crate::text::shell_quote;
 
@@ -174,7 +175,7 @@ fn continues_word(mut beside: impl Iterator<Item = char>) -> bool {
 }
 
 fn merged(mut found: Vec<Range<usize>>) -> Vec<Range<usize>> {
-    found.sort_by_key(|range| range.start);
+    found.cold_sort_by_key(|range| range.start);
     found.dedup_by(|next, last| {
         let overlaps = next.start <= last.end;
         last.end = if overlaps { last.end.max(next.end) } else { last.end };

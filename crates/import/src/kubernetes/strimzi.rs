@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
+use wire::sorted::ColdSort;
+
 use super::{MAX_REPLICAS, ZONES, ZONES_REASON, at, number, pod, remark_on_other_keys, settings, text};
 use crate::ImportError;
 use crate::model::{Inventory, Setting, Topic};
@@ -156,7 +158,7 @@ impl Cluster<'_> {
             return self.add_pods_without_pools();
         }
         // The operator gives out ids in the order in which Kubernetes lists the pools.
-        pools.sort_by_key(|pool| text(pool, "metadata.name").ok());
+        pools.cold_sort_by_key(|pool| text(pool, "metadata.name").ok());
         self.taken.extend(pools.iter().flat_map(|pool| current_ids(pool)));
         for pool in pools {
             remark_on_other_keys(

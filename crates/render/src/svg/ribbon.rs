@@ -6,6 +6,7 @@ use std::fmt::Write;
 use story::run::{Partition, ReplicaState, Run, Status};
 use story::spans::{self, Micros, Span};
 use story::words::count;
+use wire::sorted::ColdSort;
 
 use super::layout::Layout;
 use super::svg_writer::{BAD, EDGE, FOREGROUND, Font, SYNC, SvgWriter, coord, first_fitting, width};
@@ -29,7 +30,7 @@ pub fn rows(run: &Run, partition: &Partition) -> Vec<i32> {
         run.replica_states(partition, broker).iter().map(|span| share(span) * (span.to - span.from)).sum()
     };
     let mut brokers = partition.brokers.clone();
-    brokers.sort_by_key(|broker| (std::cmp::Reverse(out(*broker)), *broker));
+    brokers.cold_sort_by_key(|broker| (std::cmp::Reverse(out(*broker)), *broker));
     brokers
 }
 

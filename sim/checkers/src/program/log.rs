@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use client::WholeRecord;
-use wire::sorted::SortedSet;
+use wire::sorted::{ColdSort, SortedSet};
 use wire::{ErrorCode, TopicPartition};
 use world::SimTime;
 
@@ -206,7 +206,7 @@ impl Placement {
                 self.tie(id, partition, ack.offset);
             }
         }
-        unplaced.sort_by_key(|(doubt, id, ..)| (*doubt, *id));
+        unplaced.cold_sort_by_key(|(doubt, id, ..)| (*doubt, *id));
         // A record whose timestamp the broker has replaced matches a send with any timestamp, so each send is listed twice.
         let mut candidates: BTreeMap<_, VecDeque<SendId>> = BTreeMap::new();
         for (_, id, partition, sent) in unplaced {

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use wire::TopicPartition;
+use wire::sorted::ColdSort;
 use world::SimTime;
 
 use super::case::{Case, ProgramFinding};
@@ -54,7 +55,7 @@ impl Statement<'_> {
 pub fn anomalies(cases: &[Case<'_>]) -> Vec<ReadAnomaly> {
     let Some(any) = cases.first() else { return Vec::new() };
     let mut statements: Vec<_> = cases.iter().flat_map(Case::statements).collect();
-    statements.sort_by_key(|(partition, offset, statement)| (*partition, *offset, statement.at));
+    statements.cold_sort_by_key(|(partition, offset, statement)| (*partition, *offset, statement.at));
     let by_offset = statements.chunk_by(|one, next| (one.0, one.1) == (next.0, next.1));
     let mut anomalies: Vec<ReadAnomaly> =
         by_offset.filter_map(|same| any.inconsistent_offset(same)).collect();

@@ -3,6 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use wire::sorted::ColdSort;
+
 use super::case::{Case, Explanation, ProgramFinding};
 use super::journal::{Answer, Attempt, Stamp};
 use super::log::{Fate, SendId, acked_offset, acknowledgement};
@@ -40,7 +42,7 @@ impl<'a> Case<'a> {
     pub fn records(&self) -> Vec<Vec<SendId>> {
         let (mut records, mut sends) = (Vec::<Vec<SendId>>::new(), self.sends().collect::<Vec<_>>());
         // The latest of many retries takes the index of an earlier one.
-        sends.sort_by_key(|(id, attempt, _)| (attempt.act.at, *id));
+        sends.cold_sort_by_key(|(id, attempt, _)| (attempt.act.at, *id));
         // The records whose last attempt has no acknowledgement, with that attempt.
         let mut failed: BTreeMap<_, VecDeque<(usize, &Attempt)>> = BTreeMap::new();
         for (id, attempt, sent) in sends {
@@ -103,7 +105,7 @@ impl<'a> Case<'a> {
                 anomalies.push(Anomaly::Overtaken { first_try: older_try, older, newer });
             }
         }
-        anomalies.sort_by_key(|anomaly| anomaly.send());
+        anomalies.cold_sort_by_key(|anomaly| anomaly.send());
         anomalies
     }
 

@@ -4,6 +4,7 @@ use client::{ReportedError, TopicPartition};
 use reports::{OutageCause, OutageKind, OutagePhase, OutageReport};
 use wire::ErrorCode;
 use wire::sans_io::Nanos;
+use wire::sorted::ColdSort;
 use world::SimTime;
 
 use super::MIN_OUTAGE;
@@ -218,7 +219,7 @@ impl Log {
     pub fn add(&mut self, outage: Option<OutageReport>) {
         self.0.extend(outage);
         if self.0.len() > MAX_OUTAGES {
-            self.0.sort_by(|a, b| b.seconds().total_cmp(&a.seconds()));
+            self.0.cold_sort_by(|a, b| b.seconds().total_cmp(&a.seconds()));
             self.0.truncate(MAX_OUTAGES * 3 / 4);
         }
     }
@@ -231,7 +232,7 @@ impl Log {
     pub fn reports(&self, open: Vec<OutageReport>, origin: SimTime) -> Vec<OutageReport> {
         let shift = |at: &mut f64| *at = (*at - seconds(origin)).max(0.0);
         let mut all: Vec<OutageReport> = self.0.iter().cloned().chain(open).collect();
-        all.sort_by(|a, b| a.from_seconds.total_cmp(&b.from_seconds));
+        all.cold_sort_by(|a, b| a.from_seconds.total_cmp(&b.from_seconds));
         for outage in &mut all {
             shift(&mut outage.from_seconds);
             shift(&mut outage.to_seconds);

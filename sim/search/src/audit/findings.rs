@@ -4,6 +4,8 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use wire::sorted::ColdSort;
+
 use crate::sweep::totals::severity;
 use reports::Verdict;
 
@@ -130,7 +132,7 @@ impl Findings {
     /// Returns all subjects, worst first.
     pub fn all(&self) -> Vec<&Finding> {
         let mut all: Vec<&Finding> = self.subjects.values().collect();
-        all.sort_by(|a, b| b.worst.0.compare(&a.worst.0));
+        all.cold_sort_by(|a, b| b.worst.0.compare(&a.worst.0));
         all
     }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use scenario::{LoadError, Scenario, Topic};
 use serde_json::{Value, json};
+use wire::sorted::ColdSort;
 
 use crate::audit::faults::Fault;
 use crate::audit::findings::{Finding, Findings, Subject};
@@ -21,7 +22,7 @@ impl Audit {
         let mut changes: BTreeMap<Subject, Vec<String>> = BTreeMap::new();
         let mut failing = findings.failing();
         // A group's remedy includes those of its topics.
-        failing.sort_by_key(|finding| &finding.subject);
+        failing.cold_sort_by_key(|finding| &finding.subject);
         for finding in failing {
             let mut own = match &finding.subject {
                 Subject::Cluster => Vec::new(),

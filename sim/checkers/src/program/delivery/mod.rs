@@ -13,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use reports::DeliveryReport;
 use scenario::program::Delivery;
 use wire::TopicPartition;
+use wire::sorted::ColdSort;
 
 use super::case::{Case, ProgramFinding};
 use super::catch_up::{Ending, writes_results_of};
@@ -113,7 +114,7 @@ impl<'a> Case<'a> {
                 self.judge_producer(delivery, topic.expect("printed results have an input topic"))
             }
         };
-        judgement.findings.sort_by_key(|finding| (finding.violation.checker, finding.mistake()));
+        judgement.findings.cold_sort_by_key(|finding| (finding.violation.checker, finding.mistake()));
         judgement
     }
 
@@ -209,7 +210,7 @@ impl<'a> Case<'a> {
         let mut all = self.input_records(from);
         let is_late =
             |input: &Input<'_>| ends.get(&input.partition.partition).is_some_and(|end| input.offset >= *end);
-        all.sort_by_key(|input| (is_late(input), input.partition.partition, input.offset));
+        all.cold_sort_by_key(|input| (is_late(input), input.partition.partition, input.offset));
         let (mut inputs, mut positions) = (Vec::<Input<'_>>::new(), BTreeMap::<Message, usize>::new());
         for input in all {
             match positions.get(&input.message) {
@@ -229,7 +230,7 @@ impl<'a> Case<'a> {
                 }
             }
         }
-        inputs.sort_by_key(|input| (input.partition.partition, input.offset));
+        inputs.cold_sort_by_key(|input| (input.partition.partition, input.offset));
         inputs
     }
 
@@ -286,8 +287,8 @@ impl<'a> Case<'a> {
         }
         for trace in traces.values_mut() {
             trace.count = trace.results.len() as u64;
-            trace.results.sort_by_key(|result| result.act.map(|act| act.at));
-            trace.sends.sort_by_key(|id| self.attempt(*id).act.at);
+            trace.results.cold_sort_by_key(|result| result.act.map(|act| act.at));
+            trace.sends.cold_sort_by_key(|id| self.attempt(*id).act.at);
         }
         Traces(traces)
     }

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use wire::sorted::SortedMap;
+use wire::sorted::{ColdSort, SortedMap};
 
 use super::clients::restart_delay;
 use crate::diagnostic::Diagnostic;
@@ -30,7 +30,7 @@ pub(super) fn cluster(tree: &Tree, id: ClusterId, name: &str) -> Result<Cluster,
             push_node(&mut nodes, id, span, def, false, true)?;
         }
     }
-    nodes.sort_by_key(|n| n.id);
+    nodes.cold_sort_by_key(|n| n.id);
     let restart = tree.optional("restart", restart_delay)?;
     nodes.iter_mut().for_each(|node| node.restart = node.restart.or(restart));
     if !name.is_empty() {
