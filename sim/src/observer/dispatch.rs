@@ -100,7 +100,7 @@ impl Observer {
     fn hide_in_output(&self, event: &SimEvent) -> Option<SimEvent> {
         let changed = |text: Cow<'_, str>| if let Cow::Owned(text) = text { Some(text) } else { None };
         let kind = match &event.kind {
-            // This stream has the results of a program, which only the known passwords may change.
+            // This stream has the results of a program, in which only the known passwords are hidden.
             SimEventKind::Stdout(text) => SimEventKind::Stdout(changed(self.secrets.hide_known(text))?),
             SimEventKind::Stderr(text) => SimEventKind::Stderr(changed(self.secrets.hide(text))?),
             _ => return None,

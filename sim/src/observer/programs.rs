@@ -35,7 +35,7 @@ impl ProgramVerdicts {
             programs.push((client.name.clone(), program.delivery.clone()));
             indexes.extend(client.processes().into_iter().map(|process| (process.into(), index)));
         }
-        let programs = Programs::new(scenario.producer_names(), programs);
+        let programs = Programs::new(scenario.producer_names(), programs).hiding(scenario.secrets.clone());
         Some(Box::new(ProgramVerdicts {
             programs,
             scenario: Arc::new(scenario.clone()),
@@ -69,7 +69,7 @@ fn watch(
     event: &Observed<'_>,
 ) {
     let (at, process) = (event.sim_event.at, &event.process.name);
-    match (&event.sim_event.kind, event.process.role) {
+    match (event.original, event.process.role) {
         (SimEventKind::Client(ClientEvent::RecordRead { partition, record }), Role::Reader) => {
             verdicts.programs.on_final_record(partition, record);
         }

@@ -37,7 +37,7 @@ pub(super) trait Subscriber {
 pub(super) struct Observed<'a> {
     /// What a process has printed has no passwords here.
     pub sim_event: &'a SimEvent,
-    /// The event with its passwords, for expectations.
+    /// The event with its passwords, for expectations and checkers: hiding must not change a verdict.
     pub original: &'a SimEventKind,
     pub proc: ProcId,
     pub process: &'a ProcessInfo,

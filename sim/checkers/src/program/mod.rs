@@ -36,6 +36,7 @@ use std::sync::Arc;
 use client::WholeRecord;
 use reports::ProgramReport;
 use scenario::program::Delivery;
+use scenario::secrets::Secrets;
 use wire::TopicPartition;
 use wire::sans_io::Nanos;
 use world::{SimEventKind, SimTime};
@@ -141,6 +142,12 @@ impl Programs {
     /// `programs`, which has the name and the guarantee of each.
     pub fn new(producers: Vec<String>, programs: Vec<(String, Option<Delivery>)>) -> Programs {
         Programs::with_names(MessageNames::new(producers), programs)
+    }
+
+    /// Sets the passwords that quotations of printed lines must not show.
+    pub fn hiding(mut self, secrets: Secrets) -> Programs {
+        self.shared.secrets = secrets;
+        self
     }
 
     fn with_names(names: MessageNames, programs: Vec<(String, Option<Delivery>)>) -> Programs {

@@ -162,7 +162,7 @@ pub struct SimDisk {
     volumes: Vec<space::Volume>,
     /// For each file that was written while the disk had a fault, the offset of the first such byte. These bytes are
     /// read from the page cache without a stall.
-    cached_from: SortedMap<InodeId, u64>,
+    cached_from: BTreeMap<InodeId, u64>,
     sync_rng: SimRng,
     writeback_rng: SimRng,
     power_rng: SimRng,
@@ -199,7 +199,7 @@ impl SimDisk {
             has_faked_sync: false,
             used: 0,
             volumes: Vec::new(),
-            cached_from: SortedMap::new(),
+            cached_from: BTreeMap::new(),
             sync_rng: derive(seed, &format!("disk/{host}/sync")),
             writeback_rng: derive(seed, &format!("disk/{host}/writeback")),
             power_rng: derive(seed, &format!("disk/{host}/power")),

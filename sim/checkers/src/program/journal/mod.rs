@@ -10,6 +10,7 @@ mod reads;
 use std::sync::Arc;
 
 use scenario::program::{Delivery, Guarantee, Sink};
+use scenario::secrets::Secrets;
 use wire::sans_io::{ConnId, Nanos};
 use wire::sorted::{SortedMap, SortedSet};
 use wire::{ApiKey, ErrorCode, Rope, TopicPartition};
@@ -164,6 +165,8 @@ pub struct Write {
 /// The state that all journals share.
 #[derive(Clone, Debug)]
 pub struct Shared {
+    /// Hidden in quotations of printed lines. Results are recognised in the lines as they were printed.
+    pub secrets: Secrets,
     pub names: MessageNames,
     pub decoder: Decoder,
     pub commits: Commits,
@@ -175,7 +178,14 @@ pub struct Shared {
 impl Shared {
     pub fn new(names: MessageNames) -> Shared {
         let (decoder, commits) = (Decoder::default(), Commits::default());
-        Shared { names, decoder, commits, now: Stamp::default(), effects: Effects::default() }
+        Shared {
+            secrets: Secrets::default(),
+            names,
+            decoder,
+            commits,
+            now: Stamp::default(),
+            effects: Effects::default(),
+        }
     }
 
     /// Begins the next event.
@@ -296,7 +306,7 @@ impl Journal {
             }
             SimEventKind::Stderr(text) => {
                 if let Some(line) = text.lines().map(str::trim).rfind(|line| !line.is_empty()) {
-                    self.runs[run].last_error_line = Some(quotation(line.as_bytes()));
+                    self.runs[run].last_error_line = Some(quotation(shared.secrets.hide(line).as_bytes()));
                 }
             }
             SimEventKind::Program(ProgramEvent::Request { conn, broker, frame }) => {

@@ -163,10 +163,11 @@ impl Output {
 
     /// Handles a line on standard output, and returns whether it is a result.
     pub(super) fn on_line(&mut self, shared: &mut Shared, act: Act, line: &str) -> bool {
+        let quote = || quotation(shared.secrets.hide_known(line).as_bytes());
         if let Some(id) = line.strip_prefix(STATEMENT).filter(|_| self.stated_topic.is_some()).map(str::trim)
         {
             if id.is_empty() || id.len() > MAX_ID_BYTES || id.contains(char::is_whitespace) {
-                self.malformed_statement.get_or_insert_with(|| quotation(line.as_bytes()));
+                self.malformed_statement.get_or_insert_with(quote);
             } else {
                 self.stated.entry(id.to_owned()).or_insert(act);
             }
@@ -174,7 +175,7 @@ impl Output {
         if self.sink != Some(Sink::Stdout) || line.trim().is_empty() {
             return false;
         }
-        self.sample.get_or_insert_with(|| quotation(line.as_bytes()));
+        self.sample.get_or_insert_with(quote);
         let names = shared.names.in_fields([line.as_bytes()]);
         for message in &names {
             let (count, acts) = self.printed.entry(*message).or_default();

@@ -565,3 +565,14 @@ proptest! {
         lab.judge();
     }
 }
+
+#[test]
+fn a_printed_result_counts_although_it_contains_a_password() {
+    let secrets = scenario::secrets::Secrets::of(&[r#"{"program": {"env": {"DB_PASSWORD": "inventory"}}}"#]);
+    assert_eq!(secrets.hide_known("inventory-feed-0"), "[hidden]-feed-0");
+    let billing = ("billing".to_owned(), Some(delivery("stdout")));
+    let mut programs = super::Programs::new(vec!["inventory-feed".to_owned()], vec![billing]).hiding(secrets);
+    let mut handle = |event| programs.on_event(0, &"billing".into(), SimTime::ZERO, &event);
+    handle(SimEventKind::Proc(world::ProcEvent::Started { incarnation: 1 }));
+    assert_eq!(handle(SimEventKind::Stdout("inventory-feed-0\n".to_owned())).processed, 1);
+}
