@@ -224,7 +224,7 @@ fn events(client: &Client) -> Result<u8, CtlError> {
     let mut code = 0;
     client.lines(api::EVENTS, |line| {
         // A stream that had to drop events ends with an error.
-        if line.starts_with(r#"{"ok":false"#) {
+        if serde_json::from_str::<serde_json::Value>(line).is_ok_and(|event| event["ok"] == false) {
             code = FAILED;
         }
         out::json(&format!("{line}\n"));
