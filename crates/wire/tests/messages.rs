@@ -4,11 +4,10 @@ mod common;
 
 use bytes::Bytes;
 use common::random::{self, Rng};
-use common::recode;
+use common::{recode, schemas};
 use wire::api::APIS;
 use wire::frame::{RequestHeader, ResponseHeader, encode_any_response};
 use wire::messages::{AnyRequest, AnyResponse};
-use wire::schema::SCHEMAS;
 use wire::{ApiKey, DecodeReason, Reader, Rope, Writer};
 
 fn hex(text: &str) -> Bytes {
@@ -113,7 +112,7 @@ fn advertised_versions_match_kafka() {
 /// Every message and record round-trips at every version that the tables describe.
 #[test]
 fn generated_messages_round_trip() {
-    for schema in SCHEMAS {
+    for schema in schemas() {
         for version in schema.versions.min..=schema.versions.max {
             for seed in 0..40 {
                 let bytes = Rope::from(Bytes::from(random::message(schema, version, &mut Rng::new(seed))));
@@ -130,7 +129,7 @@ fn generated_messages_round_trip() {
 #[test]
 fn decoding_is_independent_of_piece_boundaries() {
     let mut rng = Rng::new(7);
-    for schema in SCHEMAS {
+    for schema in schemas() {
         for version in schema.versions.min..=schema.versions.max {
             let bytes = Bytes::from(random::message(schema, version, &mut rng));
             let mut rope = Rope::new();
@@ -150,7 +149,7 @@ fn decoding_is_independent_of_piece_boundaries() {
 #[test]
 fn truncated_and_trailing_bytes_are_rejected() {
     let mut rng = Rng::new(11);
-    for schema in SCHEMAS {
+    for schema in schemas() {
         let version = schema.versions.max;
         let bytes = Bytes::from(random::message(schema, version, &mut rng));
         let step = bytes.len() / 50 + 1;
@@ -177,7 +176,7 @@ fn hostile_input_allocates_little() {
         &[0xff, 0xff, 0xff, 0xff, 0xff, 0xff],
         &[0x7f, 0xff],
     ];
-    for schema in SCHEMAS {
+    for schema in schemas() {
         for version in [schema.versions.min, schema.versions.max] {
             let good = random::message(schema, version, &mut rng);
             for _ in 0..30 {
@@ -196,7 +195,7 @@ fn hostile_input_allocates_little() {
 
 #[test]
 fn huge_declared_length_does_not_allocate() {
-    for schema in SCHEMAS {
+    for schema in schemas() {
         for bytes in [&[0x7f, 0xff, 0xff, 0xff][..], &[0xfe, 0xff, 0xff, 0xff, 0x0f], &[0x7f; 96]] {
             for version in schema.versions.min..=schema.versions.max {
                 let rope = Rope::from(Bytes::from_static(bytes));

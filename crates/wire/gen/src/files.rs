@@ -40,8 +40,9 @@ pub fn messages(files: &mut Files, messages: &[Message], apis: &[Api]) {
     let mut uses = String::new();
     for message in messages {
         let module = snake(&message.name);
-        writeln!(index, "pub mod {module};").unwrap();
-        writeln!(uses, "pub use {module}::{};", message.name).unwrap();
+        let cfg = message.usage.cfg();
+        writeln!(index, "{cfg}pub mod {module};").unwrap();
+        writeln!(uses, "{cfg}pub use {module}::{};", message.name).unwrap();
         let mut text = structs::file(message, Style::Borrowed);
         if let Some(api) = message.name.strip_suffix("Request") {
             let response = messages
@@ -69,37 +70,48 @@ fn ty(message: &Message, lifetime: &str) -> String {
 fn any(messages: &[Message], apis: &[Api]) -> String {
     let mut out = String::from("//! Any request and any response.\n");
     out += GENERATED;
-    out += "use crate::api::ApiKey;\nuse crate::codec::{DecodeError, EncodeError, Message, Reader, Writer};\nuse super::*;\n\n";
-    for (kind, name, article) in [("Request", "AnyRequest", "a"), ("Response", "AnyResponse", "a")] {
-        let lower = kind.to_lowercase();
-        let message_for = |api: &Api| {
-            let name = format!("{}{kind}", api.name);
-            messages.iter().find(|m| m.name == name).unwrap_or_else(|| panic!("no message is named {name}"))
-        };
-        writeln!(out, "/// Any {lower}.\n#[derive(Clone, Debug, PartialEq)]").unwrap();
-        writeln!(out, "pub enum {name}<'a> {{").unwrap();
-        for api in apis {
-            writeln!(out, "/// {article} `{0}{kind}`.\n{0}({1}),", api.name, ty(message_for(api), "'a"))
+    out += "use crate::api::ApiKey;\nuse crate::codec::{DecodeError, EncodeError, Message, Reader, Writer};\n\
+            use crate::schema::OpaqueMessage;\nuse super::*;\n\n";
+    for kind in ["Request", "Response"] {
+        let (name, lower) = (format!("Any{kind}"), kind.to_lowercase());
+        let [mut variants, mut decode, mut encode, mut keys] = [const { String::new() }; 4];
+        for Api { name: api, .. } in apis {
+            let message = messages.iter().find(|m| m.name == format!("{api}{kind}"));
+            let message = message.unwrap_or_else(|| panic!("no message is named {api}{kind}"));
+            let cfg = message.usage.cfg();
+            writeln!(variants, "/// a `{api}{kind}`.\n{cfg}{api}({}),", ty(message, "'a")).unwrap();
+            writeln!(decode, "{cfg}ApiKey::{api} => {name}::{api}({api}{kind}::decode(r, version)?),")
                 .unwrap();
-        }
-        writeln!(out, "}}\n\nimpl<'a> {name}<'a> {{").unwrap();
-        writeln!(out, "/// Decodes the {lower} of an API at `version`.\npub fn decode(key: ApiKey, version: i16, r: &mut Reader<'a>) -> Result<Self, DecodeError> {{ Ok(match key {{").unwrap();
-        for api in apis {
-            writeln!(out, "ApiKey::{0} => {name}::{0}({0}{kind}::decode(r, version)?),", api.name).unwrap();
-        }
-        writeln!(out, "}}) }}\n\n/// Encodes it at `version`.\npub fn encode(&self, w: &mut Writer, version: i16) -> Result<(), EncodeError> {{ match self {{").unwrap();
-        for api in apis {
-            writeln!(out, "{name}::{0}(it) => it.encode(w, version),", api.name).unwrap();
+            writeln!(encode, "{cfg}{name}::{api}(it) => it.encode(w, version),").unwrap();
+            writeln!(keys, "{cfg}{name}::{api}(_) => ApiKey::{api},").unwrap();
         }
         writeln!(
             out,
-            "}} }}\n\n/// Returns the message's API key.\npub fn key(&self) -> ApiKey {{ match self {{"
+            "/// Any {lower}.\n#[derive(Clone, Debug, PartialEq)]\npub enum {name}<'a> {{
+{variants}\
+                /// A {lower} that has a type only with the feature `all-messages`.
+                Opaque(OpaqueMessage),
+            }}
+
+            impl<'a> {name}<'a> {{
+                /// Decodes the {lower} of an API at `version`.
+                pub fn decode(key: ApiKey, version: i16, r: &mut Reader<'a>) -> Result<Self, DecodeError> {{
+                    Ok(match key {{ {decode}
+                        #[cfg(not(feature = \"all-messages\"))]
+                        _ => {name}::Opaque(OpaqueMessage::decode(crate::schema::Schema::{lower}(key), version, r)?),
+                    }})
+                }}
+
+                /// Encodes it at `version`.
+                pub fn encode(&self, w: &mut Writer, version: i16) -> Result<(), EncodeError> {{
+                    match self {{ {encode} {name}::Opaque(it) => it.encode(w, version), }}
+                }}
+
+                /// Returns the message's API key.
+                pub fn key(&self) -> ApiKey {{ match self {{ {keys} {name}::Opaque(it) => it.key, }} }}
+            }}\n"
         )
         .unwrap();
-        for api in apis {
-            writeln!(out, "{name}::{0}(_) => ApiKey::{0},", api.name).unwrap();
-        }
-        out += "} }\n}\n\n";
     }
     out
 }
@@ -172,8 +184,9 @@ pub fn records(files: &mut Files, family: &Family, messages: &[Message]) {
     let mut uses = String::new();
     for message in messages {
         let module = snake(&message.name);
-        writeln!(index, "pub mod {module};").unwrap();
-        writeln!(uses, "pub use {module}::{};", message.name).unwrap();
+        let cfg = message.usage.cfg();
+        writeln!(index, "{cfg}pub mod {module};").unwrap();
+        writeln!(uses, "{cfg}pub use {module}::{};", message.name).unwrap();
         files.insert(format!("records/{}/{module}.rs", family.dir), structs::file(message, Style::Owned));
     }
     writeln!(index, "\n{uses}").unwrap();
@@ -188,56 +201,49 @@ pub fn records(files: &mut Files, family: &Family, messages: &[Message]) {
 }
 
 fn family_enum(out: &mut String, e: &FamilyEnum, messages: &[&Message]) {
-    let name = e.name;
-    let variant = |m: &Message| {
-        m.name.strip_suffix(e.suffix).expect("the records were selected by this suffix").to_owned()
+    let FamilyEnum { name, suffix, doc } = e;
+    // Fills in the template once for each record.
+    let each = |template: &str| -> String {
+        let fill = |m: &&Message| {
+            let variant = m.name.strip_suffix(suffix).expect("the records were selected by this suffix");
+            let text = template.replace("ENUM", name).replace("VARIANT", variant).replace("TYPE", &m.name);
+            format!("{}{text}\n", m.usage.cfg())
+        };
+        messages.iter().map(fill).collect()
     };
-    writeln!(out, "/// {}\n#[derive(Clone, Debug, PartialEq)]\npub enum {name} {{", e.doc).unwrap();
-    for m in messages {
-        writeln!(out, "/// `{}`.\n{}({}),", m.name, variant(m), m.name).unwrap();
-    }
+    let variants = each("/// `TYPE`.\nVARIANT(TYPE),");
+    let keys = each("ENUM::VARIANT(_) => TYPE::KEY,");
+    let names = each("ENUM::VARIANT(_) => TYPE::NAME,");
+    let max_versions = each("ENUM::VARIANT(_) => TYPE::MAX_VERSION,");
+    let decode = each("TYPE::KEY => ENUM::VARIANT(TYPE::decode(r, version)?),");
+    let encode = each("ENUM::VARIANT(it) => it.encode(w, version),");
+    let conversions = each("impl From<TYPE> for ENUM { fn from(it: TYPE) -> ENUM { ENUM::VARIANT(it) } }\n");
     writeln!(
         out,
-        "}}\n\nimpl {name} {{\n/// The number of its kind.\npub fn key(&self) -> i16 {{ match self {{"
+        "/// {doc}\n#[derive(Clone, Debug, PartialEq)]\npub enum {name} {{\n{variants} }}
+
+        impl {name} {{
+            /// The number of its kind.
+            pub fn key(&self) -> i16 {{ match self {{ {keys} }} }}
+
+            /// Kafka's name of its kind.
+            pub fn name(&self) -> &'static str {{ match self {{ {names} }} }}
+
+            /// The latest version of its kind.
+            pub fn max_version(&self) -> i16 {{ match self {{ {max_versions} }} }}
+
+            /// Decodes the fields of a record of the kind `key`.
+            pub fn decode_fields(key: i16, r: &mut Reader<'_>, version: i16) -> Result<Self, DecodeError> {{
+                Ok(match key {{ {decode} _ => return Err(r.error(DecodeReason::Key(key))), }})
+            }}
+
+            /// Encodes the fields.
+            pub fn encode_fields(&self, w: &mut Writer, version: i16) -> Result<(), EncodeError> {{
+                match self {{ {encode} }}
+            }}
+        }}\n\n{conversions}"
     )
     .unwrap();
-    for m in messages {
-        writeln!(out, "{name}::{}(_) => {}::KEY,", variant(m), m.name).unwrap();
-    }
-    writeln!(
-        out,
-        "}} }}\n\n/// Kafka's name of its kind.\npub fn name(&self) -> &'static str {{ match self {{"
-    )
-    .unwrap();
-    for m in messages {
-        writeln!(out, "{name}::{}(_) => {}::NAME,", variant(m), m.name).unwrap();
-    }
-    writeln!(
-        out,
-        "}} }}\n\n/// The latest version of its kind.\npub fn max_version(&self) -> i16 {{ match self {{"
-    )
-    .unwrap();
-    for m in messages {
-        writeln!(out, "{name}::{}(_) => {}::MAX_VERSION,", variant(m), m.name).unwrap();
-    }
-    writeln!(out, "}} }}\n\n/// Decodes the fields of a record of the kind `key`.\npub fn decode_fields(key: i16, r: &mut Reader<'_>, version: i16) -> Result<Self, DecodeError> {{ Ok(match key {{").unwrap();
-    for m in messages {
-        writeln!(out, "{0}::KEY => {name}::{1}({0}::decode(r, version)?),", m.name, variant(m)).unwrap();
-    }
-    writeln!(out, "_ => return Err(r.error(DecodeReason::Key(key))), }}) }}\n\n/// Encodes the fields.\npub fn encode_fields(&self, w: &mut Writer, version: i16) -> Result<(), EncodeError> {{ match self {{").unwrap();
-    for m in messages {
-        writeln!(out, "{name}::{}(it) => it.encode(w, version),", variant(m)).unwrap();
-    }
-    out.push_str("} }\n}\n\n");
-    for m in messages {
-        writeln!(
-            out,
-            "impl From<{0}> for {name} {{ fn from(it: {0}) -> {name} {{ {name}::{1}(it) }} }}\n",
-            m.name,
-            variant(m)
-        )
-        .unwrap();
-    }
 }
 
 /// Generates the module that contains the families.

@@ -8,6 +8,7 @@ mod names;
 mod schema;
 mod structs;
 mod tables;
+mod usage;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -111,7 +112,7 @@ fn write(files: &Files, root: &Path) {
     }
     let status = Command::new("rustfmt")
         .args(["--edition", "2024", "--config-path"])
-        .arg(wire().parent().expect("crates/wire has a parent directory").join("rustfmt.toml"))
+        .arg(wire().join("../../rustfmt.toml"))
         .args(files.keys().map(|name| root.join(name)))
         .status()
         .expect("cannot run rustfmt");
@@ -131,7 +132,7 @@ mod tests {
     /// The committed files match what the generator produces from the tables.
     #[test]
     fn generated_files_are_current() {
-        let root = wire().parent().expect("crates/wire has a parent directory").join("target/wire-gen");
+        let root = wire().join("../../target/wire-gen");
         let files = generate();
         write(&files, &root);
         let stale: Vec<&String> = files

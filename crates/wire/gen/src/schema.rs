@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use crate::usage::Usage;
+
 /// An inclusive range of versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Versions {
@@ -136,6 +138,7 @@ pub struct Message {
     pub versions: Versions,
     /// `OPEN` if no version is flexible.
     pub flexible_from: i16,
+    pub usage: Usage,
     /// The first is the message itself; every other struct follows one that uses it.
     pub structs: Vec<Struct>,
 }
@@ -191,7 +194,14 @@ fn parse_head(head: &str) -> Message {
     let flexible_from = if flexible == "none" { OPEN } else { Versions::parse(flexible).from };
     let versions = Versions::parse(versions);
     let own = Struct { name: name.to_owned(), versions, fields: Vec::new() };
-    Message { name: name.to_owned(), key, versions, flexible_from, structs: vec![own] }
+    Message {
+        name: name.to_owned(),
+        key,
+        versions,
+        flexible_from,
+        usage: Usage::of(name),
+        structs: vec![own],
+    }
 }
 
 /// Parses a field: `Name: type  [v3+, null v3+, tag 0 (v3+), def -1, ign, key]`.

@@ -4,6 +4,7 @@ use std::fmt::Write;
 
 use crate::names::snake;
 use crate::schema::{Field, Message, OPEN, Struct, Ty, Versions};
+use crate::usage::Usage;
 
 /// Placeholder for the response type, which is substituted once all messages are known.
 pub const RESPONSE: &str = "@RESPONSE@";
@@ -39,6 +40,11 @@ struct Generator<'m> {
 }
 
 impl Generator<'_> {
+    /// Whether the fields go through `ColdReader` and `ColdWriter`.
+    fn cold(&self) -> bool {
+        self.message.usage != Usage::Frequent
+    }
+
     fn head(&self, body: &str) -> String {
         let Message { name, key, versions, flexible_from, .. } = self.message;
         let mut out = String::from("//! ");
@@ -71,7 +77,9 @@ impl Generator<'_> {
             Style::Borrowed if body.contains("Request<'a> for") => "Message, Request",
             Style::Borrowed => "Message",
         };
-        writeln!(out, "use crate::codec::{{DecodeError, EncodeError, {main}, Reader, Writer}};\n").unwrap();
+        let cold = if self.cold() { "ColdReader, ColdWriter, " } else { "" };
+        writeln!(out, "use crate::codec::{{{cold}DecodeError, EncodeError, {main}, Reader, Writer}};\n")
+            .unwrap();
         out
     }
 
@@ -272,14 +280,17 @@ impl Generator<'_> {
             .collect();
         let body = self.flex_line(&body) + &body;
         let version = if uses(&body, "version") { "version" } else { "_version" };
-        let reader = if self.borrows(name) { "Reader<'a>" } else { "Reader<'_>" };
+        let lifetime = if self.borrows(name) { "'a" } else { "'_" };
         let r = if uses(&body, "r") { "r" } else { "_r" };
-        writeln!(
-            out,
-            "fn read({r}: &mut {reader}, {version}: i16) -> Result<Self, DecodeError> {{ {body} Ok({name} {{ {} }}) }}",
-            names.join(", ")
-        )
-        .unwrap();
+        let value = format!("{name} {{ {} }}", names.join(", "));
+        let (reader, result, body) = if self.cold() {
+            // A `ColdReader` has the methods of a `Reader`, but stores the error instead of returning it.
+            let body = body.replace('?', "").replace("Reader::", "ColdReader::");
+            (format!("ColdReader<'_, {lifetime}>"), "Self", body + &value)
+        } else {
+            (format!("Reader<{lifetime}>"), "Result<Self, DecodeError>", format!("{body} Ok({value})"))
+        };
+        writeln!(out, "fn read({r}: &mut {reader}, {version}: i16) -> {result} {{ {body} }}").unwrap();
     }
 
     fn read_tags(&self, body: &mut String, structure: &Struct) {
@@ -295,7 +306,11 @@ impl Generator<'_> {
         if tagged.is_empty() {
             body.push_str("r.skip_tags()?;");
         } else {
-            body.push_str("for _ in 0..r.uvarint()? { let (tag, end) = r.tag()?; match tag {");
+            body.push_str("for _ in 0..r.uvarint()? { let (tag, end) = r.tag()?;");
+            if self.cold() {
+                body.push_str("if r.failed() { break; }");
+            }
+            body.push_str("match tag {");
             let flexible = Versions { from: self.message.flexible_from, to: OPEN };
             let here = flexible.intersect(structure.versions).expect("some version is flexible");
             for field in tagged {
@@ -431,7 +446,8 @@ impl Generator<'_> {
         let body = self.flex_line(&body) + &body;
         let version = if uses(&body, "version") { "version" } else { "_version" };
         let w = if uses(&body, "w") { "w" } else { "_w" };
-        writeln!(out, "fn write(&self, {w}: &mut Writer, {version}: i16) {{ {body} }}").unwrap();
+        let writer = if self.cold() { "ColdWriter<'_>" } else { "Writer" };
+        writeln!(out, "fn write(&self, {w}: &mut {writer}, {version}: i16) {{ {body} }}").unwrap();
     }
 
     fn write_tags(&self, body: &mut String, structure: &Struct) {
@@ -536,6 +552,13 @@ impl Generator<'_> {
                 "Reader<'_>",
             ),
         };
+        let (read, writer) = if self.cold() {
+            let read =
+                "let mut r = ColdReader::new(r); let it = Self::read(&mut r, version); r.finish()?; Ok(it)";
+            (read, "&mut ColdWriter(w)")
+        } else {
+            ("Self::read(r, version)", "w")
+        };
         write!(
             out,
             "{head} {{
@@ -547,12 +570,12 @@ impl Generator<'_> {
                 fn decode(r: &mut {reader}, version: i16) -> Result<Self, DecodeError> {{
                     r.begin(Self::NAME);
                     r.check_version(version, Self::MIN_VERSION, Self::MAX_VERSION)?;
-                    Self::read(r, version)
+                    {read}
                 }}
 
                 fn encode(&self, w: &mut Writer, version: i16) -> Result<(), EncodeError> {{
                     w.check_version(Self::NAME, version, Self::MIN_VERSION, Self::MAX_VERSION)?;
-                    self.write(w, version);
+                    self.write({writer}, version);
                     w.check()
                 }}
             }}\n",

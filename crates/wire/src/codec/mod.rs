@@ -4,12 +4,14 @@
 //! pass and shares large records instead of copying them. Both take as an argument whether the version is
 //! flexible (KIP-482: compact lengths and tagged fields). A reader never panics and never reserves more
 //! memory than the remaining bytes justify. The generated code in [`crate::messages`] and [`crate::records`]
-//! uses both.
+//! uses both, for rare messages through [`ColdReader`] and [`ColdWriter`].
 
+mod cold;
 mod error;
 mod reader;
 mod writer;
 
+pub use cold::{ColdReader, ColdWriter};
 pub use error::{DecodeDetail, DecodeError, DecodeReason, EncodeError};
 pub use reader::Reader;
 pub(crate) use writer::SHARE_THRESHOLD;

@@ -516,11 +516,12 @@ impl<'a> Reader<'a> {
         Ok(Some(announced))
     }
 
-    /// Returns how many elements may be preallocated: at most twice the remaining bytes in memory. Elements
-    /// can be far larger in memory than on the wire, so the check in [`Reader::array_len`] is not enough.
+    /// Returns how many of `len` elements of `size` bytes may be preallocated: at most twice the remaining
+    /// bytes in memory. Elements can be far larger in memory than on the wire, so the check in
+    /// [`Reader::array_len`] is not enough.
     #[inline]
-    fn max_preallocation<T>(&self) -> usize {
-        2 * self.remaining() / size_of::<T>().max(1) + 4
+    pub(super) fn preallocation(&self, len: usize, size: usize) -> usize {
+        len.min(2 * self.remaining() / size.max(1) + 4)
     }
 
     /// Reads an array with `read`. Each element takes at least `min_size` bytes.
@@ -546,7 +547,7 @@ impl<'a> Reader<'a> {
         mut read: impl FnMut(&mut Reader<'a>) -> Result<T, DecodeError>,
     ) -> Result<Option<Vec<T>>, DecodeError> {
         let Some(len) = self.array_len(flexible, min_size)? else { return Ok(None) };
-        let mut elements = Vec::with_capacity(len.min(self.max_preallocation::<T>()));
+        let mut elements = Vec::with_capacity(self.preallocation(len, size_of::<T>()));
         for _ in 0..len {
             elements.push(read(self)?);
         }

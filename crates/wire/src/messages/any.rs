@@ -5,6 +5,7 @@
 use super::*;
 use crate::api::ApiKey;
 use crate::codec::{DecodeError, EncodeError, Message, Reader, Writer};
+use crate::schema::OpaqueMessage;
 
 /// Any request.
 #[derive(Clone, Debug, PartialEq)]
@@ -144,8 +145,10 @@ pub enum AnyRequest<'a> {
     /// a `ControllerRegistrationRequest`.
     ControllerRegistration(ControllerRegistrationRequest<'a>),
     /// a `GetTelemetrySubscriptionsRequest`.
+    #[cfg(feature = "all-messages")]
     GetTelemetrySubscriptions(GetTelemetrySubscriptionsRequest),
     /// a `PushTelemetryRequest`.
+    #[cfg(feature = "all-messages")]
     PushTelemetry(PushTelemetryRequest<'a>),
     /// a `AssignReplicasToDirsRequest`.
     AssignReplicasToDirs(AssignReplicasToDirsRequest),
@@ -154,12 +157,16 @@ pub enum AnyRequest<'a> {
     /// a `DescribeTopicPartitionsRequest`.
     DescribeTopicPartitions(DescribeTopicPartitionsRequest<'a>),
     /// a `ShareGroupHeartbeatRequest`.
+    #[cfg(feature = "all-messages")]
     ShareGroupHeartbeat(ShareGroupHeartbeatRequest<'a>),
     /// a `ShareGroupDescribeRequest`.
+    #[cfg(feature = "all-messages")]
     ShareGroupDescribe(ShareGroupDescribeRequest<'a>),
     /// a `ShareFetchRequest`.
+    #[cfg(feature = "all-messages")]
     ShareFetch(ShareFetchRequest<'a>),
     /// a `ShareAcknowledgeRequest`.
+    #[cfg(feature = "all-messages")]
     ShareAcknowledge(ShareAcknowledgeRequest<'a>),
     /// a `AddRaftVoterRequest`.
     AddRaftVoter(AddRaftVoterRequest<'a>),
@@ -168,29 +175,43 @@ pub enum AnyRequest<'a> {
     /// a `UpdateRaftVoterRequest`.
     UpdateRaftVoter(UpdateRaftVoterRequest<'a>),
     /// a `InitializeShareGroupStateRequest`.
+    #[cfg(feature = "all-messages")]
     InitializeShareGroupState(InitializeShareGroupStateRequest<'a>),
     /// a `ReadShareGroupStateRequest`.
+    #[cfg(feature = "all-messages")]
     ReadShareGroupState(ReadShareGroupStateRequest<'a>),
     /// a `WriteShareGroupStateRequest`.
+    #[cfg(feature = "all-messages")]
     WriteShareGroupState(WriteShareGroupStateRequest<'a>),
     /// a `DeleteShareGroupStateRequest`.
+    #[cfg(feature = "all-messages")]
     DeleteShareGroupState(DeleteShareGroupStateRequest<'a>),
     /// a `ReadShareGroupStateSummaryRequest`.
+    #[cfg(feature = "all-messages")]
     ReadShareGroupStateSummary(ReadShareGroupStateSummaryRequest<'a>),
     /// a `StreamsGroupHeartbeatRequest`.
+    #[cfg(feature = "all-messages")]
     StreamsGroupHeartbeat(StreamsGroupHeartbeatRequest<'a>),
     /// a `StreamsGroupDescribeRequest`.
+    #[cfg(feature = "all-messages")]
     StreamsGroupDescribe(StreamsGroupDescribeRequest<'a>),
     /// a `DescribeShareGroupOffsetsRequest`.
+    #[cfg(feature = "all-messages")]
     DescribeShareGroupOffsets(DescribeShareGroupOffsetsRequest<'a>),
     /// a `AlterShareGroupOffsetsRequest`.
+    #[cfg(feature = "all-messages")]
     AlterShareGroupOffsets(AlterShareGroupOffsetsRequest<'a>),
     /// a `DeleteShareGroupOffsetsRequest`.
+    #[cfg(feature = "all-messages")]
     DeleteShareGroupOffsets(DeleteShareGroupOffsetsRequest<'a>),
     /// a `StreamsGroupTopologyDescriptionUpdateRequest`.
+    #[cfg(feature = "all-messages")]
     StreamsGroupTopologyDescriptionUpdate(StreamsGroupTopologyDescriptionUpdateRequest<'a>),
     /// a `UnregisterControllerRequest`.
+    #[cfg(feature = "all-messages")]
     UnregisterController(UnregisterControllerRequest),
+    /// A request that has a type only with the feature `all-messages`.
+    Opaque(OpaqueMessage),
 }
 
 impl<'a> AnyRequest<'a> {
@@ -332,9 +353,11 @@ impl<'a> AnyRequest<'a> {
             ApiKey::ControllerRegistration => {
                 AnyRequest::ControllerRegistration(ControllerRegistrationRequest::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::GetTelemetrySubscriptions => {
                 AnyRequest::GetTelemetrySubscriptions(GetTelemetrySubscriptionsRequest::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::PushTelemetry => AnyRequest::PushTelemetry(PushTelemetryRequest::decode(r, version)?),
             ApiKey::AssignReplicasToDirs => {
                 AnyRequest::AssignReplicasToDirs(AssignReplicasToDirsRequest::decode(r, version)?)
@@ -345,13 +368,17 @@ impl<'a> AnyRequest<'a> {
             ApiKey::DescribeTopicPartitions => {
                 AnyRequest::DescribeTopicPartitions(DescribeTopicPartitionsRequest::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::ShareGroupHeartbeat => {
                 AnyRequest::ShareGroupHeartbeat(ShareGroupHeartbeatRequest::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::ShareGroupDescribe => {
                 AnyRequest::ShareGroupDescribe(ShareGroupDescribeRequest::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::ShareFetch => AnyRequest::ShareFetch(ShareFetchRequest::decode(r, version)?),
+            #[cfg(feature = "all-messages")]
             ApiKey::ShareAcknowledge => {
                 AnyRequest::ShareAcknowledge(ShareAcknowledgeRequest::decode(r, version)?)
             }
@@ -362,44 +389,59 @@ impl<'a> AnyRequest<'a> {
             ApiKey::UpdateRaftVoter => {
                 AnyRequest::UpdateRaftVoter(UpdateRaftVoterRequest::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::InitializeShareGroupState => {
                 AnyRequest::InitializeShareGroupState(InitializeShareGroupStateRequest::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::ReadShareGroupState => {
                 AnyRequest::ReadShareGroupState(ReadShareGroupStateRequest::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::WriteShareGroupState => {
                 AnyRequest::WriteShareGroupState(WriteShareGroupStateRequest::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::DeleteShareGroupState => {
                 AnyRequest::DeleteShareGroupState(DeleteShareGroupStateRequest::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::ReadShareGroupStateSummary => {
                 AnyRequest::ReadShareGroupStateSummary(ReadShareGroupStateSummaryRequest::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::StreamsGroupHeartbeat => {
                 AnyRequest::StreamsGroupHeartbeat(StreamsGroupHeartbeatRequest::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::StreamsGroupDescribe => {
                 AnyRequest::StreamsGroupDescribe(StreamsGroupDescribeRequest::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::DescribeShareGroupOffsets => {
                 AnyRequest::DescribeShareGroupOffsets(DescribeShareGroupOffsetsRequest::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::AlterShareGroupOffsets => {
                 AnyRequest::AlterShareGroupOffsets(AlterShareGroupOffsetsRequest::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::DeleteShareGroupOffsets => {
                 AnyRequest::DeleteShareGroupOffsets(DeleteShareGroupOffsetsRequest::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::StreamsGroupTopologyDescriptionUpdate => {
                 AnyRequest::StreamsGroupTopologyDescriptionUpdate(
                     StreamsGroupTopologyDescriptionUpdateRequest::decode(r, version)?,
                 )
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::UnregisterController => {
                 AnyRequest::UnregisterController(UnregisterControllerRequest::decode(r, version)?)
             }
+
+            #[cfg(not(feature = "all-messages"))]
+            _ => AnyRequest::Opaque(OpaqueMessage::decode(crate::schema::Schema::request(key), version, r)?),
         })
     }
 
@@ -473,30 +515,49 @@ impl<'a> AnyRequest<'a> {
             AnyRequest::ConsumerGroupHeartbeat(it) => it.encode(w, version),
             AnyRequest::ConsumerGroupDescribe(it) => it.encode(w, version),
             AnyRequest::ControllerRegistration(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyRequest::GetTelemetrySubscriptions(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyRequest::PushTelemetry(it) => it.encode(w, version),
             AnyRequest::AssignReplicasToDirs(it) => it.encode(w, version),
             AnyRequest::ListConfigResources(it) => it.encode(w, version),
             AnyRequest::DescribeTopicPartitions(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyRequest::ShareGroupHeartbeat(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyRequest::ShareGroupDescribe(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyRequest::ShareFetch(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyRequest::ShareAcknowledge(it) => it.encode(w, version),
             AnyRequest::AddRaftVoter(it) => it.encode(w, version),
             AnyRequest::RemoveRaftVoter(it) => it.encode(w, version),
             AnyRequest::UpdateRaftVoter(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyRequest::InitializeShareGroupState(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyRequest::ReadShareGroupState(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyRequest::WriteShareGroupState(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyRequest::DeleteShareGroupState(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyRequest::ReadShareGroupStateSummary(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyRequest::StreamsGroupHeartbeat(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyRequest::StreamsGroupDescribe(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyRequest::DescribeShareGroupOffsets(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyRequest::AlterShareGroupOffsets(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyRequest::DeleteShareGroupOffsets(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyRequest::StreamsGroupTopologyDescriptionUpdate(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyRequest::UnregisterController(it) => it.encode(w, version),
+            AnyRequest::Opaque(it) => it.encode(w, version),
         }
     }
 
@@ -570,32 +631,51 @@ impl<'a> AnyRequest<'a> {
             AnyRequest::ConsumerGroupHeartbeat(_) => ApiKey::ConsumerGroupHeartbeat,
             AnyRequest::ConsumerGroupDescribe(_) => ApiKey::ConsumerGroupDescribe,
             AnyRequest::ControllerRegistration(_) => ApiKey::ControllerRegistration,
+            #[cfg(feature = "all-messages")]
             AnyRequest::GetTelemetrySubscriptions(_) => ApiKey::GetTelemetrySubscriptions,
+            #[cfg(feature = "all-messages")]
             AnyRequest::PushTelemetry(_) => ApiKey::PushTelemetry,
             AnyRequest::AssignReplicasToDirs(_) => ApiKey::AssignReplicasToDirs,
             AnyRequest::ListConfigResources(_) => ApiKey::ListConfigResources,
             AnyRequest::DescribeTopicPartitions(_) => ApiKey::DescribeTopicPartitions,
+            #[cfg(feature = "all-messages")]
             AnyRequest::ShareGroupHeartbeat(_) => ApiKey::ShareGroupHeartbeat,
+            #[cfg(feature = "all-messages")]
             AnyRequest::ShareGroupDescribe(_) => ApiKey::ShareGroupDescribe,
+            #[cfg(feature = "all-messages")]
             AnyRequest::ShareFetch(_) => ApiKey::ShareFetch,
+            #[cfg(feature = "all-messages")]
             AnyRequest::ShareAcknowledge(_) => ApiKey::ShareAcknowledge,
             AnyRequest::AddRaftVoter(_) => ApiKey::AddRaftVoter,
             AnyRequest::RemoveRaftVoter(_) => ApiKey::RemoveRaftVoter,
             AnyRequest::UpdateRaftVoter(_) => ApiKey::UpdateRaftVoter,
+            #[cfg(feature = "all-messages")]
             AnyRequest::InitializeShareGroupState(_) => ApiKey::InitializeShareGroupState,
+            #[cfg(feature = "all-messages")]
             AnyRequest::ReadShareGroupState(_) => ApiKey::ReadShareGroupState,
+            #[cfg(feature = "all-messages")]
             AnyRequest::WriteShareGroupState(_) => ApiKey::WriteShareGroupState,
+            #[cfg(feature = "all-messages")]
             AnyRequest::DeleteShareGroupState(_) => ApiKey::DeleteShareGroupState,
+            #[cfg(feature = "all-messages")]
             AnyRequest::ReadShareGroupStateSummary(_) => ApiKey::ReadShareGroupStateSummary,
+            #[cfg(feature = "all-messages")]
             AnyRequest::StreamsGroupHeartbeat(_) => ApiKey::StreamsGroupHeartbeat,
+            #[cfg(feature = "all-messages")]
             AnyRequest::StreamsGroupDescribe(_) => ApiKey::StreamsGroupDescribe,
+            #[cfg(feature = "all-messages")]
             AnyRequest::DescribeShareGroupOffsets(_) => ApiKey::DescribeShareGroupOffsets,
+            #[cfg(feature = "all-messages")]
             AnyRequest::AlterShareGroupOffsets(_) => ApiKey::AlterShareGroupOffsets,
+            #[cfg(feature = "all-messages")]
             AnyRequest::DeleteShareGroupOffsets(_) => ApiKey::DeleteShareGroupOffsets,
+            #[cfg(feature = "all-messages")]
             AnyRequest::StreamsGroupTopologyDescriptionUpdate(_) => {
                 ApiKey::StreamsGroupTopologyDescriptionUpdate
             }
+            #[cfg(feature = "all-messages")]
             AnyRequest::UnregisterController(_) => ApiKey::UnregisterController,
+            AnyRequest::Opaque(it) => it.key,
         }
     }
 }
@@ -738,8 +818,10 @@ pub enum AnyResponse<'a> {
     /// a `ControllerRegistrationResponse`.
     ControllerRegistration(ControllerRegistrationResponse<'a>),
     /// a `GetTelemetrySubscriptionsResponse`.
+    #[cfg(feature = "all-messages")]
     GetTelemetrySubscriptions(GetTelemetrySubscriptionsResponse<'a>),
     /// a `PushTelemetryResponse`.
+    #[cfg(feature = "all-messages")]
     PushTelemetry(PushTelemetryResponse),
     /// a `AssignReplicasToDirsResponse`.
     AssignReplicasToDirs(AssignReplicasToDirsResponse),
@@ -748,8 +830,10 @@ pub enum AnyResponse<'a> {
     /// a `DescribeTopicPartitionsResponse`.
     DescribeTopicPartitions(DescribeTopicPartitionsResponse<'a>),
     /// a `ShareGroupHeartbeatResponse`.
+    #[cfg(feature = "all-messages")]
     ShareGroupHeartbeat(ShareGroupHeartbeatResponse<'a>),
     /// a `ShareGroupDescribeResponse`.
+    #[cfg(feature = "all-messages")]
     ShareGroupDescribe(ShareGroupDescribeResponse<'a>),
     /// a `ShareFetchResponse`.
     ShareFetch(ShareFetchResponse<'a>),
@@ -762,29 +846,43 @@ pub enum AnyResponse<'a> {
     /// a `UpdateRaftVoterResponse`.
     UpdateRaftVoter(UpdateRaftVoterResponse<'a>),
     /// a `InitializeShareGroupStateResponse`.
+    #[cfg(feature = "all-messages")]
     InitializeShareGroupState(InitializeShareGroupStateResponse<'a>),
     /// a `ReadShareGroupStateResponse`.
+    #[cfg(feature = "all-messages")]
     ReadShareGroupState(ReadShareGroupStateResponse<'a>),
     /// a `WriteShareGroupStateResponse`.
+    #[cfg(feature = "all-messages")]
     WriteShareGroupState(WriteShareGroupStateResponse<'a>),
     /// a `DeleteShareGroupStateResponse`.
+    #[cfg(feature = "all-messages")]
     DeleteShareGroupState(DeleteShareGroupStateResponse<'a>),
     /// a `ReadShareGroupStateSummaryResponse`.
+    #[cfg(feature = "all-messages")]
     ReadShareGroupStateSummary(ReadShareGroupStateSummaryResponse<'a>),
     /// a `StreamsGroupHeartbeatResponse`.
+    #[cfg(feature = "all-messages")]
     StreamsGroupHeartbeat(StreamsGroupHeartbeatResponse<'a>),
     /// a `StreamsGroupDescribeResponse`.
+    #[cfg(feature = "all-messages")]
     StreamsGroupDescribe(StreamsGroupDescribeResponse<'a>),
     /// a `DescribeShareGroupOffsetsResponse`.
+    #[cfg(feature = "all-messages")]
     DescribeShareGroupOffsets(DescribeShareGroupOffsetsResponse<'a>),
     /// a `AlterShareGroupOffsetsResponse`.
+    #[cfg(feature = "all-messages")]
     AlterShareGroupOffsets(AlterShareGroupOffsetsResponse<'a>),
     /// a `DeleteShareGroupOffsetsResponse`.
+    #[cfg(feature = "all-messages")]
     DeleteShareGroupOffsets(DeleteShareGroupOffsetsResponse<'a>),
     /// a `StreamsGroupTopologyDescriptionUpdateResponse`.
+    #[cfg(feature = "all-messages")]
     StreamsGroupTopologyDescriptionUpdate(StreamsGroupTopologyDescriptionUpdateResponse<'a>),
     /// a `UnregisterControllerResponse`.
+    #[cfg(feature = "all-messages")]
     UnregisterController(UnregisterControllerResponse<'a>),
+    /// A response that has a type only with the feature `all-messages`.
+    Opaque(OpaqueMessage),
 }
 
 impl<'a> AnyResponse<'a> {
@@ -938,9 +1036,11 @@ impl<'a> AnyResponse<'a> {
             ApiKey::ControllerRegistration => {
                 AnyResponse::ControllerRegistration(ControllerRegistrationResponse::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::GetTelemetrySubscriptions => {
                 AnyResponse::GetTelemetrySubscriptions(GetTelemetrySubscriptionsResponse::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::PushTelemetry => AnyResponse::PushTelemetry(PushTelemetryResponse::decode(r, version)?),
             ApiKey::AssignReplicasToDirs => {
                 AnyResponse::AssignReplicasToDirs(AssignReplicasToDirsResponse::decode(r, version)?)
@@ -951,9 +1051,11 @@ impl<'a> AnyResponse<'a> {
             ApiKey::DescribeTopicPartitions => {
                 AnyResponse::DescribeTopicPartitions(DescribeTopicPartitionsResponse::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::ShareGroupHeartbeat => {
                 AnyResponse::ShareGroupHeartbeat(ShareGroupHeartbeatResponse::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::ShareGroupDescribe => {
                 AnyResponse::ShareGroupDescribe(ShareGroupDescribeResponse::decode(r, version)?)
             }
@@ -968,43 +1070,60 @@ impl<'a> AnyResponse<'a> {
             ApiKey::UpdateRaftVoter => {
                 AnyResponse::UpdateRaftVoter(UpdateRaftVoterResponse::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::InitializeShareGroupState => {
                 AnyResponse::InitializeShareGroupState(InitializeShareGroupStateResponse::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::ReadShareGroupState => {
                 AnyResponse::ReadShareGroupState(ReadShareGroupStateResponse::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::WriteShareGroupState => {
                 AnyResponse::WriteShareGroupState(WriteShareGroupStateResponse::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::DeleteShareGroupState => {
                 AnyResponse::DeleteShareGroupState(DeleteShareGroupStateResponse::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::ReadShareGroupStateSummary => AnyResponse::ReadShareGroupStateSummary(
                 ReadShareGroupStateSummaryResponse::decode(r, version)?,
             ),
+            #[cfg(feature = "all-messages")]
             ApiKey::StreamsGroupHeartbeat => {
                 AnyResponse::StreamsGroupHeartbeat(StreamsGroupHeartbeatResponse::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::StreamsGroupDescribe => {
                 AnyResponse::StreamsGroupDescribe(StreamsGroupDescribeResponse::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::DescribeShareGroupOffsets => {
                 AnyResponse::DescribeShareGroupOffsets(DescribeShareGroupOffsetsResponse::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::AlterShareGroupOffsets => {
                 AnyResponse::AlterShareGroupOffsets(AlterShareGroupOffsetsResponse::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::DeleteShareGroupOffsets => {
                 AnyResponse::DeleteShareGroupOffsets(DeleteShareGroupOffsetsResponse::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::StreamsGroupTopologyDescriptionUpdate => {
                 AnyResponse::StreamsGroupTopologyDescriptionUpdate(
                     StreamsGroupTopologyDescriptionUpdateResponse::decode(r, version)?,
                 )
             }
+            #[cfg(feature = "all-messages")]
             ApiKey::UnregisterController => {
                 AnyResponse::UnregisterController(UnregisterControllerResponse::decode(r, version)?)
+            }
+
+            #[cfg(not(feature = "all-messages"))]
+            _ => {
+                AnyResponse::Opaque(OpaqueMessage::decode(crate::schema::Schema::response(key), version, r)?)
             }
         })
     }
@@ -1079,30 +1198,47 @@ impl<'a> AnyResponse<'a> {
             AnyResponse::ConsumerGroupHeartbeat(it) => it.encode(w, version),
             AnyResponse::ConsumerGroupDescribe(it) => it.encode(w, version),
             AnyResponse::ControllerRegistration(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyResponse::GetTelemetrySubscriptions(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyResponse::PushTelemetry(it) => it.encode(w, version),
             AnyResponse::AssignReplicasToDirs(it) => it.encode(w, version),
             AnyResponse::ListConfigResources(it) => it.encode(w, version),
             AnyResponse::DescribeTopicPartitions(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyResponse::ShareGroupHeartbeat(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyResponse::ShareGroupDescribe(it) => it.encode(w, version),
             AnyResponse::ShareFetch(it) => it.encode(w, version),
             AnyResponse::ShareAcknowledge(it) => it.encode(w, version),
             AnyResponse::AddRaftVoter(it) => it.encode(w, version),
             AnyResponse::RemoveRaftVoter(it) => it.encode(w, version),
             AnyResponse::UpdateRaftVoter(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyResponse::InitializeShareGroupState(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyResponse::ReadShareGroupState(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyResponse::WriteShareGroupState(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyResponse::DeleteShareGroupState(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyResponse::ReadShareGroupStateSummary(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyResponse::StreamsGroupHeartbeat(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyResponse::StreamsGroupDescribe(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyResponse::DescribeShareGroupOffsets(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyResponse::AlterShareGroupOffsets(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyResponse::DeleteShareGroupOffsets(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyResponse::StreamsGroupTopologyDescriptionUpdate(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             AnyResponse::UnregisterController(it) => it.encode(w, version),
+            AnyResponse::Opaque(it) => it.encode(w, version),
         }
     }
 
@@ -1176,32 +1312,49 @@ impl<'a> AnyResponse<'a> {
             AnyResponse::ConsumerGroupHeartbeat(_) => ApiKey::ConsumerGroupHeartbeat,
             AnyResponse::ConsumerGroupDescribe(_) => ApiKey::ConsumerGroupDescribe,
             AnyResponse::ControllerRegistration(_) => ApiKey::ControllerRegistration,
+            #[cfg(feature = "all-messages")]
             AnyResponse::GetTelemetrySubscriptions(_) => ApiKey::GetTelemetrySubscriptions,
+            #[cfg(feature = "all-messages")]
             AnyResponse::PushTelemetry(_) => ApiKey::PushTelemetry,
             AnyResponse::AssignReplicasToDirs(_) => ApiKey::AssignReplicasToDirs,
             AnyResponse::ListConfigResources(_) => ApiKey::ListConfigResources,
             AnyResponse::DescribeTopicPartitions(_) => ApiKey::DescribeTopicPartitions,
+            #[cfg(feature = "all-messages")]
             AnyResponse::ShareGroupHeartbeat(_) => ApiKey::ShareGroupHeartbeat,
+            #[cfg(feature = "all-messages")]
             AnyResponse::ShareGroupDescribe(_) => ApiKey::ShareGroupDescribe,
             AnyResponse::ShareFetch(_) => ApiKey::ShareFetch,
             AnyResponse::ShareAcknowledge(_) => ApiKey::ShareAcknowledge,
             AnyResponse::AddRaftVoter(_) => ApiKey::AddRaftVoter,
             AnyResponse::RemoveRaftVoter(_) => ApiKey::RemoveRaftVoter,
             AnyResponse::UpdateRaftVoter(_) => ApiKey::UpdateRaftVoter,
+            #[cfg(feature = "all-messages")]
             AnyResponse::InitializeShareGroupState(_) => ApiKey::InitializeShareGroupState,
+            #[cfg(feature = "all-messages")]
             AnyResponse::ReadShareGroupState(_) => ApiKey::ReadShareGroupState,
+            #[cfg(feature = "all-messages")]
             AnyResponse::WriteShareGroupState(_) => ApiKey::WriteShareGroupState,
+            #[cfg(feature = "all-messages")]
             AnyResponse::DeleteShareGroupState(_) => ApiKey::DeleteShareGroupState,
+            #[cfg(feature = "all-messages")]
             AnyResponse::ReadShareGroupStateSummary(_) => ApiKey::ReadShareGroupStateSummary,
+            #[cfg(feature = "all-messages")]
             AnyResponse::StreamsGroupHeartbeat(_) => ApiKey::StreamsGroupHeartbeat,
+            #[cfg(feature = "all-messages")]
             AnyResponse::StreamsGroupDescribe(_) => ApiKey::StreamsGroupDescribe,
+            #[cfg(feature = "all-messages")]
             AnyResponse::DescribeShareGroupOffsets(_) => ApiKey::DescribeShareGroupOffsets,
+            #[cfg(feature = "all-messages")]
             AnyResponse::AlterShareGroupOffsets(_) => ApiKey::AlterShareGroupOffsets,
+            #[cfg(feature = "all-messages")]
             AnyResponse::DeleteShareGroupOffsets(_) => ApiKey::DeleteShareGroupOffsets,
+            #[cfg(feature = "all-messages")]
             AnyResponse::StreamsGroupTopologyDescriptionUpdate(_) => {
                 ApiKey::StreamsGroupTopologyDescriptionUpdate
             }
+            #[cfg(feature = "all-messages")]
             AnyResponse::UnregisterController(_) => ApiKey::UnregisterController,
+            AnyResponse::Opaque(it) => it.key,
         }
     }
 }

@@ -2,8 +2,10 @@
 //! comments in packet captures, and generators of test inputs.
 
 pub mod json;
+mod opaque;
 mod table;
 
+pub use opaque::OpaqueMessage;
 pub use table::SCHEMAS;
 
 use crate::api::{ApiKey, VersionRange};

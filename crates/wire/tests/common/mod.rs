@@ -4,7 +4,7 @@ pub mod random;
 
 use wire::messages::{AnyRequest, AnyResponse};
 use wire::records::*;
-use wire::schema::{Kind, Schema};
+use wire::schema::{Kind, SCHEMAS, Schema};
 use wire::{ApiKey, DecodeError, EncodeError, Reader, Record, Rope, Writer};
 
 /// The reason that a round trip failed.
@@ -25,6 +25,17 @@ impl From<EncodeError> for RoundTripError {
     fn from(e: EncodeError) -> RoundTripError {
         RoundTripError::Encode(e)
     }
+}
+
+/// Returns the schemas that [`recode`] supports. Some records have a type only with the feature `all-messages`.
+pub fn schemas() -> impl Iterator<Item = &'static Schema> {
+    let optional =
+        ["ShareGroup", "StreamsGroup", "Remote", "ControlRecordTypeSchema", "DefaultPrincipalData"];
+    SCHEMAS.iter().filter(move |schema| {
+        cfg!(feature = "all-messages")
+            || matches!(schema.kind, Kind::Request | Kind::Response)
+            || !optional.iter().any(|prefix| schema.name.starts_with(prefix))
+    })
 }
 
 /// Decodes a message of any schema and encodes it again.
@@ -61,20 +72,24 @@ fn api(schema: &Schema) -> ApiKey {
 
 fn other(name: &str, version: i16, r: &mut Reader<'_>, w: &mut Writer) -> Result<(), RoundTripError> {
     macro_rules! by_name {
-        ($($record:ident)*) => {
+        ($($(#[$cfg:meta])? $record:ident)*) => {
             match name {
-                $(stringify!($record) => $record::decode(r, version)?.encode(w, version)?,)*
+                $($(#[$cfg])? stringify!($record) => $record::decode(r, version)?.encode(w, version)?,)*
                 _ => panic!("{name} is missing from this list of records"),
             }
         };
     }
     by_name! {
         TransactionLogKey TransactionLogValue
-        AbortedTxn ControlRecordTypeSchema EndTxnMarker KRaftVersionRecord LeaderChangeMessage SnapshotFooterRecord
+        AbortedTxn EndTxnMarker KRaftVersionRecord LeaderChangeMessage SnapshotFooterRecord
         SnapshotHeaderRecord VotersRecord
-        ConsumerProtocolAssignment ConsumerProtocolSubscription DefaultPrincipalData
-        RemoteLogSegmentMetadataRecord RemoteLogSegmentMetadataUpdateRecord RemotePartitionDeleteMetadataRecord
-        RemoteLogSegmentMetadataSnapshotRecord ProducerSnapshot
+        ConsumerProtocolAssignment ConsumerProtocolSubscription ProducerSnapshot
+        #[cfg(feature = "all-messages")] ControlRecordTypeSchema
+        #[cfg(feature = "all-messages")] DefaultPrincipalData
+        #[cfg(feature = "all-messages")] RemoteLogSegmentMetadataRecord
+        #[cfg(feature = "all-messages")] RemoteLogSegmentMetadataUpdateRecord
+        #[cfg(feature = "all-messages")] RemoteLogSegmentMetadataSnapshotRecord
+        #[cfg(feature = "all-messages")] RemotePartitionDeleteMetadataRecord
     }
     Ok(())
 }

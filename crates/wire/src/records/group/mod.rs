@@ -22,29 +22,53 @@ pub mod legacy_offset_commit_key;
 pub mod legacy_offset_commit_value;
 pub mod offset_commit_key;
 pub mod offset_commit_value;
+#[cfg(feature = "all-messages")]
 pub mod share_group_current_member_assignment_key;
+#[cfg(feature = "all-messages")]
 pub mod share_group_current_member_assignment_value;
+#[cfg(feature = "all-messages")]
 pub mod share_group_member_metadata_key;
+#[cfg(feature = "all-messages")]
 pub mod share_group_member_metadata_value;
+#[cfg(feature = "all-messages")]
 pub mod share_group_metadata_key;
+#[cfg(feature = "all-messages")]
 pub mod share_group_metadata_value;
+#[cfg(feature = "all-messages")]
 pub mod share_group_state_partition_metadata_key;
+#[cfg(feature = "all-messages")]
 pub mod share_group_state_partition_metadata_value;
+#[cfg(feature = "all-messages")]
 pub mod share_group_target_assignment_member_key;
+#[cfg(feature = "all-messages")]
 pub mod share_group_target_assignment_member_value;
+#[cfg(feature = "all-messages")]
 pub mod share_group_target_assignment_metadata_key;
+#[cfg(feature = "all-messages")]
 pub mod share_group_target_assignment_metadata_value;
+#[cfg(feature = "all-messages")]
 pub mod streams_group_current_member_assignment_key;
+#[cfg(feature = "all-messages")]
 pub mod streams_group_current_member_assignment_value;
+#[cfg(feature = "all-messages")]
 pub mod streams_group_member_metadata_key;
+#[cfg(feature = "all-messages")]
 pub mod streams_group_member_metadata_value;
+#[cfg(feature = "all-messages")]
 pub mod streams_group_metadata_key;
+#[cfg(feature = "all-messages")]
 pub mod streams_group_metadata_value;
+#[cfg(feature = "all-messages")]
 pub mod streams_group_target_assignment_member_key;
+#[cfg(feature = "all-messages")]
 pub mod streams_group_target_assignment_member_value;
+#[cfg(feature = "all-messages")]
 pub mod streams_group_target_assignment_metadata_key;
+#[cfg(feature = "all-messages")]
 pub mod streams_group_target_assignment_metadata_value;
+#[cfg(feature = "all-messages")]
 pub mod streams_group_topology_key;
+#[cfg(feature = "all-messages")]
 pub mod streams_group_topology_value;
 
 pub use consumer_group_current_member_assignment_key::ConsumerGroupCurrentMemberAssignmentKey;
@@ -67,29 +91,53 @@ pub use legacy_offset_commit_key::LegacyOffsetCommitKey;
 pub use legacy_offset_commit_value::LegacyOffsetCommitValue;
 pub use offset_commit_key::OffsetCommitKey;
 pub use offset_commit_value::OffsetCommitValue;
+#[cfg(feature = "all-messages")]
 pub use share_group_current_member_assignment_key::ShareGroupCurrentMemberAssignmentKey;
+#[cfg(feature = "all-messages")]
 pub use share_group_current_member_assignment_value::ShareGroupCurrentMemberAssignmentValue;
+#[cfg(feature = "all-messages")]
 pub use share_group_member_metadata_key::ShareGroupMemberMetadataKey;
+#[cfg(feature = "all-messages")]
 pub use share_group_member_metadata_value::ShareGroupMemberMetadataValue;
+#[cfg(feature = "all-messages")]
 pub use share_group_metadata_key::ShareGroupMetadataKey;
+#[cfg(feature = "all-messages")]
 pub use share_group_metadata_value::ShareGroupMetadataValue;
+#[cfg(feature = "all-messages")]
 pub use share_group_state_partition_metadata_key::ShareGroupStatePartitionMetadataKey;
+#[cfg(feature = "all-messages")]
 pub use share_group_state_partition_metadata_value::ShareGroupStatePartitionMetadataValue;
+#[cfg(feature = "all-messages")]
 pub use share_group_target_assignment_member_key::ShareGroupTargetAssignmentMemberKey;
+#[cfg(feature = "all-messages")]
 pub use share_group_target_assignment_member_value::ShareGroupTargetAssignmentMemberValue;
+#[cfg(feature = "all-messages")]
 pub use share_group_target_assignment_metadata_key::ShareGroupTargetAssignmentMetadataKey;
+#[cfg(feature = "all-messages")]
 pub use share_group_target_assignment_metadata_value::ShareGroupTargetAssignmentMetadataValue;
+#[cfg(feature = "all-messages")]
 pub use streams_group_current_member_assignment_key::StreamsGroupCurrentMemberAssignmentKey;
+#[cfg(feature = "all-messages")]
 pub use streams_group_current_member_assignment_value::StreamsGroupCurrentMemberAssignmentValue;
+#[cfg(feature = "all-messages")]
 pub use streams_group_member_metadata_key::StreamsGroupMemberMetadataKey;
+#[cfg(feature = "all-messages")]
 pub use streams_group_member_metadata_value::StreamsGroupMemberMetadataValue;
+#[cfg(feature = "all-messages")]
 pub use streams_group_metadata_key::StreamsGroupMetadataKey;
+#[cfg(feature = "all-messages")]
 pub use streams_group_metadata_value::StreamsGroupMetadataValue;
+#[cfg(feature = "all-messages")]
 pub use streams_group_target_assignment_member_key::StreamsGroupTargetAssignmentMemberKey;
+#[cfg(feature = "all-messages")]
 pub use streams_group_target_assignment_member_value::StreamsGroupTargetAssignmentMemberValue;
+#[cfg(feature = "all-messages")]
 pub use streams_group_target_assignment_metadata_key::StreamsGroupTargetAssignmentMetadataKey;
+#[cfg(feature = "all-messages")]
 pub use streams_group_target_assignment_metadata_value::StreamsGroupTargetAssignmentMetadataValue;
+#[cfg(feature = "all-messages")]
 pub use streams_group_topology_key::StreamsGroupTopologyKey;
+#[cfg(feature = "all-messages")]
 pub use streams_group_topology_value::StreamsGroupTopologyValue;
 
 use crate::codec::{DecodeError, DecodeReason, EncodeError, Reader, Record, Writer};
@@ -115,30 +163,42 @@ pub enum GroupKey {
     ConsumerGroupTargetAssignmentMember(ConsumerGroupTargetAssignmentMemberKey),
     /// `ConsumerGroupCurrentMemberAssignmentKey`.
     ConsumerGroupCurrentMemberAssignment(ConsumerGroupCurrentMemberAssignmentKey),
+    #[cfg(feature = "all-messages")]
     /// `ShareGroupMemberMetadataKey`.
     ShareGroupMemberMetadata(ShareGroupMemberMetadataKey),
+    #[cfg(feature = "all-messages")]
     /// `ShareGroupMetadataKey`.
     ShareGroupMetadata(ShareGroupMetadataKey),
+    #[cfg(feature = "all-messages")]
     /// `ShareGroupTargetAssignmentMetadataKey`.
     ShareGroupTargetAssignmentMetadata(ShareGroupTargetAssignmentMetadataKey),
+    #[cfg(feature = "all-messages")]
     /// `ShareGroupTargetAssignmentMemberKey`.
     ShareGroupTargetAssignmentMember(ShareGroupTargetAssignmentMemberKey),
+    #[cfg(feature = "all-messages")]
     /// `ShareGroupCurrentMemberAssignmentKey`.
     ShareGroupCurrentMemberAssignment(ShareGroupCurrentMemberAssignmentKey),
+    #[cfg(feature = "all-messages")]
     /// `ShareGroupStatePartitionMetadataKey`.
     ShareGroupStatePartitionMetadata(ShareGroupStatePartitionMetadataKey),
     /// `ConsumerGroupRegularExpressionKey`.
     ConsumerGroupRegularExpression(ConsumerGroupRegularExpressionKey),
+    #[cfg(feature = "all-messages")]
     /// `StreamsGroupMetadataKey`.
     StreamsGroupMetadata(StreamsGroupMetadataKey),
+    #[cfg(feature = "all-messages")]
     /// `StreamsGroupMemberMetadataKey`.
     StreamsGroupMemberMetadata(StreamsGroupMemberMetadataKey),
+    #[cfg(feature = "all-messages")]
     /// `StreamsGroupTargetAssignmentMetadataKey`.
     StreamsGroupTargetAssignmentMetadata(StreamsGroupTargetAssignmentMetadataKey),
+    #[cfg(feature = "all-messages")]
     /// `StreamsGroupTargetAssignmentMemberKey`.
     StreamsGroupTargetAssignmentMember(StreamsGroupTargetAssignmentMemberKey),
+    #[cfg(feature = "all-messages")]
     /// `StreamsGroupCurrentMemberAssignmentKey`.
     StreamsGroupCurrentMemberAssignment(StreamsGroupCurrentMemberAssignmentKey),
+    #[cfg(feature = "all-messages")]
     /// `StreamsGroupTopologyKey`.
     StreamsGroupTopology(StreamsGroupTopologyKey),
 }
@@ -158,18 +218,30 @@ impl GroupKey {
             }
             GroupKey::ConsumerGroupTargetAssignmentMember(_) => ConsumerGroupTargetAssignmentMemberKey::KEY,
             GroupKey::ConsumerGroupCurrentMemberAssignment(_) => ConsumerGroupCurrentMemberAssignmentKey::KEY,
+            #[cfg(feature = "all-messages")]
             GroupKey::ShareGroupMemberMetadata(_) => ShareGroupMemberMetadataKey::KEY,
+            #[cfg(feature = "all-messages")]
             GroupKey::ShareGroupMetadata(_) => ShareGroupMetadataKey::KEY,
+            #[cfg(feature = "all-messages")]
             GroupKey::ShareGroupTargetAssignmentMetadata(_) => ShareGroupTargetAssignmentMetadataKey::KEY,
+            #[cfg(feature = "all-messages")]
             GroupKey::ShareGroupTargetAssignmentMember(_) => ShareGroupTargetAssignmentMemberKey::KEY,
+            #[cfg(feature = "all-messages")]
             GroupKey::ShareGroupCurrentMemberAssignment(_) => ShareGroupCurrentMemberAssignmentKey::KEY,
+            #[cfg(feature = "all-messages")]
             GroupKey::ShareGroupStatePartitionMetadata(_) => ShareGroupStatePartitionMetadataKey::KEY,
             GroupKey::ConsumerGroupRegularExpression(_) => ConsumerGroupRegularExpressionKey::KEY,
+            #[cfg(feature = "all-messages")]
             GroupKey::StreamsGroupMetadata(_) => StreamsGroupMetadataKey::KEY,
+            #[cfg(feature = "all-messages")]
             GroupKey::StreamsGroupMemberMetadata(_) => StreamsGroupMemberMetadataKey::KEY,
+            #[cfg(feature = "all-messages")]
             GroupKey::StreamsGroupTargetAssignmentMetadata(_) => StreamsGroupTargetAssignmentMetadataKey::KEY,
+            #[cfg(feature = "all-messages")]
             GroupKey::StreamsGroupTargetAssignmentMember(_) => StreamsGroupTargetAssignmentMemberKey::KEY,
+            #[cfg(feature = "all-messages")]
             GroupKey::StreamsGroupCurrentMemberAssignment(_) => StreamsGroupCurrentMemberAssignmentKey::KEY,
+            #[cfg(feature = "all-messages")]
             GroupKey::StreamsGroupTopology(_) => StreamsGroupTopologyKey::KEY,
         }
     }
@@ -190,20 +262,32 @@ impl GroupKey {
             GroupKey::ConsumerGroupCurrentMemberAssignment(_) => {
                 ConsumerGroupCurrentMemberAssignmentKey::NAME
             }
+            #[cfg(feature = "all-messages")]
             GroupKey::ShareGroupMemberMetadata(_) => ShareGroupMemberMetadataKey::NAME,
+            #[cfg(feature = "all-messages")]
             GroupKey::ShareGroupMetadata(_) => ShareGroupMetadataKey::NAME,
+            #[cfg(feature = "all-messages")]
             GroupKey::ShareGroupTargetAssignmentMetadata(_) => ShareGroupTargetAssignmentMetadataKey::NAME,
+            #[cfg(feature = "all-messages")]
             GroupKey::ShareGroupTargetAssignmentMember(_) => ShareGroupTargetAssignmentMemberKey::NAME,
+            #[cfg(feature = "all-messages")]
             GroupKey::ShareGroupCurrentMemberAssignment(_) => ShareGroupCurrentMemberAssignmentKey::NAME,
+            #[cfg(feature = "all-messages")]
             GroupKey::ShareGroupStatePartitionMetadata(_) => ShareGroupStatePartitionMetadataKey::NAME,
             GroupKey::ConsumerGroupRegularExpression(_) => ConsumerGroupRegularExpressionKey::NAME,
+            #[cfg(feature = "all-messages")]
             GroupKey::StreamsGroupMetadata(_) => StreamsGroupMetadataKey::NAME,
+            #[cfg(feature = "all-messages")]
             GroupKey::StreamsGroupMemberMetadata(_) => StreamsGroupMemberMetadataKey::NAME,
+            #[cfg(feature = "all-messages")]
             GroupKey::StreamsGroupTargetAssignmentMetadata(_) => {
                 StreamsGroupTargetAssignmentMetadataKey::NAME
             }
+            #[cfg(feature = "all-messages")]
             GroupKey::StreamsGroupTargetAssignmentMember(_) => StreamsGroupTargetAssignmentMemberKey::NAME,
+            #[cfg(feature = "all-messages")]
             GroupKey::StreamsGroupCurrentMemberAssignment(_) => StreamsGroupCurrentMemberAssignmentKey::NAME,
+            #[cfg(feature = "all-messages")]
             GroupKey::StreamsGroupTopology(_) => StreamsGroupTopologyKey::NAME,
         }
     }
@@ -226,28 +310,40 @@ impl GroupKey {
             GroupKey::ConsumerGroupCurrentMemberAssignment(_) => {
                 ConsumerGroupCurrentMemberAssignmentKey::MAX_VERSION
             }
+            #[cfg(feature = "all-messages")]
             GroupKey::ShareGroupMemberMetadata(_) => ShareGroupMemberMetadataKey::MAX_VERSION,
+            #[cfg(feature = "all-messages")]
             GroupKey::ShareGroupMetadata(_) => ShareGroupMetadataKey::MAX_VERSION,
+            #[cfg(feature = "all-messages")]
             GroupKey::ShareGroupTargetAssignmentMetadata(_) => {
                 ShareGroupTargetAssignmentMetadataKey::MAX_VERSION
             }
+            #[cfg(feature = "all-messages")]
             GroupKey::ShareGroupTargetAssignmentMember(_) => ShareGroupTargetAssignmentMemberKey::MAX_VERSION,
+            #[cfg(feature = "all-messages")]
             GroupKey::ShareGroupCurrentMemberAssignment(_) => {
                 ShareGroupCurrentMemberAssignmentKey::MAX_VERSION
             }
+            #[cfg(feature = "all-messages")]
             GroupKey::ShareGroupStatePartitionMetadata(_) => ShareGroupStatePartitionMetadataKey::MAX_VERSION,
             GroupKey::ConsumerGroupRegularExpression(_) => ConsumerGroupRegularExpressionKey::MAX_VERSION,
+            #[cfg(feature = "all-messages")]
             GroupKey::StreamsGroupMetadata(_) => StreamsGroupMetadataKey::MAX_VERSION,
+            #[cfg(feature = "all-messages")]
             GroupKey::StreamsGroupMemberMetadata(_) => StreamsGroupMemberMetadataKey::MAX_VERSION,
+            #[cfg(feature = "all-messages")]
             GroupKey::StreamsGroupTargetAssignmentMetadata(_) => {
                 StreamsGroupTargetAssignmentMetadataKey::MAX_VERSION
             }
+            #[cfg(feature = "all-messages")]
             GroupKey::StreamsGroupTargetAssignmentMember(_) => {
                 StreamsGroupTargetAssignmentMemberKey::MAX_VERSION
             }
+            #[cfg(feature = "all-messages")]
             GroupKey::StreamsGroupCurrentMemberAssignment(_) => {
                 StreamsGroupCurrentMemberAssignmentKey::MAX_VERSION
             }
+            #[cfg(feature = "all-messages")]
             GroupKey::StreamsGroupTopology(_) => StreamsGroupTopologyKey::MAX_VERSION,
         }
     }
@@ -278,42 +374,54 @@ impl GroupKey {
             ConsumerGroupCurrentMemberAssignmentKey::KEY => GroupKey::ConsumerGroupCurrentMemberAssignment(
                 ConsumerGroupCurrentMemberAssignmentKey::decode(r, version)?,
             ),
+            #[cfg(feature = "all-messages")]
             ShareGroupMemberMetadataKey::KEY => {
                 GroupKey::ShareGroupMemberMetadata(ShareGroupMemberMetadataKey::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ShareGroupMetadataKey::KEY => {
                 GroupKey::ShareGroupMetadata(ShareGroupMetadataKey::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ShareGroupTargetAssignmentMetadataKey::KEY => GroupKey::ShareGroupTargetAssignmentMetadata(
                 ShareGroupTargetAssignmentMetadataKey::decode(r, version)?,
             ),
+            #[cfg(feature = "all-messages")]
             ShareGroupTargetAssignmentMemberKey::KEY => GroupKey::ShareGroupTargetAssignmentMember(
                 ShareGroupTargetAssignmentMemberKey::decode(r, version)?,
             ),
+            #[cfg(feature = "all-messages")]
             ShareGroupCurrentMemberAssignmentKey::KEY => GroupKey::ShareGroupCurrentMemberAssignment(
                 ShareGroupCurrentMemberAssignmentKey::decode(r, version)?,
             ),
+            #[cfg(feature = "all-messages")]
             ShareGroupStatePartitionMetadataKey::KEY => GroupKey::ShareGroupStatePartitionMetadata(
                 ShareGroupStatePartitionMetadataKey::decode(r, version)?,
             ),
             ConsumerGroupRegularExpressionKey::KEY => GroupKey::ConsumerGroupRegularExpression(
                 ConsumerGroupRegularExpressionKey::decode(r, version)?,
             ),
+            #[cfg(feature = "all-messages")]
             StreamsGroupMetadataKey::KEY => {
                 GroupKey::StreamsGroupMetadata(StreamsGroupMetadataKey::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             StreamsGroupMemberMetadataKey::KEY => {
                 GroupKey::StreamsGroupMemberMetadata(StreamsGroupMemberMetadataKey::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             StreamsGroupTargetAssignmentMetadataKey::KEY => GroupKey::StreamsGroupTargetAssignmentMetadata(
                 StreamsGroupTargetAssignmentMetadataKey::decode(r, version)?,
             ),
+            #[cfg(feature = "all-messages")]
             StreamsGroupTargetAssignmentMemberKey::KEY => GroupKey::StreamsGroupTargetAssignmentMember(
                 StreamsGroupTargetAssignmentMemberKey::decode(r, version)?,
             ),
+            #[cfg(feature = "all-messages")]
             StreamsGroupCurrentMemberAssignmentKey::KEY => GroupKey::StreamsGroupCurrentMemberAssignment(
                 StreamsGroupCurrentMemberAssignmentKey::decode(r, version)?,
             ),
+            #[cfg(feature = "all-messages")]
             StreamsGroupTopologyKey::KEY => {
                 GroupKey::StreamsGroupTopology(StreamsGroupTopologyKey::decode(r, version)?)
             }
@@ -333,18 +441,30 @@ impl GroupKey {
             GroupKey::ConsumerGroupTargetAssignmentMetadata(it) => it.encode(w, version),
             GroupKey::ConsumerGroupTargetAssignmentMember(it) => it.encode(w, version),
             GroupKey::ConsumerGroupCurrentMemberAssignment(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             GroupKey::ShareGroupMemberMetadata(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             GroupKey::ShareGroupMetadata(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             GroupKey::ShareGroupTargetAssignmentMetadata(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             GroupKey::ShareGroupTargetAssignmentMember(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             GroupKey::ShareGroupCurrentMemberAssignment(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             GroupKey::ShareGroupStatePartitionMetadata(it) => it.encode(w, version),
             GroupKey::ConsumerGroupRegularExpression(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             GroupKey::StreamsGroupMetadata(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             GroupKey::StreamsGroupMemberMetadata(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             GroupKey::StreamsGroupTargetAssignmentMetadata(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             GroupKey::StreamsGroupTargetAssignmentMember(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             GroupKey::StreamsGroupCurrentMemberAssignment(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             GroupKey::StreamsGroupTopology(it) => it.encode(w, version),
         }
     }
@@ -404,36 +524,42 @@ impl From<ConsumerGroupCurrentMemberAssignmentKey> for GroupKey {
     }
 }
 
+#[cfg(feature = "all-messages")]
 impl From<ShareGroupMemberMetadataKey> for GroupKey {
     fn from(it: ShareGroupMemberMetadataKey) -> GroupKey {
         GroupKey::ShareGroupMemberMetadata(it)
     }
 }
 
+#[cfg(feature = "all-messages")]
 impl From<ShareGroupMetadataKey> for GroupKey {
     fn from(it: ShareGroupMetadataKey) -> GroupKey {
         GroupKey::ShareGroupMetadata(it)
     }
 }
 
+#[cfg(feature = "all-messages")]
 impl From<ShareGroupTargetAssignmentMetadataKey> for GroupKey {
     fn from(it: ShareGroupTargetAssignmentMetadataKey) -> GroupKey {
         GroupKey::ShareGroupTargetAssignmentMetadata(it)
     }
 }
 
+#[cfg(feature = "all-messages")]
 impl From<ShareGroupTargetAssignmentMemberKey> for GroupKey {
     fn from(it: ShareGroupTargetAssignmentMemberKey) -> GroupKey {
         GroupKey::ShareGroupTargetAssignmentMember(it)
     }
 }
 
+#[cfg(feature = "all-messages")]
 impl From<ShareGroupCurrentMemberAssignmentKey> for GroupKey {
     fn from(it: ShareGroupCurrentMemberAssignmentKey) -> GroupKey {
         GroupKey::ShareGroupCurrentMemberAssignment(it)
     }
 }
 
+#[cfg(feature = "all-messages")]
 impl From<ShareGroupStatePartitionMetadataKey> for GroupKey {
     fn from(it: ShareGroupStatePartitionMetadataKey) -> GroupKey {
         GroupKey::ShareGroupStatePartitionMetadata(it)
@@ -446,36 +572,42 @@ impl From<ConsumerGroupRegularExpressionKey> for GroupKey {
     }
 }
 
+#[cfg(feature = "all-messages")]
 impl From<StreamsGroupMetadataKey> for GroupKey {
     fn from(it: StreamsGroupMetadataKey) -> GroupKey {
         GroupKey::StreamsGroupMetadata(it)
     }
 }
 
+#[cfg(feature = "all-messages")]
 impl From<StreamsGroupMemberMetadataKey> for GroupKey {
     fn from(it: StreamsGroupMemberMetadataKey) -> GroupKey {
         GroupKey::StreamsGroupMemberMetadata(it)
     }
 }
 
+#[cfg(feature = "all-messages")]
 impl From<StreamsGroupTargetAssignmentMetadataKey> for GroupKey {
     fn from(it: StreamsGroupTargetAssignmentMetadataKey) -> GroupKey {
         GroupKey::StreamsGroupTargetAssignmentMetadata(it)
     }
 }
 
+#[cfg(feature = "all-messages")]
 impl From<StreamsGroupTargetAssignmentMemberKey> for GroupKey {
     fn from(it: StreamsGroupTargetAssignmentMemberKey) -> GroupKey {
         GroupKey::StreamsGroupTargetAssignmentMember(it)
     }
 }
 
+#[cfg(feature = "all-messages")]
 impl From<StreamsGroupCurrentMemberAssignmentKey> for GroupKey {
     fn from(it: StreamsGroupCurrentMemberAssignmentKey) -> GroupKey {
         GroupKey::StreamsGroupCurrentMemberAssignment(it)
     }
 }
 
+#[cfg(feature = "all-messages")]
 impl From<StreamsGroupTopologyKey> for GroupKey {
     fn from(it: StreamsGroupTopologyKey) -> GroupKey {
         GroupKey::StreamsGroupTopology(it)
@@ -503,30 +635,42 @@ pub enum GroupValue {
     ConsumerGroupTargetAssignmentMember(ConsumerGroupTargetAssignmentMemberValue),
     /// `ConsumerGroupCurrentMemberAssignmentValue`.
     ConsumerGroupCurrentMemberAssignment(ConsumerGroupCurrentMemberAssignmentValue),
+    #[cfg(feature = "all-messages")]
     /// `ShareGroupMemberMetadataValue`.
     ShareGroupMemberMetadata(ShareGroupMemberMetadataValue),
+    #[cfg(feature = "all-messages")]
     /// `ShareGroupMetadataValue`.
     ShareGroupMetadata(ShareGroupMetadataValue),
+    #[cfg(feature = "all-messages")]
     /// `ShareGroupTargetAssignmentMetadataValue`.
     ShareGroupTargetAssignmentMetadata(ShareGroupTargetAssignmentMetadataValue),
+    #[cfg(feature = "all-messages")]
     /// `ShareGroupTargetAssignmentMemberValue`.
     ShareGroupTargetAssignmentMember(ShareGroupTargetAssignmentMemberValue),
+    #[cfg(feature = "all-messages")]
     /// `ShareGroupCurrentMemberAssignmentValue`.
     ShareGroupCurrentMemberAssignment(ShareGroupCurrentMemberAssignmentValue),
+    #[cfg(feature = "all-messages")]
     /// `ShareGroupStatePartitionMetadataValue`.
     ShareGroupStatePartitionMetadata(ShareGroupStatePartitionMetadataValue),
     /// `ConsumerGroupRegularExpressionValue`.
     ConsumerGroupRegularExpression(ConsumerGroupRegularExpressionValue),
+    #[cfg(feature = "all-messages")]
     /// `StreamsGroupMetadataValue`.
     StreamsGroupMetadata(StreamsGroupMetadataValue),
+    #[cfg(feature = "all-messages")]
     /// `StreamsGroupMemberMetadataValue`.
     StreamsGroupMemberMetadata(StreamsGroupMemberMetadataValue),
+    #[cfg(feature = "all-messages")]
     /// `StreamsGroupTargetAssignmentMetadataValue`.
     StreamsGroupTargetAssignmentMetadata(StreamsGroupTargetAssignmentMetadataValue),
+    #[cfg(feature = "all-messages")]
     /// `StreamsGroupTargetAssignmentMemberValue`.
     StreamsGroupTargetAssignmentMember(StreamsGroupTargetAssignmentMemberValue),
+    #[cfg(feature = "all-messages")]
     /// `StreamsGroupCurrentMemberAssignmentValue`.
     StreamsGroupCurrentMemberAssignment(StreamsGroupCurrentMemberAssignmentValue),
+    #[cfg(feature = "all-messages")]
     /// `StreamsGroupTopologyValue`.
     StreamsGroupTopology(StreamsGroupTopologyValue),
 }
@@ -550,22 +694,34 @@ impl GroupValue {
             GroupValue::ConsumerGroupCurrentMemberAssignment(_) => {
                 ConsumerGroupCurrentMemberAssignmentValue::KEY
             }
+            #[cfg(feature = "all-messages")]
             GroupValue::ShareGroupMemberMetadata(_) => ShareGroupMemberMetadataValue::KEY,
+            #[cfg(feature = "all-messages")]
             GroupValue::ShareGroupMetadata(_) => ShareGroupMetadataValue::KEY,
+            #[cfg(feature = "all-messages")]
             GroupValue::ShareGroupTargetAssignmentMetadata(_) => ShareGroupTargetAssignmentMetadataValue::KEY,
+            #[cfg(feature = "all-messages")]
             GroupValue::ShareGroupTargetAssignmentMember(_) => ShareGroupTargetAssignmentMemberValue::KEY,
+            #[cfg(feature = "all-messages")]
             GroupValue::ShareGroupCurrentMemberAssignment(_) => ShareGroupCurrentMemberAssignmentValue::KEY,
+            #[cfg(feature = "all-messages")]
             GroupValue::ShareGroupStatePartitionMetadata(_) => ShareGroupStatePartitionMetadataValue::KEY,
             GroupValue::ConsumerGroupRegularExpression(_) => ConsumerGroupRegularExpressionValue::KEY,
+            #[cfg(feature = "all-messages")]
             GroupValue::StreamsGroupMetadata(_) => StreamsGroupMetadataValue::KEY,
+            #[cfg(feature = "all-messages")]
             GroupValue::StreamsGroupMemberMetadata(_) => StreamsGroupMemberMetadataValue::KEY,
+            #[cfg(feature = "all-messages")]
             GroupValue::StreamsGroupTargetAssignmentMetadata(_) => {
                 StreamsGroupTargetAssignmentMetadataValue::KEY
             }
+            #[cfg(feature = "all-messages")]
             GroupValue::StreamsGroupTargetAssignmentMember(_) => StreamsGroupTargetAssignmentMemberValue::KEY,
+            #[cfg(feature = "all-messages")]
             GroupValue::StreamsGroupCurrentMemberAssignment(_) => {
                 StreamsGroupCurrentMemberAssignmentValue::KEY
             }
+            #[cfg(feature = "all-messages")]
             GroupValue::StreamsGroupTopology(_) => StreamsGroupTopologyValue::KEY,
         }
     }
@@ -588,26 +744,38 @@ impl GroupValue {
             GroupValue::ConsumerGroupCurrentMemberAssignment(_) => {
                 ConsumerGroupCurrentMemberAssignmentValue::NAME
             }
+            #[cfg(feature = "all-messages")]
             GroupValue::ShareGroupMemberMetadata(_) => ShareGroupMemberMetadataValue::NAME,
+            #[cfg(feature = "all-messages")]
             GroupValue::ShareGroupMetadata(_) => ShareGroupMetadataValue::NAME,
+            #[cfg(feature = "all-messages")]
             GroupValue::ShareGroupTargetAssignmentMetadata(_) => {
                 ShareGroupTargetAssignmentMetadataValue::NAME
             }
+            #[cfg(feature = "all-messages")]
             GroupValue::ShareGroupTargetAssignmentMember(_) => ShareGroupTargetAssignmentMemberValue::NAME,
+            #[cfg(feature = "all-messages")]
             GroupValue::ShareGroupCurrentMemberAssignment(_) => ShareGroupCurrentMemberAssignmentValue::NAME,
+            #[cfg(feature = "all-messages")]
             GroupValue::ShareGroupStatePartitionMetadata(_) => ShareGroupStatePartitionMetadataValue::NAME,
             GroupValue::ConsumerGroupRegularExpression(_) => ConsumerGroupRegularExpressionValue::NAME,
+            #[cfg(feature = "all-messages")]
             GroupValue::StreamsGroupMetadata(_) => StreamsGroupMetadataValue::NAME,
+            #[cfg(feature = "all-messages")]
             GroupValue::StreamsGroupMemberMetadata(_) => StreamsGroupMemberMetadataValue::NAME,
+            #[cfg(feature = "all-messages")]
             GroupValue::StreamsGroupTargetAssignmentMetadata(_) => {
                 StreamsGroupTargetAssignmentMetadataValue::NAME
             }
+            #[cfg(feature = "all-messages")]
             GroupValue::StreamsGroupTargetAssignmentMember(_) => {
                 StreamsGroupTargetAssignmentMemberValue::NAME
             }
+            #[cfg(feature = "all-messages")]
             GroupValue::StreamsGroupCurrentMemberAssignment(_) => {
                 StreamsGroupCurrentMemberAssignmentValue::NAME
             }
+            #[cfg(feature = "all-messages")]
             GroupValue::StreamsGroupTopology(_) => StreamsGroupTopologyValue::NAME,
         }
     }
@@ -630,32 +798,44 @@ impl GroupValue {
             GroupValue::ConsumerGroupCurrentMemberAssignment(_) => {
                 ConsumerGroupCurrentMemberAssignmentValue::MAX_VERSION
             }
+            #[cfg(feature = "all-messages")]
             GroupValue::ShareGroupMemberMetadata(_) => ShareGroupMemberMetadataValue::MAX_VERSION,
+            #[cfg(feature = "all-messages")]
             GroupValue::ShareGroupMetadata(_) => ShareGroupMetadataValue::MAX_VERSION,
+            #[cfg(feature = "all-messages")]
             GroupValue::ShareGroupTargetAssignmentMetadata(_) => {
                 ShareGroupTargetAssignmentMetadataValue::MAX_VERSION
             }
+            #[cfg(feature = "all-messages")]
             GroupValue::ShareGroupTargetAssignmentMember(_) => {
                 ShareGroupTargetAssignmentMemberValue::MAX_VERSION
             }
+            #[cfg(feature = "all-messages")]
             GroupValue::ShareGroupCurrentMemberAssignment(_) => {
                 ShareGroupCurrentMemberAssignmentValue::MAX_VERSION
             }
+            #[cfg(feature = "all-messages")]
             GroupValue::ShareGroupStatePartitionMetadata(_) => {
                 ShareGroupStatePartitionMetadataValue::MAX_VERSION
             }
             GroupValue::ConsumerGroupRegularExpression(_) => ConsumerGroupRegularExpressionValue::MAX_VERSION,
+            #[cfg(feature = "all-messages")]
             GroupValue::StreamsGroupMetadata(_) => StreamsGroupMetadataValue::MAX_VERSION,
+            #[cfg(feature = "all-messages")]
             GroupValue::StreamsGroupMemberMetadata(_) => StreamsGroupMemberMetadataValue::MAX_VERSION,
+            #[cfg(feature = "all-messages")]
             GroupValue::StreamsGroupTargetAssignmentMetadata(_) => {
                 StreamsGroupTargetAssignmentMetadataValue::MAX_VERSION
             }
+            #[cfg(feature = "all-messages")]
             GroupValue::StreamsGroupTargetAssignmentMember(_) => {
                 StreamsGroupTargetAssignmentMemberValue::MAX_VERSION
             }
+            #[cfg(feature = "all-messages")]
             GroupValue::StreamsGroupCurrentMemberAssignment(_) => {
                 StreamsGroupCurrentMemberAssignmentValue::MAX_VERSION
             }
+            #[cfg(feature = "all-messages")]
             GroupValue::StreamsGroupTopology(_) => StreamsGroupTopologyValue::MAX_VERSION,
         }
     }
@@ -690,44 +870,56 @@ impl GroupValue {
                     ConsumerGroupCurrentMemberAssignmentValue::decode(r, version)?,
                 )
             }
+            #[cfg(feature = "all-messages")]
             ShareGroupMemberMetadataValue::KEY => {
                 GroupValue::ShareGroupMemberMetadata(ShareGroupMemberMetadataValue::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ShareGroupMetadataValue::KEY => {
                 GroupValue::ShareGroupMetadata(ShareGroupMetadataValue::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             ShareGroupTargetAssignmentMetadataValue::KEY => GroupValue::ShareGroupTargetAssignmentMetadata(
                 ShareGroupTargetAssignmentMetadataValue::decode(r, version)?,
             ),
+            #[cfg(feature = "all-messages")]
             ShareGroupTargetAssignmentMemberValue::KEY => GroupValue::ShareGroupTargetAssignmentMember(
                 ShareGroupTargetAssignmentMemberValue::decode(r, version)?,
             ),
+            #[cfg(feature = "all-messages")]
             ShareGroupCurrentMemberAssignmentValue::KEY => GroupValue::ShareGroupCurrentMemberAssignment(
                 ShareGroupCurrentMemberAssignmentValue::decode(r, version)?,
             ),
+            #[cfg(feature = "all-messages")]
             ShareGroupStatePartitionMetadataValue::KEY => GroupValue::ShareGroupStatePartitionMetadata(
                 ShareGroupStatePartitionMetadataValue::decode(r, version)?,
             ),
             ConsumerGroupRegularExpressionValue::KEY => GroupValue::ConsumerGroupRegularExpression(
                 ConsumerGroupRegularExpressionValue::decode(r, version)?,
             ),
+            #[cfg(feature = "all-messages")]
             StreamsGroupMetadataValue::KEY => {
                 GroupValue::StreamsGroupMetadata(StreamsGroupMetadataValue::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             StreamsGroupMemberMetadataValue::KEY => {
                 GroupValue::StreamsGroupMemberMetadata(StreamsGroupMemberMetadataValue::decode(r, version)?)
             }
+            #[cfg(feature = "all-messages")]
             StreamsGroupTargetAssignmentMetadataValue::KEY => {
                 GroupValue::StreamsGroupTargetAssignmentMetadata(
                     StreamsGroupTargetAssignmentMetadataValue::decode(r, version)?,
                 )
             }
+            #[cfg(feature = "all-messages")]
             StreamsGroupTargetAssignmentMemberValue::KEY => GroupValue::StreamsGroupTargetAssignmentMember(
                 StreamsGroupTargetAssignmentMemberValue::decode(r, version)?,
             ),
+            #[cfg(feature = "all-messages")]
             StreamsGroupCurrentMemberAssignmentValue::KEY => GroupValue::StreamsGroupCurrentMemberAssignment(
                 StreamsGroupCurrentMemberAssignmentValue::decode(r, version)?,
             ),
+            #[cfg(feature = "all-messages")]
             StreamsGroupTopologyValue::KEY => {
                 GroupValue::StreamsGroupTopology(StreamsGroupTopologyValue::decode(r, version)?)
             }
@@ -747,18 +939,30 @@ impl GroupValue {
             GroupValue::ConsumerGroupTargetAssignmentMetadata(it) => it.encode(w, version),
             GroupValue::ConsumerGroupTargetAssignmentMember(it) => it.encode(w, version),
             GroupValue::ConsumerGroupCurrentMemberAssignment(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             GroupValue::ShareGroupMemberMetadata(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             GroupValue::ShareGroupMetadata(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             GroupValue::ShareGroupTargetAssignmentMetadata(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             GroupValue::ShareGroupTargetAssignmentMember(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             GroupValue::ShareGroupCurrentMemberAssignment(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             GroupValue::ShareGroupStatePartitionMetadata(it) => it.encode(w, version),
             GroupValue::ConsumerGroupRegularExpression(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             GroupValue::StreamsGroupMetadata(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             GroupValue::StreamsGroupMemberMetadata(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             GroupValue::StreamsGroupTargetAssignmentMetadata(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             GroupValue::StreamsGroupTargetAssignmentMember(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             GroupValue::StreamsGroupCurrentMemberAssignment(it) => it.encode(w, version),
+            #[cfg(feature = "all-messages")]
             GroupValue::StreamsGroupTopology(it) => it.encode(w, version),
         }
     }
@@ -818,36 +1022,42 @@ impl From<ConsumerGroupCurrentMemberAssignmentValue> for GroupValue {
     }
 }
 
+#[cfg(feature = "all-messages")]
 impl From<ShareGroupMemberMetadataValue> for GroupValue {
     fn from(it: ShareGroupMemberMetadataValue) -> GroupValue {
         GroupValue::ShareGroupMemberMetadata(it)
     }
 }
 
+#[cfg(feature = "all-messages")]
 impl From<ShareGroupMetadataValue> for GroupValue {
     fn from(it: ShareGroupMetadataValue) -> GroupValue {
         GroupValue::ShareGroupMetadata(it)
     }
 }
 
+#[cfg(feature = "all-messages")]
 impl From<ShareGroupTargetAssignmentMetadataValue> for GroupValue {
     fn from(it: ShareGroupTargetAssignmentMetadataValue) -> GroupValue {
         GroupValue::ShareGroupTargetAssignmentMetadata(it)
     }
 }
 
+#[cfg(feature = "all-messages")]
 impl From<ShareGroupTargetAssignmentMemberValue> for GroupValue {
     fn from(it: ShareGroupTargetAssignmentMemberValue) -> GroupValue {
         GroupValue::ShareGroupTargetAssignmentMember(it)
     }
 }
 
+#[cfg(feature = "all-messages")]
 impl From<ShareGroupCurrentMemberAssignmentValue> for GroupValue {
     fn from(it: ShareGroupCurrentMemberAssignmentValue) -> GroupValue {
         GroupValue::ShareGroupCurrentMemberAssignment(it)
     }
 }
 
+#[cfg(feature = "all-messages")]
 impl From<ShareGroupStatePartitionMetadataValue> for GroupValue {
     fn from(it: ShareGroupStatePartitionMetadataValue) -> GroupValue {
         GroupValue::ShareGroupStatePartitionMetadata(it)
@@ -860,36 +1070,42 @@ impl From<ConsumerGroupRegularExpressionValue> for GroupValue {
     }
 }
 
+#[cfg(feature = "all-messages")]
 impl From<StreamsGroupMetadataValue> for GroupValue {
     fn from(it: StreamsGroupMetadataValue) -> GroupValue {
         GroupValue::StreamsGroupMetadata(it)
     }
 }
 
+#[cfg(feature = "all-messages")]
 impl From<StreamsGroupMemberMetadataValue> for GroupValue {
     fn from(it: StreamsGroupMemberMetadataValue) -> GroupValue {
         GroupValue::StreamsGroupMemberMetadata(it)
     }
 }
 
+#[cfg(feature = "all-messages")]
 impl From<StreamsGroupTargetAssignmentMetadataValue> for GroupValue {
     fn from(it: StreamsGroupTargetAssignmentMetadataValue) -> GroupValue {
         GroupValue::StreamsGroupTargetAssignmentMetadata(it)
     }
 }
 
+#[cfg(feature = "all-messages")]
 impl From<StreamsGroupTargetAssignmentMemberValue> for GroupValue {
     fn from(it: StreamsGroupTargetAssignmentMemberValue) -> GroupValue {
         GroupValue::StreamsGroupTargetAssignmentMember(it)
     }
 }
 
+#[cfg(feature = "all-messages")]
 impl From<StreamsGroupCurrentMemberAssignmentValue> for GroupValue {
     fn from(it: StreamsGroupCurrentMemberAssignmentValue) -> GroupValue {
         GroupValue::StreamsGroupCurrentMemberAssignment(it)
     }
 }
 
+#[cfg(feature = "all-messages")]
 impl From<StreamsGroupTopologyValue> for GroupValue {
     fn from(it: StreamsGroupTopologyValue) -> GroupValue {
         GroupValue::StreamsGroupTopology(it)

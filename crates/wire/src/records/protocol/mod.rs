@@ -4,8 +4,10 @@
 
 pub mod consumer_protocol_assignment;
 pub mod consumer_protocol_subscription;
+#[cfg(feature = "all-messages")]
 pub mod default_principal_data;
 
 pub use consumer_protocol_assignment::ConsumerProtocolAssignment;
 pub use consumer_protocol_subscription::ConsumerProtocolSubscription;
+#[cfg(feature = "all-messages")]
 pub use default_principal_data::DefaultPrincipalData;
