@@ -58,29 +58,33 @@ fn a_film_never_overwrites_an_input() {
 /// The segments of each connection reassemble to the frames that were sent, and each frame has a comment.
 #[test]
 fn a_capture_has_every_request_with_a_decoded_comment() {
-    use etherparse::{SlicedPacket, TransportSlice};
-    use pcap_file::pcapng::blocks::enhanced_packet::EnhancedPacketOption;
-    use pcap_file::pcapng::{Block, PcapNgReader};
-
     let folder = folder("pcap");
     let done = highwater(&folder, &["run", "kill-broker-1", "--seed", "7", "--json", "--pcap", "a.pcapng"]);
     assert_eq!(done.status.code(), Some(0), "{}", String::from_utf8_lossy(&done.stderr));
-    let file = std::fs::File::open(folder.join("a.pcapng")).unwrap();
-    let mut reader = PcapNgReader::new(file).unwrap();
-    let mut streams = std::collections::BTreeMap::<(u16, u16), Vec<u8>>::new();
+    let file = std::fs::read(folder.join("a.pcapng")).unwrap();
+    let little = |bytes: &[u8]| bytes.iter().rev().fold(0, |value, &byte| value << 8 | usize::from(byte));
+    let big = |bytes: &[u8]| bytes.iter().fold(0, |value, &byte| value << 8 | usize::from(byte));
+    let mut streams = std::collections::BTreeMap::<(usize, usize), Vec<u8>>::new();
     let mut comments = String::new();
-    while let Some(block) = reader.next_block() {
-        let Block::EnhancedPacket(packet) = block.unwrap() else { continue };
-        let sliced = SlicedPacket::from_ethernet(&packet.data).unwrap();
-        let Some(TransportSlice::Tcp(tcp)) = sliced.transport else { panic!("expected a TCP segment") };
-        let stream = streams.entry((tcp.source_port(), tcp.destination_port())).or_default();
-        assert_eq!(tcp.sequence_number() as usize, stream.len() + 1, "no byte is missing");
-        stream.extend_from_slice(tcp.payload());
-        for option in &packet.options {
-            if let EnhancedPacketOption::Comment(text) = option {
-                comments.push_str(text);
-                comments.push('\n');
-            }
+    let mut rest = &file[..];
+    while !rest.is_empty() {
+        let block = rest.split_off(..little(&rest[4..8])).expect("the last block is complete");
+        assert!(block.len() % 4 == 0 && block.ends_with(&block[4..8]), "a block ends with its length");
+        let is_packet = little(&block[..4]) == 6;
+        if !is_packet {
+            continue;
+        }
+        let packet = &block[28..][..little(&block[20..24])];
+        let (ip, tcp) = (&packet[14..], &packet[34..]);
+        assert_eq!((big(&packet[12..14]), big(&ip[2..4]), ip[9]), (0x0800, ip.len(), 6), "TCP in IPv4");
+        let stream = streams.entry((big(&tcp[..2]), big(&tcp[2..4]))).or_default();
+        assert_eq!(big(&tcp[4..8]), stream.len() + 1, "no byte is missing");
+        stream.extend_from_slice(&tcp[20..]);
+        if let [1, 0, low, high, comment @ ..] =
+            &block[28 + packet.len().next_multiple_of(4)..block.len() - 4]
+        {
+            comments.push_str(std::str::from_utf8(&comment[..little(&[*low, *high])]).unwrap());
+            comments.push('\n');
         }
     }
     for (_, mut stream) in streams.iter().map(|(ports, stream)| (ports, &stream[..])) {

@@ -1,56 +1,69 @@
 //! JUnit XML, as read by Jenkins, GitLab and other CI systems.
 
-use std::time::Duration;
-
-use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
-
-use crate::ci::{Case, Outcome, Suite};
+use crate::ci::{Case, Failure, Outcome, Suite};
 use crate::plain::{sanitize, sanitize_line};
 
 /// Serializes the suite as a JUnit XML document.
 pub fn document(suite: &Suite) -> String {
-    let mut report = Report::new("highwater");
-    let mut tests = TestSuite::new(sanitize_line(&suite.name));
-    tests.set_time(duration(suite.seconds));
-    tests.add_test_cases(suite.cases.iter().map(|c| case(suite, c)));
-    report.add_test_suite(tests);
-    report.to_string().expect("a report with escaped text always serializes")
+    let count = |tag| suite.cases.iter().filter(|case| child_tag(&case.outcome) == Some(tag)).count();
+    let [skipped, failures, errors] = ["skipped", "failure", "error"].map(count);
+    let (name, tests, time) = (attribute(&suite.name), suite.cases.len(), time(suite.seconds));
+    let cases: String = suite.cases.iter().map(|c| case(suite, c)).collect();
+    let content = if cases.is_empty() { "/>".to_owned() } else { format!(">\n{cases}    </testsuite>") };
+    format!(
+        r#"<?xml version="1.0" encoding="UTF-8"?>
+<testsuites name="highwater" tests="{tests}" skipped="{skipped}" failures="{failures}" errors="{errors}">
+    <testsuite name={name} tests="{tests}" skipped="{skipped}" errors="{errors}" failures="{failures}" time={time}{content}
+</testsuites>
+"#
+    )
 }
 
-fn duration(seconds: f64) -> Duration {
-    Duration::try_from_secs_f64(seconds).unwrap_or_default()
+/// Returns the name of the element inside a `testcase`, if it has one.
+fn child_tag(outcome: &Outcome) -> Option<&'static str> {
+    match outcome {
+        Outcome::Passed => None,
+        Outcome::Warned(_) => Some("system-out"),
+        Outcome::Skipped(_) => Some("skipped"),
+        Outcome::Failed(failures) if failures.iter().any(|f| f.error) => Some("error"),
+        Outcome::Failed(_) => Some("failure"),
+    }
 }
 
-fn case(suite: &Suite, case: &Case) -> TestCase {
-    let status = match &case.outcome {
-        Outcome::Passed | Outcome::Warned(_) => TestCaseStatus::success(),
-        Outcome::Skipped(reason) => {
-            let mut status = TestCaseStatus::skipped();
-            status.set_message(sanitize_line(reason));
-            status
-        }
+fn case(suite: &Suite, case: &Case) -> String {
+    let (name, class, time) = (attribute(&case.name), attribute(&suite.name), time(case.seconds));
+    let start = format!("        <testcase name={name} classname={class} time={time}");
+    let tag = child_tag(&case.outcome).unwrap_or_default();
+    let child = match &case.outcome {
+        Outcome::Passed => return start + "/>\n",
+        Outcome::Warned(warning) => format!("<{tag}>{}</{tag}>", escape(&warning.text())),
+        Outcome::Skipped(reason) => format!("<{tag} message={}/>", attribute(reason)),
         Outcome::Failed(failures) => {
-            let error = failures.iter().any(|f| f.error);
-            let kind = if error { NonSuccessKind::Error } else { NonSuccessKind::Failure };
-            let mut status = TestCaseStatus::non_success(kind);
-            if let Some(first) = failures.first() {
-                status.set_type(sanitize_line(&first.rule)).set_message(sanitize_line(&first.message));
-            }
-            let texts: Vec<String> = failures
-                .iter()
-                .map(|f| format!("{}:{}: {}\n{}", suite.file, f.line, f.message, f.text()))
-                .collect();
-            // Characters that XML forbids would be dropped, so they are made visible instead.
-            status.set_description(sanitize(&texts.join("\n\n")));
-            status
+            let summary =
+                |f: &Failure| format!(" message={} type={}", attribute(&f.message), attribute(&f.rule));
+            let summary = failures.first().map(summary).unwrap_or_default();
+            let text = |f: &Failure| format!("{}:{}: {}\n{}", suite.file, f.line, f.message, f.text());
+            let texts: Vec<String> = failures.iter().map(text).collect();
+            format!("<{tag}{summary}>{}</{tag}>", escape(&texts.join("\n\n")))
         }
     };
-    let mut test = TestCase::new(sanitize_line(&case.name), status);
-    test.set_classname(sanitize_line(&suite.name)).set_time(duration(case.seconds));
-    if let Outcome::Warned(warning) = &case.outcome {
-        test.set_system_out(sanitize(&warning.text()).as_ref());
-    }
-    test
+    format!("{start}>\n            {child}\n        </testcase>\n")
+}
+
+/// Returns the quoted value of a `time` attribute: 0 for anything that is not a duration.
+fn time(seconds: f64) -> String {
+    format!("\"{:.3}\"", std::time::Duration::try_from_secs_f64(seconds).unwrap_or_default().as_secs_f64())
+}
+
+/// Returns the quoted value of an attribute.
+fn attribute(text: &str) -> String {
+    format!("\"{}\"", escape(&sanitize_line(text)))
+}
+
+/// Escapes markup, and makes the characters that XML forbids visible.
+fn escape(text: &str) -> String {
+    let entities = [('&', "&amp;"), ('<', "&lt;"), ('>', "&gt;"), ('\'', "&apos;"), ('"', "&quot;")];
+    entities.iter().fold(sanitize(text).into_owned(), |text, (c, entity)| text.replace(*c, entity))
 }
 
 #[cfg(test)]
@@ -68,6 +81,19 @@ mod tests {
         for part in [r#"name="a b""#, r#"message="two␊lines""#, "id name\n1 ␛[31mred\u{fffd} ]]&gt;"] {
             assert!(text.contains(part), "{part} is not in\n{text}");
         }
+    }
+
+    #[test]
+    fn a_suite_without_cases_is_an_empty_element() {
+        let mut suite = crate::ci::example();
+        (suite.name, suite.seconds) = ("'a\"".to_owned(), f64::NAN);
+        suite.cases.clear();
+        let expected = r#"<?xml version="1.0" encoding="UTF-8"?>
+<testsuites name="highwater" tests="0" skipped="0" failures="0" errors="0">
+    <testsuite name="&apos;a&quot;" tests="0" skipped="0" errors="0" failures="0" time="0.000"/>
+</testsuites>
+"#;
+        assert_eq!(super::document(&suite), expected);
     }
 
     #[test]

@@ -3,4 +3,5 @@
 //! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.
 
 pub mod pcap;
+mod pcapng;
 pub mod svg;

@@ -4,20 +4,11 @@
 //! decode only older versions of many requests, so each frame also has a comment with the message as JSON,
 //! using Kafka's field names.
 
-use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::io::Write;
-use std::net::Ipv4Addr;
-use std::time::Duration;
+use std::net::{Ipv4Addr, SocketAddrV4};
 
-use etherparse::PacketBuilder;
 use history::film::Film;
-use pcap_file::pcapng::PcapNgWriter;
-use pcap_file::pcapng::blocks::enhanced_packet::{EnhancedPacketBlock, EnhancedPacketOption};
-use pcap_file::pcapng::blocks::interface_description::{
-    InterfaceDescriptionBlock, InterfaceDescriptionOption,
-};
-use pcap_file::pcapng::blocks::name_resolution::{Ipv4Record, NameResolutionBlock, Record};
 use wire::codec::Reader;
 use wire::frame::{RequestHeader, ResponseHeader};
 use wire::schema::{Schema, json};
@@ -25,6 +16,8 @@ use wire::sorted::SortedMap;
 use wire::{ApiKey, Rope};
 use world::time::WALL_EPOCH_MS;
 use world::{CapturedFrame, SimTime};
+
+use super::pcapng::{self, Segment};
 
 /// Maximum payload of a packet, as in a capture with TCP segmentation offload.
 const MAX_SEGMENT_BYTES: usize = 32_768;
@@ -34,13 +27,10 @@ const MAX_COMMENT_CHARS: usize = 4_000;
 const CLIENT_PORTS: (u64, u64) = (32_768, 28_232);
 
 /// Writes a capture of all frames whose bytes are known.
-pub fn write(film: &Film, out: impl Write) -> Result<(), String> {
-    let mut out = PcapNgWriter::new(out).map_err(describe_error)?;
-    // Ethernet, with time stamps in nanoseconds.
-    let mut interface = InterfaceDescriptionBlock::new(pcap_file::DataLink::ETHERNET, 0);
-    interface.options.push(InterfaceDescriptionOption::IfTsResol(9));
-    out.write_pcapng_block(interface).map_err(describe_error)?;
-    out.write_pcapng_block(names(film)).map_err(describe_error)?;
+pub fn write(film: &Film, mut out: impl Write) -> Result<(), String> {
+    let hosts: SortedMap<&str, &str> = film.hosts.iter().map(|(name, at)| (at.as_str(), &**name)).collect();
+    let hosts = hosts.iter().map(|(at, name)| (at.parse().unwrap_or(Ipv4Addr::UNSPECIFIED), *name));
+    out.write_all(&pcapng::header(hosts)).map_err(|e| e.to_string())?;
     let mut connections: SortedMap<u64, TcpConnection> = SortedMap::new();
     for (captured, bytes) in film.frames.iter().zip(&film.contents).filter(|(_, bytes)| !bytes.is_empty()) {
         let number = connections.len() as u64;
@@ -51,46 +41,17 @@ pub fn write(film: &Film, out: impl Write) -> Result<(), String> {
         if captured.taken.is_none() {
             comment.insert_str(0, "never arrived: ");
         }
+        let at_ns = WALL_EPOCH_MS as u64 * 1_000_000 + captured.sent.0;
         let content = bytes.to_bytes();
         let segments = content.chunks(MAX_SEGMENT_BYTES);
         let last = segments.len() - 1;
         for (index, segment) in segments.enumerate() {
             let packet = connection.packet(film, captured, segment)?;
-            let comment_option =
-                (index == last).then(|| EnhancedPacketOption::Comment(Cow::Borrowed(&comment)));
-            let block = EnhancedPacketBlock {
-                interface_id: 0,
-                timestamp: Duration::from_millis(WALL_EPOCH_MS as u64)
-                    + Duration::from_nanos(captured.sent.0),
-                original_len: packet.len() as u32,
-                data: Cow::Owned(packet),
-                options: comment_option.into_iter().collect(),
-            };
-            out.write_pcapng_block(block).map_err(describe_error)?;
+            let block = pcapng::packet(at_ns, &packet, (index == last).then_some(&comment));
+            out.write_all(&block).map_err(|e| e.to_string())?;
         }
     }
-    out.into_inner().flush().map_err(|e| e.to_string())
-}
-
-/// Unwraps IO errors, which the library would describe as read errors.
-fn describe_error(error: pcap_file::PcapError) -> String {
-    match error {
-        pcap_file::PcapError::IoError(error) => error.to_string(),
-        other => other.to_string(),
-    }
-}
-
-/// Returns the host names, for Wireshark's address columns.
-fn names(film: &Film) -> NameResolutionBlock<'_> {
-    let hosts: SortedMap<&str, &str> = film.hosts.iter().map(|(name, at)| (at.as_str(), &**name)).collect();
-    let record = |(at, name): (&&str, &&'_ str)| {
-        let address = at.parse::<Ipv4Addr>().unwrap_or(Ipv4Addr::UNSPECIFIED).octets();
-        Record::Ipv4(Ipv4Record {
-            ip_addr: Cow::Owned(address.to_vec()),
-            names: vec![Cow::Owned((*name).to_owned())],
-        })
-    };
-    NameResolutionBlock { records: hosts.iter().map(record).collect(), options: Vec::new() }
+    out.flush().map_err(|e| e.to_string())
 }
 
 /// One direction of a connection: the next sequence number, and when the peer received each segment.
@@ -121,7 +82,7 @@ impl TcpConnection {
     fn packet(&mut self, film: &Film, captured: &CapturedFrame, segment: &[u8]) -> Result<Vec<u8>, String> {
         let address = |proc: u32| {
             let (_, address) = &film.hosts[proc as usize];
-            address.parse::<Ipv4Addr>().map(|address| address.octets()).map_err(|e| format!("{address}: {e}"))
+            address.parse::<Ipv4Addr>().map_err(|e| format!("{address}: {e}"))
         };
         let (from, to) = (address(captured.from)?, address(captured.to)?);
         let [client, server] = &mut self.sides;
@@ -137,15 +98,14 @@ impl TcpConnection {
         let sequence = sender.next;
         sender.next = sender.next.wrapping_add(segment.len() as u32);
         sender.deliveries.extend(captured.taken.map(|at| (at, sender.next)));
-        let mac_address = |address: [u8; 4]| [2, 0, address[0], address[1], address[2], address[3]];
-        let builder = PacketBuilder::ethernet2(mac_address(from), mac_address(to))
-            .ipv4(from, to, 64)
-            .tcp(ports.0, ports.1, sequence.wrapping_add(1), u16::MAX)
-            .ack(receiver.acknowledged.wrapping_add(1))
-            .psh();
-        let mut packet = Vec::with_capacity(builder.size(segment.len()));
-        builder.write(&mut packet, segment).map_err(|e| e.to_string())?;
-        Ok(packet)
+        let segment = Segment {
+            from: SocketAddrV4::new(from, ports.0),
+            to: SocketAddrV4::new(to, ports.1),
+            sequence: sequence.wrapping_add(1),
+            acknowledged: receiver.acknowledged.wrapping_add(1),
+            payload: segment,
+        };
+        Ok(segment.to_packet())
     }
 
     /// Returns the decoded frame as text.

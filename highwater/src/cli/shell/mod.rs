@@ -9,8 +9,11 @@ use clap::Args;
 use nix::sys::signal::{SigSet, Signal};
 use rustyline::completion::Completer;
 use rustyline::error::ReadlineError;
+use rustyline::highlight::Highlighter;
+use rustyline::hint::Hinter;
 use rustyline::history::DefaultHistory;
-use rustyline::{CompletionType, Config, Context, Editor, Helper, Highlighter, Hinter, Validator};
+use rustyline::validate::Validator;
+use rustyline::{CompletionType, Config, Context, Editor, Helper};
 use shell::{Reply, Sheet, Shell};
 
 use super::{import, load, out, usage_error};
@@ -259,8 +262,14 @@ fn run_editor(path: &str, text: &str) -> Result<String, String> {
 }
 
 /// Tab completion, delegated to the session.
-#[derive(Hinter, Highlighter, Validator, Helper)]
 struct Completions(Arc<Mutex<Shell>>);
+
+impl Helper for Completions {}
+impl Highlighter for Completions {}
+impl Validator for Completions {}
+impl Hinter for Completions {
+    type Hint = String;
+}
 
 impl Completer for Completions {
     type Candidate = String;
