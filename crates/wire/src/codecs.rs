@@ -21,6 +21,7 @@ pub enum Compression {
 
 impl Compression {
     /// Returns the codec for the low three bits of a batch's attributes, if it is a known one.
+    #[inline]
     pub fn from_id(id: u8) -> Option<Compression> {
         Some(match id {
             0 => Compression::None,

@@ -34,10 +34,12 @@ impl ErrorCode {
         TABLE.get(index).filter(|row| row.code == self.0).unwrap_or(&TABLE[0])
     }
 
+    #[inline]
     pub fn is_none(self) -> bool {
         self == ErrorCode::NONE
     }
 
+    #[inline]
     pub fn is_error(self) -> bool {
         self != ErrorCode::NONE
     }

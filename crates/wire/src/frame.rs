@@ -24,6 +24,7 @@ pub struct RequestHeader<'a> {
 
 impl<'a> RequestHeader<'a> {
     /// Returns the API key if it is a known one.
+    #[inline]
     pub fn key(&self) -> Option<ApiKey> {
         ApiKey::from_i16(self.api_key)
     }

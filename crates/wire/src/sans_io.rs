@@ -56,11 +56,13 @@ impl Instant {
     }
 
     /// Returns the time from `earlier` to this instant; zero if `earlier` is later.
+    #[inline]
     pub const fn since(self, earlier: Instant) -> Nanos {
         Nanos(self.0.saturating_sub(earlier.0))
     }
 
     /// Adds milliseconds, saturating.
+    #[inline]
     pub const fn plus_millis(self, ms: u64) -> Instant {
         Instant(self.0.saturating_add(ms.saturating_mul(1_000_000)))
     }
@@ -74,6 +76,7 @@ impl Instant {
 
 impl Add<Nanos> for Instant {
     type Output = Instant;
+    #[inline]
     fn add(self, duration: Nanos) -> Instant {
         Instant(self.0.saturating_add(duration.0))
     }

@@ -20,6 +20,7 @@ impl Uuid {
     /// The topic id of `__cluster_metadata` (`AAAAAAAAAAAAAAAAAAAAAQ`).
     pub const METADATA_TOPIC: Uuid = Uuid([0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1]);
 
+    #[inline]
     pub fn is_zero(&self) -> bool {
         *self == Uuid::ZERO
     }

@@ -16,11 +16,13 @@ pub struct VersionRange {
 }
 
 impl VersionRange {
+    #[inline]
     pub fn contains(self, version: i16) -> bool {
         self.min <= version && version <= self.max
     }
 
     /// Returns the versions in both ranges, if there are any.
+    #[inline]
     pub fn intersect(self, other: VersionRange) -> Option<VersionRange> {
         let both = VersionRange { min: self.min.max(other.min), max: self.max.min(other.max) };
         (both.min <= both.max).then_some(both)

@@ -102,6 +102,7 @@ impl BatchBuilder {
     }
 
     /// Returns the uncompressed size of the batch so far.
+    #[inline]
     pub fn len(&self) -> usize {
         self.buf.len()
     }
@@ -110,6 +111,7 @@ impl BatchBuilder {
         self.count
     }
 
+    #[inline]
     pub fn is_empty(&self) -> bool {
         self.count == 0
     }

@@ -58,11 +58,13 @@ impl Attributes {
         Attributes(bits)
     }
 
+    #[inline]
     pub fn compression(self) -> Result<Compression, BatchError> {
         let id = (self.0 & Attributes::COMPRESSION) as u8;
         Compression::from_id(id).ok_or(BatchError::Compression(id))
     }
 
+    #[inline]
     pub fn timestamp_type(self) -> TimestampType {
         if self.0 & Attributes::LOG_APPEND_TIME != 0 {
             TimestampType::LogAppendTime
@@ -71,10 +73,12 @@ impl Attributes {
         }
     }
 
+    #[inline]
     pub fn is_transactional(self) -> bool {
         self.0 & Attributes::TRANSACTIONAL != 0
     }
 
+    #[inline]
     pub fn is_control(self) -> bool {
         self.0 & Attributes::CONTROL != 0
     }
@@ -189,42 +193,51 @@ impl BatchHeader {
     }
 
     /// Returns the offset of the last record. Wraps on overflow: the caller must reject malicious headers.
+    #[inline]
     pub fn last_offset(&self) -> i64 {
         self.base_offset.wrapping_add(self.last_offset_delta as i64)
     }
 
     /// The offset after the last record.
+    #[inline]
     pub fn next_offset(&self) -> i64 {
         self.last_offset().wrapping_add(1)
     }
 
     /// Returns the size of the batch, including its header.
+    #[inline]
     pub fn size_in_bytes(&self) -> usize {
         // `parse` has rejected lengths shorter than a header.
         self.batch_length as usize + LOG_OVERHEAD
     }
 
+    #[inline]
     pub fn compression(&self) -> Result<Compression, BatchError> {
         self.attributes.compression()
     }
 
+    #[inline]
     pub fn timestamp_type(&self) -> TimestampType {
         self.attributes.timestamp_type()
     }
 
+    #[inline]
     pub fn is_transactional(&self) -> bool {
         self.attributes.is_transactional()
     }
 
+    #[inline]
     pub fn is_control(&self) -> bool {
         self.attributes.is_control()
     }
 
+    #[inline]
     pub fn has_producer_id(&self) -> bool {
         self.producer_id > super::NO_PRODUCER_ID
     }
 
     /// The sequence number of the last record, or -1.
+    #[inline]
     pub fn last_sequence(&self) -> i32 {
         if self.base_sequence == super::NO_SEQUENCE {
             return super::NO_SEQUENCE;

@@ -75,11 +75,13 @@ pub enum BatchError {
 }
 
 /// Adds `by` to a sequence number, wrapping from 2^31-1 to 0.
+#[inline]
 pub fn increment_sequence(sequence: i32, by: i32) -> i32 {
     ((sequence as i64 + by as i64) & i32::MAX as i64) as i32
 }
 
 /// Subtracts `by` from a sequence number, wrapping from 0 to 2^31-1.
+#[inline]
 pub fn decrement_sequence(sequence: i32, by: i32) -> i32 {
     ((sequence as i64 - by as i64) & i32::MAX as i64) as i32
 }

@@ -49,6 +49,7 @@ impl Records {
         RecordIter { left: position.records, ..RecordIter::new(&self.header, rest) }
     }
 
+    #[inline]
     pub fn header(&self) -> &BatchHeader {
         &self.header
     }
@@ -104,6 +105,7 @@ impl Headers<'_> {
         self.count
     }
 
+    #[inline]
     pub fn is_empty(&self) -> bool {
         self.count == 0
     }

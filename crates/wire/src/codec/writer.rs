@@ -43,6 +43,7 @@ impl Writer {
     }
 
     /// The number of bytes written.
+    #[inline]
     pub fn len(&self) -> usize {
         self.buf.len() + self.shared_len
     }

@@ -133,6 +133,7 @@ impl<'a> Request<'a> {
     }
 
     /// Returns the requested partitions in order.
+    #[inline]
     pub fn partitions(&self) -> impl ExactSizeIterator<Item = PartitionRequest> + 'a {
         self.partitions.iter().map(PartitionRequest::read)
     }

@@ -50,6 +50,7 @@ impl RecordsFrame {
     }
 
     /// Returns the buffer to append to.
+    #[inline]
     pub fn buf(&mut self) -> &mut Vec<u8> {
         &mut self.buf
     }
