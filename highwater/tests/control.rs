@@ -57,9 +57,9 @@ fn line_with(lines: &Receiver<String>, text: &str) -> String {
 }
 
 /// `highwater up --json`, in a directory of its own.
-struct Up {
+pub(super) struct Up {
     process: Process,
-    ready: Value,
+    pub ready: Value,
     stdout: Receiver<String>,
     stderr: Receiver<String>,
     home: TempDir,
@@ -67,7 +67,7 @@ struct Up {
 
 impl Up {
     /// Runs a shell script, in which `"$@"` is the command.
-    fn start(script: &str) -> Up {
+    pub fn start(script: &str) -> Up {
         let home = tempfile::tempdir().unwrap();
         let mut shell = Command::new("sh");
         shell.args(["-c", script, "sh", HIGHWATER, "up", "--port", "0", "--json"]);
@@ -81,12 +81,12 @@ impl Up {
         Up { process, ready: serde_json::from_str(&ready).unwrap(), stdout, stderr, home }
     }
 
-    fn text(&self, key: &str) -> &str {
+    pub fn text(&self, key: &str) -> &str {
         self.ready[key].as_str().unwrap()
     }
 
     /// Runs `ctl` in another environment than the cluster's.
-    fn ctl(&self, words: &[&str], input: &str) -> (i32, String) {
+    pub fn ctl(&self, words: &[&str], input: &str) -> (i32, String) {
         let mut command = Command::new(HIGHWATER);
         run(
             command.env_clear().arg("ctl").args(words).args(["--port", &self.ready["port"].to_string()]),
@@ -94,7 +94,7 @@ impl Up {
         )
     }
 
-    fn step(&self, step: Value) {
+    pub fn step(&self, step: Value) {
         let (code, text) = self.ctl(&["step", "-"], &step.to_string());
         assert_eq!(code, 0, "{step}: {text}");
     }
@@ -112,7 +112,7 @@ impl Up {
     }
 }
 
-fn run(command: &mut Command, input: &str) -> (i32, String) {
+pub(super) fn run(command: &mut Command, input: &str) -> (i32, String) {
     let mut child =
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
@@ -213,12 +213,45 @@ fn only_the_metrics_port_works_without_the_token() {
         let error = &serde_json::from_str::<Value>(&text).unwrap()["error"];
         assert!(status == expected && error["kind"].is_string(), "{line} {body}: {status} {text}");
     }
-    let open = |line| response(send(up.text("metrics"), line, "Host: prometheus.test", ""));
+    let open = |line| response(send(up.text("metrics"), line, "Host: localhost", ""));
+    assert_eq!(response(send(up.text("metrics"), "GET /metrics", "Host: a.test", "")).0, 403);
     assert_eq!(open("GET /health"), (200, "broker-1 running\ncontroller-101 running\n".to_owned()));
     assert!(open("GET /metrics").1.contains("activecontrollercount{node=\"controller-101\"} 1"));
     assert_eq!(open("GET /v1/state").0, 404);
     assert_eq!(response(up.send("POST /v1/steps", None, kill)).0, 200);
     assert_eq!(open("GET /health"), (503, "broker-1 down\ncontroller-101 running\n".to_owned()));
+}
+
+#[test]
+fn secured_cluster_shows_neither_its_topics_nor_its_passwords_to_other_users() {
+    let up = Up::start(
+        r#"exec "$@" --brokers 1 --topic payroll --user a:hunter2 --metrics 0 --exit-on-stdin-close"#,
+    );
+    let path = up.text("metrics_token_file");
+    assert_eq!(Path::new(path).metadata().unwrap().permissions().mode() & 0o777, 0o600);
+    let token = std::fs::read_to_string(path).unwrap();
+    let get = |url: &str, line: &str, host: &str, token: &str| {
+        response(send(up.text(url), line, &format!("Host: {host}\r\nAuthorization: Bearer {token}"), ""))
+    };
+    for (host, token, expected) in [
+        ("localhost", &*token, 200),
+        ("localhost", up.text("token"), 200),
+        ("localhost", "", 401),
+        ("a.test", &*token, 403),
+    ] {
+        let (status, text) = get("metrics", "GET /metrics", host, token);
+        assert_eq!((status, text.contains("payroll")), (expected, expected == 200), "{host}: {text}");
+    }
+    assert_eq!(get("metrics", "GET /health", "localhost", "").0, 200);
+    assert_eq!(get("control", "GET /v1/state", "localhost", &token).0, 401);
+
+    assert_eq!(up.ready["pid"], up.process.0.id());
+    if cfg!(target_os = "linux") {
+        let listed = std::fs::read_to_string(format!("/proc/{}/cmdline", up.ready["pid"])).unwrap();
+        assert!(listed.contains("--user\0a\0") && !listed.contains("hunter2"), "{listed:?}");
+    }
+    let properties = std::fs::read_to_string(up.ready["security"]["properties"].as_str().unwrap()).unwrap();
+    assert!(properties.contains("hunter2"));
 }
 
 #[test]
@@ -308,7 +341,9 @@ fn page_needs_no_token_but_all_its_routes_do() {
 
 #[test]
 fn messages_are_sent_with_a_login_and_read_from_a_paused_broker() {
-    let up = Up::start(r#"exec "$@" --brokers 1 --topic t:1 --user a:b --tls --exit-on-stdin-close"#);
+    let up = Up::start(
+        r#"HIGHWATER_PASSWORDS=a:b exec "$@" --brokers 1 --topic t:1 --user a --tls --exit-on-stdin-close"#,
+    );
     let send = |acks: &str, messages: Value| {
         post(&up, "produce", json!({ "topic": "t", "acks": acks, "messages": messages })).1["deliveries"]
             .take()

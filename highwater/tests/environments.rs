@@ -1,14 +1,20 @@
-//! Runs one set of scenarios in the simulator and on real nodes. Each step must have the same result in both.
+//! Runs one set of scenarios in the simulator, on real nodes and in a session. Each step must have the same
+//! result in all. A session has no declared clients, so it runs only the scenarios without them.
 
 use std::process::Command;
 
 use serde_json::Value;
 
+use crate::control::Up;
+
+fn file(name: &str) -> String {
+    format!("{}/tests/data/environments/{name}.json", env!("CARGO_MANIFEST_DIR"))
+}
+
 /// Returns the verdict of a run, and for each step whether it held.
 fn results(name: &str, options: &[&str]) -> (Value, Vec<Value>) {
-    let file = format!("{}/tests/data/environments/{name}.json", env!("CARGO_MANIFEST_DIR"));
     let mut command = Command::new(env!("CARGO_BIN_EXE_highwater"));
-    let output = command.args(["run", &file, "--seed", "1", "--json"]).args(options).output().unwrap();
+    let output = command.args(["run", &file(name), "--seed", "1", "--json"]).args(options).output().unwrap();
     let report: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
     println!("{options:?}: {}", report["why"]);
     let held: Vec<Value> =
@@ -17,10 +23,35 @@ fn results(name: &str, options: &[&str]) -> (Value, Vec<Value>) {
     (report["verdict"].clone(), held)
 }
 
-fn assert_verdict_in_both(name: &str, verdict: &str) {
+fn assert_verdict_in_both(name: &str, verdict: &str) -> Vec<Value> {
     let simulated = results(name, &[]);
     assert_eq!(simulated.0, verdict);
     assert_eq!(results(name, &["--live"]), simulated);
+    simulated.1
+}
+
+/// Also sends the steps one by one to the cluster of `highwater up`, up to the first that fails.
+fn assert_verdict_in_all(name: &str, verdict: &str) {
+    let expected = assert_verdict_in_both(name, verdict);
+    let scenario: Value = serde_json::from_slice(&std::fs::read(file(name)).unwrap()).unwrap();
+    let up = Up::start(&format!(r#"exec "$@" '{}' --exit-on-stdin-close"#, file(name)));
+    for (step, held) in scenario["steps"].as_array().unwrap().iter().zip(expected) {
+        let (code, text) = up.ctl(&["step", "-"], &step.to_string());
+        assert_eq!(held, code == 0, "{step}: {text}");
+        if code != 0 {
+            break;
+        }
+    }
+}
+
+#[test]
+fn combined_nodes_with_any_ids_fail_over() {
+    assert_verdict_in_all("combined-nodes", "pass");
+}
+
+#[test]
+fn users_and_acls_apply() {
+    assert_verdict_in_all("users-and-acls", "pass");
 }
 
 #[test]
@@ -45,5 +76,5 @@ fn pause_of_a_failed_client_does_nothing() {
 
 #[test]
 fn unmet_expectation_fails_the_same_step() {
-    assert_verdict_in_both("unmet-expectation", "expectation");
+    assert_verdict_in_all("unmet-expectation", "expectation");
 }

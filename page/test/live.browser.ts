@@ -35,7 +35,8 @@ async function up(...options: string[]): Promise<Cluster> {
   const words = ["up", "--ui", "--port", "0", "--json", "--fast", "--exit-on-stdin-close", ...options];
   // A busy machine must not get a broker fenced.
   const patient = ["--set", "broker.session.timeout.ms=4000", "--set", "replica.lag.time.max.ms=9000"];
-  const child = spawn(PROGRAM, [...words, ...patient], { stdio: ["pipe", "pipe", "inherit"] });
+  const env = { ...process.env, HIGHWATER_PASSWORDS: "alice:secret" };
+  const child = spawn(PROGRAM, [...words, ...patient], { env, stdio: ["pipe", "pipe", "inherit"] });
   children.push(child);
   const [line] = await once(createInterface(child.stdout), "line", { signal: AbortSignal.timeout(TIMEOUT) });
   return { ...JSON.parse(line), process: child };
@@ -253,7 +254,7 @@ describe("the live page", { skip }, () => {
   });
 
   test("works with a login and TLS, and runs consumers", { skip: isShort }, async () => {
-    cluster = await up("--user", "alice:secret", "--tls", "--authorizer", "--ui-port", new URL(cluster.ui).port);
+    cluster = await up("--user", "alice", "--tls", "--authorizer", "--ui-port", new URL(cluster.ui).port);
     await shows("does not accept this page's token");
     await page.goto(cluster.ui);
     await says("There is no topic yet.");

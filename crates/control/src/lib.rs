@@ -1,7 +1,7 @@
 //! Controls a real cluster from other processes, with HTTP and JSON on loopback. `docs/control.md` is the reference.
 //!
 //! - [`api`] serves a [`Session`](live::session::Session) to the holders of its [`Token`].
-//! - [`monitoring`] serves `/metrics` and `/health`, which need no token on a port of their own.
+//! - [`monitoring`] serves `/metrics` and `/health` on a port of their own.
 //! - [`registry`] lets the other processes of a user find a cluster and its token.
 //! - [`site`] serves the page in front of an API.
 //! - [`simulator`] serves the page of `highwater ui` with the same checks.

@@ -9,15 +9,24 @@ use hyper::http::request::Parts;
 use server::Phase;
 use server::metrics::{Source, page};
 
+use crate::access::{Token, authorize, check_site};
 use crate::http::reply::{Body, Reply, RequestError, reply};
 use crate::http::{Action, Limits, Server, require_get};
 
-/// Serves only these two endpoints, without a token.
-pub fn serve(listener: TcpListener, source: Arc<dyn Source>) -> io::Result<Server> {
-    let router = move |head: &Parts| match head.uri.path() {
-        "/metrics" => metrics(head, source.clone()),
-        "/health" => health(head, &*source),
-        _ => Err(RequestError::NotFound("/metrics, /health".to_owned())),
+/// Serves only these two endpoints, to requests that name this machine. `/metrics` shows the names of topics,
+/// so it also needs one of `tokens` if there are any. `/health` never does.
+pub fn serve(listener: TcpListener, source: Arc<dyn Source>, tokens: Vec<Token>) -> io::Result<Server> {
+    let port = listener.local_addr()?.port();
+    let router = move |head: &Parts| {
+        check_site(head, port)?;
+        let is_admitted =
+            tokens.is_empty() || tokens.iter().any(|token| authorize(head, token, port).is_ok());
+        match head.uri.path() {
+            "/metrics" if is_admitted => metrics(head, source.clone()),
+            "/metrics" => Err(RequestError::Unauthorized),
+            "/health" => health(head, &*source),
+            _ => Err(RequestError::NotFound("/metrics, /health".to_owned())),
+        }
     };
     Server::start(listener, Limits::of_this_process(), Box::new(router))
 }

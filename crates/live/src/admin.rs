@@ -13,12 +13,9 @@ use server::Clock;
 use server::client::{ClientDriver, Machine};
 use server::network::Network;
 use wire::Codecs;
+use wire::acl::AclBinding;
 use wire::sans_io::{Endpoint, Instant, Now};
 use wire::sorted::SortedMap;
-
-/// Settings for requests that are polled, and so should fail quickly.
-pub(crate) const SHORT_TIMEOUTS: &[(&str, &str)] =
-    &[("default.api.timeout.ms", "5000"), ("request.timeout.ms", "2000")];
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum AdminError {
@@ -26,6 +23,8 @@ pub(crate) enum AdminError {
     NoBroker,
     #[error(transparent)]
     Io(#[from] io::Error),
+    #[error("the declared ACLs were not created: {0}")]
+    Acls(client::error::ClientError),
     #[error("topic {topic}: {error}")]
     Topic { topic: String, error: client::error::ClientError },
 }
@@ -45,22 +44,41 @@ pub(crate) struct AdminSession {
 
 impl AdminSession {
     /// Runs an admin client until it has no request left. A request that times out has an error as its result.
-    pub(crate) fn run(self, on_result: OnResult<'_>) -> Result<(), AdminError> {
+    pub(crate) fn run(&self, on_result: OnResult<'_>) -> Result<(), AdminError> {
         if self.bootstrap.is_empty() {
             return Err(AdminError::NoBroker);
         }
         let mut settings: SortedMap<String, String> =
             self.settings.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-        settings.extend(self.security);
+        settings.extend(self.security.clone());
         let config = AdminConfig::parse(&settings).expect("the built-in admin settings are valid");
         // The client draws its first broker and its backoff.
         let rng = Rng::seed_from_u64(self.clock.mono().0);
-        let driver = Driver { admin: Admin::new(config, "highwater-probe", self.bootstrap, rng), on_result };
-        ClientDriver::in_network(LAB.into(), self.clock, self.network)?.run(driver, false, &mut |_| {})?;
+        let driver =
+            Driver { admin: Admin::new(config, "highwater-probe", self.bootstrap.clone(), rng), on_result };
+        ClientDriver::in_network(LAB.into(), self.clock, self.network.clone())?.run(
+            driver,
+            false,
+            &mut |_| {},
+        )?;
         Ok(())
     }
 
-    pub(crate) fn create_topics(self, topics: &[Topic]) -> Result<(), AdminError> {
+    /// Creates ACLs. One that exists already counts as created.
+    pub(crate) fn create_acls(&self, acls: &[AclBinding]) -> Result<(), AdminError> {
+        let mut failure = None;
+        self.run(&mut |result, admin, now| match result {
+            None => drop(admin.create_acls(now, acls.to_vec())),
+            Some(AdminResult::AclsCreated(results)) => failure = results.into_values().find_map(Result::err),
+            Some(_) => {}
+        })?;
+        failure.map_or(Ok(()), |error| Err(AdminError::Acls(error)))
+    }
+
+    pub(crate) fn create_topics(&self, topics: &[Topic]) -> Result<(), AdminError> {
+        if topics.is_empty() {
+            return Ok(());
+        }
         let mut requests = topic_requests(topics).into_iter();
         let mut created = Ok(());
         self.run(&mut |result, admin, now| {

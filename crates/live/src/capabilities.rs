@@ -17,6 +17,7 @@ impl Capabilities for NodeKind {
         let reason = match capability {
             Cut | FixedLatency | Programs | Intercepts => return Ok(()),
             Mutants | DynamicQuorum | LinksBetweenNodes | PowerLoss | NodeEvents | DeletionCauses
+            | Security | LogEndOffsets | RebalanceCounts
                 if *self == NodeKind::Highwater =>
             {
                 return Ok(());
@@ -30,9 +31,7 @@ impl Capabilities for NodeKind {
                 "Apache Kafka's nodes do not report whether retention or kafka-delete-records deleted a record"
             }
             NamedClusters => "real nodes run one cluster, which has no name: \"clusters\" is not supported",
-            Security => {
-                "the users of a scenario exist only in the simulator: secure real nodes with `highwater up --user`"
-            }
+            Security => "Apache Kafka's nodes are formatted without users",
             HostileClients => "hostile clients run only against simulated nodes",
             LinksBetweenPrograms => "programs connect to each other directly, not through Highwater",
             Jam => "real links can be cut, but not jammed",
@@ -40,7 +39,7 @@ impl Capabilities for NodeKind {
             LinkModel => "real links support only a fixed latency",
             NameResolution => "name resolution cannot be changed for real hosts",
             CoveredLoss => {
-                "\"covered\" needs the log end offsets of all replicas, which real nodes do not expose"
+                "\"covered\" needs the log end offsets of all replicas at one instant, which real nodes do not have"
             }
             DiskFaults => "faults cannot be injected into the disks of real nodes",
             SettingChanges => "real nodes keep the settings of their first start",
@@ -49,9 +48,9 @@ impl Capabilities for NodeKind {
             RollWithKill => "a real broker that was killed looks ready until its session ends: use \"stop\"",
             ClockFaults => "real nodes share the clock of this machine",
             Chaos => "chaos draws faults that real nodes do not support",
-            LogEndOffsets => "real nodes do not expose log_end to clients; use high_watermark",
+            LogEndOffsets => "Apache Kafka's nodes do not expose log_end to clients; use high_watermark",
             Outages => "outages are found in the state of simulated clients and nodes; use latency",
-            RebalanceCounts => "a real coordinator does not report how often a group was rebalanced",
+            RebalanceCounts => "Apache Kafka's coordinator does not report how often a group was rebalanced",
         };
         Err(Unsupported(reason))
     }
@@ -102,7 +101,7 @@ mod tests {
                 Some("wipe"),
                 Some("wipe"),
             ),
-            (r#"{ "expect": { "partition": "t-0", "log_end": 0 } }"#, Some("log_end"), Some("log_end")),
+            (r#"{ "expect": { "partition": "t-0", "log_end": 0 } }"#, None, Some("log_end")),
             (r#"{ "cut": { "between": [["broker-1"], ["broker-2"]] } }"#, None, Some("cut")),
             (r#"{ "link": { "from": ["c"], "to": ["broker-1"], "latency": "1s" } }"#, None, None),
             (r#"{ "cut": { "between": [["p", "q"], ["rest"]] } }"#, None, None),

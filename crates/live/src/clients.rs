@@ -19,7 +19,7 @@ use world::{
     SimEventKind,
 };
 
-use crate::processes::EventSender;
+use crate::inbox::EventSender;
 use crate::program::{Capture, DefaultPorts, Launch, RunningProgram};
 use crate::traffic::Traffic;
 use crate::{StartError, lock};
@@ -195,7 +195,7 @@ impl ClientProcess {
         let (clock, network) = (context.events.clock, context.network.clone());
         let mut driver = ClientDriver::in_network(host.as_str().into(), clock, network.clone())?;
         if let Some(traffic) =
-            context.traffic.as_ref().filter(|traffic| traffic.has_intercepts() && host != LAB)
+            context.traffic.as_ref().filter(|traffic| traffic.has_intercepts && host != LAB)
         {
             let proxy = match &self.proxy {
                 Some(proxy) => proxy,

@@ -1,147 +1,146 @@
-//! The [`Environment`] of real nodes: real time, events from threads, and polling of the cluster's state.
+//! The [`Environment`] of real nodes: real time, events from threads, and snapshots of the cluster's state.
+//!
+//! The runner waits inside [`Environment::advance`], while it is borrowed. So that the other callers of a
+//! session can use it meanwhile, a [`Turn`] has a spare runner. It swaps the two whenever it takes or
+//! releases the lock of the core.
 
-use std::sync::Arc;
-use std::sync::mpsc::{Receiver, channel};
+use std::sync::MutexGuard;
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{ClientEvent, Input, TopicPartition};
+use client::{Input, TopicPartition};
 use reports::Tone;
-use scenario::Scenario;
-use server::Clock;
+use scenario::Unsynced;
 use server::network::Fault;
 use sim::build;
 use sim::runner::environment::capabilities::{self, Capabilities, Capability, Unsupported};
 use sim::runner::environment::{
-    ConditionInputs, Environment, EnvironmentError, NetworkChange, ProcessAction,
+    ClusterProbe, ConditionInputs, Environment, EnvironmentError, NetworkChange, ProcessAction,
 };
 use sim::runner::{RunFailure, ScenarioRunner};
 use wire::sorted::SortedMap;
 use world::intercept::Control;
-use world::{ProcId, ProcSpec, ProcessFactory, SimEvent, SimEventKind, SimTime};
+use world::{ProcId, ProcSpec, ProcessFactory, SimTime};
 
 use crate::admin::AdminSession;
-use crate::clients::ClientContext;
-use crate::highwater::HighwaterNodes;
-use crate::kafka::KafkaNodes;
-use crate::nodes::Nodes;
-use crate::processes::{EventSender, ProcessTable};
-use crate::snapshot::ClusterSnapshot;
-use crate::traffic::Traffic;
-use crate::{LiveError, NodeKind, Options, links};
+use crate::cluster::{Core, RealCluster};
+use crate::links;
+use crate::outside::OTHER_CLIENTS;
+use crate::snapshot::Snapshot;
 
-/// The interval at which a condition is evaluated, in nanoseconds.
-const POLL_INTERVAL: u64 = 100_000_000;
-/// The interval at which the cluster's metadata is requested when no condition needs it, in nanoseconds.
-const METADATA_INTERVAL: u64 = 500_000_000;
+/// A waiting step leaves the nodes alone for this many times as long as its last evaluation took, but at most
+/// for [`MAX_EVALUATION_PAUSE`].
+const EVALUATION_PAUSE_FACTOR: u32 = 4;
+const MAX_EVALUATION_PAUSE: Duration = Duration::from_millis(100);
+/// The age at which the snapshot of a run is renewed for its checkers, when no condition needs one. In
+/// nanoseconds.
+const MAX_SNAPSHOT_AGE: u64 = 500_000_000;
 
-pub(crate) struct LiveEnvironment {
-    pub scenario: Arc<Scenario>,
-    /// Declared before `nodes`, so that clients end first.
-    pub processes: ProcessTable,
-    pub nodes: Arc<dyn Nodes>,
-    pub clock: Clock,
-    events: Receiver<SimEvent>,
-    pub event_count: u64,
-    /// The time up to which events were delivered.
-    pub now: SimTime,
-    /// The last time at which a consumer received records, or a process or a link changed.
-    pub last_activity: SimTime,
-    pub snapshot: ClusterSnapshot,
+/// One caller's use of the cluster's runner.
+pub(crate) struct Turn<'a> {
+    pub runner: ScenarioRunner,
+    pub env: RealEnvironment<'a>,
+}
+
+impl<'a> Turn<'a> {
+    pub(crate) fn take(real: &'a RealCluster) -> Turn<'a> {
+        let scenario = &real.scenario;
+        let infers_retention = real.nodes.kind().supports(Capability::DeletionCauses).is_err()
+            && !capabilities::deletes_records(scenario)
+            && !ConditionInputs::consumption(scenario).groups.is_empty();
+        let mut env = RealEnvironment {
+            real,
+            core: None,
+            snapshot: Snapshot::default(),
+            snapshot_at: real.inbox.now(),
+            log_starts: infers_retention.then(SortedMap::new),
+            launched: Vec::new(),
+        };
+        let mut runner = ScenarioRunner::new(scenario.clone(), 0);
+        env.hold(&mut runner, real.lock_core());
+        Turn { runner, env }
+    }
+}
+
+impl Drop for Turn<'_> {
+    fn drop(&mut self) {
+        self.env.release(&mut self.runner);
+    }
+}
+
+pub(crate) struct RealEnvironment<'a> {
+    pub real: &'a RealCluster,
+    /// `None` while other callers have the runner.
+    core: Option<MutexGuard<'a, Core>>,
+    pub snapshot: Snapshot,
     snapshot_at: SimTime,
     /// The log start offsets so far, if retention must be inferred from them because the nodes do not report it.
     log_starts: Option<SortedMap<TopicPartition, i64>>,
+    /// The processes that were added since [`remove_launched`](Self::remove_launched).
+    pub launched: Vec<ProcId>,
 }
 
-impl LiveEnvironment {
-    /// Starts Apache Kafka's nodes from [`Options::kafka_home`], or Highwater's without it.
-    pub(crate) fn start(scenario: Arc<Scenario>, options: &Options) -> Result<LiveEnvironment, LiveError> {
-        let (seed, kafka_home) = (options.seed, options.kafka_home.as_deref());
-        let kind = if kafka_home.is_some() { NodeKind::ApacheKafka } else { NodeKind::Highwater };
-        capabilities::check(&scenario, &kind)?;
-        let (sender, events) = channel();
-        // Sending fails only after the run has ended.
-        let sender =
-            EventSender { clock: Clock::default(), sink: Arc::new(move |event| drop(sender.send(event))) };
-        let nodes: Arc<dyn Nodes> = match kafka_home {
-            Some(home) => Arc::new(KafkaNodes::start(home, &scenario)?),
-            None => Arc::new(HighwaterNodes::start(&scenario, seed, &sender)?),
-        };
-        let infers_retention = kind.supports(Capability::DeletionCauses).is_err()
-            && !capabilities::deletes_records(&scenario)
-            && !ConditionInputs::consumption(&scenario).groups.is_empty();
-        let (now, network) = (sender.now(), nodes.network().clone());
-        let traffic = Traffic::start(&scenario, network.clone(), sender.clone()).map_err(LiveError::Proxy)?;
-        let default_ports = options.default_ports.clone();
-        let context = ClientContext {
-            seed,
-            network,
-            events: sender.clone(),
-            traffic: Some(traffic),
-            default_ports,
-            command_settings: Default::default(),
-        };
-        Ok(LiveEnvironment {
-            clock: sender.clock,
-            processes: ProcessTable::new(&scenario, nodes.clone(), context),
-            scenario,
-            nodes,
-            events,
-            event_count: 0,
-            now,
-            last_activity: now,
-            snapshot: ClusterSnapshot::default(),
-            snapshot_at: now,
-            log_starts: infers_retention.then(SortedMap::new),
-        })
+impl<'a> RealEnvironment<'a> {
+    pub(crate) fn core(&self) -> &Core {
+        self.core.as_ref().expect("steps run with the lock held")
     }
 
-    fn real_time(&self) -> SimTime {
-        SimTime(self.clock.mono().0)
+    pub(crate) fn core_mut(&mut self) -> &mut Core {
+        self.core.as_mut().expect("steps run with the lock held")
     }
 
-    fn deliver(&mut self, runner: &mut ScenarioRunner, mut event: SimEvent) {
-        // Threads can enqueue events out of the order of their timestamps.
-        event.at = event.at.max(self.now);
-        self.now = event.at;
-        self.event_count += 1;
-        match (event.proc, &event.kind) {
-            (Some(proc), SimEventKind::Proc(change)) => {
-                self.processes.on_event(proc, change);
-                self.last_activity = self.now;
-            }
-            (_, SimEventKind::Client(ClientEvent::Polled(polled))) if !polled.records.is_empty() => {
-                self.last_activity = self.now
-            }
-            _ => {}
-        }
-        runner.observer.on_live_event(&event);
+    /// Returns true for the run of a scenario. It has checkers and a time limit, and ends if a process
+    /// crashes.
+    pub(crate) fn is_run(&self) -> bool {
+        self.real.outside.is_none()
     }
 
-    /// Delivers events until `deadline`, or until the state of a process changes.
-    fn wait_for_events(&mut self, runner: &mut ScenarioRunner, deadline: SimTime) {
-        while let Some(left) = deadline.0.checked_sub(self.real_time().0)
-            && let Ok(event) = self.events.recv_timeout(Duration::from_nanos(left))
-        {
-            let changes_process = matches!(event.kind, SimEventKind::Proc(_));
-            self.deliver(runner, event);
-            if changes_process {
-                return;
-            }
+    fn hold(&mut self, runner: &mut ScenarioRunner, mut core: MutexGuard<'a, Core>) {
+        std::mem::swap(runner, &mut core.runner);
+        self.core = Some(core);
+    }
+
+    fn release(&mut self, runner: &mut ScenarioRunner) -> Option<MutexGuard<'a, Core>> {
+        let mut core = self.core.take()?;
+        std::mem::swap(runner, &mut core.runner);
+        Some(core)
+    }
+
+    /// Ends the processes that were added, and frees their memory.
+    pub(crate) fn remove_launched(&mut self, runner: &mut ScenarioRunner) {
+        for proc in std::mem::take(&mut self.launched) {
+            self.core_mut().processes.end(proc);
+            self.deliver_events(runner);
+            self.core_mut().processes.remove(proc);
+            runner.observer.consoles.remove(&proc);
         }
     }
 
-    /// Passes the changes since the previous snapshot to the observer. Nodes that emit events write the timeline
-    /// themselves.
-    fn report_changes(&mut self, runner: &mut ScenarioRunner, next: &ClusterSnapshot) {
-        let (observer, writes_timeline) =
-            (&mut runner.observer, self.supports(Capability::NodeEvents).is_err());
+    /// Lets other callers run after an evaluation that began at `started`, when the inbox had counted
+    /// `signals`.
+    fn wait(&mut self, runner: &mut ScenarioRunner, started: SimTime, signals: u64, deadline: SimTime) {
+        let inbox = &self.real.inbox;
+        let left = || Duration::from_nanos(deadline.0.saturating_sub(inbox.now().0));
+        let spent = Duration::from_nanos(inbox.now().since(started).0);
+        let pause = (spent * EVALUATION_PAUSE_FACTOR).min(MAX_EVALUATION_PAUSE);
+        drop(self.release(runner));
+        inbox.wait(pause.min(left()), |_| false);
+        let rest = self.real.nodes.poll_interval().saturating_sub(pause);
+        inbox.wait(rest.min(left()), |state| state.signals != signals);
+        self.hold(runner, self.real.lock_core());
+    }
+
+    /// Passes the changes since the previous snapshot to the observer of a run. Nodes that emit events write
+    /// the timeline themselves.
+    fn report_changes(&mut self, runner: &mut ScenarioRunner, next: &Snapshot) {
+        let (observer, now) = (&mut runner.observer, self.core().now);
+        let writes_timeline = self.supports(Capability::NodeEvents).is_err();
         if let Some(partitions) = &next.partitions {
-            observer.on_polled_partitions(self.now, partitions, writes_timeline);
+            observer.on_polled_partitions(now, partitions, writes_timeline);
         }
         if let Some(unfenced) = next.unfenced_brokers.as_ref().filter(|_| writes_timeline) {
             for id in self.snapshot.unfenced_brokers.iter().flatten().filter(|id| !unfenced.contains(id)) {
-                observer.add_entry(self.now, "cluster", format!("broker-{id} fenced"), Tone::Bad);
+                observer.add_entry(now, "cluster", format!("broker-{id} fenced"), Tone::Bad);
             }
         }
         let Some(log_starts) = &mut self.log_starts else { return };
@@ -152,22 +151,52 @@ impl LiveEnvironment {
             }
         }
     }
-}
 
-impl Capabilities for LiveEnvironment {
-    fn supports(&self, capability: Capability) -> Result<(), Unsupported> {
-        self.nodes.kind().supports(capability)
+    fn note_activity(&mut self) {
+        let core = self.core_mut();
+        core.last_activity = core.now;
+    }
+
+    /// Returns each host with its name in the network.
+    fn link_ends(&mut self, hosts: &[u32]) -> Vec<(u32, String)> {
+        self.core_mut().named_clients.extend(hosts.iter().copied().filter(|host| *host > OTHER_CLIENTS));
+        let name = |host: u32| match self.real.outside.as_ref().filter(|_| host >= OTHER_CLIENTS) {
+            Some(outside) => outside.link_end(host),
+            None => self.core().processes.hosts[host as usize].clone(),
+        };
+        hosts.iter().map(|host| (*host, name(*host))).collect()
+    }
+
+    fn change_links(&mut self, from: &[u32], to: &[u32], change: &dyn Fn(&mut Fault)) {
+        let real = self.real;
+        let is_broker =
+            |host: u32| real.scenario.cluster.nodes.get(host as usize).is_some_and(|node| node.broker);
+        // Outside clients have links only to brokers.
+        let is_link = |a: u32, b: u32| a.max(b) < OTHER_CLIENTS || is_broker(a.min(b));
+        // All clients are singled out before the faults of the others change.
+        let (from, to) = (self.link_ends(from), self.link_ends(to));
+        for (a, name) in &from {
+            let linked: Vec<&str> =
+                to.iter().filter(|(b, _)| is_link(*a, *b)).map(|(_, name)| &**name).collect();
+            real.nodes.network().set(&[name], &linked, change);
+        }
     }
 }
 
-impl Environment for LiveEnvironment {
-    type Probe = LiveEnvironment;
+impl Capabilities for RealEnvironment<'_> {
+    fn supports(&self, capability: Capability) -> Result<(), Unsupported> {
+        self.real.nodes.kind().supports(capability)
+    }
+}
+
+impl Environment for RealEnvironment<'_> {
+    type Probe = Self;
 
     /// Several JVMs start slowly on a busy machine.
     const STARTUP_TIMEOUT: scenario::Duration = scenario::Duration(360_000_000_000);
     const EXPECTATION_GRACE: Option<scenario::Duration> = Some(scenario::Duration(1_000_000_000));
 
-    fn probe(&self) -> &LiveEnvironment {
+    fn probe(&self) -> &Self {
         self
     }
 
@@ -176,101 +205,123 @@ impl Environment for LiveEnvironment {
         runner: &mut ScenarioRunner,
         deadline: SimTime,
         inputs: &ConditionInputs,
-        mut done: impl FnMut(&ScenarioRunner, &LiveEnvironment) -> bool,
+        mut done: impl FnMut(&ScenarioRunner, &Self) -> bool,
     ) -> Result<bool, RunFailure> {
-        loop {
-            self.deliver_events(runner);
-            if inputs.metadata || self.now.since(self.snapshot_at).0 > METADATA_INTERVAL {
+        let inbox = &self.real.inbox;
+        while !inbox.is_closed() {
+            let (started, signals) = (inbox.now(), inbox.signals());
+            if inputs.metadata || self.is_run() && started.since(self.snapshot_at).0 > MAX_SNAPSHOT_AGE {
                 self.refresh(runner, inputs);
+            } else {
+                self.deliver_events(runner);
             }
-            self.processes.check_crashes()?;
+            self.check_invariants()?;
             if done(runner, self) {
                 return Ok(true);
             }
-            if self.now >= deadline {
+            if started >= deadline {
                 return Ok(false);
             }
-            runner.check_interrupt(self.now)?;
-            runner.check_time_limit(self.now, "real time")?;
-            self.wait_for_events(runner, deadline.min(SimTime(self.real_time().0 + POLL_INTERVAL)));
+            if self.is_run() {
+                runner.check_interrupt(self.core().now)?;
+                runner.check_time_limit(self.core().now, "real time")?;
+            }
+            self.wait(runner, started, signals, deadline);
         }
+        Err(RunFailure::Interrupted)
     }
 
     fn deliver_events(&mut self, runner: &mut ScenarioRunner) {
-        self.processes.reap_nodes();
-        // A program may emit events faster than they are handled, so later ones wait for the next call.
-        let until = self.real_time();
-        while self.now <= until
-            && let Ok(event) = self.events.try_recv()
-        {
-            self.deliver(runner, event);
-        }
-        self.now = self.now.max(until);
-        runner.observer.advance_to(self.now);
+        let mut core = self.release(runner).expect("steps run with the lock held");
+        self.real.deliver(&mut core);
+        self.hold(runner, core);
     }
 
     fn refresh(&mut self, runner: &mut ScenarioRunner, inputs: &ConditionInputs) {
-        let inputs =
-            ConditionInputs { offsets: inputs.offsets || self.log_starts.is_some(), ..inputs.clone() };
-        let mut next = ClusterSnapshot::take(self.informed_session(), &inputs, &self.running_node_ids());
-        self.deliver_events(runner);
-        self.report_changes(runner, &next);
+        // The end of a run compares log end offsets in conditions that do not ask for them.
+        let reads_logs = self.is_run() && self.supports(Capability::LogEndOffsets).is_ok();
+        let offsets = inputs.offsets || reads_logs || self.log_starts.is_some();
+        let running = self.running_node_ids();
+        drop(self.release(runner));
+        let mut next = self.real.nodes.snapshot(&ConditionInputs { offsets, ..inputs.clone() }, &running);
+        self.hold(runner, self.real.current_core());
+        if self.is_run() {
+            self.report_changes(runner, &next);
+        } else if let Some(partitions) = next.partitions.take() {
+            let cluster = &mut runner.observer.cluster;
+            cluster.partitions_version += u64::from(cluster.partitions != partitions);
+            cluster.partitions = partitions;
+        }
         next.unfenced_brokers = next.unfenced_brokers.or(self.snapshot.unfenced_brokers.take());
-        (self.snapshot, self.snapshot_at) = (next, self.now);
+        self.snapshot = next;
+        self.snapshot_at = ClusterProbe::now(self);
     }
 
     fn add_process(&mut self, spec: ProcSpec) -> ProcId {
-        self.processes.add(spec)
+        let proc = self.core_mut().processes.add(spec);
+        self.launched.push(proc);
+        proc
     }
 
     fn set_factory(&mut self, proc: ProcId, factory: ProcessFactory) {
-        self.processes.set_factory(proc, factory);
+        self.core_mut().processes.set_factory(proc, factory);
     }
 
-    async fn control(&mut self, proc: ProcId, action: ProcessAction) -> Result<(), EnvironmentError> {
-        self.processes.control(proc, action)
+    async fn control(&mut self, proc: ProcId, mut action: ProcessAction) -> Result<(), EnvironmentError> {
+        // Real files lose all or nothing, and without a seed a test should not depend on which.
+        if action == ProcessAction::PowerOff(Unsynced::ByChance) && !self.is_run() {
+            action = ProcessAction::PowerOff(Unsynced::Lost);
+        }
+        self.core_mut().processes.control(proc, action)
     }
 
     fn write_stdin(&mut self, proc: ProcId, bytes: Bytes) -> Result<(), EnvironmentError> {
-        self.processes.send_input(proc, Input::Stdin { bytes })
+        self.core().processes.send_input(proc, Input::Stdin { bytes })
     }
 
     fn close_stdin(&mut self, proc: ProcId) -> Result<(), EnvironmentError> {
-        self.processes.send_input(proc, Input::StdinClosed)
+        self.core().processes.send_input(proc, Input::StdinClosed)
     }
 
     fn change_network(&mut self, change: NetworkChange<'_>) -> Result<(), Unsupported> {
-        self.last_activity = self.now;
-        let (hosts, network) = (&self.processes.hosts, self.nodes.network());
-        let names = |side: &[u32]| side.iter().map(|host| &*hosts[*host as usize]).collect::<Vec<_>>();
-        links::apply(change, self, network, |from, to, change| network.set(&names(from), &names(to), change))
+        self.note_activity();
+        let nodes = &self.real.nodes;
+        links::apply(change, &nodes.kind(), nodes.network(), |from, to, change| {
+            self.change_links(from, to, change)
+        })
     }
 
     fn intercept(&mut self, control: Control) -> Result<(), Unsupported> {
-        self.last_activity = self.now;
-        self.processes.context.traffic.iter().for_each(|traffic| traffic.intercept(control.clone()));
+        self.note_activity();
+        // The clients of a run with intercepts are diverted from their first frame on, so its filter has
+        // missed nothing.
+        let metadata = self.real.outside.as_ref().map(|outside| outside.nodes.metadata_response());
+        self.real.rules.change(control, metadata);
         Ok(())
     }
 
     fn heal_everything(&mut self) {
-        self.last_activity = self.now;
-        self.nodes.network().set_all(|fault| *fault = Fault::default());
+        self.note_activity();
+        self.real.nodes.network().set_all(|fault| *fault = Fault::default());
     }
 
     /// The admin client's own timeouts apply instead of the deadline.
     async fn create_topics(&mut self, _: &mut ScenarioRunner, _: SimTime) -> Result<(), RunFailure> {
-        let (network, bootstrap) = (self.nodes.network().clone(), build::bootstrap(&self.scenario));
-        let session = AdminSession {
-            network,
-            clock: self.clock,
-            bootstrap,
+        let RealCluster { nodes, scenario, inbox, .. } = self.real;
+        let admin = AdminSession {
+            network: nodes.network().clone(),
+            clock: inbox.clock,
+            bootstrap: build::bootstrap(scenario),
             settings: &[],
-            security: Default::default(),
+            security: scenario.cluster.login_settings(None),
         };
-        session.create_topics(&self.scenario.topics).map_err(|error| RunFailure::Liveness(error.to_string()))
+        // The ACLs come first, since followers may need them to replicate.
+        let acls = scenario.cluster.declared_acls().map_or(Ok(()), |acls| admin.create_acls(acls));
+        let created = acls.and_then(|()| admin.create_topics(&scenario.topics));
+        created.map_err(|error| RunFailure::Liveness(error.to_string()))
     }
 
     fn check_invariants(&mut self) -> Result<(), RunFailure> {
-        self.processes.check_crashes()
+        if self.is_run() { self.core_mut().processes.check_crashes() } else { Ok(()) }
     }
 }

@@ -3,7 +3,6 @@
 use std::io;
 use std::path::PathBuf;
 
-use sim::build::BuildError;
 use sim::runner::RunError;
 use sim::runner::environment::EnvironmentError;
 use sim::runner::environment::capabilities::UnsupportedFeature;
@@ -16,8 +15,6 @@ pub enum LiveError {
     Scenario(#[from] RunError),
     #[error(transparent)]
     Unsupported(#[from] UnsupportedFeature),
-    #[error(transparent)]
-    Config(#[from] BuildError),
     #[error(transparent)]
     Highwater(#[from] server::UpError),
     #[error(transparent)]

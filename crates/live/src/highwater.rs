@@ -1,57 +1,84 @@
 //! Highwater's own nodes, as threads of this process.
 
-use std::path::Path;
-use std::sync::Arc;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use broker_core::event::Event;
-use broker_core::node::NewCluster;
-use scenario::Scenario;
+use broker_core::metadata::MetadataImage;
+use scenario::{BOOTSTRAP_SERVERS, NodeDef, Scenario, node_config};
 use server::network::Network;
-use server::{Cluster, NodeError, NodeFailure, NodeSpec, Observer, Phase};
-use sim::build;
+use server::{Cluster, ClusterSpec, Hosts, NodeError, NodeFailure, NodeSpec, Phase, UpError};
 use sim::observer::narrator;
-use sim::runner::environment::EnvironmentError;
-use world::{ProcId, SimEventKind};
+use sim::runner::environment::{ConditionInputs, EnvironmentError};
+use wire::sorted::{SortedMap, SortedSet};
+use world::{SimEvent, SimEventKind};
 
+use crate::NodeKind;
+use crate::inbox::Inbox;
+use crate::inspection::Groups;
 use crate::nodes::{NodeState, Nodes};
-use crate::processes::EventSender;
-use crate::{LiveError, NodeKind};
+use crate::snapshot::Snapshot;
 
-pub(crate) struct HighwaterNodes(pub Arc<Cluster>);
+/// The interval at which a state is looked at that changes without an event.
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+pub(crate) struct HighwaterNodes {
+    pub cluster: Arc<Cluster>,
+    /// The newest metadata so far, for when the nodes that have it are down.
+    pub last_image: Mutex<MetadataImage>,
+}
 
 impl HighwaterNodes {
-    /// Starts the scenario's nodes, with the configuration that they have in the simulator.
-    pub(crate) fn start(
-        scenario: &Scenario,
-        seed: u64,
-        events: &EventSender,
-    ) -> Result<HighwaterNodes, LiveError> {
-        let (id, voters) = (build::cluster_id(seed).to_text(), build::initial_voters(scenario, seed));
-        let mut nodes = Vec::new();
-        for node in &scenario.cluster.nodes {
-            nodes.push(NodeSpec {
-                name: node.name.clone(),
-                broker: node.broker,
-                config: build::parsed_config(scenario, node)?,
-                cluster: NewCluster { id: id.clone(), voters: voters.clone().filter(|_| node.voter) },
-            });
-        }
-        let names = nodes.iter().map(|node| node.name.clone()).collect();
-        let cluster = Cluster::from_nodes(nodes, events.clock, Some(forward_events(names, events.clone())))?;
-        Ok(HighwaterNodes(Arc::new(cluster)))
+    /// Starts the nodes, and queues their events that the timeline and expectations use, but not frequent
+    /// ones such as appends.
+    pub(crate) fn start(mut spec: ClusterSpec, inbox: &Arc<Inbox>) -> Result<HighwaterNodes, UpError> {
+        let (inbox, next) = (inbox.clone(), spec.observer.take());
+        spec.observer = Some(Arc::new(move |node: &str, event: &Event| {
+            if let Some(next) = &next {
+                next(node, event);
+            }
+            let is_used = narrator::event_name(event).is_some()
+                || narrator::internal_change(event).is_some()
+                || narrator::node_event(event).is_some();
+            if is_used {
+                let kind = SimEventKind::Node(event.clone());
+                inbox.push((
+                    SimEvent { at: inbox.now(), proc: None, frame: None, kind },
+                    Some(node.to_owned()),
+                ));
+            }
+        }));
+        Ok(HighwaterNodes { cluster: Arc::new(Cluster::up(spec)?), last_image: Mutex::default() })
     }
 }
 
-/// Forwards the events that the timeline and expectations use, but not frequent ones such as appends.
-fn forward_events(names: Vec<String>, events: EventSender) -> Observer {
-    Arc::new(move |name: &str, event: &Event| {
-        let is_used = narrator::node_event(event).is_some()
-            || narrator::event_name(event).is_some()
-            || narrator::internal_change(event).is_some();
-        if let Some(index) = names.iter().position(|known| known == name).filter(|_| is_used) {
-            events.send(ProcId(index as u32), SimEventKind::Node(event.clone()));
-        }
-    })
+/// Returns a scenario's cluster with the hosts and the configuration that it has in the simulator.
+pub(crate) fn spec_of_run(scenario: &Scenario) -> ClusterSpec {
+    let credentials = scenario.cluster.security.iter().flat_map(|security| security.credentials()).collect();
+    let spec = ClusterSpec { hosts: Hosts::Virtual { credentials }, ..ClusterSpec::default() };
+    with_nodes_of(&scenario.cluster, spec, |node| node_config(scenario, node))
+}
+
+/// Adds the nodes of a scenario's cluster to `spec`, each with its `settings`.
+pub(crate) fn with_nodes_of(
+    cluster: &scenario::Cluster,
+    spec: ClusterSpec,
+    settings: impl Fn(&NodeDef) -> SortedMap<String, String>,
+) -> ClusterSpec {
+    let node_spec = |node: &NodeDef| NodeSpec {
+        id: node.id,
+        broker: node.broker,
+        controller: node.controller,
+        is_observer: node.controller && !node.voter,
+        settings: settings(node),
+    };
+    ClusterSpec {
+        nodes: cluster.nodes.iter().map(node_spec).collect(),
+        has_dynamic_quorum: cluster.config.contains_key(BOOTSTRAP_SERVERS),
+        mutants: scenario::mutants::node_mutants(&cluster.mutants),
+        ..spec
+    }
 }
 
 fn process_error(error: NodeError) -> EnvironmentError {
@@ -68,31 +95,31 @@ impl Nodes for HighwaterNodes {
     }
 
     fn start(&self, name: &str) -> Result<(), EnvironmentError> {
-        self.0.start_no_wait(name).map_err(process_error)
+        self.cluster.start_no_wait(name).map_err(process_error)
     }
 
     fn kill(&self, name: &str) -> Result<(), EnvironmentError> {
-        self.0.kill(name).map_err(process_error)
+        self.cluster.kill(name).map_err(process_error)
     }
 
     fn power_off(&self, name: &str) -> Result<(), EnvironmentError> {
-        self.0.power_off(name).map_err(process_error)
+        self.cluster.power_off(name).map_err(process_error)
     }
 
     fn stop(&self, name: &str) -> Result<(), EnvironmentError> {
-        self.0.stop(name).map_err(process_error)
+        self.cluster.stop(name).map_err(process_error)
     }
 
     fn pause(&self, name: &str) -> Result<(), EnvironmentError> {
-        self.0.pause(name).map_err(process_error)
+        self.cluster.pause(name).map_err(process_error)
     }
 
     fn resume(&self, name: &str) -> Result<(), EnvironmentError> {
-        self.0.resume(name).map_err(process_error)
+        self.cluster.resume(name).map_err(process_error)
     }
 
     fn state(&self, name: &str) -> NodeState {
-        let status = self.0.status().into_iter().find(|node| *node.name == *name);
+        let status = self.cluster.status().into_iter().find(|node| *node.name == *name);
         match status.map(|node| node.phase) {
             None | Some(Phase::Down) => NodeState::Down,
             Some(Phase::Starting) => NodeState::Starting,
@@ -111,10 +138,26 @@ impl Nodes for HighwaterNodes {
     }
 
     fn network(&self) -> &Arc<Network> {
-        self.0.network()
+        self.cluster.network()
     }
 
     fn dir(&self) -> &Path {
-        self.0.dir()
+        self.cluster.dir()
+    }
+
+    fn log_dirs(&self, name: &str) -> Vec<PathBuf> {
+        self.cluster.log_dirs(name)
+    }
+
+    fn poll_interval(&self) -> Duration {
+        POLL_INTERVAL
+    }
+
+    fn snapshot(&self, inputs: &ConditionInputs, _: &SortedSet<i32>) -> Snapshot {
+        self.inspect(inputs.offsets, Groups::Named(inputs.groups.clone())).to_snapshot(&inputs.groups)
+    }
+
+    fn active_controller(&self, last: &Snapshot, _: &SortedSet<i32>) -> Option<i32> {
+        last.active_controller
     }
 }

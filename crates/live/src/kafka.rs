@@ -15,22 +15,24 @@ use rustix::process::Signal;
 use scenario::{NodeDef, Scenario, node_config};
 use server::network::Network;
 use server::single::random_id;
-use sim::runner::environment::EnvironmentError;
+use server::{Clock, PATH_SETTINGS};
 use sim::runner::environment::capabilities::{Capabilities, Capability};
+use sim::runner::environment::{ConditionInputs, EnvironmentError};
 use tempfile::TempDir;
 use wire::sans_io::Endpoint;
+use wire::sorted::SortedSet;
 
 use crate::nodes::{NodeState, Nodes};
 use crate::process_group::ProcessGroup;
-use crate::{KafkaError, NodeKind};
+use crate::snapshot::Snapshot;
+use crate::{KafkaError, NodeKind, polling};
 
-/// The settings whose values are paths on a node's disk.
-const PATH_SETTINGS: [&str; 3] = ["log.dir", "log.dirs", "metadata.log.dir"];
 /// Keeps each JVM small, since several share one machine.
 const JVM_OPTIONS: [&str; 4] = ["-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto"];
 /// A node that has not exited this long after SIGTERM is killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(600);
 const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(20);
 /// The number of lines from the end of a node's log that an error quotes.
 const LOG_TAIL_LINES: usize = 3;
@@ -56,6 +58,8 @@ struct Process {
 
 pub(crate) struct KafkaNodes {
     nodes: Vec<Node>,
+    scenario: Arc<Scenario>,
+    clock: Clock,
     network: Arc<Network>,
     classpath: String,
     version: String,
@@ -65,7 +69,11 @@ pub(crate) struct KafkaNodes {
 
 impl KafkaNodes {
     /// Formats the disks of the scenario's nodes and starts them. `home` is the directory of Kafka's installation.
-    pub(crate) fn start(home: &Path, scenario: &Scenario) -> Result<KafkaNodes, KafkaError> {
+    pub(crate) fn start(
+        home: &Path,
+        scenario: &Arc<Scenario>,
+        clock: Clock,
+    ) -> Result<KafkaNodes, KafkaError> {
         let version = installed_version(home).ok_or_else(|| KafkaError::NotKafkaHome(home.to_owned()))?;
         let dir =
             tempfile::Builder::new().prefix("highwater-kafka-").tempdir().map_err(KafkaError::TempDir)?;
@@ -81,7 +89,7 @@ impl KafkaNodes {
             }
         }
         let (network, classpath) = (Arc::new(Network::closed(routes)), format!("{}/libs/*", home.display()));
-        let kafka = KafkaNodes { nodes, network, classpath, version, dir };
+        let kafka = KafkaNodes { nodes, scenario: scenario.clone(), clock, network, classpath, version, dir };
         let written = kafka.write_config(scenario, &addresses);
         written.map_err(|error| KafkaError::Io { path: kafka.dir.path().to_owned(), error })?;
         kafka.format()?;
@@ -91,6 +99,11 @@ impl KafkaNodes {
 
     fn path(&self, file: &str) -> PathBuf {
         self.dir.path().join(file)
+    }
+
+    /// Returns the real path of a directory on a node's disk.
+    fn disk_path(&self, node: &str, dir: &str) -> PathBuf {
+        self.path(node).join(dir.trim().trim_start_matches('/'))
     }
 
     fn properties_path(&self, node: &str) -> String {
@@ -106,8 +119,8 @@ impl KafkaNodes {
             let mut properties = String::new();
             for (name, mut value) in node_config(scenario, node) {
                 if PATH_SETTINGS.contains(&name.as_str()) {
-                    let real = |dir: &str| self.path(&node.name).join(dir.trim().trim_start_matches('/'));
-                    let dirs: Vec<String> = value.split(',').map(|d| real(d).display().to_string()).collect();
+                    let real = |dir| self.disk_path(&node.name, dir).display().to_string();
+                    let dirs: Vec<String> = value.split(',').map(real).collect();
                     value = dirs.join(",");
                 }
                 properties += &format!("{name}={}\n", value.replace('\\', "\\\\"));
@@ -272,6 +285,29 @@ impl Nodes for KafkaNodes {
 
     fn dir(&self) -> &Path {
         self.dir.path()
+    }
+
+    fn log_dirs(&self, name: &str) -> Vec<PathBuf> {
+        let cluster = &self.scenario.cluster;
+        let dirs =
+            cluster.nodes.iter().filter(|node| node.name == name).flat_map(|node| cluster.log_dirs(node));
+        dirs.map(|dir| self.disk_path(name, &dir)).collect()
+    }
+
+    fn poll_interval(&self) -> Duration {
+        POLL_INTERVAL
+    }
+
+    fn snapshot(&self, inputs: &ConditionInputs, running: &SortedSet<i32>) -> Snapshot {
+        polling::snapshot(
+            &polling::session(&self.scenario, &self.network, self.clock, running),
+            inputs,
+            running,
+        )
+    }
+
+    fn active_controller(&self, _: &Snapshot, running: &SortedSet<i32>) -> Option<i32> {
+        polling::quorum_leader(&polling::session(&self.scenario, &self.network, self.clock, running))
     }
 }
 

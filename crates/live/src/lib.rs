@@ -1,27 +1,34 @@
 //! Runs a scenario on real nodes, in real time.
 //!
 //! The steps, clients, checkers and report are those of [`sim::runner`]. This crate provides its
-//! [`Environment`] over nodes with sockets and files: Highwater's own
-//! ([`server::Cluster`]) or Apache Kafka's. Their state is known from admin requests and from their log segments, so both
-//! are checked in the same way. [`check`] refuses what they do not support before anything starts.
+//! [`Environment`] over nodes with sockets and files: Highwater's own ([`server::Cluster`]), whose state is
+//! read from the nodes themselves, or Apache Kafka's, which are polled with admin requests. [`check`] refuses
+//! what they do not support before anything starts.
 //!
 //! A user's program runs natively, as a child process. Its frames pass through a [proxy](server::proxy), which shows them
 //! to the checkers and applies link faults and intercepts.
 //!
-//! A [`session`] instead runs steps as they arrive, on a cluster whose clients are not part of a scenario.
+//! A [`session`] runs steps in the same environment as they arrive, on a cluster whose clients are not part
+//! of a scenario.
 //!
 //! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.
 
 mod admin;
 mod capabilities;
 mod clients;
+mod cluster;
 pub mod describe;
 mod environment;
 mod error;
+mod filter;
 mod highwater;
+mod inbox;
+mod inspection;
 mod kafka;
 mod links;
 mod nodes;
+mod outside;
+mod polling;
 mod probe;
 mod process_group;
 mod processes;
@@ -37,14 +44,22 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use reports::RunReport;
 use scenario::Scenario;
+use sim::runner::environment::capabilities::{Capabilities, Capability};
 use sim::runner::environment::{ConditionInputs, Environment};
 use sim::runner::handle::Handle;
 use sim::runner::{RunOptions, ScenarioRunner};
 
 pub use capabilities::{NodeKind, check};
-use environment::LiveEnvironment;
+use clients::ClientContext;
+use cluster::RealCluster;
+use environment::Turn;
 pub use error::{KafkaError, LiveError, StartError};
+use highwater::HighwaterNodes;
+use inbox::Inbox;
+use kafka::KafkaNodes;
+use nodes::Nodes;
 pub use program::{DefaultPorts, PortWarning};
+use traffic::Traffic;
 
 /// The options of a run on real nodes.
 #[derive(Clone, Debug, Default)]
@@ -81,24 +96,46 @@ pub fn run(scenario: &Scenario, options: &Options) -> Result<Outcome, LiveError>
     };
     let scenario = Arc::new(sim::runner::drawn(scenario, &run_options)?);
     let port_warning = options.default_ports.open(&scenario).err();
-    let mut env = LiveEnvironment::start(scenario.clone(), options)?;
-    let mut runner = ScenarioRunner::with_options(scenario.clone(), &run_options);
-    let result = runner.run_blocking(&mut env);
-    if let Some(error) = env.processes.take_start_error() {
+    let real = start(ScenarioRunner::with_options(scenario.clone(), &run_options), options)?;
+    let Turn { runner, env } = &mut Turn::take(&real);
+    let result = runner.run_blocking(env);
+    if let Some(error) = env.core_mut().processes.take_start_error() {
         return Err(error.into());
     }
 
-    env.refresh(&mut runner, &ConditionInputs::consumption(&scenario));
-    let mut report = runner.report(&env, &result, &options.reproduce);
+    env.refresh(runner, &ConditionInputs::consumption(&scenario));
+    let mut report = runner.report(env, &result, &options.reproduce);
     report.wall_seconds = report.virtual_seconds;
     report.warnings.extend(port_warning.map(|warning| warning.to_string()));
-    report.events = env.event_count;
-    report.options.insert("nodes".to_owned(), env.nodes.description());
-    for partition in &mut report.partitions {
-        // Clients see only the high watermark.
-        partition.log_end = None;
+    report.events = env.core().event_count;
+    report.options.insert("nodes".to_owned(), real.nodes.description());
+    if env.supports(Capability::LogEndOffsets).is_err() {
+        report.partitions.iter_mut().for_each(|partition| partition.log_end = None);
     }
     Ok(Outcome { report, edn: runner.observer.take_history() })
+}
+
+/// Starts the nodes of a run, and the proxy of its clients.
+fn start(runner: ScenarioRunner, options: &Options) -> Result<RealCluster, LiveError> {
+    let (scenario, inbox) = (&runner.scenario, Arc::<Inbox>::default());
+    let kind = if options.kafka_home.is_some() { NodeKind::ApacheKafka } else { NodeKind::Highwater };
+    sim::runner::environment::capabilities::check(scenario, &kind)?;
+    let nodes: Arc<dyn Nodes> = match &options.kafka_home {
+        Some(home) => Arc::new(KafkaNodes::start(home, scenario, inbox.clock)?),
+        None => Arc::new(HighwaterNodes::start(highwater::spec_of_run(scenario), &inbox)?),
+    };
+    let network = nodes.network().clone();
+    let (traffic, rules) =
+        Traffic::start(scenario, network.clone(), inbox.sender()).map_err(LiveError::Proxy)?;
+    let context = ClientContext {
+        seed: options.seed,
+        network,
+        events: inbox.sender(),
+        traffic: Some(traffic),
+        default_ports: options.default_ports.clone(),
+        command_settings: Default::default(),
+    };
+    Ok(RealCluster::new(runner, nodes, inbox, context, rules, None))
 }
 
 /// Locks a mutex even if a thread has panicked with it. That panic ends the run, which must still be cleaned up.

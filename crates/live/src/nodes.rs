@@ -1,12 +1,15 @@
 //! The interface that Highwater's and Apache Kafka's nodes have in common.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use server::network::Network;
-use sim::runner::environment::EnvironmentError;
+use sim::runner::environment::{ConditionInputs, EnvironmentError};
+use wire::sorted::SortedSet;
 
 use crate::NodeKind;
+use crate::snapshot::Snapshot;
 
 /// The state of a node's process.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,4 +50,13 @@ pub(crate) trait Nodes: Send + Sync {
     fn network(&self) -> &Arc<Network>;
     /// Returns the directory that has each node's disk as a subdirectory of the node's name.
     fn dir(&self) -> &Path;
+    /// Returns the real paths of a node's log directories.
+    fn log_dirs(&self, name: &str) -> Vec<PathBuf>;
+    /// Returns the interval at which a condition is evaluated when nothing signals a change.
+    fn poll_interval(&self) -> Duration;
+    /// Returns the state of brokers and partitions, and `inputs`. `running` has the ids of the nodes that can
+    /// respond.
+    fn snapshot(&self, inputs: &ConditionInputs, running: &SortedSet<i32>) -> Snapshot;
+    /// Returns the id of the active controller, which is not in a snapshot if asking for it can block.
+    fn active_controller(&self, last: &Snapshot, running: &SortedSet<i32>) -> Option<i32>;
 }

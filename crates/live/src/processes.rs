@@ -5,37 +5,16 @@ use std::thread::JoinHandle;
 
 use client::Input;
 use scenario::{LAB, Scenario};
-use server::Clock;
 use sim::runner::RunFailure;
 use sim::runner::environment::capabilities::Unsupported;
 use sim::runner::environment::{EnvironmentError, ProcessAction};
 use world::rng::derive;
-use world::{
-    ProcEvent, ProcId, ProcSpec, ProcState, ProcessFactory, SimEvent, SimEventKind, SimTime, Unsynced,
-    VerbError,
-};
+use world::{ProcEvent, ProcId, ProcSpec, ProcState, ProcessFactory, SimEventKind, Unsynced, VerbError};
 
 use crate::clients::{ClientContext, ClientProcess};
 use crate::nodes::{NodeState, Nodes};
 use crate::traffic::Traffic;
 use crate::{NodeKind, StartError};
-
-/// Sends events from any thread to the environment.
-#[derive(Clone)]
-pub(crate) struct EventSender {
-    pub clock: Clock,
-    pub sink: Arc<dyn Fn(SimEvent) + Send + Sync>,
-}
-
-impl EventSender {
-    pub(crate) fn now(&self) -> SimTime {
-        SimTime(self.clock.mono().0)
-    }
-
-    pub(crate) fn send(&self, proc: ProcId, kind: SimEventKind) {
-        (self.sink)(SimEvent { at: self.now(), proc: Some(proc), frame: None, kind });
-    }
-}
 
 struct NodeProcess {
     name: String,
@@ -101,16 +80,14 @@ impl ProcessTable {
         &mut self.clients[index]
     }
 
-    /// Returns how often a node was started.
-    pub(crate) fn incarnation(&self, node: ProcId) -> u32 {
-        self.node_processes[node.0 as usize].incarnation
-    }
-
-    /// Counts a start of a node, and returns its new incarnation.
-    pub(crate) fn count_start(&mut self, node: ProcId) -> u32 {
-        let node = &mut self.node_processes[node.0 as usize];
-        (node.incarnation, node.stop_pending) = (node.incarnation + 1, false);
-        node.incarnation
+    /// Emits the start of a node. This precedes the start itself, since the node's own events must follow it.
+    pub(crate) fn announce_start(&mut self, proc: ProcId) {
+        let node = &mut self.node_processes[proc.0 as usize];
+        node.incarnation += 1;
+        node.stop_pending = false;
+        self.context
+            .events
+            .send(proc, SimEventKind::Proc(ProcEvent::Started { incarnation: node.incarnation }));
     }
 
     /// Returns whether a node is shutting down, so that [`reap_nodes`](Self::reap_nodes) will have work.
@@ -183,9 +160,9 @@ impl ProcessTable {
         }
         let event = match action {
             ProcessAction::Start => {
-                nodes.start(&node.name)?;
-                (node.incarnation, node.stop_pending) = (node.incarnation + 1, false);
-                ProcEvent::Started { incarnation: node.incarnation }
+                let name = node.name.clone();
+                self.announce_start(proc);
+                return self.nodes.start(&name);
             }
             ProcessAction::Kill => {
                 nodes.kill(&node.name)?;

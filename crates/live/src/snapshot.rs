@@ -1,187 +1,47 @@
-//! The state of a real cluster at one moment, collected with admin requests.
+//! The state of a real cluster at one moment, on which conditions are evaluated.
 
 use broker_core::event::PartitionState;
-use client::TopicPartition;
-use client::admin::{
-    Admin, AdminResult, GroupDescription, OffsetInfo, PartitionDescription, QuorumInfo, ResultMap,
-};
-use client::config::Isolation;
-use client::error::ClientError;
-use sim::runner::environment::ConditionInputs;
-use sim::runner::steps::evaluate::QuorumView;
-use wire::sans_io::Now;
+use sim::runner::steps::evaluate::{GroupUnavailable, QuorumView};
+use wire::TopicPartition;
 use wire::sorted::{SortedMap, SortedSet};
 
-use crate::admin::AdminSession;
-
-/// The timestamps with which ListOffsets asks for the end and for the start of a partition.
-const LATEST: i64 = -1;
-const EARLIEST: i64 = -2;
-
-#[derive(Clone, Debug)]
-pub(crate) struct GroupSnapshot {
-    pub description: GroupDescription,
-    pub committed: SortedMap<TopicPartition, i64>,
+/// Whatever was not asked for, or not returned in time, is absent.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Snapshot {
+    pub partitions: Option<SortedMap<(String, i32), PartitionState>>,
+    pub unfenced_brokers: Option<SortedSet<i32>>,
+    /// Of the partitions that have a running leader.
+    pub offsets: SortedMap<TopicPartition, Offsets>,
+    pub groups: SortedMap<String, Result<GroupSnapshot, GroupUnavailable>>,
+    pub quorum: Option<QuorumView>,
+    pub active_controller: Option<i32>,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Offsets {
     pub log_start: i64,
     pub high_watermark: i64,
+    /// The high watermark on Apache Kafka's nodes, which show nothing beyond it.
+    pub log_end: i64,
 }
 
-/// The responses of a cluster. Whatever was not requested, or not returned in time, is absent.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct ClusterSnapshot {
-    pub partitions: Option<SortedMap<(String, i32), PartitionState>>,
-    pub unfenced_brokers: Option<SortedSet<i32>>,
-    pub offsets: SortedMap<TopicPartition, Offsets>,
-    pub groups: SortedMap<String, Result<GroupSnapshot, ClientError>>,
-    pub quorum: Option<QuorumView>,
+#[derive(Clone, Debug)]
+pub(crate) struct GroupSnapshot {
+    /// Kafka's name, such as `Stable`.
+    pub state: String,
+    /// 0 on Apache Kafka's nodes, which do not report it.
+    pub generation: i32,
+    /// The `client.id` and the partitions of each member.
+    pub members: Vec<(String, Vec<TopicPartition>)>,
+    pub committed: SortedMap<TopicPartition, i64>,
 }
 
-impl ClusterSnapshot {
-    /// Requests brokers, partitions and `inputs`. Offsets are requested only from the leaders in `reachable`.
-    pub(crate) fn take(
-        session: AdminSession,
-        inputs: &ConditionInputs,
-        reachable: &SortedSet<i32>,
-    ) -> ClusterSnapshot {
-        let mut collector =
-            Collector { inputs, reachable, snapshot: ClusterSnapshot::default(), log_starts: None };
-        // A cluster that cannot be reached gives an empty snapshot.
-        session.run(&mut |result, admin, now| collector.on_result(result, admin, now)).ok();
-        collector.snapshot
-    }
-}
-
-struct Collector<'a> {
-    inputs: &'a ConditionInputs,
-    reachable: &'a SortedSet<i32>,
-    snapshot: ClusterSnapshot,
-    /// The result of the first ListOffsets, while the second is in flight.
-    log_starts: Option<SortedMap<TopicPartition, i64>>,
-}
-
-impl Collector<'_> {
-    /// Stores a result, and sends the requests that depend on it.
-    fn on_result(&mut self, result: Option<AdminResult>, admin: &mut Admin, now: Now) {
-        let snapshot = &mut self.snapshot;
-        match result {
-            None => self.send_first_requests(admin, now),
-            Some(AdminResult::Cluster(Ok(cluster))) => {
-                let unfenced = cluster.nodes.iter().filter(|node| !node.fenced);
-                snapshot.unfenced_brokers = Some(unfenced.map(|node| node.id).collect());
-            }
-            Some(AdminResult::Topics(Ok(topics))) => {
-                let names: Vec<String> = topics.into_iter().map(|topic| topic.name).collect();
-                if names.is_empty() {
-                    snapshot.partitions = Some(SortedMap::new());
-                }
-                admin.describe_topics(now, &names);
-            }
-            Some(AdminResult::TopicDescriptions(topics)) => {
-                // A topic may have been deleted since it was listed.
-                let topics = topics.into_iter().filter_map(|(name, topic)| Some((name, topic.ok()?)));
-                let partitions = topics.flat_map(|(name, topic)| {
-                    topic
-                        .partitions
-                        .into_iter()
-                        .map(move |p| ((name.clone(), p.partition), partition_state(p)))
-                });
-                snapshot.partitions = Some(partitions.collect());
-                self.request_log_starts(admin, now);
-            }
-            Some(AdminResult::Offsets(offsets)) => self.on_offsets(offsets, admin, now),
-            Some(AdminResult::GroupDescriptions(groups)) => {
-                for (name, group) in groups {
-                    if group.is_ok() {
-                        admin.list_group_offsets(now, &name);
-                    }
-                    let group =
-                        group.map(|description| GroupSnapshot { description, committed: SortedMap::new() });
-                    snapshot.groups.insert(name, group);
-                }
-            }
-            Some(AdminResult::GroupOffsets(groups)) => {
-                for (name, offsets) in groups {
-                    let Some(Ok(group)) = snapshot.groups.get_mut(&name) else { continue };
-                    match offsets {
-                        Ok(all) => {
-                            group.committed = all.into_iter().map(|(key, c)| (key, c.offset)).collect()
-                        }
-                        Err(error) => drop(snapshot.groups.insert(name, Err(error))),
-                    }
-                }
-            }
-            Some(AdminResult::Quorum(Ok(quorum))) => snapshot.quorum = Some(quorum_view(&quorum)),
-            // The request failed.
-            Some(_) => {}
-        }
+impl Snapshot {
+    pub(crate) fn is_unfenced(&self, broker: i32) -> bool {
+        self.unfenced_brokers.as_ref().is_some_and(|unfenced| unfenced.contains(&broker))
     }
 
-    fn send_first_requests(&self, admin: &mut Admin, now: Now) {
-        admin.describe_cluster(now, false);
-        admin.list_topics(now, true);
-        if !self.inputs.groups.is_empty() {
-            admin.describe_groups(now, &self.inputs.groups);
-        }
-        if self.inputs.quorum {
-            admin.describe_quorum(now);
-        }
-    }
-
-    fn request_log_starts(&self, admin: &mut Admin, now: Now) {
-        let Some(partitions) = self.snapshot.partitions.as_ref().filter(|_| self.inputs.offsets) else {
-            return;
-        };
-        let queries = partitions
-            .iter()
-            .filter(|((topic, _), state)| !topic.starts_with("__") && self.reachable.contains(&state.leader))
-            .map(|((topic, partition), _)| (TopicPartition::new(topic.as_str(), *partition), EARLIEST));
-        admin.list_offsets(now, queries.collect(), Isolation::ReadUncommitted);
-    }
-
-    /// Handles the log start offsets first, and the high watermarks second.
-    fn on_offsets(&mut self, offsets: ResultMap<TopicPartition, OffsetInfo>, admin: &mut Admin, now: Now) {
-        let offsets =
-            offsets.into_iter().filter_map(|(partition, info)| Some((partition, info.ok()?.offset)));
-        if let Some(starts) = self.log_starts.take() {
-            let both = offsets.filter_map(|(partition, high_watermark)| {
-                let log_start = *starts.get(&partition)?;
-                Some((partition, Offsets { log_start, high_watermark }))
-            });
-            self.snapshot.offsets = both.collect();
-            return;
-        }
-        let starts = self.log_starts.insert(offsets.collect());
-        if !starts.is_empty() {
-            let queries = starts.keys().map(|partition| (partition.clone(), LATEST)).collect();
-            admin.list_offsets(now, queries, Isolation::ReadUncommitted);
-        }
-    }
-}
-
-fn partition_state(description: PartitionDescription) -> PartitionState {
-    PartitionState {
-        leader: description.leader.unwrap_or(-1),
-        leader_epoch: description.leader_epoch,
-        // Clients do not see the partition epoch.
-        partition_epoch: 0,
-        replicas: description.replicas,
-        isr: description.isr,
-        elr: description.elr.unwrap_or_default(),
-        last_known_elr: description.last_known_elr.unwrap_or_default(),
-    }
-}
-
-fn quorum_view(quorum: &QuorumInfo) -> QuorumView {
-    let slowest = quorum.voters.iter().map(|voter| voter.log_end_offset).min();
-    let leader = quorum.voters.iter().find(|voter| voter.id == quorum.leader);
-    QuorumView {
-        leader: (quorum.leader >= 0).then_some(quorum.leader),
-        epoch: quorum.leader_epoch,
-        voters: quorum.voters.iter().map(|voter| voter.id).collect(),
-        lag: leader.zip(slowest).map(|(leader, slowest)| leader.log_end_offset - slowest),
+    pub(crate) fn group(&self, name: &str) -> Option<&GroupSnapshot> {
+        self.groups.get(name)?.as_ref().ok()
     }
 }

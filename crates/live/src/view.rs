@@ -2,43 +2,57 @@
 
 use broker_core::event::PartitionState;
 use client::TopicPartition;
-use scenario::Target;
+use scenario::{Expect, ExpectField, Target};
 use sim::observer::stats::ClientStats;
 use sim::runner::ScenarioRunner;
 use sim::runner::TargetError;
 use sim::runner::environment::ClusterProbe;
 use sim::runner::steps::evaluate::{GroupState, GroupUnavailable, QuorumView, View};
-use wire::sorted::{SortedMap, SortedSet};
+use wire::sorted::SortedSet;
 use world::ProcState;
 
-use crate::environment::LiveEnvironment;
+use crate::environment::RealEnvironment;
+use crate::snapshot::GroupSnapshot;
 
-pub(crate) struct LiveView<'a> {
-    pub env: &'a LiveEnvironment,
+pub(crate) struct RealView<'a> {
+    pub env: &'a RealEnvironment<'a>,
     pub runner: &'a ScenarioRunner,
 }
 
-impl LiveView<'_> {
-    /// Sums a group's lag over its clients' topics and the topics for which it has committed offsets.
-    fn lag(&self, group: &str, committed: &SortedMap<TopicPartition, i64>) -> Option<i64> {
-        let mut topics: SortedSet<String> = self.env.scenario.topics_of_group(group).into_iter().collect();
-        topics.extend(committed.keys().map(|partition| partition.topic.to_string()));
+/// Returns the state of a node as expectations name it.
+pub(crate) fn node_state(process: ProcState, is_fenced: bool) -> String {
+    if process == ProcState::Running && is_fenced { "fenced".to_owned() } else { process.to_string() }
+}
+
+impl RealView<'_> {
+    /// Returns the topics that a group's clients read, and those for which it has committed offsets. Of
+    /// outside clients, only their assignment tells what they read.
+    fn topics_of(&self, name: &str, group: &GroupSnapshot) -> SortedSet<String> {
+        let assigned =
+            group.members.iter().flat_map(|(_, partitions)| partitions).filter(|_| !self.env.is_run());
+        let mut topics = self.env.real.scenario.topics_of_group(name);
+        topics.extend(assigned.chain(group.committed.keys()).map(|partition| partition.topic.to_string()));
+        topics
+    }
+
+    fn lag(&self, name: &str, group: &GroupSnapshot) -> Option<i64> {
         let mut lag = 0;
-        for topic in &topics {
+        for topic in &self.topics_of(name, group) {
             for index in self.partitions(topic) {
                 let partition = TopicPartition::new(topic.as_str(), index);
                 let offsets = self.env.snapshot.offsets.get(&partition)?;
-                lag +=
-                    (offsets.high_watermark - committed.get(&partition).unwrap_or(&offsets.log_start)).max(0);
+                lag += (offsets.high_watermark
+                    - group.committed.get(&partition).unwrap_or(&offsets.log_start))
+                .max(0);
             }
         }
         Some(lag)
     }
 }
 
-impl View for LiveView<'_> {
+impl View for RealView<'_> {
     fn now(&self) -> u64 {
-        self.env.now.0
+        self.env.now().0
     }
 
     fn changed_at(&self) -> u64 {
@@ -55,21 +69,15 @@ impl View for LiveView<'_> {
     }
 
     fn leader_log(&self, topic: &str, partition: i32) -> Option<(i64, i64)> {
-        // Clients do not see the log end offset, so `log_end` is refused before the run.
         let offsets = self.env.snapshot.offsets.get(&TopicPartition::new(topic, partition))?;
-        Some((offsets.high_watermark, offsets.high_watermark))
+        Some((offsets.log_end, offsets.high_watermark))
     }
 
     fn same_log(&self, topic: &str, partition: i32) -> Option<bool> {
         let isr = self.partition(topic, partition)?.isr;
         let mut logs = isr.iter().map(|broker| self.env.segments(*broker, topic, partition));
         let first = logs.next()??;
-        for log in logs {
-            if log?.bytes != first.bytes {
-                return Some(false);
-            }
-        }
-        Some(true)
+        logs.try_fold(true, |same, log| Some(same && log?.bytes == first.bytes))
     }
 
     fn client(&self, name: &str) -> Option<&ClientStats> {
@@ -82,12 +90,13 @@ impl View for LiveView<'_> {
     }
 
     fn node_state(&self, name: &str) -> String {
-        let mut nodes = self.env.scenario.cluster.nodes.iter();
-        let is_fenced = nodes.any(|node| node.name == name && node.broker && !self.env.is_unfenced(node.id));
-        match self.env.process(name).map_or(ProcState::Down, |proc| self.env.process_state(proc)) {
-            ProcState::Running if is_fenced => "fenced".to_owned(),
-            state => state.to_string(),
-        }
+        let mut nodes = self.env.real.scenario.cluster.nodes.iter();
+        let is_fenced =
+            nodes.any(|node| node.name == name && node.broker && !self.env.snapshot.is_unfenced(node.id));
+        node_state(
+            self.env.process(name).map_or(ProcState::Down, |proc| self.env.process_state(proc)),
+            is_fenced,
+        )
     }
 
     fn node_events(&self, name: &str) -> Vec<(String, Option<String>)> {
@@ -97,20 +106,18 @@ impl View for LiveView<'_> {
     fn group(&self, name: &str) -> Result<GroupState, GroupUnavailable> {
         let known = self.env.snapshot.groups.get(name);
         let known = known.ok_or_else(|| GroupUnavailable::NoResponse { group: name.to_owned() })?;
-        let known = known.as_ref().map_err(|error| GroupUnavailable::ErrorResponse {
-            group: name.to_owned(),
-            message: error.message.to_string(),
-        })?;
+        let known = known.as_ref().map_err(Clone::clone)?;
         let mut group = GroupState {
-            state: known.description.state.clone(),
-            members: known.description.members.len(),
+            state: known.state.clone(),
+            members: known.members.len(),
+            rebalances: known.generation,
             committed: known.committed.iter().map(|(key, offset)| (key.to_string(), *offset)).collect(),
-            lag: self.lag(name, &known.committed),
+            lag: self.lag(name, known),
             ..GroupState::default()
         };
-        for member in &known.description.members {
-            let partitions = group.assigned.entry(member.client_id.clone()).or_default();
-            partitions.extend(member.assignment.iter().map(ToString::to_string));
+        for (client_id, assignment) in &known.members {
+            let partitions = group.assigned.entry(client_id.clone()).or_default();
+            partitions.extend(assignment.iter().map(ToString::to_string));
             partitions.sort();
         }
         if let Some(processed) = self.runner.observer.clients.processing.group(name) {
@@ -119,13 +126,30 @@ impl View for LiveView<'_> {
         Ok(group)
     }
 
+    /// A lag of 0 must not hold merely because outside consumers have not joined yet.
+    fn group_for(&self, name: &str, expect: &Expect) -> Result<GroupState, GroupUnavailable> {
+        let reads_nothing =
+            self.env.snapshot.group(name).is_some_and(|group| self.topics_of(name, group).is_empty());
+        if reads_nothing && !self.env.is_run() && expect.has(ExpectField::Lag) {
+            let message = "it has no lag, since it has neither partitions nor committed offsets".to_owned();
+            return Err(GroupUnavailable::ErrorResponse { group: name.to_owned(), message });
+        }
+        self.group(name)
+    }
+
     fn missed(&self, group: &str) -> Option<u64> {
-        let committed = &self.env.snapshot.groups.get(group)?.as_ref().ok()?.committed;
+        let committed = &self.env.snapshot.group(group)?.committed;
         committed.iter().map(|(key, offset)| self.runner.missed_records(self.env, group, key, *offset)).sum()
     }
 
     fn quorum(&self) -> QuorumView {
-        self.env.snapshot.quorum.clone().unwrap_or_default()
+        let voters =
+            self.env.real.scenario.cluster.nodes.iter().filter(|node| node.voter).map(|node| node.id);
+        self.env
+            .snapshot
+            .quorum
+            .clone()
+            .unwrap_or(QuorumView { voters: voters.collect(), ..QuorumView::default() })
     }
 
     fn intercept_hits(&self, name: &str) -> Option<u64> {

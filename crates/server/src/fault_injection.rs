@@ -57,11 +57,12 @@ impl FaultInjectingSockets {
         ids: &mut dyn FnMut() -> ConnId,
     ) -> io::Result<()> {
         let now = (!self.pending_events.is_empty()).then_some(Duration::ZERO);
-        let held = self.links.deadline().into_iter().chain(self.tap.as_ref().and_then(NodeTap::deadline));
+        let held =
+            self.links.deadline().into_iter().chain(self.tap.as_ref().and_then(|tap| tap.stages.deadline()));
         let held = held.min().map(|at| self.clock.until(at));
         self.sockets.wait([timeout, now, held].into_iter().flatten().min(), ids)?;
         if let Some(tap) = &mut self.tap {
-            tap.refresh(&mut self.sockets);
+            tap.stages.refresh(&mut self.sockets);
         }
         Ok(())
     }
@@ -76,7 +77,6 @@ impl FaultInjectingSockets {
                     self.sockets.send(conn, &frame);
                     self.sockets.flush();
                 }
-                Traffic::Close => self.close(conn, ""),
                 Traffic::Received(event) => return Some(self.deliver(event)),
             }
         }
@@ -105,7 +105,7 @@ impl FaultInjectingSockets {
     fn next_past_tap(&mut self) -> Option<SocketEvent> {
         let Some(tap) = &mut self.tap else { return self.sockets.next() };
         loop {
-            if let Some(event) = tap.next(&mut self.sockets) {
+            if let Some(event) = tap.stages.next(&mut self.sockets) {
                 return Some(event);
             }
             if let Some(event) = tap.on_event(self.sockets.next()?, &mut self.sockets) {
@@ -154,7 +154,7 @@ impl FaultInjectingSockets {
 
     /// Queues a frame for the next flush of the sockets.
     pub(crate) fn send(&mut self, conn: ConnId, frame: Rope) {
-        if self.tap.as_mut().is_some_and(|tap| tap.send(conn, &frame, &mut self.sockets)) {
+        if self.tap.as_mut().is_some_and(|tap| tap.stages.send(conn, &frame, &mut self.sockets)) {
             return;
         }
         if let Some(Traffic::Sent(frame)) = self.links.pass(self.clock.mono(), conn, Traffic::Sent(frame)) {
@@ -165,7 +165,7 @@ impl FaultInjectingSockets {
     /// Like [`FaultInjectingSockets::send`], for a response with placeholders of this disk.
     pub(crate) fn send_from_disk(&mut self, conn: ConnId, mut frame: Rope, disk: &mut FileDisk) {
         // The faults of a link between nodes are applied by the side that sends the requests.
-        let result = if self.tap.as_mut().is_none_or(|tap| tap.skip_response(conn)) {
+        let result = if self.tap.as_mut().is_none_or(|tap| tap.stages.skip_response(conn)) {
             self.sockets.send_with(conn, |socket| match socket {
                 Some(socket) => disk.send(&frame, socket),
                 None => disk.load(&mut frame).map(|()| frame),
@@ -180,7 +180,7 @@ impl FaultInjectingSockets {
 
     /// Pauses or resumes the delivery of a connection's frames.
     pub(crate) fn pause(&mut self, conn: ConnId, paused: bool) {
-        if !self.tap.as_mut().is_some_and(|tap| tap.pause(conn, paused, &mut self.sockets)) {
+        if !self.tap.as_mut().is_some_and(|tap| tap.stages.pause(conn, paused, &mut self.sockets)) {
             self.sockets.pause(conn, paused);
         }
     }

@@ -4,8 +4,9 @@
 //!   started.
 //! - [`single`] runs one node from Kafka's own `server.properties`.
 //! - [`client`] runs a client or a `kafka-*` command.
-//! - [`proxy`] shows and changes the requests of any Kafka client, and applies link faults to them.
-//! - [`tap`] does the same at the sockets of a cluster's brokers, for clients that connect directly.
+//! - [`tap`] shows and changes the requests of any Kafka client at the sockets of a cluster's brokers, and applies link
+//!   faults to them.
+//! - [`proxy`] does the same in front of any broker, for clients that are given its ports.
 //! - [`tls`] secures the connections of nodes and clients.
 //!
 //! This crate implements none of Kafka's behaviour. That is in `broker_core` and `client`, which are
@@ -42,7 +43,8 @@ use broker_core::event::Event;
 
 pub use clock::Clock;
 pub use cluster::{
-    Cluster, ClusterSpec, NodeSpec, NodeStatus, Security, SecurityError, SecuritySpec, random_text,
+    Cluster, ClusterSpec, Hosts, NodeSpec, NodeStatus, PATH_SETTINGS, Security, SecurityError, SecuritySpec,
+    random_text,
 };
 pub use error::{DirectoryError, NodeError, NodeFailure, OsError, StorageError, WriteError};
 pub use status::Phase;
@@ -111,6 +113,16 @@ pub enum UpError {
         requested: u32,
         existing: u32,
     },
+    /// The cluster in the directory has other nodes than those that were given.
+    #[error(
+        "the scenario differs from the cluster in {}: {difference}; omit the scenario to start that cluster, or choose \
+         a new directory",
+        dir.display()
+    )]
+    OtherNodes { dir: PathBuf, difference: String },
+    /// A path of this setting could lead out of its node's folder.
+    #[error("{0} has a path with \"..\", but the files of a node must stay in its folder: remove it")]
+    ParentPath(&'static str),
     /// Another process is running the cluster.
     #[error("the cluster in {} is already running in another process", .0.display())]
     InUse(PathBuf),

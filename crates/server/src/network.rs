@@ -178,7 +178,14 @@ impl Network {
         lock(&self.faults).get(&(from.to_owned(), to.to_owned())).copied().unwrap_or_default()
     }
 
-    fn register_waker(&self, waker: &Arc<Waker>) {
+    /// Returns the name of the node that listens at an endpoint, and the real endpoint.
+    pub(crate) fn listener(&self, endpoint: &Endpoint) -> Option<(Arc<str>, Endpoint)> {
+        let ListenerAddress { name, address } = self.listeners.get(endpoint)?;
+        Some((name.clone(), Endpoint::new(address.ip().to_string(), address.port())))
+    }
+
+    /// Wakes a process whenever a fault changes.
+    pub(crate) fn register_waker(&self, waker: &Arc<Waker>) {
         let mut wakers = lock(&self.wakers);
         wakers.retain(|known| known.strong_count() > 0);
         wakers.push(Arc::downgrade(waker));
@@ -197,8 +204,6 @@ pub(crate) enum Traffic {
     Connect(Endpoint),
     /// An outgoing frame.
     Sent(Rope),
-    /// The close that follows the last outgoing frame.
-    Close,
     /// An incoming event.
     Received(SocketEvent),
 }
@@ -287,7 +292,7 @@ impl Links {
             Traffic::Connect(_) => {
                 Fault { cut: outbound.cut || inbound.cut, delay: outbound.delay + inbound.delay }
             }
-            Traffic::Sent(_) | Traffic::Close => outbound,
+            Traffic::Sent(_) => outbound,
             Traffic::Received(_) => inbound,
         }
     }

@@ -107,16 +107,20 @@ pub fn broker(args: &BrokerArgs) -> u8 {
         Ok(printer) => printer,
         Err(message) => return fail(&message),
     };
+    let token_file = properties.private_dir().map(|dir| dir.join(monitoring::TOKEN_FILE));
     let log = printer.clone();
     let observer = Some(Arc::new(move |_: &str, event: &Event| log_event(&log, event)) as _);
     let node = match SingleNode::start(properties, args.insecure_listen, observer, args.metrics.is_some()) {
         Ok(node) => Arc::new(node),
         Err(message) => return fail(&message),
     };
-    let _metrics = match monitoring::serve(metrics_port, node.clone()) {
+    let _metrics = match monitoring::serve(metrics_port, node.clone(), token_file.as_deref(), None) {
         Ok(metrics) => metrics,
         Err(message) => return fail(&message),
     };
+    if let Some(path) = token_file.filter(|_| args.metrics.is_some()) {
+        printer.print(out::eprintln, format!("note: /metrics needs the bearer token in {}", path.display()));
+    }
     let signal_node = node.clone();
     if let Err(error) = ctrlc::set_handler(move || signal_node.stop()) {
         out::eprintln(&format!("warning: ^C will not shut the node down gracefully: {error}"));

@@ -46,7 +46,7 @@ pub enum BuildError {
 }
 
 /// Returns a node's configuration, with the scenario's mutants.
-pub fn parsed_config(scenario: &Scenario, node: &NodeDef) -> Result<NodeConfig, BuildError> {
+fn parsed_config(scenario: &Scenario, node: &NodeDef) -> Result<NodeConfig, BuildError> {
     let parsed = NodeConfig::parse(&node_config(scenario, node));
     let mut config = parsed.map_err(|error| BuildError::Config { node: node.name.clone(), error })?;
     config.mutants = mutants::node_mutants(&scenario.cluster.mutants);
@@ -184,7 +184,7 @@ fn id_from_stream(seed: u64, stream: &str) -> Uuid {
 
 /// Returns the voters with which a dynamic quorum is formatted (`--initial-controllers`), or `None` for a
 /// static quorum.
-pub fn initial_voters(scenario: &Scenario, seed: u64) -> Option<VoterSet> {
+fn initial_voters(scenario: &Scenario, seed: u64) -> Option<VoterSet> {
     if !scenario.cluster.config.contains_key(BOOTSTRAP_SERVERS) {
         return None;
     }

@@ -100,7 +100,8 @@ pub(crate) enum RequestError {
     #[error("the Origin header names another site: only the page that this server delivers can use its API")]
     ForeignOrigin,
     #[error(
-        "the header `Authorization: Bearer TOKEN` is missing or has a wrong token: `highwater up --json` prints it"
+        "the header `Authorization: Bearer TOKEN` is missing or has a wrong token: `highwater up --json` prints it, \
+         and that of a metrics port is in the file metrics.token"
     )]
     Unauthorized,
     #[error("there is no such path; the paths are {0}")]

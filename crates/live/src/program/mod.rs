@@ -19,8 +19,8 @@ use world::{ProcEvent, ProcId, ProgramSpec};
 pub use default_ports::{DefaultPorts, PortWarning};
 pub(crate) use output::Capture;
 
+use crate::inbox::EventSender;
 use crate::process_group::{ExitWaiter, ProcessGroup};
-use crate::processes::EventSender;
 
 /// The variables that keep a program from writing escape sequences to its terminal, unless its `env` sets them.
 const PLAIN_TERMINAL: [(&str, &str); 2] = [("TERM", "dumb"), ("NO_COLOR", "1")];

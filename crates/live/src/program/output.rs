@@ -19,8 +19,8 @@ use sim::observer::program_health::{MAX_OUTPUT_BYTES, MAX_OUTPUT_LINES};
 use world::program::LineBuffer;
 use world::{ProcId, SimEventKind};
 
+use crate::inbox::EventSender;
 use crate::lock;
-use crate::processes::EventSender;
 
 /// The most bytes of a stream that one [`Capture::drain`] reads. It is more than a terminal buffers.
 const MAX_DRAIN_BYTES: usize = 256 << 10;

@@ -3,10 +3,9 @@
 use reports::VerbKind;
 use scenario::Unsynced;
 use sim::runner::environment::ProcessAction;
-use world::{ProcEvent, ProcId, ProcState};
+use world::{ProcEvent, ProcId, ProcState, SimEventKind};
 
 use super::engine::Engine;
-use super::inspection::Snapshot;
 
 pub(super) fn record<T>(engine: &Engine, words: &[&str], run: impl FnOnce() -> T) -> T {
     let (verb, action) = match words.first().copied().unwrap_or_default() {
@@ -30,13 +29,13 @@ pub(super) fn record<T>(engine: &Engine, words: &[&str], run: impl FnOnce() -> T
         return result;
     };
     // The nodes that have the newest metadata may be about to end.
-    Snapshot::of_metadata(engine);
+    engine.nodes.inspect_metadata();
     let procs = begin(engine, verb, action, words);
     let result = run();
-    let core = engine.lock_core();
+    let core = engine.real.lock_core();
     for proc in procs {
         if let Some(event) = outcome(action, core.processes.state(proc)) {
-            engine.announce_process(proc, event);
+            core.processes.context.events.send(proc, SimEventKind::Proc(event));
         }
     }
     result
@@ -44,7 +43,7 @@ pub(super) fn record<T>(engine: &Engine, words: &[&str], run: impl FnOnce() -> T
 
 /// Records what precedes a command's effects. Returns its nodes, up to the first at which it will fail.
 fn begin(engine: &Engine, verb: VerbKind, action: ProcessAction, words: &[&str]) -> Vec<ProcId> {
-    let mut core = engine.current_core();
+    let mut core = engine.real.current_core();
     let applies = |name: &&str| {
         let proc = core.processes.find(name).filter(|proc| core.processes.node_name(*proc).is_some())?;
         let state = core.processes.state(proc);
@@ -59,11 +58,10 @@ fn begin(engine: &Engine, verb: VerbKind, action: ProcessAction, words: &[&str])
     engine.announce_step(verb, &words[..=procs.len()].join(" "));
     for proc in &procs {
         match action {
-            ProcessAction::Start => {
-                let incarnation = core.processes.count_start(*proc);
-                engine.announce_process(*proc, ProcEvent::Started { incarnation });
+            ProcessAction::Start => core.processes.announce_start(*proc),
+            ProcessAction::Stop => {
+                core.processes.context.events.send(*proc, SimEventKind::Proc(ProcEvent::AskedToStop))
             }
-            ProcessAction::Stop => engine.announce_process(*proc, ProcEvent::AskedToStop),
             _ => {}
         }
     }

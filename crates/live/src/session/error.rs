@@ -21,8 +21,12 @@ pub enum SessionError {
     /// A topic of the scenario file was not created.
     #[error(transparent)]
     Topic(StepError),
-    #[error("cannot store the SCRAM credentials of --user: {0}")]
+    #[error("cannot store the SCRAM credentials of the users: {0}")]
     Users(String),
+    #[error("{0}")]
+    Acls(String),
+    #[error("not all nodes have received the users and ACLs in time")]
+    NotPropagated,
     #[error("cannot start a thread: {0}")]
     Thread(io::Error),
 }
@@ -66,6 +70,10 @@ impl StepError {
 
     pub(super) fn failed(message: impl ToString) -> StepError {
         StepError::new(StepErrorKind::Failed, message)
+    }
+
+    pub(super) fn no_topic(name: &str) -> StepError {
+        StepError::failed(format!("there is no topic {name}: create it first"))
     }
 
     pub(super) fn diagnosed(

@@ -15,7 +15,7 @@ use wire::batch::{Batch, BatchError, ControlRecordType, Record};
 
 use super::engine::Engine;
 use super::error::{StepError, StepErrorKind};
-use super::inspection::{Groups, Snapshot, TIMEOUT};
+use crate::inspection::{Groups, TIMEOUT};
 
 /// Maximum number of records that one query can ask for, over all its partitions.
 const MAX_RECORDS: usize = 10_000;
@@ -157,13 +157,13 @@ pub(super) fn read(engine: &Engine, query: &MessageQuery) -> Result<Vec<Partitio
 
 /// Returns the partitions of a query, each with the broker to read from.
 fn sources(engine: &Engine, query: &MessageQuery) -> Result<BTreeMap<i32, Option<i32>>, StepError> {
-    let (snapshot, name) = (Snapshot::take(engine, true, Groups::Named(Vec::new())), &query.topic);
-    let topic = snapshot.topic(name)?;
+    let (snapshot, name) = (engine.nodes.inspect(true, Groups::Named(Vec::new())), &query.topic);
+    let topic = snapshot.image.topics.topic_named(name).ok_or_else(|| StepError::no_topic(name))?;
     let source = |index: i32| {
         let partition = topic.partitions.get(&index).ok_or_else(|| no_partition(name, index))?;
         let live =
             partition.replicas.iter().filter_map(|id| Some((*id, snapshot.replica(*id, name, index)?)));
-        let best = live.max_by_key(|(id, replica)| (*id == partition.leader, replica.log_end));
+        let best = live.max_by_key(|(id, replica)| (*id == partition.leader, replica.offsets.log_end));
         Ok((index, best.map(|(id, _)| id)))
     };
     let all = || topic.partitions.keys().copied().collect();

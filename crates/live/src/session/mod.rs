@@ -7,17 +7,14 @@
 pub mod check;
 mod commands;
 mod engine;
-mod environment;
 mod error;
 mod events;
-mod filter;
-mod inspection;
 mod messages;
 mod overview;
-mod probe;
 mod produce;
 mod producers;
 mod refusals;
+mod security;
 mod settings;
 mod spec;
 mod state;
@@ -25,13 +22,13 @@ mod steps;
 #[cfg(test)]
 mod tests;
 mod topics;
-mod users;
 
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
 use scenario::Topic;
 use server::Cluster;
+use wire::acl::AclBinding;
 use wire::security::Secret;
 
 use check::{CheckError, CheckOptions, CheckOutcome};
@@ -51,6 +48,8 @@ pub use state::{
 pub use steps::{StepOutcome, StepResult};
 use topics::IfExists;
 
+use crate::outside;
+
 /// A running cluster, and the means to control and observe it.
 ///
 /// All methods block, and any number of threads may call them at once. One that waits does not delay the others.
@@ -60,6 +59,8 @@ pub struct Session {
     pump: Option<JoinHandle<()>>,
     /// The topics of the scenario file.
     topics: Vec<Topic>,
+    /// Its ACLs.
+    acls: Arc<[AclBinding]>,
     /// The users whose SCRAM credentials are not in the cluster's metadata yet.
     new_users: Vec<(String, Secret)>,
     notes: Vec<String>,
@@ -72,12 +73,13 @@ impl Session {
         let engine = Arc::new(Engine::start(&spec)?);
         let (pumped, thread) = (engine.clone(), std::thread::Builder::new().name("session".to_owned()));
         let pump = thread.spawn(move || pumped.pump()).map_err(SessionError::Thread)?;
-        let brokers = engine.nodes().filter(|(node, _)| node.broker);
-        let addresses: Vec<String> = brokers.map(|(_, port)| format!("localhost:{port}")).collect();
-        let new_users =
-            if engine.cluster.is_new() { Vec::new() } else { spec.cluster.security.users.clone() };
+        let brokers = engine.cluster.nodes().filter(|(node, _)| node.broker);
+        let addresses: Vec<String> = brokers.map(|(_, ports)| format!("localhost:{}", ports[0])).collect();
+        let new_users = if engine.cluster.is_new() { Vec::new() } else { spec.users() };
+        let acls = spec.scenario.as_ref().and_then(|scenario| scenario.cluster.declared_acls());
         Ok(Session {
             new_users,
+            acls: acls.cloned().unwrap_or_default(),
             engine,
             pump: Some(pump),
             notes: spec.notes(),
@@ -100,11 +102,12 @@ impl Session {
         &self.bootstrap
     }
 
-    /// Waits until all nodes serve, stores new users, and creates those topics of the scenario file that do not exist.
+    /// Waits until all nodes serve, stores new users, and creates those ACLs and topics of the scenario file
+    /// that do not exist.
     pub fn wait_ready(&self) -> Result<(), SessionError> {
         self.engine.cluster.wait_ready()?;
-        if !self.new_users.is_empty() {
-            users::store(&self.engine, &self.new_users)?;
+        if !self.new_users.is_empty() || !self.acls.is_empty() {
+            security::store(&self.engine, &self.new_users, &self.acls)?;
         }
         if self.topics.is_empty() {
             return Ok(());
@@ -167,11 +170,12 @@ impl Session {
 
     /// Judges all that outside clients have done so far. As in a run, an intercept that has never fired fails the check.
     pub fn check(&self, options: &CheckOptions) -> Result<CheckOutcome, CheckError> {
-        let Engine { recording, cluster, scenario, .. } = &*self.engine;
-        let fired = self.engine.current_core().runner.check_intercepts_fired();
+        let Engine { recording, cluster, real, .. } = &*self.engine;
+        let fired = self.engine.real.current_core().runner.check_intercepts_fired();
         let unmet: Vec<String> = fired.err().iter().map(ToString::to_string).collect();
-        let mut outcome =
-            check::check(recording, cluster, scenario, options, &unmet, &|| self.engine.is_shut_down())?;
+        let mut outcome = check::check(recording, cluster, &real.scenario, options, &unmet, &|| {
+            self.engine.is_shut_down()
+        })?;
         outcome.report.warnings.extend(self.absent_clients());
         Ok(outcome)
     }
@@ -179,14 +183,14 @@ impl Session {
     /// Returns a warning for each client that a fault of links has named and that has never connected, since its name
     /// may be misspelt.
     fn absent_clients(&self) -> Vec<String> {
-        let (cluster, named) = (self.cluster(), self.engine.lock_core().named_clients.clone());
+        let (cluster, named) = (self.cluster(), self.engine.real.lock_core().named_clients.clone());
         let connected: Vec<Arc<str>> = cluster.tap().clients().into_iter().map(|(_, id)| id).collect();
         let others = match connected.as_slice() {
             [] => "no client has".to_owned(),
             all => format!("these have: {}", reports::condense::list(all.iter(), ", ")),
         };
         let absent =
-            named.iter().map(|host| filter::client_id(cluster, *host)).filter(|id| !connected.contains(id));
+            named.iter().map(|host| outside::client_id(cluster, *host)).filter(|id| !connected.contains(id));
         absent
             .map(|id| {
                 format!(
@@ -210,7 +214,7 @@ impl Drop for Session {
             pump.join().ok();
         }
         // The process table waits for the nodes that a step is stopping.
-        if self.engine.current_core().processes.has_shutdowns() {
+        if self.engine.real.current_core().processes.has_shutdowns() {
             self.engine.cluster.force_stop();
         }
     }

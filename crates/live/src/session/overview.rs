@@ -15,9 +15,9 @@ use server::{NodeStatus, Phase};
 
 use super::check::is_internal;
 use super::engine::Engine;
-use super::inspection::{Groups, Snapshot, read_node};
 use super::producers::ProducerCounts;
 use super::state::{self, GroupState, LinkState};
+use crate::inspection::{Groups, Inspection, read_node};
 
 /// The time after which a node is left out. The page may be half a second behind, and also has to ask and to draw.
 const TIMEOUT: Duration = Duration::from_millis(100);
@@ -47,6 +47,7 @@ pub struct NodeOverview {
     pub id: i32,
     pub port: u16,
     pub broker: bool,
+    pub controller: bool,
     pub rack: Option<String>,
     /// `starting`, `running`, `stopping`, `paused`, `stopped` after a controlled shutdown, or `dead`.
     pub status: &'static str,
@@ -108,8 +109,8 @@ pub(super) fn read(engine: &Engine, bootstrap: &str) -> Overview {
         nodes.insert(id, node);
         logs.insert(id, own_logs);
     }
-    let snapshot = Snapshot::of_nodes(engine, nodes);
-    let nodes = engine.scenario.cluster.nodes.iter().zip(engine.cluster.status());
+    let snapshot = engine.nodes.combine(nodes);
+    let nodes = engine.real.scenario.cluster.nodes.iter().zip(engine.cluster.status());
     Overview {
         at_seconds: (engine.now().0 / 1_000_000) as f64 / 1e3,
         bootstrap: bootstrap.to_owned(),
@@ -123,13 +124,14 @@ pub(super) fn read(engine: &Engine, bootstrap: &str) -> Overview {
     }
 }
 
-fn node(def: &NodeDef, status: &NodeStatus, snapshot: &Snapshot) -> NodeOverview {
+fn node(def: &NodeDef, status: &NodeStatus, snapshot: &Inspection) -> NodeOverview {
     let registration = snapshot.image.broker(def.id);
     NodeOverview {
         name: def.name.clone(),
         id: def.id,
         port: status.port,
         broker: def.broker,
+        controller: def.controller,
         rack: registration.and_then(|broker| Some(broker.rack.as_deref()?.to_owned())),
         status: match status.phase {
             Phase::Starting => "starting",

@@ -1,7 +1,5 @@
 //! Sends messages with a producer that lives for one request.
 
-use std::sync::Arc;
-
 use client::Rng;
 use client::config::{ProducerConfig, Settings};
 use client::event::{FailureOutcome, SubmittedMessage};
@@ -10,15 +8,14 @@ use client::producer::{NewRecord, Producer, SendError, SendResult};
 use rand_core::SeedableRng;
 use scenario::LAB;
 use serde::{Deserialize, Serialize};
-use server::Phase;
 use server::client::{ClientDriver, Machine};
 use wire::Codecs;
-use wire::sans_io::{Endpoint, Instant, Now};
+use wire::sans_io::{Instant, Now};
 
 use super::engine::Engine;
 use super::error::{StepError, StepErrorKind};
-use super::inspection::Snapshot;
 use super::messages::no_partition;
+use crate::admin::AdminSession;
 
 const MAX_MESSAGES: usize = 10_000;
 
@@ -75,18 +72,15 @@ pub struct DeliveryError {
 
 pub(super) fn send(engine: &Engine, order: &ProduceOrder) -> Result<Vec<Delivery>, StepError> {
     let config = config(engine, order)?;
-    let snapshot = Snapshot::of_metadata(engine);
+    let snapshot = engine.nodes.inspect_metadata();
     // A producer would create a missing topic, and wait for a missing partition.
-    let topic = snapshot.topic(&order.topic)?;
+    let topic =
+        snapshot.image.topics.topic_named(&order.topic).ok_or_else(|| StepError::no_topic(&order.topic))?;
     let mut partitions = order.messages.iter().filter_map(|message| message.partition);
     if let Some(missing) = partitions.find(|index| !topic.partitions.contains_key(index)) {
         return Err(no_partition(&order.topic, missing));
     }
-    let nodes = engine.scenario.cluster.nodes.iter().zip(engine.cluster.status());
-    let serving =
-        nodes.filter(|(node, status)| status.phase == Phase::Running && snapshot.is_unfenced(node.id));
-    let bootstrap: Vec<Endpoint> =
-        serving.map(|(_, status)| Endpoint::new("localhost", status.port)).collect();
+    let AdminSession { network, clock, bootstrap, .. } = engine.admin(&snapshot);
     if bootstrap.is_empty() {
         return Err(StepError::failed("no broker is serving: start or resume one"));
     }
@@ -94,9 +88,7 @@ pub(super) fn send(engine: &Engine, order: &ProduceOrder) -> Result<Vec<Delivery
     producer.keep_results();
     let mut deliveries = vec![Delivery::default(); order.messages.len()];
     let sender = Sender { producer, order, submitted: 0, deliveries: &mut deliveries };
-    // The copy has no faults, so a cut of the lab host does not apply.
-    let network = Arc::new(engine.cluster.network().without(&[]));
-    let code = ClientDriver::in_network(LAB.into(), engine.clock, network)
+    let code = ClientDriver::in_network(LAB.into(), clock, network)
         .and_then(|driver| driver.run(sender, false, &mut |_| {}))
         .map_err(|error| StepError::failed(format!("cannot run a producer: {error}")))?;
     if code != 0 {

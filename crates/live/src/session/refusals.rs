@@ -7,7 +7,7 @@ use sim::runner::environment::capabilities;
 use wire::sorted::SortedSet;
 use world::intercept::{Action, ProcessFault};
 
-use super::environment::SessionEnvironment;
+use crate::environment::RealEnvironment;
 
 /// The reason why a step is not possible with outside clients.
 #[derive(Debug, thiserror::Error)]
@@ -39,7 +39,7 @@ impl Refusal {
 
 /// Returns the first part of the steps that is not supported. `background` has the commands of earlier steps.
 pub(super) fn check(
-    env: &SessionEnvironment<'_>,
+    env: &RealEnvironment<'_>,
     fragment: &Fragment<'_>,
     steps: &[Step],
     background: &mut SortedSet<String>,
@@ -52,7 +52,7 @@ pub(super) fn check(
         match &step.verb {
             Verb::Repeat(repeat) => check(env, fragment, &repeat.steps, background)?,
             Verb::Command(command) => background.extend(command.background.clone()),
-            _ => capabilities::check_step(&env.engine.scenario, env, step).map_err(|feature| {
+            _ => capabilities::check_step(&env.real.scenario, env, step).map_err(|feature| {
                 Diagnostic::new(fragment.span_of_key(step, feature.key()), feature.to_string())
                     .help("the simulator supports it: put the step into a scenario, and use `highwater run`")
             })?,

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::engine::Engine;
 use super::error::StepError;
-use super::inspection::TIMEOUT;
+use crate::inspection::TIMEOUT;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct TopicSetting {

@@ -1,9 +1,16 @@
 //! The configuration of a session, and what a scenario file contributes to it.
 
-use scenario::{BOOTSTRAP_SERVERS, LinkSettings, Scenario};
-use server::ClusterSpec;
+use scenario::{
+    ADMIN_USER, BOOTSTRAP_SERVERS, BROKER_USER, LOG_DIR, LinkSettings, NODE_USER, NodeDef, Scenario,
+};
+use server::{Cluster, ClusterSpec, PATH_SETTINGS};
+use wire::security::{Secret, SecurityProtocol};
+use wire::sorted::SortedMap;
 
 use super::SessionError;
+use crate::highwater::with_nodes_of;
+
+type Settings = SortedMap<String, String>;
 
 /// The settings of `--fast`, with which a test sees failures and rebalances in about a second.
 ///
@@ -34,15 +41,16 @@ pub const FAST_SETTINGS: &[(&str, &str)] = &[
     ("transaction.state.log.num.partitions", "3"),
 ];
 
-/// The id of the first controller, in a scenario with a count of them and in `highwater up`.
-const FIRST_CONTROLLER_ID: i32 = 101;
+/// Only a controller may have this setting.
+const AUTO_JOIN: &str = "controller.quorum.auto.join.enable";
 
 /// The configuration of a [`Session`](super::Session).
 #[derive(Clone, Default)]
 pub struct SessionSpec {
     /// Its settings take precedence over those of the scenario and of `fast`.
     pub cluster: ClusterSpec,
-    /// Provides the nodes, their settings and the topics. Its clients and steps do not run.
+    /// Its `cluster` provides the nodes, their settings, users and ACLs, and the topics. Its clients and
+    /// steps do not run.
     pub scenario: Option<Scenario>,
     /// Applies [`FAST_SETTINGS`], where the scenario has no value.
     pub fast: bool,
@@ -58,42 +66,90 @@ impl SessionSpec {
         let settings = fast.map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
         let mut spec = ClusterSpec { settings, ..self.cluster.clone() };
         if let Some(Scenario { name, cluster, .. }) = &self.scenario {
-            self.apply(cluster, &mut spec)
-                .map_err(|problem| SessionError::Scenario(format!("{name}: {problem}")))?;
+            for (role, ids, requested) in [
+                ("brokers", cluster.brokers(), spec.brokers),
+                ("controllers", cluster.controllers(), spec.controllers),
+            ] {
+                if let Some(requested) = requested.filter(|count| *count as usize != ids.len()) {
+                    let text = format!("{name}: it has {} {role}, not {requested}: omit --{role}", ids.len());
+                    return Err(SessionError::Scenario(text));
+                }
+            }
+            spec = with_nodes_of(cluster, spec, |node| self.node_settings(cluster, node));
+            // The default of a scenario, unlike Kafka's.
+            spec.settings.insert("auto.create.topics.enable".to_owned(), "false".to_owned());
+            let common = cluster
+                .config
+                .iter()
+                .filter(|(name, _)| !is_for_each_node(name) && *name != BOOTSTRAP_SERVERS);
+            spec.settings.extend(common.map(|(name, value)| (name.clone(), value.clone())));
+            if cluster.security.as_ref().is_some_and(|security| security.authorization.is_some()) {
+                spec.security.authorizer = true;
+                let others =
+                    cluster.config.get("super.users").map(|users| format!(";{users}")).unwrap_or_default();
+                spec.settings.insert("super.users".to_owned(), format!("User:{ADMIN_USER}{others}"));
+            }
         }
+        spec.security.users = self.users();
         spec.settings.extend(self.cluster.settings.clone());
         Ok(spec)
     }
 
-    fn apply(&self, cluster: &scenario::Cluster, spec: &mut ClusterSpec) -> Result<(), Unusable> {
-        if !cluster.name.is_empty() {
-            return Err(Unusable::NamedClusters);
+    /// Returns those settings of a scenario's node that not all nodes have.
+    fn node_settings(&self, cluster: &scenario::Cluster, node: &NodeDef) -> Settings {
+        let mut settings = cluster.config.clone();
+        settings.retain(|name, _| is_for_each_node(name) && (node.controller || name != AUTO_JOIN));
+        settings.extend(node.rack.clone().map(|rack| ("broker.rack".to_owned(), rack)));
+        settings.extend(node.config.clone());
+        if settings.contains_key("metadata.log.dir") && !settings.contains_key("log.dir") {
+            settings.entry("log.dirs".to_owned()).or_insert_with(|| LOG_DIR.to_owned());
         }
-        if !cluster.mutants.is_empty() {
-            return Err(Unusable::Mutants);
+        settings.retain(|name, _| !self.cluster.settings.contains_key(name));
+        settings
+    }
+
+    /// Returns the users of the scenario, `admin` first, and then those of `cluster`, whose passwords take
+    /// precedence. The nodes log in as a user of their own, so those that a scenario has for them are left
+    /// out.
+    pub(super) fn users(&self) -> Vec<(String, Secret)> {
+        let given = &self.cluster.security.users;
+        let declared = self.security().into_iter().flat_map(scenario::Security::passwords);
+        let is_kept =
+            |name: &str| ![BROKER_USER, NODE_USER].contains(&name) && given.iter().all(|(it, _)| it != name);
+        let declared =
+            declared.filter(|(name, _)| is_kept(name)).map(|(name, it)| (name.to_owned(), it.clone()));
+        let mut users: Vec<_> = declared.chain(given.iter().cloned()).collect();
+        if self.security().is_some() {
+            users.sort_by_key(|(name, _)| name != ADMIN_USER);
         }
-        if cluster.security.is_some() {
-            return Err(Unusable::Security);
-        }
-        if cluster.config.contains_key(BOOTSTRAP_SERVERS) {
-            return Err(Unusable::DynamicQuorum);
-        }
-        if cluster.nodes.iter().any(|node| node.broker && node.controller) {
-            return Err(Unusable::CombinedNodes);
-        }
-        spec.brokers = Some(count("brokers", &cluster.brokers(), 1, spec.brokers)?);
-        spec.controllers =
-            Some(count("controllers", &cluster.controllers(), FIRST_CONTROLLER_ID, spec.controllers)?);
-        // The default of a scenario, unlike Kafka's.
-        spec.settings.insert("auto.create.topics.enable".to_owned(), "false".to_owned());
-        spec.settings.extend(cluster.config.clone());
-        for node in &cluster.nodes {
-            let rack = node.rack.clone().map(|rack| ("broker.rack".to_owned(), rack));
-            let own = rack.into_iter().chain(node.config.clone());
-            let own = own.filter(|(name, _)| !self.cluster.settings.contains_key(name));
-            spec.node_settings.entry(node.name.clone()).or_default().extend(own);
-        }
-        Ok(())
+        users
+    }
+
+    fn security(&self) -> Option<&scenario::Security> {
+        self.scenario.as_ref()?.cluster.security.as_ref()
+    }
+
+    /// Returns the scenario against which steps are read: the nodes of a cluster, in its order, and nothing
+    /// else.
+    pub(super) fn scenario_of(&self, cluster: &Cluster, settings: Settings) -> Scenario {
+        let mut scenario = bare_scenario();
+        let template = scenario.cluster.nodes.remove(0);
+        let nodes = cluster.nodes().map(|(node, _)| NodeDef {
+            name: node.name(),
+            id: node.id,
+            broker: node.broker,
+            controller: node.controller,
+            voter: node.controller && !node.is_observer,
+            config: node.settings.clone(),
+            ..template.clone()
+        });
+        scenario.cluster.nodes = nodes.collect();
+        scenario.cluster.config = settings;
+        // Commands can log in as the file's users only if no option has added TLS or changed a password.
+        let is_as_declared = cluster.security().protocol() == SecurityProtocol::SaslPlaintext
+            && self.cluster.security.users.is_empty();
+        scenario.cluster.security = self.security().filter(|_| is_as_declared).cloned();
+        scenario
     }
 
     /// Describes the parts of the scenario that are not used.
@@ -103,6 +159,9 @@ impl SessionSpec {
         let runs =
             !scenario.clients.is_empty() || !scenario.steps.is_empty() || !scenario.finally.expect.is_empty();
         let cluster = &scenario.cluster;
+        let has_default_password = self.users().first().is_some_and(|(name, password)| {
+            name == ADMIN_USER && password.expose() == format!("{ADMIN_USER}-secret")
+        });
         let notes = [
             (runs, "its clients, steps and expectations do not run; `highwater run --live` runs them"),
             (
@@ -110,8 +169,19 @@ impl SessionSpec {
                 "its \"network\" is not applied; a \"link\" step adds latency",
             ),
             (
-                cluster.host != bare_scenario(&[1], &[FIRST_CONTROLLER_ID]).cluster.host,
+                cluster.host != bare_scenario().cluster.host,
                 "its \"host\" is not applied; real nodes are as fast as this machine",
+            ),
+            (
+                cluster
+                    .nodes
+                    .iter()
+                    .any(|node| node.starts_later || node.address.is_some() || node.restart.is_some()),
+                "\"start\", \"restart\" and \"address\" of its nodes are not applied; all start now, on localhost",
+            ),
+            (
+                has_default_password,
+                "the user admin has the default password of all scenarios; give it another in \"users\"",
             ),
             (scenario.swarm.is_some(), "its \"swarm\" draws no values; those written in the file apply"),
         ];
@@ -119,45 +189,14 @@ impl SessionSpec {
     }
 }
 
-/// The reason why the cluster of a scenario cannot be started.
-#[derive(Debug, thiserror::Error)]
-enum Unusable {
-    #[error("real nodes run one cluster: replace \"clusters\" by \"cluster\", or use `highwater run`")]
-    NamedClusters,
-    #[error("\"mutants\" cannot be enabled in this cluster: remove them, or use `highwater run --live`")]
-    Mutants,
-    #[error("its \"security\" exists only in the simulator: remove it, and use --user and --authorizer")]
-    Security,
-    #[error("this cluster has a fixed quorum: remove \"{BOOTSTRAP_SERVERS}\", or use `highwater run --live`")]
-    DynamicQuorum,
-    #[error(
-        "this cluster has no \"combined\" nodes: give a number of \"controllers\", or use `highwater run --live`"
-    )]
-    CombinedNodes,
-    #[error(
-        "the {role} have the ids {ids:?}, but this cluster numbers them from {first}: give their number instead"
-    )]
-    Ids { role: &'static str, ids: Vec<i32>, first: i32 },
-    #[error("it has {count} {role}, not {requested}: omit --{role}")]
-    Count { role: &'static str, count: u32, requested: u32 },
+/// Returns true for a setting that cannot be given to all nodes alike.
+fn is_for_each_node(setting: &str) -> bool {
+    PATH_SETTINGS.contains(&setting) || setting == AUTO_JOIN
 }
 
-/// Returns the number of nodes with a role, whose ids must be consecutive.
-fn count(role: &'static str, ids: &[i32], first: i32, requested: Option<u32>) -> Result<u32, Unusable> {
-    let count = ids.len() as u32;
-    if !ids.iter().copied().eq((first..).take(ids.len())) {
-        return Err(Unusable::Ids { role, ids: ids.to_vec(), first });
-    }
-    match requested {
-        Some(requested) if requested != count => Err(Unusable::Count { role, count, requested }),
-        _ => Ok(count),
-    }
-}
-
-/// Returns a scenario that has nothing but these nodes.
-pub(super) fn bare_scenario(brokers: &[i32], controllers: &[i32]) -> Scenario {
-    let cluster = format!(r#"{{ "brokers": {brokers:?}, "controllers": {controllers:?} }}"#);
-    let text = format!(r#"{{ "title": "Outside clients", "cluster": {cluster}, "steps": [] }}"#);
-    let scenario = scenario::parse("up".as_ref(), text).and_then(|file| file.variant(None));
-    scenario.expect("a cluster has brokers and controllers with distinct ids")
+/// Returns a scenario that has nothing but a broker and a controller.
+fn bare_scenario() -> Scenario {
+    let text = r#"{ "title": "Outside clients", "cluster": { "brokers": 1 }, "steps": [] }"#;
+    let scenario = scenario::parse("up".as_ref(), text.to_owned()).and_then(|file| file.variant(None));
+    scenario.expect("the text is a scenario")
 }

@@ -8,8 +8,8 @@ use wire::sorted::SortedSet;
 use world::ProcId;
 
 use super::engine::Engine;
-use super::inspection::{Groups, Snapshot};
-use super::probe::node_state;
+use crate::inspection::{Groups, Inspection};
+use crate::view::node_state;
 
 /// The state of a cluster and of its faults. Nodes are referred to by id.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -103,15 +103,16 @@ pub struct InterceptState {
 }
 
 pub(super) fn read(engine: &Engine, bootstrap: &str) -> State {
-    let snapshot = Snapshot::take(engine, true, Groups::All);
+    let snapshot = engine.nodes.inspect(true, Groups::All);
     let mut topics: Vec<TopicState> =
         snapshot.image.topics.iter().map(|image| topic(image, &snapshot)).collect();
     topics.sort_by(|a, b| a.name.cmp(&b.name));
     let (groups, links) = (groups(&snapshot), links(engine));
-    let core = engine.current_core();
-    let nodes = (0..).zip(engine.nodes()).map(|(proc, (node, port))| {
-        let state = node_state(node, core.processes.state(ProcId(proc)), &snapshot);
-        NodeState { name: node.name.clone(), id: node.id, port, state }
+    let core = engine.real.current_core();
+    let nodes = (0..).zip(engine.cluster.nodes()).map(|(proc, (node, ports))| {
+        let state =
+            node_state(core.processes.state(ProcId(proc)), node.broker && !snapshot.is_unfenced(node.id));
+        NodeState { name: node.name(), id: node.id, port: ports[0], state }
     });
     let intercepts = core.runner.observer.intercepts.iter();
     State {
@@ -128,7 +129,7 @@ pub(super) fn read(engine: &Engine, bootstrap: &str) -> State {
     }
 }
 
-pub(super) fn groups(snapshot: &Snapshot) -> Vec<GroupState> {
+pub(super) fn groups(snapshot: &Inspection) -> Vec<GroupState> {
     let ids: SortedSet<&String> = snapshot.group_ids().collect();
     ids.into_iter().filter_map(|id| Some(group(id, snapshot.group(id)?, snapshot))).collect()
 }
@@ -143,7 +144,7 @@ pub(super) fn links(engine: &Engine) -> Vec<LinkState> {
     links.collect()
 }
 
-fn topic(image: &TopicImage, snapshot: &Snapshot) -> TopicState {
+fn topic(image: &TopicImage, snapshot: &Inspection) -> TopicState {
     let partitions = image.partitions.iter().map(|(index, partition)| {
         let log = snapshot.leader(&image.name, *index);
         PartitionState {
@@ -159,7 +160,7 @@ fn topic(image: &TopicImage, snapshot: &Snapshot) -> TopicState {
     TopicState { name: image.name.to_string(), partitions: partitions.collect() }
 }
 
-fn group(id: &str, (coordinator, view): (i32, &GroupView), snapshot: &Snapshot) -> GroupState {
+fn group(id: &str, (coordinator, view): (i32, &GroupView), snapshot: &Inspection) -> GroupState {
     let member = |member: &GroupAssignment| MemberState {
         member_id: member.member.to_string(),
         client_id: member.client_id.to_string(),

@@ -12,10 +12,10 @@ use sim::runner::{PlannedStep, RunFailure};
 use world::ProcState;
 
 use super::engine::Engine;
-use super::environment::Turn;
 use super::error::{StepError, StepErrorKind, parse_json};
 use super::events::{Event, EventKind};
 use super::refusals;
+use crate::environment::Turn;
 
 /// The number of last lines of a failed command's output that its error quotes.
 const QUOTED_LINES: usize = 20;
@@ -52,10 +52,10 @@ pub(super) fn run(engine: &Engine, json: &str) -> Result<StepOutcome, StepError>
     let fragment = parse_json(json)?;
     // The lock is not held while a long list is parsed. Names are never undefined, so the scope stays valid.
     let mut scope = scope(engine);
-    let steps = fragment.steps(&engine.scenario, scope.clone());
+    let steps = fragment.steps(&engine.real.scenario, scope.clone());
     let steps =
         steps.map_err(|mistake| StepError::diagnosed(StepErrorKind::Malformed, &fragment, mistake))?;
-    let mut turn = Turn::take(engine);
+    let mut turn = Turn::take(&engine.real);
     refusals::check(&turn.env, &fragment, &steps, &mut scope.background)
         .map_err(|refusal| StepError::diagnosed(StepErrorKind::Unsupported, &fragment, refusal))?;
     let mut results = Vec::new();
@@ -74,7 +74,7 @@ pub(super) fn run(engine: &Engine, json: &str) -> Result<StepOutcome, StepError>
 }
 
 fn scope(engine: &Engine) -> Scope {
-    let (clients, core) = (engine.cluster.tap().clients(), engine.lock_core());
+    let (clients, core) = (engine.cluster.tap().clients(), engine.real.lock_core());
     let runner = &core.runner;
     Scope {
         aliases: runner.alias_names().cloned().collect(),
@@ -90,7 +90,7 @@ fn scope(engine: &Engine) -> Scope {
 }
 
 fn execute(turn: &mut Turn<'_>, planned: PlannedStep) -> Result<StepResult, StepError> {
-    if turn.env.engine.is_shut_down() {
+    if turn.env.real.inbox.is_closed() {
         return Err(RunFailure::Interrupted.into());
     }
     turn.runner.prepare(&mut turn.env, &planned)?;

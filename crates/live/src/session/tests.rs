@@ -249,13 +249,47 @@ fn scenario_provides_nodes_and_topics_also_for_a_directory_that_has_them() {
 
 #[test]
 fn cluster_of_a_scenario_is_refused_if_it_would_differ() {
-    for (cluster, word) in [
-        (r#"{ "brokers": 3, "controllers": "combined" }"#, "combined"),
-        (r#"{ "brokers": [0, 1] }"#, "ids [0, 1]"),
-        (r#"{ "brokers": 2 }"#, "omit --brokers"),
+    let dir = tempfile::tempdir().unwrap();
+    let start = |brokers: Option<u32>, cluster: &str| {
+        let options = ClusterSpec { brokers, dir: Some(dir.path().to_owned()), ..ClusterSpec::default() };
+        Session::start(SessionSpec { cluster: options, ..with_file(cluster) })
+    };
+    drop(start(None, r#"{ "brokers": [0, 1] }"#).unwrap());
+    for (brokers, cluster, words) in [
+        (Some(3), r#"{ "brokers": [0, 1] }"#, "omit --brokers"),
+        (None, r#"{ "brokers": 2 }"#, "broker-0 is missing"),
+        (None, r#"{ "brokers": [0, 1], "controllers": "combined" }"#, "has other roles"),
+        (None, r#"{ "brokers": [0, 1], "config": { "log.dirs": "/a,/b" } }"#, "or log directories"),
+        (None, r#"{ "brokers": [0, 1], "controllers": 2 }"#, "controller-102 is a new controller"),
     ] {
-        let error =
-            Session::start(SessionSpec { cluster: spec(3).cluster, ..with_file(cluster) }).err().unwrap();
-        assert!(error.to_string().contains(word), "{error}");
+        let error = start(brokers, cluster).err().unwrap();
+        assert!(error.to_string().contains(words), "{error}");
     }
+}
+
+#[test]
+fn directory_alone_restarts_combined_nodes_with_a_dynamic_quorum_and_their_log_directories() {
+    let dir = tempfile::tempdir().unwrap();
+    let config = r#"{ "controller.quorum.bootstrap.servers": "broker-0:9093", "log.dirs": "/a,/b" }"#;
+    let mut first = with_file(&format!(
+        r#"{{ "brokers": [0, 7, 1001], "controllers": "combined", "config": {config} }}"#
+    ));
+    first.cluster.dir = Some(dir.path().to_owned());
+    let second = SessionSpec { scenario: None, ..first.clone() };
+    for (spec, end) in [(first, 1), (second, 2)] {
+        let session = ready(SessionSpec { history_limit: 1 << 24, ..spec });
+        expect(&session, r#"{ "quorum": true, "voters": [0, 7, 1001] }"#);
+        session.ensure_topic(r#"{ "name": "copies", "replication_factor": 3 }"#).unwrap();
+        let producer = OutsideClient::start(&session, "kafka-console-producer --topic copies --sync", "shop");
+        producer.send();
+        expect(&session, &format!(r#"{{ "topic": "copies", "high_watermark": {end}, "same_log": true }}"#));
+        let report = session.check(&CheckOptions::default()).unwrap().report;
+        assert_eq!(report.verdict, reports::Verdict::Pass, "{:?}", report.reason);
+        run(
+            &session,
+            r#"{ "command": "kafka-metadata-quorum --bootstrap-controller broker-7:9093 describe --status" }"#,
+        );
+        session.cluster().stop_all();
+    }
+    assert!(dir.path().join("broker-1001/b/meta.properties").exists());
 }

@@ -1,18 +1,19 @@
 //! Creates topics with admin requests, and waits until clients can use them.
 
-use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use broker_core::metadata::{PartitionRegistration, TopicImage};
-use scenario::{NodeDef, Topic};
-use sim::runner::environment::{ClusterProbe, ConditionInputs, Environment};
-use wire::sans_io::{Endpoint, Nanos};
-use world::ProcState;
+use scenario::Topic;
+use server::Phase;
+use sim::runner::RunFailure;
 
 use super::engine::Engine;
-use super::environment::{SessionEnvironment, Turn};
 use super::error::{StepError, StepErrorKind, parse_json};
 use crate::admin::AdminSession;
+use crate::highwater::POLL_INTERVAL;
+use crate::inspection::{Groups, Inspection};
 
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// The admin client gives up before the step does, since its error says more.
 const ADMIN_SETTINGS: &[(&str, &str)] =
     &[("default.api.timeout.ms", "25000"), ("request.timeout.ms", "25000")];
@@ -26,32 +27,28 @@ pub(super) enum IfExists {
 
 pub(super) fn parse(engine: &Engine, json: &str) -> Result<Topic, StepError> {
     let fragment = parse_json(json)?;
-    let topic = fragment.topic(&engine.scenario);
+    let topic = fragment.topic(&engine.real.scenario);
     topic.map_err(|mistake| StepError::diagnosed(StepErrorKind::Malformed, &fragment, mistake))
 }
 
 pub(super) fn create(engine: &Engine, topics: &[Topic], if_exists: IfExists) -> Result<(), StepError> {
-    let mut turn = Turn::take(engine);
-    let nodes = &engine.scenario.cluster.nodes;
     // The admin client would wait for its whole timeout if it chose a paused broker.
-    await_state(&mut turn, "a paused broker was not fenced", |env| {
-        let is_paused =
-            |name| env.process(name).is_some_and(|proc| env.process_state(proc) == ProcState::Paused);
-        !nodes.iter().any(|node| env.snapshot.is_unfenced(node.id) && is_paused(&node.name))
+    let found = await_state(engine, "a paused broker was not fenced", |found| {
+        let mut nodes = engine.cluster.nodes().zip(engine.cluster.status());
+        !nodes.any(|((node, _), status)| found.is_unfenced(node.id) && status.phase == Phase::Paused)
     })?;
     let mut missing = Vec::new();
     for topic in topics {
-        match turn.env.snapshot.image.topics.topic_named(&topic.name) {
+        match found.image.topics.topic_named(&topic.name) {
             Some(existing) => check_existing(topic, existing, if_exists)?,
             None => missing.push(topic.clone()),
         }
     }
     if !missing.is_empty() {
-        send_requests(&mut turn, missing)?;
+        send_requests(engine, &found, missing)?;
     }
-    await_state(&mut turn, "the topic exists, but its replicas were not in sync", |env| {
-        topics.iter().all(|topic| is_ready(env, topic))
-    })
+    let are_ready = |found: &Inspection| topics.iter().all(|topic| is_ready(engine, found, topic));
+    await_state(engine, "the topic exists, but its replicas were not in sync", are_ready).map(drop)
 }
 
 fn check_existing(topic: &Topic, existing: &TopicImage, if_exists: IfExists) -> Result<(), StepError> {
@@ -70,58 +67,54 @@ fn check_existing(topic: &Topic, existing: &TopicImage, if_exists: IfExists) -> 
 }
 
 /// Runs the admin client on a thread of its own, so that a shutdown need not wait for it.
-fn send_requests(turn: &mut Turn<'_>, topics: Vec<Topic>) -> Result<(), StepError> {
-    let Turn { runner, env } = turn;
-    let engine = env.engine;
-    if env.snapshot.quorum().is_none() {
+fn send_requests(engine: &Engine, found: &Inspection, topics: Vec<Topic>) -> Result<(), StepError> {
+    if found.quorum().is_none() {
         return Err(StepError::failed("no controller is running"));
     }
-    let serving = engine.nodes().filter(|(node, _)| is_serving(env, node));
-    let bootstrap = serving.map(|(_, port)| Endpoint::new("localhost", port)).collect();
-    // The copy has no faults, so a cut of the lab host does not apply.
-    let network = Arc::new(engine.cluster.network().without(&[]));
-    let admin = AdminSession {
-        network,
-        clock: engine.clock,
-        bootstrap,
-        settings: ADMIN_SETTINGS,
-        security: engine.cluster.security().own_client_settings(),
-    };
+    let admin = AdminSession { settings: ADMIN_SETTINGS, ..engine.admin(found) };
     let builder = std::thread::Builder::new().name("topic-maker".to_owned());
     let thread = builder.spawn(move || admin.create_topics(&topics));
     let thread = thread.map_err(|error| StepError::failed(format!("cannot start a thread: {error}")))?;
-    runner.run_until(env, u64::MAX, |_, _| thread.is_finished())?;
+    while !thread.is_finished() {
+        sleep(engine, POLL_INTERVAL)?;
+    }
     thread
         .join()
         .map_err(|_| StepError::failed("the admin client stopped on an assertion"))?
         .map_err(StepError::failed)
 }
 
+/// Returns the first inspection for which a condition holds.
 fn await_state(
-    Turn { runner, env }: &mut Turn<'_>,
+    engine: &Engine,
     problem: &str,
-    holds: impl Fn(&SessionEnvironment<'_>) -> bool,
-) -> Result<(), StepError> {
-    let (timeout, inputs) = (
-        SessionEnvironment::STARTUP_TIMEOUT,
-        ConditionInputs { offsets: true, ..ConditionInputs::metadata() },
-    );
-    let deadline = env.engine.now() + Nanos(timeout.0);
-    match env.advance(runner, deadline, &inputs, |_, env| holds(env))? {
-        true => Ok(()),
-        false => Err(StepError::failed(format!("{problem} within {timeout}"))),
+    holds: impl Fn(&Inspection) -> bool,
+) -> Result<Inspection, StepError> {
+    let deadline = Instant::now() + TIMEOUT;
+    loop {
+        let started = Instant::now();
+        let found = engine.nodes.inspect(true, Groups::Named(Vec::new()));
+        if holds(&found) {
+            return Ok(found);
+        }
+        if started >= deadline {
+            return Err(StepError::failed(format!("{problem} within {}s", TIMEOUT.as_secs())));
+        }
+        // With many replicas, the nodes need the processor more than the next inspection does.
+        sleep(engine, started.elapsed().max(POLL_INTERVAL))?;
     }
 }
 
-fn is_serving(env: &SessionEnvironment<'_>, node: &NodeDef) -> bool {
-    env.is_running(node) && env.snapshot.is_unfenced(node.id)
+/// Waits for a time. Fails if the session shuts down.
+fn sleep(engine: &Engine, duration: Duration) -> Result<(), RunFailure> {
+    engine.real.inbox.wait(duration, |_| false);
+    if engine.is_shut_down() { Err(RunFailure::Interrupted) } else { Ok(()) }
 }
 
 /// Returns whether all serving brokers know a topic, and its partitions have leaders and their serving replicas in sync.
-fn is_ready(env: &SessionEnvironment<'_>, topic: &Topic) -> bool {
-    let (snapshot, name) = (&env.snapshot, topic.name.as_str());
-    let nodes = env.engine.scenario.cluster.nodes.iter();
-    let serving: Vec<i32> = nodes.filter(|node| is_serving(env, node)).map(|node| node.id).collect();
+fn is_ready(engine: &Engine, snapshot: &Inspection, topic: &Topic) -> bool {
+    let name = topic.name.as_str();
+    let serving: Vec<i32> = engine.serving_brokers(snapshot).map(|(node, _)| node.id).collect();
     let is_known_to = |broker: &i32| {
         let known = snapshot.nodes.get(broker).and_then(|node| node.image.topics.topic_named(name));
         known.is_some_and(|known| known.partitions.len() >= topic.partitions as usize)

@@ -2,95 +2,52 @@
 //! restarted.
 
 mod cleanup;
-mod custom;
 mod inspect;
 mod ports;
 mod security;
+mod spec;
+mod start;
 
-use std::fs::{File, Permissions};
-use std::net::{Ipv4Addr, SocketAddr};
-use std::os::unix::fs::PermissionsExt;
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use broker_core::config::{ListenerSpec, NodeConfig};
-use broker_core::disk::{Disk as _, Ticket};
-use broker_core::node::{NewCluster, Node};
-use codecs::StdCodecs;
+use broker_core::config::NodeConfig;
 use tempfile::TempDir;
 use wire::Uuid;
-use wire::sans_io::Endpoint;
-use wire::security::SecurityProtocol;
-use wire::sorted::SortedMap;
 
 use crate::clock::Clock;
-use crate::disk::{self, FileDisk, SyncMode, SyncedLengths};
-use crate::layout::{self, Layout, PlannedNode};
+use crate::disk::{self, SyncMode, SyncedLengths};
 use crate::metrics::{Sample, Source};
 use crate::net::BoundPort;
 use crate::network::Network;
-use crate::node::{Command, CommandSender, NodeHandle, NodeParams, start};
+use crate::node::{self, Command, CommandSender, NodeHandle, NodeParams};
 use crate::status::{Phase, StatusTable};
 use crate::tap::Tap;
-use crate::tls::NodeTls;
-use crate::{NodeError, NodeFailure, Observer, StorageError, UpError, descriptors, lock, seed};
-pub use custom::NodeSpec;
+use crate::{NodeError, NodeFailure, Observer, seed};
 use ports::ReservedPort;
-pub(crate) use security::DIR_NAME;
+pub(crate) use security::{DIR_NAME, property, write_file};
 pub use security::{Security, SecurityError, SecuritySpec, random_text};
+pub(crate) use spec::Settings;
+pub use spec::{ClusterSpec, Hosts, NodeSpec, PATH_SETTINGS};
 
 /// Time that a broker gets to hand over its leadership before it is killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);
+/// Time that nodes get to finish their shutdown once the quorum has ended. They cannot hand anything over by
+/// then.
+const LAST_STOP_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum time to wait for a started node; it continues to start after that.
 const READY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Maximum time to wait for a node's metrics; it responds between two inputs.
 const METRICS_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Settings that `highwater up` manages and users cannot override.
-const MANAGED_SETTINGS: [&str; 12] = [
-    "node.id",
-    "broker.id",
-    "process.roles",
-    "listeners",
-    "advertised.listeners",
-    "listener.security.protocol.map",
-    "inter.broker.listener.name",
-    "controller.listener.names",
-    "controller.quorum.voters",
-    "controller.quorum.bootstrap.servers",
-    "log.dir",
-    "log.dirs",
-];
-
-/// Configuration of a cluster.
-#[derive(Clone, Default)]
-pub struct ClusterSpec {
-    /// Number of brokers; defaults to those in the directory, or 3.
-    pub brokers: Option<u32>,
-    /// Number of controllers; defaults to those in the directory, or 1.
-    pub controllers: Option<u32>,
-    /// Data directory; defaults to a temporary one that is removed with the cluster.
-    pub dir: Option<PathBuf>,
-    /// Port of the first broker; the other nodes get the following ones. 0 selects free ports.
-    pub port: u16,
-    /// Settings of all nodes.
-    pub settings: SortedMap<String, String>,
-    /// Settings of single nodes, by their names. They take precedence.
-    pub node_settings: SortedMap<String, SortedMap<String, String>>,
-    pub security: SecuritySpec,
-    /// Receives the events of all nodes.
-    pub observer: Option<Observer>,
-    /// Whether the nodes collect counters for [`crate::metrics`].
-    pub collects_metrics: bool,
-}
-
 /// A node of a cluster.
 struct Member {
     name: Arc<str>,
-    broker: bool,
+    spec: NodeSpec,
     /// One for each listener.
     ports: Vec<ReservedPort>,
     config: NodeConfig,
@@ -100,6 +57,14 @@ struct Member {
     running: Mutex<Option<NodeHandle>>,
     /// Reaches the latest incarnation while `running` is locked.
     commands: Mutex<Option<CommandSender>>,
+}
+
+impl Member {
+    fn log_dirs(&self) -> Vec<PathBuf> {
+        let NodeConfig { log_dirs, metadata, .. } = &self.config;
+        let metadata = Some(&metadata.dir).filter(|dir| !log_dirs.contains(dir));
+        log_dirs.iter().chain(metadata).map(|dir| disk::resolve_path(&self.root, dir)).collect()
+    }
 }
 
 /// A running cluster. Dropping it [closes](Cluster::close) it.
@@ -115,7 +80,7 @@ pub struct Cluster {
     security: Security,
     is_new: bool,
     /// Keeps other processes out of the directory.
-    _lock: Option<File>,
+    _lock: File,
     sync_mode: SyncMode,
     /// Set by [`Cluster::close`].
     is_closed: AtomicBool,
@@ -128,58 +93,12 @@ pub struct Cluster {
 pub struct NodeStatus {
     /// For example `broker-1`.
     pub name: Arc<str>,
-    /// Port on `localhost`.
+    /// Port of its first listener on `localhost`, which for a broker is that of clients.
     pub port: u16,
     pub phase: Phase,
 }
 
 impl Cluster {
-    /// Starts all nodes. All validation happens before anything is written.
-    pub fn up(spec: ClusterSpec) -> Result<Cluster, UpError> {
-        let is_set = |name: &str| {
-            spec.node_settings.values().chain([&spec.settings]).any(|all| all.contains_key(name))
-        };
-        if let Some(name) = MANAGED_SETTINGS.iter().find(|name| is_set(name)) {
-            return Err(UpError::ManagedSetting(name));
-        }
-        let layout = layout::plan(spec.dir.as_deref(), spec.brokers, spec.controllers)?;
-        descriptors::prepare_for(layout.nodes.len())?;
-        let (ports, bound) = reserve_ports(&layout, spec.port)?;
-        let (dir, temporary) = directory(spec.dir.as_deref())?;
-        let security = Security::plan(&spec.security, &dir)?;
-        let members = members(&layout, ports, &dir, &spec, &security)?;
-        let unusable = |error| UpError::Dir { dir: dir.clone(), error };
-        let Some(lock) = lock::cluster_dir(&dir).map_err(unusable)? else {
-            return Err(UpError::InUse(dir));
-        };
-        let clock = Clock::default();
-        let sync_mode = sync_mode(&temporary);
-        security.save(temporary.is_none())?;
-        format(&layout, &members, sync_mode, clock)
-            .map_err(|error| UpError::Format { dir: dir.clone(), error })?;
-        let cluster = Cluster {
-            status_table: Arc::new(StatusTable::new(members.len())),
-            network: Arc::new(Network::new(members.iter().flat_map(listener_addresses))),
-            tap: Arc::new(Tap::new(clock)),
-            members,
-            clock,
-            observer: spec.observer,
-            collects_metrics: spec.collects_metrics,
-            dir,
-            security,
-            is_new: layout.cluster_id.is_none(),
-            _lock: Some(lock),
-            sync_mode,
-            is_closed: AtomicBool::new(false),
-            temporary: Mutex::new(temporary),
-        };
-        for (index, bound) in bound.into_iter().enumerate() {
-            let running = cluster.launch(index, vec![bound]).map_err(UpError::Thread)?;
-            *cluster.running(index) = Some(running);
-        }
-        Ok(cluster)
-    }
-
     /// Waits until all nodes serve.
     pub fn wait_ready(&self) -> Result<(), NodeError> {
         let is_done = |phases: &[Phase]| {
@@ -224,6 +143,18 @@ impl Cluster {
         self.is_new
     }
 
+    /// Returns each node and the port of each of its listeners, in the order of [`Cluster::status`].
+    pub fn nodes(&self) -> impl Iterator<Item = (&NodeSpec, Vec<u16>)> {
+        self.members
+            .iter()
+            .map(|member| (&member.spec, member.ports.iter().map(|port| port.number).collect()))
+    }
+
+    /// Returns the log directories of a node, and that of its metadata log. An unknown node has none.
+    pub fn log_dirs(&self, name: &str) -> Vec<PathBuf> {
+        self.find(name).map(|index| self.members[index].log_dirs()).unwrap_or_default()
+    }
+
     /// Returns the status of all nodes, brokers first.
     pub fn status(&self) -> Vec<NodeStatus> {
         let status = |(index, member): (usize, &Member)| NodeStatus {
@@ -242,11 +173,8 @@ impl Cluster {
     /// Simulates a power loss: kills a node and discards its unsynced data.
     pub fn power_off(&self, name: &str) -> Result<(), NodeError> {
         self.kill_then(name, |member| {
-            let Member { config, root, synced_lengths, .. } = member;
-            let metadata = Some(&config.metadata.dir).filter(|dir| !config.log_dirs.contains(dir));
-            let mut dirs = config.log_dirs.iter().chain(metadata).map(|dir| disk::resolve_path(root, dir));
-            dirs.try_for_each(|dir| {
-                synced_lengths.lose_power(&dir).map_err(|error| NodeError::PowerOff { dir, error })
+            member.log_dirs().into_iter().try_for_each(|dir| {
+                member.synced_lengths.lose_power(&dir).map_err(|error| NodeError::PowerOff { dir, error })
             })
         })
     }
@@ -272,7 +200,8 @@ impl Cluster {
             return Err(NodeError::Paused(name.to_owned()));
         }
         let node = running.take().filter(|_| !self.status_table.get(index).has_ended());
-        self.stop_nodes(vec![(index, node.ok_or_else(|| NodeError::NotRunning(name.to_owned()))?)]);
+        let node = node.ok_or_else(|| NodeError::NotRunning(name.to_owned()))?;
+        self.stop_nodes(vec![(index, node)], |_| false);
         Ok(())
     }
 
@@ -328,18 +257,24 @@ impl Cluster {
     /// Stops all nodes gracefully: first the brokers, then the controllers that they need for their shutdown.
     /// Without a majority of controllers no broker can hand over its leadership, so all nodes are killed.
     pub fn stop_all(&self) {
-        let controllers = (0..self.members.len()).filter(|index| !self.members[*index].broker);
-        let phases: Vec<Phase> = controllers.map(|index| self.status_table.get(index)).collect();
-        let unavailable = phases.iter().filter(|phase| phase.has_ended() || **phase == Phase::Paused).count();
-        if unavailable > 0 && 2 * unavailable >= phases.len() {
+        let phases: Vec<Phase> = self.status().into_iter().map(|node| node.phase).collect();
+        if self.lacks_quorum(&phases) {
             self.force_stop();
         }
         for brokers in [true, false] {
-            let members = self.members.iter().enumerate().filter(|(_, member)| member.broker == brokers);
+            let members = self.members.iter().enumerate().filter(|(_, member)| member.spec.broker == brokers);
             let all: Vec<(usize, NodeHandle)> =
                 members.filter_map(|(index, _)| Some((index, self.running(index).take()?))).collect();
-            self.stop_nodes(all);
+            // Combined nodes take the quorum with them, and the last of them may be left without one.
+            self.stop_nodes(all, |phases| brokers && self.lacks_quorum(phases));
         }
+    }
+
+    fn lacks_quorum(&self, phases: &[Phase]) -> bool {
+        let controllers = self.members.iter().zip(phases).filter(|(member, _)| member.spec.controller);
+        let unavailable =
+            controllers.clone().filter(|(_, phase)| phase.has_ended() || **phase == Phase::Paused);
+        2 * unavailable.count() >= controllers.count()
     }
 
     /// Kills the nodes that are being stopped, without waiting for their graceful shutdown.
@@ -361,8 +296,9 @@ impl Cluster {
         temporary.take().into_iter().for_each(cleanup::remove);
     }
 
-    /// Stops nodes concurrently, and kills those that exceed the timeout.
-    fn stop_nodes(&self, nodes: Vec<(usize, NodeHandle)>) {
+    /// Stops nodes concurrently, and kills those that exceed the timeout. It is a short one once `is_futile`
+    /// is true.
+    fn stop_nodes(&self, nodes: Vec<(usize, NodeHandle)>, is_futile: impl Fn(&[Phase]) -> bool) {
         for (index, node) in &nodes {
             // A paused node would not process the signal.
             node.send(if self.status_table.get(*index) == Phase::Paused {
@@ -371,9 +307,10 @@ impl Cluster {
                 Command::Stop
             });
         }
-        self.status_table.wait_interruptible(STOP_TIMEOUT, |phases| {
-            nodes.iter().all(|(index, _)| phases[*index].has_ended())
-        });
+        let have_ended = |phases: &[Phase]| nodes.iter().all(|(index, _)| phases[*index].has_ended());
+        let timeout = STOP_TIMEOUT - LAST_STOP_TIMEOUT;
+        self.status_table.wait_interruptible(timeout, |phases| have_ended(phases) || is_futile(phases));
+        self.status_table.wait_interruptible(LAST_STOP_TIMEOUT, have_ended);
         for (_, node) in nodes {
             node.send(Command::Kill);
             node.join();
@@ -424,7 +361,7 @@ impl Cluster {
             observer: self.observer.clone(),
             collects_metrics: self.collects_metrics,
         };
-        let node = start(params, self.status_table.clone())?;
+        let node = node::start(params, self.status_table.clone())?;
         *crate::network::lock(&self.members[index].commands) = Some(node.commands.clone());
         Ok(node)
     }
@@ -458,136 +395,6 @@ impl Drop for Cluster {
     fn drop(&mut self) {
         self.close();
     }
-}
-
-fn reserve_ports(layout: &Layout, first: u16) -> Result<(Vec<ReservedPort>, Vec<BoundPort>), UpError> {
-    let last = usize::from(first) + layout.nodes.len() - 1;
-    if last > usize::from(u16::MAX) {
-        return Err(UpError::PortOutOfRange { last });
-    }
-    let port = |index: usize| if first == 0 { 0 } else { first + index as u16 };
-    (0..layout.nodes.len()).map(|index| ReservedPort::new(port(index))).collect()
-}
-
-/// Returns the cluster's directory as an absolute path, creating a temporary one if none is given.
-fn directory(dir: Option<&Path>) -> Result<(PathBuf, Option<TempDir>), UpError> {
-    match dir {
-        Some(dir) => {
-            let full =
-                std::path::absolute(dir).map_err(|error| UpError::Dir { dir: dir.to_owned(), error })?;
-            Ok((full, None))
-        }
-        None => {
-            let private = Permissions::from_mode(0o700);
-            let created = tempfile::Builder::new().prefix("highwater-").permissions(private).tempdir();
-            let created = created.map_err(|error| UpError::Dir { dir: std::env::temp_dir(), error })?;
-            Ok((created.path().to_owned(), Some(created)))
-        }
-    }
-}
-
-/// Files in a temporary directory do not outlive the cluster, so they need no fsync.
-fn sync_mode(temporary: &Option<TempDir>) -> SyncMode {
-    if temporary.is_some() { SyncMode::None } else { SyncMode::Fsync }
-}
-
-/// Returns the advertised endpoint, node name and real address of each listener.
-fn listener_addresses(member: &Member) -> Vec<(Endpoint, Arc<str>, SocketAddr)> {
-    let real = |port: u16| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-    let address = |(listener, port): (&ListenerSpec, &ReservedPort)| {
-        (listener.endpoint.clone(), member.name.clone(), real(port.number))
-    };
-    member.config.listeners.iter().zip(&member.ports).map(address).collect()
-}
-
-fn members(
-    layout: &Layout,
-    ports: Vec<ReservedPort>,
-    dir: &Path,
-    spec: &ClusterSpec,
-    security: &Security,
-) -> Result<Vec<Member>, UpError> {
-    let controllers = layout.nodes.iter().zip(&ports).filter(|(node, _)| !node.broker);
-    let voters: Vec<String> =
-        controllers.map(|(n, port)| format!("{}@localhost:{}", n.id, port.number)).collect();
-    let brokers = layout.nodes.iter().filter(|node| node.broker).count();
-    let credentials = if layout.cluster_id.is_none() { security.credentials() } else { Vec::new() };
-    let member = |(node, port): (&PlannedNode, ReservedPort)| {
-        let name = node.name();
-        let path = dir.join(&name);
-        let path = path.to_str().ok_or_else(|| UpError::NonUtf8Path(dir.to_owned()))?;
-        let mut settings =
-            properties(node, port.number, path, &voters.join(","), brokers, security.protocol());
-        settings.extend(spec.settings.clone());
-        settings.extend(spec.node_settings.get(&name).cloned().unwrap_or_default());
-        security.configure(&mut settings)?;
-        if security.is_on() {
-            settings.insert("inter.broker.listener.name".to_owned(), security.protocol().name().to_owned());
-        }
-        let mut config = NodeConfig::parse(&settings)?;
-        config.security.initial_users = credentials.clone();
-        NodeTls::load(&config).map_err(UpError::Tls)?;
-        Ok(Member {
-            name: name.into(),
-            broker: node.broker,
-            ports: vec![port],
-            config,
-            root: "/".into(),
-            synced_lengths: Arc::default(),
-            running: Mutex::new(None),
-            commands: Mutex::new(None),
-        })
-    };
-    layout.nodes.iter().zip(ports).map(member).collect()
-}
-
-/// Returns the equivalent of the node's `server.properties`.
-fn properties(
-    node: &PlannedNode,
-    port: u16,
-    dir: &str,
-    voters: &str,
-    brokers: usize,
-    protocol: SecurityProtocol,
-) -> SortedMap<String, String> {
-    let protocol = protocol.name();
-    let (role, listener) = if node.broker { ("broker", protocol) } else { ("controller", "CONTROLLER") };
-    let own = [
-        ("node.id", node.id.to_string()),
-        ("process.roles", role.to_owned()),
-        ("listeners", format!("{listener}://localhost:{port}")),
-        ("controller.listener.names", "CONTROLLER".to_owned()),
-        ("listener.security.protocol.map", format!("CONTROLLER:{protocol},{protocol}:{protocol}")),
-        ("controller.quorum.voters", voters.to_owned()),
-        ("log.dirs", dir.to_owned()),
-    ];
-    // Kafka's defaults (3 replicas, 2 in sync) need three brokers.
-    let internal = [
-        ("offsets.topic.replication.factor", brokers.to_string()),
-        ("transaction.state.log.replication.factor", brokers.to_string()),
-        ("transaction.state.log.min.isr", brokers.min(2).to_string()),
-    ];
-    let own = own.into_iter().chain(internal.into_iter().filter(|_| brokers < 3));
-    own.map(|(name, value)| (name.to_owned(), value)).collect()
-}
-
-/// Formats new directories like `kafka-storage format`, and waits until they are durable.
-fn format(
-    layout: &Layout,
-    members: &[Member],
-    sync_mode: SyncMode,
-    clock: Clock,
-) -> Result<(), StorageError> {
-    let id = layout.cluster_id.clone().unwrap_or_else(|| random_uuid().to_text());
-    let cluster = NewCluster { id, voters: None };
-    let mut disk = FileDisk::new("/", sync_mode, Arc::default(), Arc::new(|| {}))?;
-    let mut tickets: Vec<Ticket> = Vec::new();
-    for (member, _) in members.iter().zip(&layout.nodes).filter(|(_, node)| !node.formatted) {
-        disk.mkdir(&member.config.metadata.dir)?;
-        let formatted = Node::format(&member.config, &cluster, seed(), clock.now(), &StdCodecs, &mut disk);
-        tickets.extend(formatted?);
-    }
-    disk.wait_for(&tickets).map_err(|error| disk.explain(error).into())
 }
 
 /// Returns a random id that does not start with a dash, which a command line would mistake for an option.

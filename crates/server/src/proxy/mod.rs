@@ -1,16 +1,11 @@
 //! A Kafka-aware proxy between clients and real brokers.
 //!
 //! Each client has a loopback port of its own for each broker, so a connection's port identifies both of its
-//! ends. A frame passes these stages, in the same order as in the simulator:
-//!
-//! ```text
-//! client ── Filter::observe ── link faults of the Network ── Filter::handle ── broker
-//! ```
+//! ends. Its frames pass the stages of a [`Tap`], on the proxy's thread.
 //!
 //! The proxy accepts a connection before it has reached the broker. So where a direct connection would be refused, the
 //! client's is closed, and where it would time out, the client's first request does.
 
-mod addresses;
 mod relay;
 #[cfg(test)]
 mod tests;
@@ -23,75 +18,20 @@ use std::sync::mpsc::{Sender, channel};
 use std::thread::JoinHandle;
 
 use mio::Waker;
-use wire::sans_io::{ConnId, Endpoint, Instant};
-use wire::{ApiKey, Rope};
+use wire::sans_io::Endpoint;
 
-use crate::clock::Clock;
 use crate::net::{BoundPort, bind};
 use crate::network::Network;
+use crate::tap::{RewriteError, Tap};
 use relay::Relay;
-
-/// Watches and changes the traffic of a proxy, on the proxy's thread. Frames have no size prefix, and the id of a
-/// connection is never reused.
-pub trait Filter: Send {
-    /// Receives what the client [`ClientSpec::id`] wrote and is given. A response comes here before it is sent.
-    fn observe(&mut self, client: u32, event: Observation);
-
-    /// Handles traffic at the brokers' end of the links. Only the outputs pass a frame on or close a connection.
-    fn handle(&mut self, now: Instant, input: Input, out: &mut Vec<Output>);
-
-    /// Does the work that needs no input, and returns when more will be due. It is called before each input, and after
-    /// [`Proxy::wake`].
-    fn poll(&mut self, now: Instant, out: &mut Vec<Output>) -> Option<Instant>;
-}
-
-/// Traffic at a client's own socket.
-#[derive(Clone, Debug, PartialEq)]
-pub enum Observation {
-    Request { conn: ConnId, broker: i32, frame: Rope },
-    Response { conn: ConnId, frame: Rope },
-    Closed { conn: ConnId },
-}
-
-/// Traffic that has reached the [`Filter`].
-#[derive(Clone, Debug, PartialEq)]
-pub enum Input {
-    Opened { conn: ConnId, client: u32, broker: i32 },
-    Request { conn: ConnId, frame: Rope },
-    Response { conn: ConnId, frame: Rope },
-    ClientClosed { conn: ConnId },
-    BrokerClosed { conn: ConnId },
-}
-
-/// An action of the [`Filter`]. One for a side that is already closed is ignored.
-#[derive(Clone, Debug, PartialEq)]
-pub enum Output {
-    ToBroker { conn: ConnId, frame: Rope },
-    ToClient { conn: ConnId, frame: Rope },
-    CloseBroker { conn: ConnId },
-    CloseClient { conn: ConnId },
-}
-
-impl Input {
-    /// Returns the output that passes this input on unchanged.
-    pub fn forward(self) -> Option<Output> {
-        match self {
-            Input::Opened { .. } => None,
-            Input::Request { conn, frame } => Some(Output::ToBroker { conn, frame }),
-            Input::Response { conn, frame } => Some(Output::ToClient { conn, frame }),
-            Input::ClientClosed { conn } => Some(Output::CloseBroker { conn }),
-            Input::BrokerClosed { conn } => Some(Output::CloseClient { conn }),
-        }
-    }
-}
 
 /// The reason why a proxy has stopped.
 #[derive(Debug, thiserror::Error)]
 pub enum ProxyError {
     #[error("the proxy cannot use its sockets: {0}")]
     Io(#[from] io::Error),
-    #[error("the proxy cannot read version {version} of the {api:?} response of broker {broker}: {reason}")]
-    Response { broker: i32, api: ApiKey, version: i16, reason: String },
+    #[error(transparent)]
+    Response(#[from] RewriteError),
     #[error("the proxy stopped on an assertion")]
     Assertion,
 }
@@ -99,7 +39,7 @@ pub enum ProxyError {
 /// A client of the proxy.
 #[derive(Clone, Debug)]
 pub struct ClientSpec {
-    /// Identifies the client to the [`Filter`].
+    /// Identifies the client to the [`Filter`](crate::tap::Filter).
     pub id: u32,
     /// The client's name in `network`, whose faults apply to its connections.
     pub name: Arc<str>,
@@ -114,7 +54,7 @@ pub struct ClientSpec {
 enum Command {
     Add { spec: ClientSpec, ports: Vec<BoundPort>, paused: Arc<AtomicBool> },
     Adopt { port: u16, stream: TcpStream },
-    Disconnect { client: u32, done: Sender<()> },
+    Disconnect { client: u32, paused: Arc<AtomicBool>, done: Sender<()> },
     Stop,
 }
 
@@ -140,9 +80,10 @@ pub struct Proxy {
 }
 
 impl Proxy {
-    pub fn start(clock: Clock, filter: Box<dyn Filter>) -> io::Result<Proxy> {
+    /// Starts a proxy whose clients pass `tap`. Link faults apply once that has a filter.
+    pub fn start(tap: Arc<Tap>) -> io::Result<Proxy> {
         let (sender, receiver) = channel();
-        let relay = Relay::new(clock, filter)?;
+        let relay = Relay::new(tap)?;
         let commands = Commands { sender, waker: relay.waker() };
         let thread = std::thread::Builder::new().name("proxy".into()).spawn(move || relay.run(&receiver))?;
         Ok(Proxy { commands, thread: Some(thread) })
@@ -160,11 +101,6 @@ impl Proxy {
         };
         self.commands.send(Command::Add { spec, ports, paused: client.paused.clone() });
         Ok(client)
-    }
-
-    /// Causes a call of [`Filter::poll`].
-    pub fn wake(&self) {
-        self.commands.waker.wake().ok();
     }
 
     /// Fails, once, if the proxy has stopped.
@@ -207,17 +143,17 @@ impl ProxyClient {
     }
 
     /// Holds back responses while the client cannot read them, so that they are not observed too early. It takes effect
-    /// at once, also within a call of the [`Filter`].
+    /// at once, also within a call of the [`Filter`](crate::tap::Filter).
     pub fn set_paused(&self, paused: bool) {
         self.paused.store(paused, Ordering::SeqCst);
         self.commands.waker.wake().ok();
     }
 
-    /// Reads what a client wrote before it ended, and closes its connections. When this returns, the [`Filter`] has
-    /// observed all of that. The `Filter` itself must not call it.
+    /// Reads what a client wrote before it ended, and closes its connections. When this returns, the
+    /// [`Filter`](crate::tap::Filter) has observed all of that. The `Filter` itself must not call it.
     pub fn disconnect(&self) {
         let (done, wait) = channel();
-        self.commands.send(Command::Disconnect { client: self.id, done });
+        self.commands.send(Command::Disconnect { client: self.id, paused: self.paused.clone(), done });
         // This fails if the proxy has stopped.
         wait.recv().ok();
     }

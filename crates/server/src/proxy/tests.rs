@@ -6,14 +6,17 @@ use std::sync::mpsc::Receiver;
 use std::time::Duration;
 
 use bytes::Bytes;
-use wire::Reader;
 use wire::frame::{ResponseHeader, encode_any_response, encode_request};
 use wire::messages::{
     AnyResponse, DescribeClusterResponse, FetchResponse, FindCoordinatorResponse, MetadataRequest,
     MetadataResponse, ProduceResponse, ShareAcknowledgeResponse, ShareFetchResponse,
 };
+use wire::sans_io::{ConnId, Instant};
+use wire::{ApiKey, Reader, Rope};
 
 use super::*;
+use crate::Clock;
+use crate::tap::{Filter, Input, Mode, Observation, Output, addresses};
 
 const TIMEOUT: Duration = Duration::from_secs(120);
 const BROKER: i32 = 7;
@@ -56,7 +59,9 @@ impl Setup {
             Arc::new(Network::closed([(endpoint.clone(), "broker".into(), broker.local_addr().unwrap())]));
         let (observed, handled) = (channel(), channel());
         let filter = Recorder { observed: observed.0, handled: handled.0 };
-        let proxy = Proxy::start(Clock::default(), Box::new(filter)).unwrap();
+        let tap = Arc::new(Tap::new(Clock::default()));
+        tap.attach(Box::new(filter), Mode::Divert);
+        let proxy = Proxy::start(tap).unwrap();
         let spec = ClientSpec {
             id: 1,
             name: "app".into(),

@@ -8,7 +8,7 @@ mod scram;
 
 use std::fs::File;
 use std::io::Read;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -68,6 +68,14 @@ impl Properties {
         }
         let config = NodeConfig::parse(&given)?;
         Ok(Properties { warnings: setting_warnings(&given), config })
+    }
+
+    /// Returns the directory of the metadata log if a listener has authentication, as the place for the
+    /// node's secrets.
+    pub fn private_dir(&self) -> Option<PathBuf> {
+        let NodeConfig { listeners, security, metadata, .. } = &self.config;
+        let is_secured = listeners.iter().any(|listener| security.named(&listener.name).authenticates());
+        is_secured.then(|| Path::new("/").join(&metadata.dir))
     }
 
     /// Returns a warning if Kafka would listen on all addresses where a node that is not `insecure` uses loopback.

@@ -1,13 +1,17 @@
-//! One outside connection, between its socket and its node. Frames have no size prefix here.
+//! One connection of a client, between its socket and its node, which may be behind a proxy. Frames have no
+//! size prefix here.
 
 use std::collections::VecDeque;
+use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use wire::frame::RequestHeader;
 use wire::sans_io::{ConnError, ConnId, Instant, Nanos};
+use wire::sorted::SortedMap;
 use wire::{ApiKey, Reader, Rope};
 
-use super::{ALL_CLIENTS, Input, Mailbox, Mode, Observation, Output, Tap, host_name};
+use super::{ALL_CLIENTS, Input, Mailbox, Mode, Observation, Output, RewriteError, Tap, addresses};
 use crate::framing::with_size;
 use crate::net::{SocketEvent, Sockets};
 use crate::network::{Fault, Network};
@@ -15,13 +19,32 @@ use crate::network::{Fault, Network};
 /// The socket is not read while this many frames wait in the tap, or this many bytes.
 const MAX_WAITING: (usize, usize) = (64, 8 << 20);
 
-/// What the connections of one node share.
+/// What the connections of one thread share.
 pub(super) struct Context {
     pub tap: Arc<Tap>,
-    pub network: Arc<Network>,
     pub mailbox: Arc<Mailbox>,
+}
+
+/// The two ends of a connection.
+#[derive(Clone)]
+pub(crate) struct Ends {
+    /// Has the faults of the link between them.
+    pub network: Arc<Network>,
+    /// The client's number for the filter.
+    pub client: u32,
+    /// The client's name in the network.
+    pub host: Arc<str>,
     pub node_name: Arc<str>,
     pub node_id: i32,
+    pub proxied: Option<Arc<Proxied>>,
+}
+
+/// What a proxy does for one of its clients.
+pub(crate) struct Proxied {
+    /// Holds back responses, so that they are not observed before the client can read them.
+    pub is_paused: Arc<AtomicBool>,
+    /// Replace the brokers' own addresses in responses, by broker id.
+    pub addresses: Option<SortedMap<i32, SocketAddr>>,
 }
 
 enum Item {
@@ -46,6 +69,8 @@ enum Direction {
 struct Owed {
     correlation_id: i32,
     is_observed: bool,
+    /// The API and its version, if the response can have the address of a broker.
+    with_addresses: Option<(ApiKey, i16)>,
 }
 
 pub(super) struct Connection {
@@ -53,9 +78,7 @@ pub(super) struct Connection {
     local: ConnId,
     /// The id for the filter.
     id: ConnId,
-    client: u32,
-    /// The client's name in the network.
-    host: String,
+    ends: Ends,
     /// On the link from the client.
     requests: Queue,
     /// Between the link and the filter.
@@ -77,18 +100,16 @@ pub(super) struct Connection {
     close_reason: ConnError,
     is_paused_by_node: bool,
     is_socket_paused: bool,
+    /// Why a response was not delivered.
+    pub failure: Option<RewriteError>,
 }
 
 impl Connection {
-    pub fn new(local: ConnId, first_request: &Rope, cx: &Context) -> Connection {
-        let client_id = RequestHeader::decode(&mut Reader::new(first_request)).ok().and_then(|h| h.client_id);
-        let client_id = client_id.unwrap_or_default();
-        let (id, client) = cx.tap.add_connection(&client_id);
+    pub fn new(local: ConnId, ends: Ends, cx: &Context) -> Connection {
         Connection {
             local,
-            id,
-            client,
-            host: host_name(&client_id),
+            id: cx.tap.next_connection_id(),
+            ends,
             requests: Queue::default(),
             arrived: Queue::default(),
             for_node: Queue::default(),
@@ -103,16 +124,18 @@ impl Connection {
             close_reason: ConnError::Closed,
             is_paused_by_node: false,
             is_socket_paused: false,
+            failure: None,
         }
     }
 
     pub fn on_request(&mut self, frame: Rope, cx: &Context) {
         let is_observed = cx.tap.mode() != Mode::Off && !may_have_secret(&frame);
-        self.owed.extend(response_id(&frame).map(|correlation_id| Owed { correlation_id, is_observed }));
+        self.owed.extend(Owed::after(&frame).map(|owed| Owed { is_observed, ..owed }));
         if is_observed {
             self.is_observed = true;
-            let request = Observation::Request { conn: self.id, broker: cx.node_id, frame: frame.clone() };
-            cx.tap.observe(self.client, request);
+            let request =
+                Observation::Request { conn: self.id, broker: self.ends.node_id, frame: frame.clone() };
+            cx.tap.observe(self.ends.client, request);
         }
         self.transmit(Direction::ToNode, Item::Frame(frame), cx);
     }
@@ -122,7 +145,7 @@ impl Connection {
             return;
         }
         if self.is_observed && cx.tap.mode() != Mode::Off {
-            cx.tap.observe(self.client, Observation::Closed { conn: self.id });
+            cx.tap.observe(self.ends.client, Observation::Closed { conn: self.id });
         }
         (self.close_reason, self.responses) = (reason, Queue::default());
         self.transmit(Direction::ToNode, Item::Close, cx);
@@ -161,7 +184,7 @@ impl Connection {
     pub fn on_filter_output(&mut self, output: Output, cx: &Context) {
         match output {
             Output::ToBroker { frame, .. } => {
-                self.diverted = self.diverted.saturating_sub(response_id(&frame).is_none().into());
+                self.diverted = self.diverted.saturating_sub(Owed::after(&frame).is_none().into());
                 self.pass_to_node(Item::Frame(frame));
             }
             Output::ToClient { frame, .. } => {
@@ -223,6 +246,10 @@ impl Connection {
         !self.requests.items.is_empty() || !self.responses.items.is_empty()
     }
 
+    pub fn client(&self) -> u32 {
+        self.ends.client
+    }
+
     pub fn is_node_open(&self) -> bool {
         self.is_node_open
     }
@@ -260,7 +287,7 @@ impl Connection {
                 Some(Item::Frame(_)) if !self.is_node_open => {}
                 Some(Item::Frame(frame)) if diverts => self.divert(frame, cx),
                 Some(Item::Frame(frame)) => {
-                    self.direct += usize::from(response_id(&frame).is_some());
+                    self.direct += usize::from(Owed::after(&frame).is_some());
                     self.pass_to_node(Item::Frame(frame));
                 }
                 _ if self.is_in_filter => {
@@ -275,7 +302,10 @@ impl Connection {
     fn divert(&mut self, frame: Rope, cx: &Context) {
         if !std::mem::replace(&mut self.is_in_filter, true) {
             cx.tap.route(self.id, Some((cx.mailbox.clone(), self.local)));
-            self.call_filter(Input::Opened { conn: self.id, client: self.client, broker: cx.node_id }, cx);
+            self.call_filter(
+                Input::Opened { conn: self.id, client: self.ends.client, broker: self.ends.node_id },
+                cx,
+            );
         }
         self.diverted += 1;
         self.call_filter(Input::Request { conn: self.id, frame }, cx);
@@ -292,17 +322,26 @@ impl Connection {
     }
 
     fn deliver_to_client(&mut self, item: Item, sockets: &mut Sockets, cx: &Context) {
-        let Item::Frame(frame) = item else {
+        let Item::Frame(mut frame) = item else {
             sockets.close(self.local, "the broker closed it");
             return self.on_client_closed(ConnError::Closed, cx);
         };
         let correlation_id = Reader::new(&frame).i32().ok();
         let index = self.owed.iter().position(|owed| Some(owed.correlation_id) == correlation_id);
         let owed = index.and_then(|index| self.owed.drain(..=index).next_back());
+        let replacements = self.ends.proxied.as_ref().and_then(|proxied| proxied.addresses.as_ref());
+        if let Some(((key, version), new)) =
+            owed.as_ref().and_then(|owed| owed.with_addresses).zip(replacements)
+        {
+            match addresses::rewrite(&frame, key, version, new) {
+                Ok(rewritten) => frame = rewritten,
+                Err(error) => return self.failure = Some(error),
+            }
+        }
         // A client that gave up while the node was paused must not count as having received the response.
         let is_received = !sockets.has_peer_closed(self.local);
         if is_received && owed.is_some_and(|owed| owed.is_observed) && cx.tap.mode() != Mode::Off {
-            cx.tap.observe(self.client, Observation::Response { conn: self.id, frame: frame.clone() });
+            cx.tap.observe(self.ends.client, Observation::Response { conn: self.id, frame: frame.clone() });
         }
         sockets.send(self.local, &with_size(frame));
     }
@@ -328,7 +367,8 @@ impl Connection {
         cx: &Context,
     ) -> Result<Item, Option<Instant>> {
         let due = self.link(direction).items.front().ok_or(None)?.0;
-        if self.fault(direction, cx).cut {
+        let is_paused = self.ends.proxied.as_ref().is_some_and(|it| it.is_paused.load(Ordering::SeqCst));
+        if self.fault(direction, cx).cut || is_paused && matches!(direction, Direction::ToClient) {
             return Err(None);
         }
         if due > now {
@@ -345,14 +385,15 @@ impl Connection {
     }
 
     fn fault(&self, direction: Direction, cx: &Context) -> Fault {
+        let Ends { network, host, node_name, .. } = &self.ends;
         // Without a filter the clients are behind a proxy, or not meant to be affected.
-        if !cx.network.has_faults() || !cx.tap.is_attached() {
+        if !network.has_faults() || !cx.tap.is_attached() {
             return Fault::default();
         }
-        let client = if cx.network.is_singled_out(&self.host) { &self.host } else { ALL_CLIENTS };
+        let client = if network.is_singled_out(host) { &**host } else { ALL_CLIENTS };
         match direction {
-            Direction::ToNode => cx.network.fault(client, &cx.node_name),
-            Direction::ToClient => cx.network.fault(&cx.node_name, client),
+            Direction::ToNode => network.fault(client, node_name),
+            Direction::ToClient => network.fault(node_name, client),
         }
     }
 
@@ -400,15 +441,20 @@ fn may_have_secret(request: &Rope) -> bool {
     )
 }
 
-/// Returns the correlation id of the response to a request. A Produce with acks=0 has none, and neither has a frame
-/// without a header, for which the node closes the connection.
-fn response_id(request: &Rope) -> Option<i32> {
-    let mut reader = Reader::new(request);
-    let header = RequestHeader::decode(&mut reader).ok()?;
-    if header.key() == Some(ApiKey::Produce) {
-        // The transactional id precedes `acks`.
-        reader.string_opt(ApiKey::Produce.is_flexible(header.api_version)).ok()?;
-        reader.i16().ok().filter(|acks| *acks != 0)?;
+impl Owed {
+    /// Returns the response that a request is due. A Produce with acks=0 has none, and neither has a frame
+    /// without a header, for which the node closes the connection.
+    fn after(request: &Rope) -> Option<Owed> {
+        let mut reader = Reader::new(request);
+        let header = RequestHeader::decode(&mut reader).ok()?;
+        let (key, version) = (header.key(), header.api_version);
+        if key == Some(ApiKey::Produce) {
+            // The transactional id precedes `acks`.
+            reader.string_opt(ApiKey::Produce.is_flexible(version)).ok()?;
+            reader.i16().ok().filter(|acks| *acks != 0)?;
+        }
+        let with_addresses =
+            key.filter(|key| addresses::can_have_addresses(*key, version)).zip(Some(version));
+        Some(Owed { correlation_id: header.correlation_id, is_observed: false, with_addresses })
     }
-    Some(header.correlation_id)
 }

@@ -1,8 +1,8 @@
-//! Shows and changes the traffic of outside clients at the brokers' own sockets.
+//! Shows and changes the traffic of clients, at the brokers' own sockets or in a [`proxy`](crate::proxy).
 //!
 //! A connection to a broker's listener is an outside one unless it was made through the cluster's [`Network`], as those
 //! of the nodes and of [`ClientDriver::in_network`] are. Its client is the `client.id` of its first request. A frame
-//! passes the same stages as in a [`proxy`](crate::proxy), on the thread of its broker:
+//! passes these stages, in the same order as in the simulator, on the thread of its broker or of the proxy:
 //!
 //! ```text
 //! client ── Filter::observe ── link faults of the Network ── Filter::handle ── node
@@ -17,8 +17,11 @@
 //! [`Network::single_out`]: crate::network::Network::single_out
 //! [`ClientDriver::in_network`]: crate::client::ClientDriver::in_network
 
+pub(crate) mod addresses;
 mod connection;
+mod filter;
 mod node;
+mod stages;
 #[cfg(test)]
 mod tests;
 
@@ -32,8 +35,11 @@ use wire::sans_io::{ConnId, Instant};
 
 use crate::clock::Clock;
 use crate::network::lock;
-pub use crate::proxy::{Filter, Input, Observation, Output};
+pub use addresses::RewriteError;
+pub(crate) use connection::{Ends, Proxied};
+pub use filter::{Filter, Input, Observation, Output};
 pub(crate) use node::NodeTap;
+pub(crate) use stages::Stages;
 
 /// The name in a [`Network`](crate::network::Network) that stands for every outside client that is not singled out,
 /// present and future.
@@ -60,11 +66,13 @@ pub enum Mode {
     Divert,
 }
 
-/// The tap of one cluster. It outlives restarts of the nodes, and never reuses the id of a connection.
+/// The tap of one cluster or proxy. It outlives restarts of the nodes, and never reuses the id of a
+/// connection.
 ///
-/// The filter is called by one thread at a time, which is a broker's or the caller of [`Tap::wake`], so it must not
-/// block. It may call every method but `wake`. It should hold the tap as a `Weak`, since the tap owns it. Frames share
-/// their memory with larger buffers, so a filter that keeps many should copy them.
+/// The filter is called by one thread at a time, which is a broker's, the proxy's or the caller of
+/// [`Tap::wake`], so it must not block. It may call every method but `wake`. It should hold the tap as a
+/// `Weak`, since the tap owns it. Frames share their memory with larger buffers, so a filter that keeps many
+/// should copy them.
 pub struct Tap {
     clock: Clock,
     mode: AtomicU8,
@@ -96,7 +104,7 @@ struct Mailbox {
 }
 
 impl Tap {
-    pub(crate) fn new(clock: Clock) -> Tap {
+    pub fn new(clock: Clock) -> Tap {
         Tap {
             clock,
             mode: AtomicU8::new(Mode::Off as u8),
@@ -156,12 +164,16 @@ impl Tap {
         self.filter.get().is_some()
     }
 
-    /// Returns an id for a new connection, and the number of its client.
-    fn add_connection(&self, client_id: &str) -> (ConnId, u32) {
+    /// Returns the number of a client that has sent a request.
+    fn add_client(&self, client_id: &str) -> u32 {
         let mut clients = lock(&self.clients);
         let number = clients.number(client_id);
         clients.all[number as usize].1 = true;
-        (ConnId(self.connections_seen.fetch_add(1, Ordering::Relaxed) + 1), number)
+        number
+    }
+
+    fn next_connection_id(&self) -> ConnId {
+        ConnId(self.connections_seen.fetch_add(1, Ordering::Relaxed) + 1)
     }
 
     fn observe(&self, client: u32, event: Observation) {

@@ -11,6 +11,9 @@ pub struct UpArgs {
     /// A scenario, by file or name, whose cluster and topics are used; its clients and steps do not run
     #[arg(value_name = "SCENARIO")]
     pub scenario: Option<PathBuf>,
+    /// The cluster to start, if the scenario has several
+    #[arg(long, value_name = "NAME", requires = "scenario")]
+    pub cluster: Option<String>,
     /// Number of brokers [default: those in DIR, or 3]
     #[arg(long, value_name = "N")]
     pub brokers: Option<u32>,
@@ -29,8 +32,9 @@ pub struct UpArgs {
     /// Create a topic, such as orders:3:3; may be repeated
     #[arg(long = "topic", value_name = "NAME[:PARTITIONS[:REPLICAS]]", value_parser = parse_topic)]
     pub topics: Vec<TopicArg>,
-    /// Require a login with PLAIN or SCRAM, and add this user; may be repeated
-    #[arg(long = "user", value_name = "NAME:PASSWORD")]
+    /// Require a login with PLAIN or SCRAM, and add this user; may be repeated. A NAME alone takes its
+    /// password from a line NAME:PASSWORD of the variable HIGHWATER_PASSWORDS
+    #[arg(long = "user", value_name = "NAME[:PASSWORD]")]
     pub users: Vec<String>,
     /// Require TLS, with generated certificates
     #[arg(long)]
@@ -69,11 +73,8 @@ pub struct UpArgs {
 
 impl UpArgs {
     /// Parses `--user` here, because the errors of clap would show the password.
-    pub fn security(&self) -> Result<SecuritySpec, &'static str> {
-        let user =
-            |text: &String| text.split_once(':').map(|(name, password)| (name.to_owned(), password.into()));
-        let users = self.users.iter().map(user).collect::<Option<_>>();
-        let users = users.ok_or("--user: expected NAME:PASSWORD, such as alice:secret")?;
+    pub fn security(&self) -> Result<SecuritySpec, String> {
+        let users = self.users.iter().map(|text| super::passwords::user(text)).collect::<Result<_, _>>()?;
         Ok(SecuritySpec { users, tls: self.tls, authorizer: self.authorizer })
     }
 }

@@ -5,10 +5,12 @@
 
 mod args;
 mod parent;
+mod passwords;
 mod security;
 
 use std::fmt::Display;
 use std::net::TcpListener;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -17,6 +19,7 @@ use broker_core::event::Event;
 use control::registry::{Entry, Registration, Registry};
 use control::{Server, Token};
 use live::session::{Session, SessionError, SessionSpec, StepErrorKind};
+use scenario::Scenario;
 use serde_json::json;
 use server::{Clock, ClusterSpec, Observer, Phase};
 use sim::observer::narrator;
@@ -75,6 +78,9 @@ struct Up<'a> {
 
 /// Runs a cluster until it is told to end.
 pub fn up(args: &UpArgs) -> u8 {
+    if let Err(error) = passwords::hide(&args.users) {
+        out::eprintln(&format!("warning: the passwords of --user stay in the process list: {error}"));
+    }
     let printer = match Printer::start() {
         Ok(printer) => printer,
         Err(error) => {
@@ -106,10 +112,16 @@ impl Up<'_> {
         }
         let session = Arc::new(Session::start(spec)?);
         let mut services = Services::default();
-        let result = monitoring::serve(metrics_listener, session.cluster().clone()).map_err(failed);
-        let result = result.and_then(|metrics| {
+        let (token, token_file) = (Token::random(), metrics_token_file(&session));
+        let metrics = monitoring::serve(
+            metrics_listener,
+            session.cluster().clone(),
+            token_file.as_deref(),
+            Some(&token),
+        );
+        let result = metrics.map_err(failed).and_then(|metrics| {
             services.metrics = metrics;
-            self.serve(&session, page_listener, &mut services)
+            self.serve(&session, page_listener, token, &mut services)
         });
         session.shutdown();
         // The files of a temporary cluster are about to be removed, so there is nothing to hand over.
@@ -161,8 +173,7 @@ impl Up<'_> {
             cluster.settings.insert(name.trim().to_owned(), value.trim().to_owned());
         }
         server::single::setting_warnings(&cluster.settings).into_iter().for_each(|text| self.warn(text));
-        let load = |path| super::apply(&super::load(path)?, None, &[], &[]).map(|(scenario, _)| scenario);
-        let scenario = args.scenario.as_deref().map(load).transpose().map_err(usage)?;
+        let scenario = args.scenario.as_deref().map(|path| self.load(path)).transpose().map_err(usage)?;
         Ok(SessionSpec {
             cluster,
             scenario,
@@ -170,6 +181,21 @@ impl Up<'_> {
             history_limit: args.history_limit,
             counts_producers: args.ui,
         })
+    }
+
+    /// Loads a scenario, as it is seen from the cluster that is to be started.
+    fn load(&self, path: &Path) -> Result<Scenario, String> {
+        let (scenario, _) = super::apply(&super::load(path)?, None, &[], &[])?;
+        let names: Vec<&str> = scenario.clusters().map(|cluster| &*cluster.name).collect();
+        let problem = match (&self.args.cluster, &names[..]) {
+            (None, [_]) => return Ok(scenario),
+            (Some(_), [""]) => "it has no named clusters: omit --cluster".to_owned(),
+            (name, _) => match name.as_ref().and_then(|name| scenario.cluster_named(name)) {
+                Some(cluster) => return Ok(scenario.seen_from(cluster.id)),
+                None => format!("it has the clusters {}: choose one with --cluster NAME", names.join(", ")),
+            },
+        };
+        Err(format!("error: {}: {problem}", scenario.name))
     }
 
     /// Returns an observer that prints events as a run's timeline would. Until the cluster is ready, and with
@@ -204,6 +230,7 @@ impl Up<'_> {
         &self,
         session: &Arc<Session>,
         page: Option<TcpListener>,
+        token: Token,
         services: &mut Services,
     ) -> Result<(), Failure> {
         session.notes().iter().for_each(|note| self.printer.print(out::eprintln, format!("note: {note}")));
@@ -215,7 +242,6 @@ impl Up<'_> {
                 sender.send(Message::NodeFailed).ok();
             }
         });
-        let token = Token::random();
         let api = match page {
             Some(listener) => control::api::serve_with_page(listener, session.clone(), token.clone()),
             None => control::api::serve(session.clone(), token.clone()),
@@ -264,6 +290,8 @@ impl Up<'_> {
     fn announce(&self, session: &Session, entry: &Entry, metrics_port: Option<u16>, page_url: Option<&str>) {
         let cluster = session.cluster();
         let metrics = metrics_port.map(|port| format!("http://localhost:{port}/metrics"));
+        let token_file =
+            metrics.as_ref().and(metrics_token_file(session)).map(|path| path.display().to_string());
         if self.args.json {
             let mut line = json!({
                 "bootstrap": session.bootstrap(),
@@ -276,6 +304,9 @@ impl Up<'_> {
             if let Some(url) = metrics {
                 line["metrics"] = url.into();
             }
+            if let Some(path) = token_file {
+                line["metrics_token_file"] = path.into();
+            }
             if let Some(url) = page_url {
                 line["ui"] = url.into();
             }
@@ -286,6 +317,7 @@ impl Up<'_> {
         }
         let mut text = control::commands::status(cluster);
         text.extend(metrics.map(|url| format!("metrics  {url}\n")));
+        text.extend(token_file.map(|path| format!("  with the bearer token in {path}\n")));
         if cluster.security().is_on() {
             text += &security::text(cluster.security());
         }
@@ -325,6 +357,11 @@ struct Services {
     registration: Option<Registration>,
     api: Option<Server>,
     metrics: Option<Server>,
+}
+
+/// Returns the file with the token that the metrics of a secured cluster need.
+fn metrics_token_file(session: &Session) -> Option<PathBuf> {
+    session.cluster().security().private_dir().map(|dir| dir.join(monitoring::TOKEN_FILE))
 }
 
 fn wait_until_started(session: &Session, topics: &[TopicArg]) -> Result<(), Failure> {

@@ -108,6 +108,11 @@ impl Security {
         self.users.keys().map(String::as_str)
     }
 
+    /// Returns the name and the first password of each user.
+    pub fn passwords(&self) -> impl Iterator<Item = (&str, &Secret)> {
+        self.users.iter().map(|(name, user)| (name.as_str(), &user.password))
+    }
+
     /// Returns the SCRAM credentials with which the cluster is formatted.
     pub fn credentials(&self) -> Vec<Credential> {
         let names = self.user_names().filter(|name| *name != NODE_USER);

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::path::Path;
 use std::sync::Arc;
 
 use checkers::evidence::Exemption;
@@ -10,6 +9,7 @@ use checkers::history::FinalRead;
 use checkers::program::outside::{Logs, PartitionRecords};
 use checkers::program::{Acknowledgement, ClusterEvidence};
 use reports::condense;
+use server::Cluster;
 use wire::TopicPartition;
 use wire::sans_io::Nanos;
 use world::SimTime;
@@ -47,7 +47,7 @@ impl<'a> Evidence<'a> {
     /// Reads the partitions of a topic. Unless `is_whole`, segments from before the first start are left out.
     pub(super) fn read_topic(
         &mut self,
-        dir: &Path,
+        cluster: &Cluster,
         liveness: &Liveness,
         topic: &str,
         is_whole: bool,
@@ -63,7 +63,11 @@ impl<'a> Evidence<'a> {
                 None => Some((broker, ReplicaLog::default())),
                 Some(replica) if replica.end == 0 => Some((broker, ReplicaLog::default())),
                 Some(_) => {
-                    let dir = dir.join(history.node_name(broker)).join(partition.to_string());
+                    let log_dirs = cluster.log_dirs(history.node_name(broker));
+                    let dir = log_dirs
+                        .iter()
+                        .map(|dir| dir.join(partition.to_string()))
+                        .find(|dir| dir.is_dir())?;
                     Some((broker, ReplicaLog::read(&dir, from).ok()?))
                 }
             };

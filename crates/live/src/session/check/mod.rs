@@ -172,7 +172,7 @@ impl Check<'_> {
         for (topic, is_whole) in
             others.map(|topic| (topic, false)).chain(whole.iter().map(|topic| (*topic, true)))
         {
-            evidence.read_topic(self.cluster.dir(), &liveness, topic, is_whole, &mut logs);
+            evidence.read_topic(self.cluster, &liveness, topic, is_whole, &mut logs);
         }
         let mut later = self.history.clone();
         self.recording.entries(self.entries.len())?.iter().for_each(|entry| later.apply(entry));

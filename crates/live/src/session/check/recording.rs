@@ -9,7 +9,7 @@ use broker_core::event::Event;
 use bytes::Bytes;
 use reports::VerbKind;
 use server::Clock;
-use server::proxy::Observation;
+use server::tap::Observation;
 use sim::observer::narrator;
 use wire::Rope;
 use world::{ProcEvent, ProgramEvent, SimTime};

@@ -10,7 +10,7 @@
 use std::fs::{self, DirBuilder, File, Permissions};
 use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use wire::security::scram::Hash;
 use wire::security::{HIDDEN, Mechanism, jaas};
@@ -27,6 +27,11 @@ const CLIENT: &str = "client.pem";
 impl Security {
     /// The mechanism in the files of clients.
     pub const MECHANISM: Mechanism = Mechanism::Scram(Hash::Sha256);
+
+    /// Returns the directory, if there is security.
+    pub fn private_dir(&self) -> Option<&Path> {
+        self.is_on().then_some(&self.dir)
+    }
 
     /// Returns the properties file of a user, or of the first client.
     pub fn client_file(&self, user: Option<&str>) -> PathBuf {
@@ -108,15 +113,7 @@ impl Security {
     fn write_files(&self, sync: bool) -> io::Result<()> {
         DirBuilder::new().recursive(true).mode(0o700).create(&self.dir)?;
         fs::set_permissions(&self.dir, Permissions::from_mode(0o700))?;
-        for (path, text) in self.files() {
-            // The file has the mode 600, and gets its name when it is complete.
-            let mut file = tempfile::NamedTempFile::new_in(&self.dir)?;
-            file.write_all(text.as_bytes())?;
-            if sync {
-                file.as_file().sync_all()?;
-            }
-            file.persist(path)?;
-        }
+        self.files().iter().try_for_each(|(path, text)| write_file(path, text, sync))?;
         self.dir.ancestors().take(if sync { 2 } else { 0 }).try_for_each(|dir| File::open(dir)?.sync_all())
     }
 
@@ -140,8 +137,19 @@ impl Security {
     }
 }
 
+/// Writes a file with the mode 600, which gets its name when it is complete.
+pub(crate) fn write_file(path: &Path, text: &str, sync: bool) -> io::Result<()> {
+    let mut file = tempfile::NamedTempFile::new_in(path.parent().expect("a file is in a directory"))?;
+    file.write_all(text.as_bytes())?;
+    if sync {
+        file.as_file().sync_all()?;
+    }
+    file.persist(path)?;
+    Ok(())
+}
+
 /// Formats a line of a properties file in ASCII, since Java reads no UTF-8 there. The key must need no escapes.
-fn property(key: &str, value: &str) -> String {
+pub(crate) fn property(key: &str, value: &str) -> String {
     let escaped = value.encode_utf16().enumerate().map(|(index, unit)| match u8::try_from(unit) {
         Ok(b'\\') => r"\\".to_owned(),
         Ok(b' ') if index == 0 => r"\ ".to_owned(),

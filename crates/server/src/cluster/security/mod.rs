@@ -10,13 +10,11 @@ use std::path::{Path, PathBuf};
 
 use wire::security::scram::{self, Credential, Hash};
 use wire::security::{Mechanism, Secret, SecurityProtocol, jaas};
-use wire::sorted::SortedMap;
 
+use super::Settings;
 use crate::seed;
 use crate::tls::{Certificates, PrincipalMapper};
-pub(crate) use files::DIR_NAME;
-
-type Settings = SortedMap<String, String>;
+pub(crate) use files::{DIR_NAME, property, write_file};
 
 /// The user of the nodes and of Highwater's own clients.
 const OWN_USER: &str = "highwater";

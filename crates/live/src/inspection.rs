@@ -1,43 +1,44 @@
-//! The state of the cluster at one moment, read from the nodes themselves.
+//! The state of Highwater's nodes at one moment, read from the nodes themselves.
 //!
 //! Unlike admin requests, this works with nodes that are paused or cut off, and changes nothing: a request about a group
 //! would create `__consumer_offsets`.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use broker_core::coordinator::group::GroupView;
 use broker_core::event::{PartitionState, TopicPartition};
-use broker_core::metadata::{MetadataImage, PartitionRegistration, TopicImage};
+use broker_core::metadata::{MetadataImage, PartitionRegistration};
 use broker_core::node::Node;
 use broker_core::replica::{ReplicaRole, ReplicaView};
-use sim::runner::steps::evaluate::QuorumView;
+use sim::runner::steps::evaluate::{GroupUnavailable, QuorumView};
+use wire::messages::MetadataResponse;
+use wire::messages::metadata_response::{MetadataResponseBroker, MetadataResponseTopic};
 use wire::sorted::SortedMap;
 
-use super::engine::Engine;
-use super::error::StepError;
+use crate::highwater::HighwaterNodes;
 use crate::lock;
+use crate::snapshot::{GroupSnapshot, Offsets, Snapshot};
 
 /// The time after which a node is left out. It responds between two inputs, but not while it recovers its logs.
-pub(super) const TIMEOUT: Duration = Duration::from_secs(1);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The groups that an inspection reads.
 #[derive(Clone, Debug)]
-pub(super) enum Groups {
+pub(crate) enum Groups {
     Named(Vec<String>),
     All,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Replica {
-    pub is_leader: bool,
-    pub log_start: i64,
-    pub log_end: i64,
-    pub high_watermark: i64,
+pub(crate) struct Replica {
+    is_leader: bool,
+    pub offsets: Offsets,
 }
 
 #[derive(Debug)]
-pub(super) struct NodeSnapshot {
+pub(crate) struct InspectedNode {
     pub cluster_id: String,
     pub image: MetadataImage,
     /// Empty unless replicas were asked for.
@@ -50,36 +51,97 @@ pub(super) struct NodeSnapshot {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Snapshot {
+pub(crate) struct Inspection {
     /// The newest committed metadata.
     pub image: MetadataImage,
     /// The nodes that have responded, by id.
-    pub nodes: BTreeMap<i32, NodeSnapshot>,
+    pub nodes: BTreeMap<i32, InspectedNode>,
 }
 
-impl Snapshot {
+impl HighwaterNodes {
     /// Reads only the metadata and the quorum.
-    pub(super) fn of_metadata(engine: &Engine) -> Snapshot {
-        Snapshot::take(engine, false, Groups::Named(Vec::new()))
+    pub(crate) fn inspect_metadata(&self) -> Inspection {
+        self.inspect(false, Groups::Named(Vec::new()))
     }
 
-    pub(super) fn take(engine: &Engine, with_replicas: bool, groups: Groups) -> Snapshot {
+    pub(crate) fn inspect(&self, with_replicas: bool, groups: Groups) -> Inspection {
         let read = move |node: &Node| (node.config().node_id, read_node(node, with_replicas, &groups));
-        Snapshot::of_nodes(engine, engine.cluster.inspect(TIMEOUT, read).into_iter().flatten().collect())
+        self.combine(self.cluster.inspect(TIMEOUT, read).into_iter().flatten().collect())
     }
 
-    pub(super) fn of_nodes(engine: &Engine, nodes: BTreeMap<i32, NodeSnapshot>) -> Snapshot {
+    /// Adds the newest metadata to what the nodes have returned.
+    pub(crate) fn combine(&self, nodes: BTreeMap<i32, InspectedNode>) -> Inspection {
         // After a power loss, the active controller may have less metadata than was seen before.
         let has_controller = nodes.values().any(|node| node.is_active_controller);
-        let mut last = lock(&engine.last_image);
+        let mut last = lock(&self.last_image);
         let newest = nodes.values().map(|node| &node.image).max_by_key(|image| image.offset);
         if let Some(newest) = newest.filter(|newest| has_controller || newest.offset > last.offset) {
             last.clone_from(newest);
         }
-        Snapshot { image: last.clone(), nodes }
+        Inspection { image: last.clone(), nodes }
     }
 
-    pub(super) fn partitions(&self) -> SortedMap<(String, i32), PartitionState> {
+    /// Returns the response that a client on this machine would get to a Metadata request, without
+    /// partitions.
+    pub(crate) fn metadata_response(&self) -> MetadataResponse<'static> {
+        let found = self.inspect_metadata();
+        let unfenced = self.cluster.nodes().filter(|(node, _)| found.is_unfenced(node.id));
+        let brokers = unfenced.map(|(node, ports)| MetadataResponseBroker {
+            node_id: node.id,
+            host: Cow::Borrowed("localhost"),
+            port: ports[0].into(),
+            rack: found
+                .image
+                .broker(node.id)
+                .and_then(|broker| Some(broker.rack.as_deref()?.to_owned().into())),
+        });
+        let brokers: Vec<_> = brokers.collect();
+        let topics = found.image.topics.iter().map(|topic| MetadataResponseTopic {
+            name: Some(topic.name.to_string().into()),
+            topic_id: topic.id,
+            ..MetadataResponseTopic::default()
+        });
+        MetadataResponse {
+            controller_id: brokers.first().map_or(-1, |broker| broker.node_id),
+            cluster_id: found.nodes.values().next().map(|node| node.cluster_id.clone().into()),
+            brokers,
+            topics: topics.collect(),
+            ..MetadataResponse::default()
+        }
+    }
+}
+
+impl Inspection {
+    pub(crate) fn to_snapshot(&self, groups: &[String]) -> Snapshot {
+        let partitions = self.partitions();
+        let offsets = partitions.keys().filter_map(|(topic, index)| {
+            let offsets = self.leader(topic, *index)?;
+            Some((TopicPartition::new(topic.as_str(), *index), offsets))
+        });
+        let group = |name: &String| {
+            let (_, view) =
+                self.group(name).ok_or_else(|| GroupUnavailable::NoCoordinator { group: name.clone() })?;
+            let members = view.members.iter().map(|it| (it.client_id.to_string(), it.partitions.to_vec()));
+            Ok(GroupSnapshot {
+                state: view.state.to_owned(),
+                generation: view.generation,
+                members: members.collect(),
+                committed: view.committed.clone(),
+            })
+        };
+        Snapshot {
+            offsets: offsets.collect(),
+            partitions: Some(partitions),
+            unfenced_brokers: Some(
+                self.image.brokers.keys().copied().filter(|id| self.is_unfenced(*id)).collect(),
+            ),
+            groups: groups.iter().map(|name| (name.clone(), group(name))).collect(),
+            quorum: self.quorum().cloned(),
+            active_controller: self.active_controller(),
+        }
+    }
+
+    fn partitions(&self) -> SortedMap<(String, i32), PartitionState> {
         let state = |partition: &PartitionRegistration| PartitionState {
             leader: partition.leader,
             leader_epoch: partition.leader_epoch,
@@ -97,50 +159,47 @@ impl Snapshot {
             .collect()
     }
 
-    pub(super) fn topic(&self, name: &str) -> Result<&TopicImage, StepError> {
-        let topic = self.image.topics.topic_named(name).map(|topic| &**topic);
-        topic.ok_or_else(|| StepError::failed(format!("there is no topic {name}: create it first")))
-    }
-
-    pub(super) fn is_unfenced(&self, broker: i32) -> bool {
+    pub(crate) fn is_unfenced(&self, broker: i32) -> bool {
         self.image.broker(broker).is_some_and(|broker| !broker.fenced)
     }
 
-    pub(super) fn replica(&self, broker: i32, topic: &str, partition: i32) -> Option<Replica> {
+    pub(crate) fn replica(&self, broker: i32, topic: &str, partition: i32) -> Option<Replica> {
         self.nodes.get(&broker)?.replicas.get(&TopicPartition::new(topic, partition)).copied()
     }
 
-    /// Returns the replica of the broker that the metadata names as leader, once it has taken that role.
-    pub(super) fn leader(&self, topic: &str, partition: i32) -> Option<Replica> {
+    /// Returns the offsets of the broker that the metadata names as leader, once it has taken that role.
+    pub(crate) fn leader(&self, topic: &str, partition: i32) -> Option<Offsets> {
         let leader = self.image.topics.topic_named(topic)?.partitions.get(&partition)?.leader;
-        self.replica(leader, topic, partition).filter(|replica| replica.is_leader)
+        self.replica(leader, topic, partition)
+            .filter(|replica| replica.is_leader)
+            .map(|replica| replica.offsets)
     }
 
-    pub(super) fn group_ids(&self) -> impl Iterator<Item = &String> {
+    pub(crate) fn group_ids(&self) -> impl Iterator<Item = &String> {
         self.nodes.values().flat_map(|node| node.groups.keys())
     }
 
     /// Returns the coordinator with the highest epoch, and its view of a group.
-    pub(super) fn group(&self, name: &str) -> Option<(i32, &GroupView)> {
+    pub(crate) fn group(&self, name: &str) -> Option<(i32, &GroupView)> {
         let views = self.nodes.iter().filter_map(|(id, node)| Some((*id, node.groups.get(name)?)));
         views.max_by_key(|(_, (epoch, _))| *epoch).map(|(id, (_, view))| (id, view))
     }
 
     /// Returns the view of the leader of the highest epoch, or else that of another controller in this epoch.
-    pub(super) fn quorum(&self) -> Option<&QuorumView> {
+    pub(crate) fn quorum(&self) -> Option<&QuorumView> {
         let views = self.nodes.values().filter_map(|node| node.quorum.as_ref());
         views.max_by_key(|view| (view.epoch, view.leader))
     }
 
-    pub(super) fn active_controller(&self) -> Option<i32> {
+    pub(crate) fn active_controller(&self) -> Option<i32> {
         self.quorum()?.leader.filter(|leader| self.nodes[leader].is_active_controller)
     }
 }
 
-pub(super) fn read_node(node: &Node, with_replicas: bool, groups: &Groups) -> NodeSnapshot {
+pub(crate) fn read_node(node: &Node, with_replicas: bool, groups: &Groups) -> InspectedNode {
     let replicas = node.replicas().filter(|_| with_replicas).into_iter().flat_map(|all| all.partitions());
     let group = |id: &str| Some((id.to_owned(), node.group(id)?));
-    NodeSnapshot {
+    InspectedNode {
         cluster_id: node.cluster_id().to_owned(),
         image: node.image().clone(),
         replicas: replicas.filter_map(read_replica).collect(),
@@ -154,12 +213,12 @@ pub(super) fn read_node(node: &Node, with_replicas: bool, groups: &Groups) -> No
 }
 
 fn read_replica(view: ReplicaView<'_>) -> Option<(TopicPartition, Replica)> {
-    let replica = Replica {
-        is_leader: view.role == ReplicaRole::Leader,
+    let offsets = Offsets {
         log_start: view.log?.log_start_offset(),
         log_end: view.log?.log_end_offset(),
         high_watermark: view.high_watermark,
     };
+    let replica = Replica { is_leader: view.role == ReplicaRole::Leader, offsets };
     Some((TopicPartition::new(view.topic.clone(), view.partition), replica))
 }
 

@@ -1,24 +1,25 @@
 //! Replaces the brokers' addresses in responses, so that a client's next connection reaches the proxy too.
 
 use std::borrow::Cow;
+use std::fmt::Display;
 use std::net::SocketAddr;
 
 use wire::frame::{ResponseHeader, encode_any_response};
 use wire::messages::AnyResponse;
 use wire::sorted::SortedMap;
-use wire::{ApiKey, DecodeError, EncodeError, Reader, Rope};
+use wire::{ApiKey, Reader, Rope};
 
 /// The reason why a response cannot be passed on without revealing a broker's own address.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum RewriteError {
-    #[error(transparent)]
-    Decode(#[from] DecodeError),
-    #[error(transparent)]
-    Encode(#[from] EncodeError),
+#[error("the proxy cannot read version {version} of a {key:?} response: {reason}")]
+pub struct RewriteError {
+    key: ApiKey,
+    version: i16,
+    reason: String,
 }
 
 /// Returns whether a response of this version can contain the address of a broker.
-pub(super) fn can_have_addresses(key: ApiKey, version: i16) -> bool {
+pub(crate) fn can_have_addresses(key: ApiKey, version: i16) -> bool {
     match key {
         ApiKey::Metadata | ApiKey::FindCoordinator | ApiKey::DescribeCluster => true,
         ApiKey::ShareFetch | ApiKey::ShareAcknowledge => true,
@@ -30,15 +31,16 @@ pub(super) fn can_have_addresses(key: ApiKey, version: i16) -> bool {
 }
 
 /// Returns the response with the given address for each broker id. Neither frame has a size prefix.
-pub(super) fn rewrite(
+pub(crate) fn rewrite(
     frame: &Rope,
     key: ApiKey,
     version: i16,
     addresses: &SortedMap<i32, SocketAddr>,
 ) -> Result<Rope, RewriteError> {
+    let failed = |reason: &dyn Display| RewriteError { key, version, reason: reason.to_string() };
     let mut reader = Reader::new(frame);
-    let header = ResponseHeader::decode(&mut reader, key, version)?;
-    let mut response = AnyResponse::decode(key, version, &mut reader)?;
+    let header = ResponseHeader::decode(&mut reader, key, version).map_err(|error| failed(&error))?;
+    let mut response = AnyResponse::decode(key, version, &mut reader).map_err(|error| failed(&error))?;
     let mut changed = false;
     for (id, host, port) in endpoints(&mut response) {
         // An error has the id -1, and a field that the version lacks has no host.
@@ -50,7 +52,8 @@ pub(super) fn rewrite(
     if !changed {
         return Ok(frame.clone());
     }
-    let mut rewritten = encode_any_response(version, header.correlation_id, &response)?;
+    let mut rewritten =
+        encode_any_response(version, header.correlation_id, &response).map_err(|error| failed(&error))?;
     rewritten.advance(4);
     Ok(rewritten)
 }
