@@ -8,7 +8,7 @@ import { withSample } from "../src/live/series.ts";
 
 const node = (id: number, change: Partial<Node> = {}): Node => ({
   ...{ name: `${id > 100 ? "controller" : "broker"}-${id}`, id, port: id, broker: id < 100, rack: null },
-  ...{ status: "running", fenced: false, responded: true, failure: null, ...change },
+  ...{ controller: id > 100, status: "running", fenced: false, responded: true, failure: null, ...change },
 });
 
 const follower = (broker: number, end: number): Log => ({ broker, start: 0, end, bytes: 10 * end, epochs: [[0, 0]] });

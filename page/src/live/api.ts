@@ -19,6 +19,7 @@ export interface Node {
   readonly id: number;
   readonly port: number;
   readonly broker: boolean;
+  readonly controller: boolean;
   readonly rack: string | null;
   readonly status: "starting" | "running" | "stopping" | "paused" | "stopped" | "dead";
   readonly fenced: boolean;

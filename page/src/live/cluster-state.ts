@@ -64,9 +64,9 @@ export function clusterStateOf(
     ),
   );
   return {
-    nodes: model.nodes.map(({ name, id, rack, broker, status, fenced, failure }) => ({
+    nodes: model.nodes.map(({ name, id, rack, broker, controller, status, fenced, failure }) => ({
       ...{ name, id, broker, status, fenced, rack: rack ?? undefined },
-      controller: broker ? undefined : id === model.controller ? "active" : "voter",
+      controller: !controller ? undefined : id === model.controller ? "active" : "voter",
       faults: failure === null ? undefined : ["failed"],
     })),
     partitions: partitions.map((partition) => partitionState(partition, tails.get(partition.name) ?? [])),

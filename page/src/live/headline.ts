@@ -106,7 +106,9 @@ export function changesOf(before: Model, after: Model): string[] {
     if (old?.fenced !== node.fenced) lines.push(`${node.name} is ${node.fenced ? "fenced" : "unfenced"}`);
   }
   if (before.controller !== after.controller) {
-    lines.push(after.controller === null ? "No controller is active" : `controller-${after.controller} is active`);
+    const active = after.nodes.find(({ id }) => id === after.controller);
+    const role = active?.broker ? "the active controller" : "active";
+    lines.push(active === undefined ? "No controller is active" : `${active.name} is ${role}`);
   }
   const lacks = (model: Model, id: string) => !model.topics.some((topic) => topic.id === id);
   lines.push(...before.topics.filter(({ id }) => lacks(after, id)).map(({ name }) => `Topic ${name} is deleted`));
