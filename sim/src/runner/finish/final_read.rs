@@ -104,7 +104,7 @@ impl ScenarioRunner {
         let Some((position, log)) = position.zip(probe.log_content(self, topic, partition)) else {
             return false;
         };
-        // Real nodes do not tell their high watermark either.
+        // Apache Kafka's nodes do not tell their high watermark either.
         let high = probe.view(self).leader_log(topic, partition).map_or(position, |(_, high)| high);
         let is_withheld = log.epoch_start(self.observer.cluster.partitions[key].leader_epoch) > high;
         if !is_withheld || log.offsets(true).iter().any(|offset| (position..high).contains(offset)) {
@@ -121,9 +121,10 @@ impl ScenarioRunner {
         let has_tail = |(topic, partition): &&PartitionKey| {
             let position = || self.observer.final_read_offset(topic, *partition);
             let log_end = || probe.view(self).leader_log(topic, *partition).map(|(log_end, _)| log_end);
+            // A real leader that was too busy to report its offsets may have a tail too.
             topics.contains(topic)
                 && self.observer.is_final_read_complete(topic, *partition)
-                && (!knows_log_ends || log_end() > position())
+                && (!knows_log_ends || log_end().is_none_or(|end| Some(end) > position()))
         };
         let keys: Vec<PartitionKey> =
             self.observer.cluster.partitions.keys().filter(has_tail).cloned().collect();
