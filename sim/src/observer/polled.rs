@@ -1,4 +1,4 @@
-//! Updates the state of a cluster of real nodes, which is polled with admin requests.
+//! Updates the state of a cluster of real nodes, which is polled.
 
 use broker_core::event::{PartitionState, TopicPartition};
 use wire::sorted::SortedMap;
