@@ -200,7 +200,7 @@ fn keep_end(output: &mut String) {
 }
 
 /// The exercises are part of the command line.
-fn refuse_to_grade(exercise: Exercise<'_>, _: &str) -> Result<(String, bool), String> {
+fn refuse_to_grade(exercise: Exercise<'_>, _: &str) -> Result<(String, bool), shell::Failure> {
     let help = format!("save the session, and run: highwater grade {} FILE", exercise.name);
-    Err(format!("grade is not supported in the page\n  = help: {help}"))
+    Err(shell::Failure::refused(format!("grade is not supported in the page\n  = help: {help}")))
 }

@@ -6,6 +6,8 @@ use std::sync::Arc;
 
 use wire::sorted::{SortedMap, SortedSet};
 
+use crate::failure::Failure;
+
 /// Kafka's installation directory, the place of the course's folder, and the initial working directory.
 pub const HOME: &str = "/opt/kafka";
 
@@ -50,6 +52,8 @@ pub enum FileError {
     IsDirectory,
     TooLarge,
     Binary,
+    /// The front end has read as much as it may, which is this many MiB.
+    TooMuchInAll(usize),
     /// Another error of the real file system.
     Io(String),
 }
@@ -63,8 +67,19 @@ impl fmt::Display for FileError {
                 write!(f, "a file of more than {} MiB is not supported in this shell", MAX_FILE_BYTES >> 20)
             }
             FileError::Binary => f.write_str("a binary file is not supported in this shell"),
+            FileError::TooMuchInAll(limit) => {
+                write!(f, "reading more than {limit} MiB in all is not supported in this shell")
+            }
             FileError::Io(text) => f.write_str(text),
         }
+    }
+}
+
+impl From<FileError> for Failure {
+    fn from(error: FileError) -> Failure {
+        let is_refusal =
+            matches!(error, FileError::TooLarge | FileError::Binary | FileError::TooMuchInAll(_));
+        Failure { message: error.to_string(), is_refusal }
     }
 }
 
@@ -187,18 +202,18 @@ impl Files {
     }
 
     /// Writes or appends to a file. The error is the `strerror` text that a shell would print.
-    pub fn write(&mut self, path: &str, text: &str, append: bool) -> Result<(), String> {
+    pub fn write(&mut self, path: &str, text: &str, append: bool) -> Result<(), Failure> {
         let parent = path.rsplit_once('/').map_or("", |(parent, _)| parent);
         let before = match self.kind(path) {
-            Some(FileKind::Directory) => return Err(FileError::IsDirectory.to_string()),
-            None if !parent.is_empty() && !self.is_dir(parent) => return Err(FileError::Missing.to_string()),
-            Some(FileKind::File) if append => self.read(path).map_err(|error| error.to_string())?,
+            Some(FileKind::Directory) => return Err(FileError::IsDirectory.into()),
+            None if !parent.is_empty() && !self.is_dir(parent) => return Err(FileError::Missing.into()),
+            Some(FileKind::File) if append => self.read(path)?,
             _ => Arc::default(),
         };
         let size = before.len() + text.len();
         let total = self.written_bytes - self.written.get(path).map_or(0, |old| old.len()) + size;
         if size > MAX_FILE_BYTES || total > MAX_TOTAL_BYTES || self.written.len() > MAX_ENTRIES {
-            return Err("No space left on device".to_owned());
+            return Err("No space left on device".into());
         }
         self.written_bytes = total;
         let file = self.written.entry(path.to_owned()).or_default();
@@ -360,13 +375,13 @@ mod tests {
     #[test]
     fn invalid_writes_fail() {
         let mut files = Files::default();
-        assert_eq!(files.write("/none/x", "a", false).unwrap_err(), "No such file or directory");
-        assert_eq!(files.write("/tmp", "a", false).unwrap_err(), "Is a directory");
+        assert_eq!(files.write("/none/x", "a", false).unwrap_err().message, "No such file or directory");
+        assert_eq!(files.write("/tmp", "a", false).unwrap_err().message, "Is a directory");
         files.write("/tmp/x", "a", false).unwrap();
         files.write("/tmp/x", "b", true).unwrap();
         assert_eq!(files.text("/tmp/x").unwrap().as_str(), "ab");
         let large = "x".repeat(MAX_FILE_BYTES);
-        assert_eq!(files.write("/tmp/x", &large, true).unwrap_err(), "No space left on device");
+        assert_eq!(files.write("/tmp/x", &large, true).unwrap_err().message, "No space left on device");
         assert!(files.remove("/tmp/x") && !files.remove("/tmp/x"));
     }
 }

@@ -16,6 +16,8 @@ use sim::runner::{RunFailure, ScenarioRunner};
 use wire::sorted::SortedSet;
 use world::{ProcId, ProcState, Runtime, Simulation, World};
 
+use crate::failure::Failure;
+
 /// Interval at which the next goal is checked, in nanoseconds.
 const POLL_INTERVAL: u64 = 100_000_000;
 
@@ -28,7 +30,7 @@ pub struct Exercise<'a> {
 
 /// Grades the text of a saved session. Returns the report, and whether the exercise is solved. The front end
 /// supplies it, because it has the built-in exercises.
-pub type GradeFn = fn(Exercise<'_>, &str) -> Result<(String, bool), String>;
+pub type GradeFn = fn(Exercise<'_>, &str) -> Result<(String, bool), Failure>;
 
 /// A goal of an exercise.
 #[derive(Clone, Debug)]

@@ -19,13 +19,14 @@
 //! - `host`: the state that commands work on: terminals, tasks, pipes, files and the cluster.
 //! - `cluster`, `filter`, `tutorial`: the simulated cluster; `grep` and its like; tolerance for pasted text.
 //! - `lang`: the parser and the interpreter.
-//! - `date`, `files`, `options`, `words`: small utilities.
+//! - `date`, `failure`, `files`, `options`, `words`: small utilities.
 //!
 //! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.
 
 mod cluster;
 mod commands;
 mod date;
+mod failure;
 mod files;
 mod filter;
 pub mod grade;
@@ -37,6 +38,7 @@ mod tutorial;
 mod words;
 
 pub use cluster::alias::Alias;
+pub use failure::Failure;
 pub use files::{FileError, FileKind, Folder, MAX_FILE_BYTES};
 pub use grade::{Grade, grade};
 pub use session::{Act, Reply, Sheet, Shell};

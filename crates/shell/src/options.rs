@@ -14,6 +14,8 @@
 use std::fmt;
 use std::str::FromStr;
 
+use crate::failure::Failure;
+
 /// The options that a command implements.
 #[derive(Clone, Copy, Debug)]
 pub struct Spec<'a> {
@@ -69,9 +71,10 @@ impl fmt::Display for OptionError {
     }
 }
 
-impl From<OptionError> for String {
-    fn from(error: OptionError) -> String {
-        error.to_string()
+impl From<OptionError> for Failure {
+    fn from(error: OptionError) -> Failure {
+        let is_refusal = matches!(error, OptionError::Unsupported { .. } | OptionError::InvalidValue { .. });
+        Failure { message: error.to_string(), is_refusal }
     }
 }
 

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use scenario::{Scenario, ScenarioFile};
+use shell::Failure;
 
 use super::{load, out, usage_error};
 use crate::builtin;
@@ -49,15 +50,20 @@ fn load_and_grade(args: &GradeArgs) -> Result<(String, shell::Grade), String> {
 }
 
 /// Grades the text of a session for the shell's `grade`. It reads no file: the lab host sees only its own.
-pub fn grade_in_shell(exercise: shell::grade::Exercise<'_>, session: &str) -> Result<(String, bool), String> {
+pub fn grade_in_shell(
+    exercise: shell::grade::Exercise<'_>,
+    session: &str,
+) -> Result<(String, bool), Failure> {
     let path = resolve_exercise(Path::new(exercise.name))?;
     let name = path.file_stem().unwrap_or_default().to_string_lossy();
     let built_in = builtin::all().into_iter().find(|(_, known, _)| *known == name).map(|(.., text)| text);
     let text = exercise.text.or(built_in).ok_or_else(|| {
         format!("error: {}: there is no such exercise\n  = help: name one such as exercise-4", exercise.name)
     })?;
-    let parse =
-        |path: &Path, text: &str| read(&scenario::parse(path, text.to_owned()).map_err(|e| e.to_string())?);
+    let parse = |path: &Path, text: &str| {
+        let file = scenario::parse(path, text.to_owned()).map_err(|e| Failure::refused(e.to_string()))?;
+        read(&file).map_err(Failure::from)
+    };
     let ((exercise, _), (session, seed)) = (parse(&path, text)?, parse(Path::new("session.json"), session)?);
     let seed = seed.ok_or("error: this file is not a saved session")?;
     let grade = shell::grade(&exercise, &session, seed).map_err(|error| format!("error: {error}"))?;

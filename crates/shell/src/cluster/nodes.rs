@@ -7,6 +7,7 @@ use super::containers::Kind;
 use super::lab::{Lab, Watch};
 use super::settings::Settings;
 use super::step::{CommandStep, SessionStep};
+use crate::failure::{Failure, refusal};
 
 /// Interval at which a starting node is checked, and the longest wait for it, in nanoseconds.
 const READY_POLL_INTERVAL: u64 = 50_000_000;
@@ -23,12 +24,12 @@ impl Lab {
     }
 
     /// Starts a node that is down with the settings of its file. Returns notes on settings without effect.
-    pub fn start_with(&mut self, node: &str, settings: &Settings) -> Result<Vec<String>, String> {
+    pub fn start_with(&mut self, node: &str, settings: &Settings) -> Result<Vec<String>, Failure> {
         let before = self.started_with.get(node).cloned().unwrap_or_default();
         let has_data = !self.spare.contains(node) && !self.erased.contains(node) && !self.is_added(node);
         if has_data && before.log_dirs() != settings.log_dirs() && before.log_dirs().is_some() {
             let help = "change it back, or remove the old directory first";
-            return Err(format!("changing log.dirs is not supported in this shell\n  = help: {help}"));
+            return Err(refusal("changing log.dirs").with_help(help));
         }
         let (changes, notes) = settings.changes_since(&before)?;
         self.play(match changes.is_empty() {

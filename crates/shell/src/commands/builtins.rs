@@ -2,9 +2,9 @@
 
 use super::call::{Call, Outcome};
 use crate::date::{WALL_START_MS, try_format_time};
+use crate::failure::{Failure, refusal};
 use crate::lang::escape::{Dialect, unescape};
 use crate::lang::format::Format;
-use crate::lang::refusal;
 use crate::lang::state::Sink;
 use crate::options::Spec;
 
@@ -18,11 +18,11 @@ const MAX_SEQ_LEN: i128 = 1_000_000;
 /// Maximum size of the output of `seq` and `printf`, in bytes.
 const MAX_OUTPUT_BYTES: usize = 32 << 20;
 
-pub fn run(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn run(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let (name, words) = (call.name, &call.words[1..]);
     let text = match name {
         ":" | "true" | "false" => return Ok(Outcome::Ended(i32::from(name == "false"))),
-        "echo" => echo(words).map_err(|why| format!("echo: {why}"))?,
+        "echo" => echo(words).map_err(|why| why.at("echo"))?,
         "printf" => printf(words)?,
         "seq" => seq(words)?,
         "date" => date(call.host.lab.as_ref().map_or(WALL_START_MS, |lab| lab.wall_ms()), words)?,
@@ -61,7 +61,7 @@ fn dirname(path: &str) -> &str {
     }
 }
 
-fn date(mut ms: i64, words: &[String]) -> Result<String, String> {
+fn date(mut ms: i64, words: &[String]) -> Result<String, Failure> {
     let args = Spec::new("date", "-u|--utc -I|--iso-8601? -d|--date=").parse(words)?;
     if let Some(text) = args.value("-d") {
         let seconds = text.strip_prefix('@').and_then(|seconds| seconds.parse::<u32>().ok());
@@ -78,7 +78,7 @@ fn date(mut ms: i64, words: &[String]) -> Result<String, String> {
 }
 
 /// As in bash, a word that is not made of the options `-n`, `-e` and `-E` is text.
-fn echo(words: &[String]) -> Result<String, String> {
+fn echo(words: &[String]) -> Result<String, Failure> {
     let is_option = |word: &&String| {
         word.strip_prefix('-')
             .is_some_and(|letters| !letters.is_empty() && letters.chars().all(|c| "neE".contains(c)))
@@ -90,10 +90,10 @@ fn echo(words: &[String]) -> Result<String, String> {
 }
 
 /// Reuses the format until all arguments are consumed.
-fn printf(words: &[String]) -> Result<String, String> {
+fn printf(words: &[String]) -> Result<String, Failure> {
     let args = Spec::new("printf", "").options_first().parse(words)?;
     let (format, arguments) = args.operands.split_first().ok_or("printf: expected a format")?;
-    let named = |why: String| format!("printf: {why}");
+    let named = |why: Failure| why.at("printf");
     let format = Format::parse(format, "sbdixXof", true).map_err(named)?;
     let mut remaining = arguments.iter();
     let mut text = String::new();
@@ -111,7 +111,7 @@ fn printf(words: &[String]) -> Result<String, String> {
     }
 }
 
-fn seq(words: &[String]) -> Result<String, String> {
+fn seq(words: &[String]) -> Result<String, Failure> {
     // A negative number is not an option.
     let is_negative = |word: &String| word.starts_with('-') && word.parse::<i64>().is_ok();
     let (options, negative) = words.split_at(words.iter().position(is_negative).unwrap_or(words.len()));

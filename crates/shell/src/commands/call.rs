@@ -1,5 +1,6 @@
 //! The interface between the dispatcher and the commands.
 
+use crate::failure::Failure;
 use crate::host::Host;
 use crate::host::task::Body;
 use crate::lang::parse::{ParseError, parse};
@@ -32,12 +33,12 @@ impl<'a> Call<'a> {
 
     /// Prints a remark that a real shell would not, on standard error.
     pub fn note(&mut self, text: &str) {
-        self.host.write(&self.io.err, &format!("  = note: {text}\n"));
+        self.host.note_to(&self.io.err, text);
     }
 
     /// Runs a command that returns the reason for its failure.
-    pub fn attempt(mut self, command: impl FnOnce(&mut Call<'a>) -> Result<Outcome, String>) -> Outcome {
-        command(&mut self).unwrap_or_else(|reason| fail(self.host, self.io, &reason))
+    pub fn attempt(mut self, command: impl FnOnce(&mut Call<'a>) -> Result<Outcome, Failure>) -> Outcome {
+        command(&mut self).unwrap_or_else(|reason| fail(self.host, self.io, reason))
     }
 
     /// Writes to standard output and succeeds.
@@ -48,16 +49,16 @@ impl<'a> Call<'a> {
 }
 
 /// Writes a line to standard error and ends the command with status 1.
-pub fn fail(host: &mut Host, io: &Io, reason: &str) -> Outcome {
+pub fn fail(host: &mut Host, io: &Io, reason: impl Into<Failure>) -> Outcome {
     host.report(io, reason);
     Outcome::Ended(1)
 }
 
 /// Parses `text` into a subshell with the given environment.
-pub fn subshell(text: &str, env: ShellEnv) -> Result<Body, String> {
+pub fn subshell(text: &str, env: ShellEnv) -> Result<Body, Failure> {
     match parse(text) {
         Ok(list) => Ok(Body::Script(Box::new(Script::new(list, env, 0)))),
         Err(ParseError::Syntax(reason)) => Err(reason),
-        Err(ParseError::Incomplete) => Err("unexpected end of file".to_owned()),
+        Err(ParseError::Incomplete) => Err("unexpected end of file".into()),
     }
 }

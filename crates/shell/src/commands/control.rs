@@ -5,16 +5,16 @@ use std::sync::Arc;
 
 use super::call::{Call, Outcome, subshell};
 use super::{disk, files, variables};
+use crate::failure::{Failure, refusal};
 use crate::files::absolute;
 use crate::lang::parse::{ParseError, parse};
-use crate::lang::refusal;
 use crate::lang::state::{Frame, Io, Script, Source};
 use crate::lang::syntax::List;
 use crate::options::Spec;
 use crate::words::{command_name, parse_duration};
 
 /// Parses the only argument of a command, if it has one.
-pub fn number<T: FromStr>(call: &Call<'_>) -> Result<Option<T>, String> {
+pub fn number<T: FromStr>(call: &Call<'_>) -> Result<Option<T>, Failure> {
     match &call.words[1..] {
         [] => Some(None),
         [word] => word.parse().ok().map(Some),
@@ -24,7 +24,7 @@ pub fn number<T: FromStr>(call: &Call<'_>) -> Result<Option<T>, String> {
 }
 
 /// `exit [STATUS]` and `logout`.
-pub fn exit(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn exit(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let status = number::<i32>(call)?.unwrap_or(call.script.status) & 0xff;
     call.script.unwind(0);
     if call.script.interactive && !call.script.env.leave() {
@@ -34,7 +34,7 @@ pub fn exit(call: &mut Call<'_>) -> Result<Outcome, String> {
 }
 
 /// `break` and `continue`.
-pub fn leave_loop(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn leave_loop(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let count = number::<std::num::NonZeroUsize>(call)?.map_or(1, usize::from);
     let frames = call.script.frames.iter().enumerate().rev();
     let own = frames.take_while(|(_, frame)| !matches!(frame, Frame::Call(Some(_), _)));
@@ -46,7 +46,7 @@ pub fn leave_loop(call: &mut Call<'_>) -> Result<Outcome, String> {
 }
 
 /// `return`
-pub fn leave_function(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn leave_function(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let status = number::<i32>(call)?.unwrap_or(call.script.status) & 0xff;
     let at = call.script.frames.iter().rposition(|frame| matches!(frame, Frame::Call(..)));
     let at = at.or(call.script.in_function.then_some(0));
@@ -62,15 +62,15 @@ pub fn enter(script: &mut Script, body: Arc<List>, arguments: Option<Vec<String>
 }
 
 /// `sleep TIME` and `wait TIME`.
-pub fn sleep(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn sleep(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let (name, time) = (call.name, call.words[1..].join(" "));
     let span = parse_duration(&time).filter(|_| call.words.len() == 2);
     span.map(Outcome::Sleeps)
-        .ok_or_else(|| format!("{name}: {time}: expected a duration such as 10s, 500ms or 2m"))
+        .ok_or_else(|| format!("{name}: {time}: expected a duration such as 10s, 500ms or 2m").into())
 }
 
 /// Waits for all background jobs, for some of them, or for a time.
-pub fn wait(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn wait(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let (jobs, words) = (&call.host.jobs, &call.words[1..]);
     let job = |word: &String| {
         let job =
@@ -97,31 +97,31 @@ pub fn nested_shell(script: &mut Script, io: &Io) -> Outcome {
 }
 
 /// Parses a script, which may have the line ends of Windows.
-fn parsed(text: &str) -> Result<List, String> {
+fn parsed(text: &str) -> Result<List, Failure> {
     parse(&text.replace("\r\n", "\n")).map_err(|error| match error {
         ParseError::Syntax(reason) => reason,
-        ParseError::Incomplete => "syntax error: unexpected end of file".to_owned(),
+        ParseError::Incomplete => "syntax error: unexpected end of file".into(),
     })
 }
 
 /// Reports that a script cannot be run, with the exit status that bash has for the reason.
-fn cannot_run(call: &mut Call<'_>, message: &str, status: i32) -> Result<Outcome, String> {
-    call.host.report(call.io, &format!("bash: {message}"));
+fn cannot_run(call: &mut Call<'_>, why: Failure, status: i32) -> Result<Outcome, Failure> {
+    call.host.report(call.io, why.at("bash"));
     Ok(Outcome::Ended(status))
 }
 
-pub fn eval(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn eval(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     match parsed(&call.words[1..].join(" ")) {
         Ok(list) if list.0.is_empty() => Ok(Outcome::Ended(0)),
         Ok(list) => {
             call.script.frames.push(Frame::List(list.into(), 0));
             Ok(Outcome::Continues)
         }
-        Err(why) => cannot_run(call, &format!("eval: {why}"), 2),
+        Err(why) => cannot_run(call, why.at("eval"), 2),
     }
 }
 
-pub fn source(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn source(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let path = call.argument();
     let text = match files::read(call.host, &call.script.env, path) {
         Ok(text) => text,
@@ -129,7 +129,7 @@ pub fn source(call: &mut Call<'_>) -> Result<Outcome, String> {
             call.host.note(&format!("{path} is not needed: Kafka's tools are ready"));
             return Ok(Outcome::Ended(0));
         }
-        Err(why) => return cannot_run(call, &format!("{path}: {why}"), 1),
+        Err(why) => return cannot_run(call, why.at(path), 1),
     };
     match parsed(&text) {
         Ok(list) => {
@@ -138,17 +138,17 @@ pub fn source(call: &mut Call<'_>) -> Result<Outcome, String> {
             env.variables.insert("BASH_SOURCE".to_owned(), path.to_owned());
             Ok(enter(call.script, list.into(), (call.words.len() > 2).then(|| call.words[2..].to_vec())))
         }
-        Err(why) => cannot_run(call, &format!("{path}: {why}"), 2),
+        Err(why) => cannot_run(call, why.at(path), 2),
     }
 }
 
 /// `bash` and `sh`: runs `-c TEXT`, a file or standard input, or opens a nested shell.
-pub fn inner_shell(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn inner_shell(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let words = call.words;
     run_shell(call, &words[1..])
 }
 
-fn run_shell(call: &mut Call<'_>, words: &[String]) -> Result<Outcome, String> {
+fn run_shell(call: &mut Call<'_>, words: &[String]) -> Result<Outcome, Failure> {
     // There are no start-up files, so a login shell is like any other.
     let args = Spec::new("bash", "-c -e -u -x -o= -l|--login").options_first().parse(words)?;
     let mut env = call.script.env.for_program();
@@ -162,7 +162,7 @@ fn run_shell(call: &mut Call<'_>, words: &[String]) -> Result<Outcome, String> {
             true;
     }
     let (text, name, arguments) = match (args.has("-c"), &args.operands[..]) {
-        (true, []) => return Err("bash: -c: option requires an argument".to_owned()),
+        (true, []) => return Err("bash: -c: option requires an argument".into()),
         (true, [text]) => ((*text).to_owned(), "bash", &[][..]),
         (true, [text, name, rest @ ..]) => ((*text).to_owned(), *name, rest),
         (false, [path, rest @ ..]) => match files::read(call.host, &env, path) {
@@ -170,7 +170,7 @@ fn run_shell(call: &mut Call<'_>, words: &[String]) -> Result<Outcome, String> {
                 env.variables.insert("BASH_SOURCE".to_owned(), (*path).to_owned());
                 (text, *path, rest)
             }
-            Err(why) => return cannot_run(call, &format!("{path}: {why}"), 127),
+            Err(why) => return cannot_run(call, why.at(path), 127),
         },
         (false, []) if call.io.input == Source::Terminal => return Ok(nested_shell(call.script, call.io)),
         (false, []) => ("eval \"$(cat)\"".to_owned(), "bash", &[][..]),
@@ -179,8 +179,8 @@ fn run_shell(call: &mut Call<'_>, words: &[String]) -> Result<Outcome, String> {
     env.variables.insert("0".to_owned(), name.to_owned());
     match parsed(&text) {
         Ok(list) => Ok(Outcome::Runs(Script::new(list, env, 0).into())),
-        Err(why) if name == "bash" => cannot_run(call, &why, 2),
-        Err(why) => cannot_run(call, &format!("{name}: {why}"), 2),
+        Err(why) if name == "bash" => cannot_run(call, why, 2),
+        Err(why) => cannot_run(call, why.at(name), 2),
     }
 }
 
@@ -204,11 +204,11 @@ pub fn is_script(call: &Call<'_>) -> bool {
 }
 
 /// Runs a script that is named by its path, such as `./create-topics.sh`.
-pub fn run_script(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn run_script(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let words = call.words;
     let text = match files::read(call.host, &call.script.env, &words[0]) {
         Ok(text) => text,
-        Err(why) => return cannot_run(call, &format!("{}: {why}", words[0]), 126),
+        Err(why) => return cannot_run(call, why.at(&words[0]), 126),
     };
     let line = text.strip_prefix("#!").and_then(|text| text.lines().next()).unwrap_or("sh");
     let mut interpreter = line.split_whitespace().skip_while(|word| command_name(word) == "env");
@@ -216,21 +216,21 @@ pub fn run_script(call: &mut Call<'_>) -> Result<Outcome, String> {
         "sh" | "bash" => {
             run_shell(call, &interpreter.map(str::to_owned).chain(words.iter().cloned()).collect::<Vec<_>>())
         }
-        other => cannot_run(call, &refusal(&format!("{}: a program for {other}", words[0])), 126),
+        other => cannot_run(call, refusal(&format!("{}: a program for {other}", words[0])), 126),
     }
 }
 
 /// Runs an alias. It is not expanded recursively.
-pub fn run_alias(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn run_alias(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let mut env = call.script.env.clone();
     let text = env.variables.remove(&variables::alias_key(&call.words[0])).unwrap_or_default();
     let text = format!("{text} {}", super::wrappers::quoted(&call.words[1..]));
-    subshell(&text, env).map(Outcome::Runs).map_err(|why| format!("bash: {why}"))
+    subshell(&text, env).map(Outcome::Runs).map_err(|why| why.at("bash"))
 }
 
-pub fn edit(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn edit(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let [path] = Spec::new(call.name, "").parse(&call.words[1..])?.operands[..] else {
-        return Err(format!("{}: expected one file name", call.name));
+        return Err(format!("{}: expected one file name", call.name).into());
     };
     files::check_readable(call.host, &call.script.env, call.words)?;
     let file = absolute(&call.script.env.cwd, path);

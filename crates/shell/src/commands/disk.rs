@@ -7,6 +7,7 @@ use import::MountSource;
 use super::call::{Call, Outcome};
 use crate::cluster::containers::{Kind, below};
 use crate::cluster::lab::Lab;
+use crate::failure::{Failure, refusal};
 use crate::files::{absolute, glob_matches};
 use crate::host::Host;
 use crate::lang::state::ShellEnv;
@@ -106,17 +107,17 @@ pub fn locate(lab: &Lab, env: &ShellEnv, path: &str) -> Option<(String, String)>
 }
 
 /// Reads a file on a node's disk or in its container. Returns `None` for other paths.
-pub fn read(host: &Host, env: &ShellEnv, path: &str) -> Option<Result<String, String>> {
+pub fn read(host: &Host, env: &ShellEnv, path: &str) -> Option<Result<String, Failure>> {
     let lab = host.lab.as_ref()?;
     if let Some((node, actual)) = locate(lab, env, path) {
         let is_binary = [".log", "index", ".snapshot", ".checkpoint"].iter().any(|end| actual.ends_with(end));
         return Some(match lab.file(&node, &actual).map(String::from_utf8) {
             Some(Ok(text)) if !is_binary || text.is_empty() => Ok(text),
-            Some(_) => {
-                Err("reading a binary file is not supported in this shell; use kafka-dump-log".to_owned())
-            }
-            None if entries(lab, &node, &actual).is_empty() => Err("No such file or directory".to_owned()),
-            None => Err("Is a directory".to_owned()),
+            Some(_) => Err(Failure::refused(
+                "reading a binary file is not supported in this shell; use kafka-dump-log",
+            )),
+            None if entries(lab, &node, &actual).is_empty() => Err("No such file or directory".into()),
+            None => Err("Is a directory".into()),
         });
     }
     let node = env.container.as_ref()?;
@@ -163,7 +164,7 @@ pub fn expand(lab: &Lab, env: &ShellEnv, pattern: &str) -> Option<(String, Vec<(
 }
 
 /// Runs `ls`, `cd` or `rm` if it concerns a log directory. Returns `None` if the ordinary command must run.
-pub fn intercept(call: &mut Call<'_>) -> Option<Result<Outcome, String>> {
+pub fn intercept(call: &mut Call<'_>) -> Option<Result<Outcome, Failure>> {
     let (lab, env) = (call.host.lab.as_ref()?, &call.script.env);
     if !["ls", "cd", "rm"].contains(&call.name) {
         return None;
@@ -182,27 +183,26 @@ pub fn intercept(call: &mut Call<'_>) -> Option<Result<Outcome, String>> {
         return Some(list(call, &operands));
     }
     if entries(lab, &node, &actual).is_empty() {
-        return Some(Err(format!("bash: cd: {}: No such file or directory", operands[0])));
+        return Some(Err(format!("bash: cd: {}: No such file or directory", operands[0]).into()));
     }
     call.script.env.cwd.clone_from(&paths[0]);
     Some(Ok(Outcome::Ended(0)))
 }
 
-fn list(call: &mut Call<'_>, operands: &[&str]) -> Result<Outcome, String> {
+fn list(call: &mut Call<'_>, operands: &[&str]) -> Result<Outcome, Failure> {
     let args = Spec::new("ls of a log directory", "-1 -l -a|-A -h -d").parse(&call.words[1..])?;
     let (lab, env) = (&*call.host.lab()?, &call.script.env);
     let (mut out, mut err, mut status) = (String::new(), String::new(), 0);
+    let mut notes = Vec::new();
     for operand in operands {
         let Some((node, found)) = expand(lab, env, &absolute(&env.cwd, operand)) else {
-            return Err(
-                "ls: a log directory together with other paths is not supported in this shell".to_owned()
-            );
+            return Err(refusal("ls: a log directory together with other paths"));
         };
         if found.is_empty() {
             let _ = writeln!(err, "ls: cannot access '{operand}': No such file or directory");
             status = 2;
         } else if env.container.is_none() {
-            let _ = writeln!(err, "  = note: this is on the disk of {}", lab.display_name(&node));
+            notes.push(format!("this is on the disk of {}", lab.display_name(&node)));
         }
         // The simulated disk has no owners and no times.
         let line = |name: &str, actual: &str| match (args.has("-l"), lab.file(&node, actual)) {
@@ -227,6 +227,7 @@ fn list(call: &mut Call<'_>, operands: &[&str]) -> Result<Outcome, String> {
         }
     }
     call.host.write(&call.io.err, &err);
+    notes.iter().for_each(|note| call.note(note));
     call.host.write(&call.io.out, &out);
     Ok(Outcome::Ended(status))
 }
@@ -244,7 +245,7 @@ fn size(bytes: usize, for_humans: bool) -> String {
 }
 
 /// Empties the disks whose log directories `rm` removes. The ordinary `rm` then handles the lab host's files.
-fn remove(call: &mut Call<'_>, operands: &[&str]) -> Result<(), String> {
+fn remove(call: &mut Call<'_>, operands: &[&str]) -> Result<(), Failure> {
     let patterns: Vec<String> =
         operands.iter().map(|operand| absolute(&call.script.env.cwd, operand)).collect();
     let lab = call.host.lab()?;
@@ -260,15 +261,13 @@ fn remove(call: &mut Call<'_>, operands: &[&str]) -> Result<(), String> {
         let name = lab.display_name(&dir.node);
         if !rests.iter().any(|rest| matches!(rest[..], [] | ["*"])) {
             let help = format!("stop {name} and remove all of {}", dir.visible);
-            return Err(format!(
-                "rm: removing a part of a log directory is not supported in this shell\n  = help: {help}"
-            ));
+            return Err(refusal("rm: removing a part of a log directory").with_help(&help));
         }
         if !lab.is_down(&dir.node) {
             let help = "stop it first; `docker compose rm` removes the data in a container";
-            return Err(format!(
-                "rm: removing the log directory of {name} while it runs is not supported in this shell\n  = help: {help}"
-            ));
+            return Err(
+                refusal(&format!("rm: removing the log directory of {name} while it runs")).with_help(help)
+            );
         }
         removed.push(dir);
     }
@@ -277,16 +276,13 @@ fn remove(call: &mut Call<'_>, operands: &[&str]) -> Result<(), String> {
     }
     if !Spec::new("rm of a log directory", "-r|-R|--recursive -f|--force").parse(&call.words[1..])?.has("-r")
     {
-        return Err(format!("rm: cannot remove '{}': Is a directory", removed[0].visible));
+        return Err(format!("rm: cannot remove '{}': Is a directory", removed[0].visible).into());
     }
     for dir in &removed {
         let is_removed =
             |actual: &String| removed.iter().any(|other| other.node == dir.node && other.actual == *actual);
         if !lab.log_dirs(&dir.node).iter().all(is_removed) {
-            return Err(format!(
-                "rm: removing only some log directories of {} is not supported in this shell",
-                dir.node
-            ));
+            return Err(refusal(&format!("rm: removing only some log directories of {}", dir.node)));
         }
     }
     removed.iter().try_for_each(|dir| lab.erase(&dir.node))?;

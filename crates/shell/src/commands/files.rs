@@ -1,9 +1,9 @@
 //! Commands for the files of the lab host: `cd`, `ls`, `mkdir`, `touch`, `cp`, `mv`, `rm` and `chmod`.
 
 use super::call::{Call, Outcome};
+use crate::failure::{Failure, refusal};
 use crate::files::{FileError, FileKind, HOME, absolute};
 use crate::host::Host;
-use crate::lang::refusal;
 use crate::lang::state::ShellEnv;
 use crate::options::Spec;
 
@@ -13,36 +13,35 @@ const STAYED: &str = "cd stayed";
 const CLONED: &str = "git cloned";
 
 /// Returns the contents of a file, or the reason why it cannot be read. All commands read through this.
-pub fn read(host: &Host, env: &ShellEnv, path: &str) -> Result<String, String> {
+pub fn read(host: &Host, env: &ShellEnv, path: &str) -> Result<String, Failure> {
     match absolute(&env.cwd, path).as_str() {
-        _ if path.is_empty() => Err(FileError::Missing.to_string()),
+        _ if path.is_empty() => Err(FileError::Missing.into()),
         "/dev/null" => Ok(String::new()),
         device if device.starts_with("/dev/") || device.starts_with("/proc/") => Err(refusal("this file")),
-        path => super::disk::read(host, env, path).unwrap_or_else(|| {
-            host.files.read(path).map(|text| text.to_string()).map_err(|error| error.to_string())
-        }),
+        path => super::disk::read(host, env, path)
+            .unwrap_or_else(|| host.files.read(path).map(|text| text.to_string()).map_err(Failure::from)),
     }
 }
 
 /// Refuses a command line that names a file of the course which is too large or binary. Kafka's tools would report
 /// it as missing.
-pub fn check_readable(host: &Host, env: &ShellEnv, words: &[String]) -> Result<(), String> {
+pub fn check_readable(host: &Host, env: &ShellEnv, words: &[String]) -> Result<(), Failure> {
     for path in words[1..].iter().map(|word| word.split_once('=').map_or(word.as_str(), |(_, value)| value)) {
         match host.files.read(&absolute(&env.cwd, path)) {
             Ok(_) | Err(FileError::Missing | FileError::IsDirectory) => {}
-            Err(error) => return Err(format!("{}: {path}: {error}", words[0])),
+            Err(error) => return Err(Failure::from(error).at(path).at(&words[0])),
         }
     }
     Ok(())
 }
 
-pub fn cd(Call { host, script, words, .. }: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn cd(Call { host, script, words, .. }: &mut Call<'_>) -> Result<Outcome, Failure> {
     let env = &mut script.env;
     let path = match Spec::new("cd", "").parse(&words[1..])?.operands[..] {
         [] => HOME,
         ["-"] => return Err(refusal("cd -")),
         [path] => path,
-        _ => return Err("bash: cd: too many arguments".to_owned()),
+        _ => return Err("bash: cd: too many arguments".into()),
     };
     let folder = absolute(&env.cwd, path);
     let has_stayed = env.variables.remove(STAYED).is_some();
@@ -50,7 +49,7 @@ pub fn cd(Call { host, script, words, .. }: &mut Call<'_>) -> Result<Outcome, St
     match host.files.kind(&folder) {
         _ if has_stayed && path == ".." => {}
         Some(FileKind::Directory) => env.cwd = folder,
-        Some(FileKind::File) => return Err(format!("bash: cd: {path}: Not a directory")),
+        Some(FileKind::File) => return Err(format!("bash: cd: {path}: Not a directory").into()),
         // Container images install the tools in these directories.
         None if ["/bin", "/usr/bin", "/usr/local/bin"].contains(&path) => env.cwd = format!("{HOME}/bin"),
         None if in_course.is_some() => {
@@ -67,7 +66,7 @@ pub fn cd(Call { host, script, words, .. }: &mut Call<'_>) -> Result<Outcome, St
             env.variables.insert(STAYED.to_owned(), String::new());
             host.note(&format!("directory {path} does not exist in this lab; staying in {}", env.cwd));
         }
-        None => return Err(format!("bash: cd: {path}: No such file or directory")),
+        None => return Err(format!("bash: cd: {path}: No such file or directory").into()),
     }
     Ok(Outcome::Ended(0))
 }
@@ -95,15 +94,15 @@ pub fn git(call: Call<'_>) -> Outcome {
 }
 
 /// `chmod` and `chown`. The lab host's files have no permissions or owners, so only a missing file matters.
-pub fn change_permissions(Call { host, script, io, name, words }: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn change_permissions(Call { host, script, io, name, words }: &mut Call<'_>) -> Result<Outcome, Failure> {
     let args = Spec::new(name, "-R|--recursive").parse(&words[1..])?;
-    let [_, paths @ ..] = &args.operands[..] else { return Err(format!("{name}: missing operand")) };
+    let [_, paths @ ..] = &args.operands[..] else { return Err(format!("{name}: missing operand").into()) };
     let mut status = 0;
     for path in paths {
         // Directories of the system are prepared for an installation that is not needed.
         let is_missing = host.files.kind(&absolute(&script.env.cwd, path)).is_none();
         if is_missing && host.files.folder.is_some() && !path.starts_with('/') {
-            host.report(io, &format!("{name}: cannot access '{path}': No such file or directory"));
+            host.report(io, format!("{name}: cannot access '{path}': No such file or directory"));
             status = 1;
         }
     }
@@ -114,7 +113,7 @@ pub fn change_permissions(Call { host, script, io, name, words }: &mut Call<'_>)
 }
 
 /// Lists one name on each line, as `ls` does in a pipe.
-pub fn ls(Call { host, script, io, words, .. }: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn ls(Call { host, script, io, words, .. }: &mut Call<'_>) -> Result<Outcome, Failure> {
     let args = Spec::new("ls", "-1 -a|--all -A|--almost-all -d|--directory").parse(&words[1..])?;
     let paths = if args.operands.is_empty() { vec!["."] } else { args.operands.clone() };
     let (mut files, mut dirs, mut status) = (Vec::new(), Vec::new(), 0);
@@ -123,7 +122,7 @@ pub fn ls(Call { host, script, io, words, .. }: &mut Call<'_>) -> Result<Outcome
             Some(FileKind::Directory) if !args.has("-d") => dirs.push(*path),
             Some(_) => files.push(format!("{path}\n")),
             None => {
-                host.report(io, &format!("ls: cannot access '{path}': No such file or directory"));
+                host.report(io, format!("ls: cannot access '{path}': No such file or directory"));
                 status = 2;
             }
         }
@@ -148,7 +147,7 @@ pub fn ls(Call { host, script, io, words, .. }: &mut Call<'_>) -> Result<Outcome
 }
 
 /// `mkdir`, `touch` and `rm`.
-pub fn each_path(Call { host, script, io, name, words }: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn each_path(Call { host, script, io, name, words }: &mut Call<'_>) -> Result<Outcome, Failure> {
     let (options, verb) = match *name {
         "mkdir" => ("-p|--parents", "create directory"),
         "rm" => ("-r|-R|--recursive -f|--force", "remove"),
@@ -156,7 +155,7 @@ pub fn each_path(Call { host, script, io, name, words }: &mut Call<'_>) -> Resul
     };
     let args = Spec::new(name, options).parse(&words[1..])?;
     if args.operands.is_empty() && !args.has("-f") {
-        return Err(format!("{name}: expected the name of a file"));
+        return Err(format!("{name}: expected the name of a file").into());
     }
     let mut status = 0;
     for operand in &args.operands {
@@ -166,24 +165,24 @@ pub fn each_path(Call { host, script, io, name, words }: &mut Call<'_>) -> Resul
             ("touch", Some(_)) => None,
             ("touch", None) => host.files.write(&path, "", true).err(),
             ("mkdir", Some(FileKind::Directory)) if args.has("-p") => None,
-            ("mkdir", Some(_)) => Some("File exists".to_owned()),
+            ("mkdir", Some(_)) => Some("File exists".into()),
             ("mkdir", None) => {
                 if args.has("-p") || host.files.is_dir(&absolute(&path, "..")) {
                     host.files.create_dir_all(&path);
                 }
-                (!host.files.is_dir(&path)).then(|| FileError::Missing.to_string())
+                (!host.files.is_dir(&path)).then(|| FileError::Missing.into())
             }
-            (_, None) => (!args.has("-f")).then(|| FileError::Missing.to_string()),
-            (_, Some(FileKind::Directory)) if !args.has("-r") => Some(FileError::IsDirectory.to_string()),
+            (_, None) => (!args.has("-f")).then(|| FileError::Missing.into()),
+            (_, Some(FileKind::Directory)) if !args.has("-r") => Some(FileError::IsDirectory.into()),
             _ if crate::files::below(&path, &script.env.cwd).is_some() => {
                 Some(refusal("removing the working directory"))
             }
-            _ => (!host.files.remove(&path)).then(|| FileError::Missing.to_string()),
+            _ => (!host.files.remove(&path)).then(|| FileError::Missing.into()),
         };
         if let Some(error) = error {
             // As in a locale of UTF-8.
             let shown = if *name == "mkdir" { format!("‘{operand}’") } else { format!("'{operand}'") };
-            host.report(io, &format!("{name}: cannot {verb} {shown}: {error}"));
+            host.report(io, error.at(&format!("{name}: cannot {verb} {shown}")));
             status = 1;
         }
     }
@@ -191,10 +190,10 @@ pub fn each_path(Call { host, script, io, name, words }: &mut Call<'_>) -> Resul
 }
 
 /// `cp` and `mv`, for files.
-pub fn copy(Call { host, script, io, name, words }: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn copy(Call { host, script, io, name, words }: &mut Call<'_>) -> Result<Outcome, Failure> {
     let args = Spec::new(name, "-f|--force").parse(&words[1..])?;
     let [sources @ .., target] = &args.operands[..] else {
-        return Err(format!("{name}: expected two file names"));
+        return Err(format!("{name}: expected two file names").into());
     };
     let first = sources.first().ok_or_else(|| format!("{name}: expected two file names"))?;
     // Lab sheets copy Kafka's properties files within `config` and often forget to `cd` there first.
@@ -205,19 +204,25 @@ pub fn copy(Call { host, script, io, name, words }: &mut Call<'_>) -> Result<Out
         env.cwd = config;
     }
     if (sources.len() > 1 || target.ends_with('/')) && !host.files.is_dir(&absolute(&env.cwd, target)) {
-        return Err(format!("{name}: target '{target}': No such file or directory"));
+        return Err(format!("{name}: target '{target}': No such file or directory").into());
     }
     let mut status = 0;
     for source in sources {
         if let Err(error) = copy_file(host, &env, *name == "mv", source, target) {
-            host.report(io, &format!("{name}: {error}"));
+            host.report(io, error.at(name));
             status = 1;
         }
     }
     Ok(Outcome::Ended(status))
 }
 
-fn copy_file(host: &mut Host, env: &ShellEnv, moves: bool, source: &str, target: &str) -> Result<(), String> {
+fn copy_file(
+    host: &mut Host,
+    env: &ShellEnv,
+    moves: bool,
+    source: &str,
+    target: &str,
+) -> Result<(), Failure> {
     let (from, mut to) = (absolute(&env.cwd, source), absolute(&env.cwd, target));
     let text = match (read(host, env, source), host.files.kind(&from)) {
         (Ok(text), _) => text,
@@ -227,17 +232,17 @@ fn copy_file(host: &mut Host, env: &ShellEnv, moves: bool, source: &str, target:
             host.note(&format!("Kafka's files are in {HOME} here"));
             return Ok(());
         }
-        (Err(error), _) => return Err(format!("cannot stat '{source}': {error}")),
+        (Err(error), _) => return Err(error.at(&format!("cannot stat '{source}'"))),
     };
     if host.files.is_dir(&to) {
         to = absolute(&to, from.rsplit('/').next().unwrap_or_default());
     }
     if to == from {
-        return Err(format!("'{source}' and '{target}' are the same file"));
+        return Err(format!("'{source}' and '{target}' are the same file").into());
     }
     host.files
         .write(&to, &text, false)
-        .map_err(|error| format!("cannot create regular file '{target}': {error}"))?;
+        .map_err(|why| why.at(&format!("cannot create regular file '{target}'")))?;
     if moves {
         host.files.remove(&from);
     }

@@ -2,15 +2,15 @@
 
 use super::call::{Call, Outcome};
 use super::files::read;
+use crate::failure::{Failure, refusal};
 use crate::files::absolute;
 use crate::filter::{self, Counts, Filter, Kind};
 use crate::host::Host;
 use crate::host::task::Body;
-use crate::lang::refusal;
 use crate::lang::state::{Io, Source, State};
 
 /// Runs a filter over the files that it names, or starts it on standard input.
-pub fn filter(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn filter(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let mut args = filter::spec(call.name).parse(&call.words[1..])?;
     let mut filter = Filter::new(call.name, &mut args)?;
     let paths = if args.operands == ["-"] { &[][..] } else { &args.operands[..] };
@@ -24,7 +24,7 @@ pub fn filter(call: &mut Call<'_>) -> Result<Outcome, String> {
                 call.host
                     .files
                     .write(&file, "", args.has("-a"))
-                    .map_err(|why| format!("tee: {path}: {why}"))?;
+                    .map_err(|why| why.at(&format!("tee: {path}")))?;
                 copies.push(file);
             }
             return Ok(Outcome::Runs(Body::Filter(filter)));
@@ -50,24 +50,24 @@ fn read_or_report(call: &mut Call<'_>, path: &str) -> Option<String> {
         Ok(text) => return Some(text),
         Err(why) => why,
     };
-    let message = match call.name {
-        name @ ("head" | "tail") => format!("{name}: cannot open '{path}' for reading: {why}"),
-        "sort" => format!("sort: cannot read: {path}: {why}"),
-        "sed" => format!("sed: can't read {path}: {why}"),
-        name => format!("{name}: {path}: {why}"),
+    let place = match call.name {
+        name @ ("head" | "tail") => format!("{name}: cannot open '{path}' for reading"),
+        "sort" => format!("sort: cannot read: {path}"),
+        "sed" => format!("sed: can't read {path}"),
+        name => format!("{name}: {path}"),
     };
-    call.host.report(call.io, &message);
+    call.host.report(call.io, why.at(&place));
     None
 }
 
 /// Runs a filter over a whole text, and returns its exit status.
-fn process(call: &mut Call<'_>, mut filter: Filter, text: &str) -> Result<i32, String> {
+fn process(call: &mut Call<'_>, mut filter: Filter, text: &str) -> Result<i32, Failure> {
     let mut out = String::new();
     let status = filter.process(text, true, &mut out)?;
     Ok(if call.host.write(&call.io.out, &out) { status.unwrap_or(0) } else { 141 })
 }
 
-fn concatenated(call: &mut Call<'_>, filter: Filter, paths: &[&str]) -> Result<i32, String> {
+fn concatenated(call: &mut Call<'_>, filter: Filter, paths: &[&str]) -> Result<i32, Failure> {
     let (mut all, mut status) = (String::new(), 0);
     for path in paths {
         if call.name != "cat" && !all.is_empty() && !all.ends_with('\n') {
@@ -83,7 +83,7 @@ fn concatenated(call: &mut Call<'_>, filter: Filter, paths: &[&str]) -> Result<i
     Ok(process(call, filter, &all)?.max(status))
 }
 
-fn with_headings(call: &mut Call<'_>, filter: &Filter, paths: &[&str]) -> Result<i32, String> {
+fn with_headings(call: &mut Call<'_>, filter: &Filter, paths: &[&str]) -> Result<i32, Failure> {
     let (mut status, mut gap) = (0, "");
     for path in paths {
         let Some(text) = read_or_report(call, path) else {
@@ -98,7 +98,7 @@ fn with_headings(call: &mut Call<'_>, filter: &Filter, paths: &[&str]) -> Result
     Ok(status)
 }
 
-fn grep(call: &mut Call<'_>, mut filter: Filter, paths: &[&str]) -> Result<i32, String> {
+fn grep(call: &mut Call<'_>, mut filter: Filter, paths: &[&str]) -> Result<i32, Failure> {
     let (mut found, mut failed) = (false, false);
     for path in paths {
         let Kind::Grep(grep) = &mut filter.kind else { break };
@@ -153,7 +153,7 @@ fn edit_in_place(
     filter: &Filter,
     paths: &[&str],
     backup: Option<&str>,
-) -> Result<i32, String> {
+) -> Result<i32, Failure> {
     if paths.is_empty() || backup.is_some_and(|suffix| suffix.contains(['*', '/'])) {
         return Err(refusal("sed: -i without a file, or with a pattern as its suffix,"));
     }
@@ -168,7 +168,7 @@ fn edit_in_place(
         let writes =
             backup.map(|suffix| (format!("{file}{suffix}"), text)).into_iter().chain([(file.clone(), out)]);
         for (file, text) in writes {
-            call.host.files.write(&file, &text, false).map_err(|why| format!("sed: {path}: {why}"))?;
+            call.host.files.write(&file, &text, false).map_err(|why| why.at(&format!("sed: {path}")))?;
         }
     }
     Ok(status)
@@ -194,13 +194,13 @@ pub fn feed(host: &mut Host, filter: &mut Filter, io: &Io, text: &str, ended: bo
     if let Kind::Tee(paths) = &filter.kind {
         for path in paths {
             if let Err(reason) = host.files.write(path, &out, true) {
-                result = Err(format!("tee: {path}: {reason}"));
+                result = Err(reason.at(path).at("tee"));
             }
         }
     }
     match (host.write(&io.out, &out), result) {
         (_, Err(why)) => {
-            host.report(io, &why);
+            host.report(io, why);
             State::Ended(1)
         }
         (false, _) => State::Ended(141),

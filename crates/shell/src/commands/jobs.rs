@@ -4,13 +4,14 @@ use world::ProcState;
 
 use super::call::{Call, Outcome};
 use super::tool::{end_process, end_tool};
+use crate::failure::Failure;
 use crate::host::task::Body;
 use crate::host::{Host, Job};
 use crate::lang::state::TaskId;
 use crate::options::Spec;
 
 /// `jobs [-l|-p]`
-pub fn list(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn list(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let args = Spec::new("jobs", "-l -p").parse(&call.words[1..])?;
     args.no_operands()?;
     let host = &*call.host;

@@ -1,9 +1,10 @@
 //! Starts `kcat` (formerly `kafkacat`), which is implemented beside Kafka's tools.
 
-use client::command::kcat::{Arguments, NAME};
+use client::command::kcat::{ArgumentError, Arguments, NAME};
 
 use super::call::{Call, Outcome};
 use super::{files, tool};
+use crate::failure::Failure;
 use crate::lang::state::Source;
 use crate::options::Spec;
 
@@ -14,7 +15,7 @@ const VERSION: &str =
     "kcat - Apache Kafka producer and consumer tool\nVersion 1.7.1, emulated by Highwater's shell\n";
 
 /// Rewrites the command line as the tool expects it: the mode first, and every option and value as a word.
-pub fn run(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn run(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let args = Spec::new(call.name, OPTIONS).parse(&call.words[1..])?;
     if args.has("-V") {
         call.host.write(&call.io.out, VERSION);
@@ -41,7 +42,10 @@ pub fn run(call: &mut Call<'_>) -> Result<Outcome, String> {
         }));
     }
     words.extend(args.operands.iter().filter(|operand| **operand != "-").map(ToString::to_string));
-    Arguments::parse(&words)?;
+    Arguments::parse(&words).map_err(|error| match error {
+        ArgumentError::Usage(message) => message.into(),
+        ArgumentError::Unsupported(message) => Failure::refused(message),
+    })?;
     files::check_readable(call.host, &call.script.env, &words)?;
     if is_automatic && !args.has("-q") {
         call.host.write(&call.io.err, &format!("% Auto-selecting {role} mode (use -P or -C to override)\n"));

@@ -6,6 +6,7 @@ use super::call::{Call, Outcome};
 use super::lifecycle::{self, parse_signal};
 use super::processes::{self, Target};
 use super::{jobs, tool};
+use crate::failure::Failure;
 use crate::host::Host;
 use crate::host::plan::{Action, Plan, Signal};
 use crate::host::task::Body;
@@ -29,17 +30,17 @@ fn with_signal_option(words: &[String]) -> Vec<String> {
     words
 }
 
-fn signal_of(command: &str, name: Option<&str>) -> Result<Signal, String> {
-    parse_signal(name.unwrap_or("TERM")).map_err(|reason| format!("{command}: {reason}"))
+fn signal_of(command: &str, name: Option<&str>) -> Result<Signal, Failure> {
+    parse_signal(name.unwrap_or("TERM")).map_err(|why| why.at(command))
 }
 
 /// `kill [-SIGNAL] PID|%JOB…`
-pub fn kill(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn kill(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let words = with_signal_option(call.words);
     let args = Spec::new("kill", "-s|-n|--signal=").parse(&words)?;
     let signal = signal_of("kill", args.value("-s"))?;
     if args.operands.is_empty() {
-        return Err("kill: usage: kill [-SIGNAL] PID | %JOB ...; `jps` and `jobs` list them".to_owned());
+        return Err("kill: usage: kill [-SIGNAL] PID | %JOB ...; `jps` and `jobs` list them".into());
     }
     let (mut plan, mut targets) = (Plan::default(), Vec::new());
     for operand in &args.operands {
@@ -91,7 +92,7 @@ fn copied_pid(call: &Call<'_>, operand: &str) -> Option<(u32, String)> {
 }
 
 /// `pkill [-SIGNAL] [-f] PATTERN`
-pub fn pkill(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn pkill(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let words = with_signal_option(call.words);
     let args = Spec::new("pkill", "--signal= -f|--full -i|--ignore-case -x|--exact").parse(&words)?;
     let signal = signal_of("pkill", args.value("--signal"))?;
@@ -100,12 +101,12 @@ pub fn pkill(call: &mut Call<'_>) -> Result<Outcome, String> {
 }
 
 /// `killall [-SIGNAL] NAME…`
-pub fn killall(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn killall(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let words = with_signal_option(call.words);
     let args = Spec::new("killall", "-s|--signal=").parse(&words)?;
     let signal = signal_of("killall", args.value("-s"))?;
     if args.operands.is_empty() {
-        return Err("killall: expected the name of a program, such as java".to_owned());
+        return Err("killall: expected the name of a program, such as java".into());
     }
     let mut found = processes::table(call.host, &call.script.env);
     found.retain(|process| args.operands.contains(&process.program));
@@ -122,7 +123,7 @@ fn deliver(
     mut plan: Plan,
     targets: &[Target],
     signal: Signal,
-) -> Result<Outcome, String> {
+) -> Result<Outcome, Failure> {
     let mut servers = Vec::new();
     for target in targets {
         match target {
@@ -155,12 +156,13 @@ fn signal_tool(host: &mut Host, name: &str, signal: Signal) -> Result<(), String
     }
 }
 
-fn signal_job(host: &mut Host, job: TaskId, signal: Signal) -> Result<(), String> {
+fn signal_job(host: &mut Host, job: TaskId, signal: Signal) -> Result<(), Failure> {
     let processes = jobs::processes(host, job);
     let has_timer = host.tasks.values().any(|task| task.job == job && matches!(task.body, Body::Timeout(..)));
     if signal == Signal::Stop && (processes.is_empty() || has_timer) {
-        return Err("kill: stopping a script is not supported in this shell, only a server or a Kafka tool"
-            .to_owned());
+        return Err(Failure::refused(
+            "kill: stopping a script is not supported in this shell, only a server or a Kafka tool",
+        ));
     }
     if signal != Signal::Terminate {
         for name in processes {

@@ -6,6 +6,7 @@ use world::{ProcId, ProcState};
 use super::call::{Call, Outcome};
 use crate::cluster::lab::Lab;
 use crate::cluster::step::SessionStep;
+use crate::failure::Failure;
 use crate::host::Host;
 use crate::host::plan::{Action, Plan, Signal};
 use crate::host::task::Body;
@@ -22,7 +23,7 @@ const POLL_INTERVAL: u64 = 50_000_000;
 pub const KILLED: i32 = 137;
 
 /// Parses the name or Linux number of a signal.
-pub fn parse_signal(word: &str) -> Result<Signal, String> {
+pub fn parse_signal(word: &str) -> Result<Signal, Failure> {
     let name = word.to_uppercase();
     match name.strip_prefix("SIG").unwrap_or(&name) {
         "0" => Ok(Signal::Probe),
@@ -30,9 +31,9 @@ pub fn parse_signal(word: &str) -> Result<Signal, String> {
         "KILL" | "9" => Ok(Signal::Kill),
         "STOP" | "19" | "TSTP" | "20" => Ok(Signal::Stop),
         "CONT" | "18" => Ok(Signal::Continue),
-        _ => Err(format!(
+        _ => Err(Failure::refused(format!(
             "signal {word} is not supported in this shell\n  = help: the signals are 0, HUP, INT, KILL, TERM, CONT, STOP and TSTP"
-        )),
+        ))),
     }
 }
 
@@ -68,12 +69,13 @@ fn execute(host: &mut Host, io: &Io, action: Action) -> Result<(), String> {
     match action {
         Action::Print(text) => _ = host.write(&io.out, &text),
         Action::PrintError(text) => _ = host.write(&io.err, &text),
+        Action::Note(text) => host.note_to(&io.err, &text),
         Action::AwaitExit(..) => {}
         Action::Step(step) => host.play_step(step)?,
         Action::Signal(name, signal) => send(host.lab()?, &name, signal)?,
         Action::Start(node, Some(settings)) if host.lab()?.is_down(&node) => {
-            for note in host.lab()?.start_with(&node, &settings)? {
-                host.write(&io.err, &format!("  = note: {note}\n"));
+            for note in host.lab()?.start_with(&node, &settings).map_err(|why| why.message)? {
+                host.note_to(&io.err, &note);
             }
         }
         Action::Start(name, _) => host.lab()?.start_process(&name)?,
@@ -125,10 +127,10 @@ pub fn note_fencing(plan: &mut Plan, lab: &Lab, names: &[String]) {
 }
 
 /// `move CLIENT CLUSTER [TOPIC…]`: restarts a client of the scenario against another cluster.
-pub fn move_client(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn move_client(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let args = Spec::new("move", "").parse(&call.words[1..])?;
     let [name, cluster, topics @ ..] = &args.operands[..] else {
-        return Err("move: expected a client and a cluster, as in: move billing dc2".to_owned());
+        return Err("move: expected a client and a cluster, as in: move billing dc2".into());
     };
     let lab = call.host.lab()?;
     let id = lab.named_cluster(cluster).ok_or_else(|| format!("move: there is no cluster {cluster}"))?.id;

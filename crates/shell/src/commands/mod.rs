@@ -23,10 +23,10 @@ pub mod tool;
 mod variables;
 mod wrappers;
 
+use crate::failure::refusal;
 use crate::files::{FileKind, absolute};
 use crate::filter;
 use crate::host::Host;
-use crate::lang::refusal;
 use crate::lang::state::{Io, Script, ShellEnv};
 use crate::tutorial::unsupported;
 use crate::words::{command_name, kafka_tool};
@@ -195,7 +195,7 @@ pub fn dispatch(host: &mut Host, script: &mut Script, io: &Io, mut words: Vec<St
         words[0] = name;
         return match files::check_readable(host, &script.env, &words) {
             Ok(()) => tool::kafka(host, &script.env, io, words),
-            Err(why) => fail(host, io, &why),
+            Err(why) => fail(host, io, why),
         };
     }
     // `./status.sh` is a script that is missing, and not the command `status`.
@@ -232,7 +232,7 @@ fn unknown(Call { host, name, words, .. }: Call<'_>) -> Outcome {
         }
         Some((text, status)) => (format!("  = note: {name}: {text}"), status),
         None if word.contains('/') => (format!("bash: {word}: No such file or directory"), 127),
-        None if MISSING.contains(&name) => (refusal(&format!("bash: {name}")), 127),
+        None if MISSING.contains(&name) => (refusal(&format!("bash: {name}")).message, 127),
         None => {
             let help = unsupported::nearest(name).map(|near| format!("\n  = help: did you mean {near}?"));
             (format!("bash: {word}: command not found{}", help.unwrap_or_default()), 127)

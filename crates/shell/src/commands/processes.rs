@@ -5,6 +5,7 @@ use world::ProcState;
 
 use super::call::{Call, Outcome};
 use crate::cluster::lab::Lab;
+use crate::failure::{Failure, refusal};
 use crate::host::Host;
 use crate::host::task::{Body, Tool};
 use crate::lang::state::{ShellEnv, State, TaskId};
@@ -123,7 +124,7 @@ fn tool_process(lab: &Lab, tool: &Tool, pid: u32) -> Option<Process> {
 }
 
 /// `ps`, `ps aux`, `ps ax`, `ps -ef` and `ps -p PID`. Figures that the lab does not have are shown as `-`.
-pub fn ps(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn ps(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     // BSD options have no dash.
     let mut words = call.words[1..].to_vec();
     if let Some(first) = words.first_mut().filter(|word| word.bytes().all(|b| b.is_ascii_alphabetic())) {
@@ -134,7 +135,9 @@ pub fn ps(call: &mut Call<'_>) -> Result<Outcome, String> {
     let pids: Vec<&str> =
         args.values("-p").flat_map(|list| list.split(',')).chain(args.operands.clone()).collect();
     if let Some(word) = pids.iter().find(|word| word.parse::<u32>().is_err()) {
-        return Err(format!("ps: operand {word} is not supported in this shell; expected a PID"));
+        return Err(Failure::refused(format!(
+            "ps: operand {word} is not supported in this shell; expected a PID"
+        )));
     }
     processes.retain(|process| pids.is_empty() || pids.contains(&process.pid.to_string().as_str()));
     let row = |user: &str, pid: &str, state: &str, command: &str| {
@@ -166,7 +169,7 @@ pub fn ps(call: &mut Call<'_>) -> Result<Outcome, String> {
     Ok(Outcome::Ended(i32::from(!pids.is_empty() && processes.is_empty())))
 }
 
-pub fn jps(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn jps(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let args = Spec::new("jps", "-l -m -q").parse(&call.words[1..])?;
     args.no_operands()?;
     let line = |process: &Process| {
@@ -184,7 +187,7 @@ pub fn jps(call: &mut Call<'_>) -> Result<Outcome, String> {
     Ok(Outcome::Ended(0))
 }
 
-pub fn pgrep(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn pgrep(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let spec =
         Spec::new("pgrep", "-f|--full -i|--ignore-case -x|--exact -l|--list-name -a|--list-full -c|--count");
     let args = spec.parse(&call.words[1..])?;
@@ -200,14 +203,13 @@ pub fn pgrep(call: &mut Call<'_>) -> Result<Outcome, String> {
 }
 
 /// Returns the processes that the pattern of `pgrep` or `pkill` selects.
-pub fn matching(call: &Call<'_>, args: &Args<'_>) -> Result<Vec<Process>, String> {
+pub fn matching(call: &Call<'_>, args: &Args<'_>) -> Result<Vec<Process>, Failure> {
     let [pattern] = args.operands[..] else {
-        return Err(format!("{}: expected exactly one pattern", call.name));
+        return Err(format!("{}: expected exactly one pattern", call.name).into());
     };
     let anchored = if args.has("-x") { format!("^(?:{pattern})$") } else { pattern.to_owned() };
     let regex = RegexBuilder::new(&anchored).case_insensitive(args.has("-i")).build();
-    let regex = regex
-        .map_err(|_| format!("{}: the pattern '{pattern}' is not supported in this shell", call.name))?;
+    let regex = regex.map_err(|_| refusal(&format!("{}: the pattern '{pattern}'", call.name)))?;
     let mut all = table(call.host, &call.script.env);
     all.retain(
         |p| if args.has("-f") { regex.is_match(&p.command_line()) } else { regex.is_match(p.program) },

@@ -13,6 +13,7 @@ use crate::cluster::lab::{Lab, ServerFile, Setup};
 use crate::cluster::settings::Settings;
 use crate::cluster::step::SessionStep;
 use crate::date::format_time;
+use crate::failure::{Failure, refusal};
 use crate::files::{HOME, absolute};
 use crate::host::Host;
 use crate::host::plan::Plan;
@@ -42,17 +43,15 @@ impl ServerConfig<'_> {
 }
 
 /// `kafka-server-start [-daemon] FILE [--override KEY=VALUE]…`
-pub fn start(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn start(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let args = Spec::new("kafka-server-start", "-daemon --override=").parse(&call.words[1..])?;
     let [argument] = args.operands[..] else {
         return Err(
-            "USAGE: kafka-server-start [-daemon] server.properties [--override property=value]*".to_owned()
+            "USAGE: kafka-server-start [-daemon] server.properties [--override property=value]*".into()
         );
     };
     if call.script.env.container.is_some() {
-        return Err(
-            "kafka-server-start: a second server in a container is not supported in this shell".to_owned()
-        );
+        return Err(refusal("kafka-server-start: a second server in a container"));
     }
     let mut overrides = Vec::new();
     for pair in args.values("--override") {
@@ -84,7 +83,7 @@ fn read_config<'a>(
     call: &mut Call<'_>,
     argument: &'a str,
     overrides: Vec<(String, String)>,
-) -> Result<ServerConfig<'a>, String> {
+) -> Result<ServerConfig<'a>, Failure> {
     let path = absolute(&call.script.env.cwd, argument);
     let file_name = path.rsplit('/').next().unwrap_or_default();
     // Older releases kept the KRaft files in `config/kraft`, and imported files are in `config` wherever they were.
@@ -137,7 +136,7 @@ fn imported_node(setup: &Setup, config: &ServerConfig<'_>) -> Option<String> {
 }
 
 /// Starts an imported node. If it is the first, the other imported nodes wait for their own command.
-fn start_imported(call: &mut Call<'_>, node: String, config: &ServerConfig<'_>) -> Result<String, String> {
+fn start_imported(call: &mut Call<'_>, node: String, config: &ServerConfig<'_>) -> Result<String, Failure> {
     if call.host.lab.is_none() {
         let mut lab = Lab::start(&call.host.setup, call.host.is_filmed)?;
         let others = lab.aliases().iter().map(|alias| alias.node.clone()).filter(|other| *other != node);
@@ -147,7 +146,7 @@ fn start_imported(call: &mut Call<'_>, node: String, config: &ServerConfig<'_>) 
     let lab = call.host.lab()?;
     if !lab.is_down(&node) {
         if lab.servers.contains_key(&node) {
-            return Err(format!("{}: {node} is already running", config.argument));
+            return Err(format!("{}: {node} is already running", config.argument).into());
         }
         // It has started with the cluster, from the file as it was imported.
         if lab.started_with.get(&node) == Some(&config.settings) {
@@ -160,7 +159,7 @@ fn start_imported(call: &mut Call<'_>, node: String, config: &ServerConfig<'_>) 
 }
 
 /// Starts a cluster with one running broker and several spares.
-fn start_first(call: &mut Call<'_>, config: &ServerConfig<'_>) -> Result<String, String> {
+fn start_first(call: &mut Call<'_>, config: &ServerConfig<'_>) -> Result<String, Failure> {
     check_listeners(config)?;
     let (changes, notes) = config.settings.changes_since(&Settings::default())?;
     let own: Map<_, _> = changes.set.into_iter().map(|(name, value)| (name, Value::from(value))).collect();
@@ -212,7 +211,7 @@ fn provisioned_ids(host: &Host, config: &ServerConfig<'_>) -> Vec<i32> {
 
 /// Starts a server in the existing cluster. If a copy still has the ID of its original, the number in its name
 /// is used.
-fn start_further(call: &mut Call<'_>, config: &ServerConfig<'_>) -> Result<String, String> {
+fn start_further(call: &mut Call<'_>, config: &ServerConfig<'_>) -> Result<String, Failure> {
     check_listeners(config)?;
     let (lab, argument, id) = (&*call.host.lab()?, config.argument, config.id);
     let broker = |id: i32| lab.nodes().into_iter().find(|n| n.broker && n.id == id).map(|n| n.name.clone());
@@ -229,18 +228,18 @@ fn start_further(call: &mut Call<'_>, config: &ServerConfig<'_>) -> Result<Strin
         let help = "remove this cluster with `docker compose down`, then start a new one from the file";
         return Err(format!(
             "{argument}: broker {id} is already running, or is not part of this cluster\n  = help: {help}"
-        ));
+        )
+        .into());
     }
     let suggested = number_in(argument).and_then(broker).filter(|node| previous.is_none() && is_free(node));
     let Some(node) = suggested.filter(|_| broker(id).is_some()) else {
         let free = lab.nodes().into_iter().filter(|node| node.broker && lab.spare.contains(&node.name));
         let free: Vec<String> = free.map(|node| node.id.to_string()).collect();
-        let problem =
-            if broker(id).is_some() { "is already running" } else { "is not supported in this cluster" };
-        return Err(format!(
-            "{argument}: broker {id} {problem}\n  = help: the free ids are: {}",
-            free.join(", ")
-        ));
+        let problem = match broker(id) {
+            Some(_) => format!("broker {id} is already running").into(),
+            None => Failure::refused(format!("broker {id} is not supported in this cluster")),
+        };
+        return Err(problem.at(argument).with_help(&format!("the free ids are: {}", free.join(", "))));
     };
     call.note(&format!(
         "{argument} has the id of a running server; starting {node} instead, as the file name suggests"
@@ -249,19 +248,19 @@ fn start_further(call: &mut Call<'_>, config: &ServerConfig<'_>) -> Result<Strin
     Ok(node)
 }
 
-fn check_listeners(config: &ServerConfig<'_>) -> Result<(), String> {
+fn check_listeners(config: &ServerConfig<'_>) -> Result<(), Failure> {
     match config.settings.has_secure_listener() {
-        true => Err(format!(
+        true => Err(Failure::refused(format!(
             "{}: listeners with TLS or SASL are not supported in this shell\n  = help: use a scenario with \"security\"",
             config.argument
-        )),
+        ))),
         false => Ok(()),
     }
 }
 
 /// Starts a node that is down. An added controller that had the same settings gets the new ones too, since some
 /// of them, such as `num.partitions`, take effect there.
-fn restart(call: &mut Call<'_>, node: &str, config: &ServerConfig<'_>) -> Result<(), String> {
+fn restart(call: &mut Call<'_>, node: &str, config: &ServerConfig<'_>) -> Result<(), Failure> {
     let lab = call.host.lab()?;
     let before = lab.started_with.get(node).cloned().filter(|before| *before != config.settings);
     let notes = lab.start_with(node, &config.settings)?;
@@ -281,7 +280,7 @@ fn restart(call: &mut Call<'_>, node: &str, config: &ServerConfig<'_>) -> Result
 }
 
 /// Registers a server's file and port, and prints Kafka's line once the controller has unfenced it.
-fn announce(call: &mut Call<'_>, node: &str, config: &ServerConfig<'_>) -> Result<(), String> {
+fn announce(call: &mut Call<'_>, node: &str, config: &ServerConfig<'_>) -> Result<(), Failure> {
     let dirs = config.settings.log_dirs().unwrap_or(vec!["/tmp/kafka-logs"]);
     let log_dirs = dirs.iter().map(|dir| absolute(&call.script.env.cwd, dir)).collect();
     let lab = call.host.lab()?;
@@ -308,7 +307,7 @@ fn announce(call: &mut Call<'_>, node: &str, config: &ServerConfig<'_>) -> Resul
     }
     let is_ready = !is_broker || lab.await_ready(node);
     if lab.is_down(node) {
-        return Err(format!("{node} has exited during its start; see `docker logs {node}`"));
+        return Err(format!("{node} has exited during its start; see `docker logs {node}`").into());
     }
     let id = lab.nodes().iter().find(|known| known.name == node).map_or(config.id, |known| known.id);
     let time = format_time(lab.wall_ms(), "%F %T");
@@ -324,7 +323,7 @@ fn announce(call: &mut Call<'_>, node: &str, config: &ServerConfig<'_>) -> Resul
 
 /// `kafka-server-stop [--node-id=ID] [--process-role=ROLE]`: stops the servers on the lab host, or the one in
 /// the current container.
-pub fn stop(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn stop(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let args = Spec::new("kafka-server-stop", "--node-id= --process-role=").parse(&call.words[1..])?;
     let id = args.parsed::<i32>("--node-id", "a node id")?;
     let role = args.value("--process-role").filter(|_| id.is_none());
@@ -359,7 +358,7 @@ pub fn stop(call: &mut Call<'_>) -> Result<Outcome, String> {
 }
 
 /// `kafka-storage random-uuid` and `format`. The lab formats a disk itself when it is new or emptied.
-pub fn storage(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn storage(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     const FORMAT: &str = "-t|--cluster-id= -c|--config= -g|--ignore-formatted -s|--standalone \
                           -N|--no-initial-controllers -I|--initial-controllers=";
     match call.argument() {
@@ -373,15 +372,13 @@ pub fn storage(call: &mut Call<'_>) -> Result<Outcome, String> {
             let args = Spec::new("kafka-storage format", FORMAT).parse(&call.words[2..])?;
             args.no_operands()?;
             if !args.has("-t") || !args.has("-c") {
-                return Err(
-                    "kafka-storage format: the options --cluster-id and --config are required".to_owned()
-                );
+                return Err("kafka-storage format: the options --cluster-id and --config are required".into());
             }
             call.note("the lab formats each new or emptied disk itself, with its own cluster id and quorum");
         }
         other => {
             let help = "the supported commands are random-uuid and format";
-            return Err(format!("kafka-storage: '{other}' is not supported in this shell\n  = help: {help}"));
+            return Err(refusal(&format!("kafka-storage: '{other}'")).with_help(help));
         }
     }
     Ok(Outcome::Ended(0))

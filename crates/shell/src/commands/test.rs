@@ -1,26 +1,27 @@
 //! `test`, `[ … ]` and `[[ … ]]`.
 
 use super::call::{Call, Outcome};
+use crate::failure::{Failure, refusal};
 use crate::files::{FileKind, absolute, glob_matches};
 use crate::filter::pattern::{Pattern, Syntax};
+use crate::lang::arithmetic;
 use crate::lang::expand::Scope;
-use crate::lang::{arithmetic, refusal};
 
 /// Maximum number of words in a test, which bounds the recursion.
 const MAX_WORDS: usize = 200;
 
 const BINARY: [&str; 12] = ["=", "==", "!=", "=~", "<", ">", "-eq", "-ne", "-lt", "-le", "-gt", "-ge"];
 
-pub fn run(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn run(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let mut words: Vec<&str> = call.words[1..].iter().map(String::as_str).collect();
     let result = match call.name {
-        "[" if words.pop() != Some("]") => Err("missing `]'".to_owned()),
+        "[" if words.pop() != Some("]") => Err("missing `]'".into()),
         _ if words.len() > MAX_WORDS => Err(refusal("such a long test")),
         _ => Test { extended: call.name == "[[", call }.holds(&words),
     };
     Ok(Outcome::Ended(result.map_or_else(
         |why| {
-            call.host.report(call.io, &format!("bash: {}: {why}", call.name));
+            call.host.report(call.io, why.at(&format!("bash: {}", call.name)));
             2
         },
         |holds| i32::from(!holds),
@@ -35,7 +36,7 @@ struct Test<'a, 'b> {
 
 impl Test<'_, '_> {
     /// As POSIX requires, a test of up to three words is read by their number.
-    fn holds(&mut self, words: &[&str]) -> Result<bool, String> {
+    fn holds(&mut self, words: &[&str]) -> Result<bool, Failure> {
         let [or, and] = if self.extended { ["||", "&&"] } else { ["-o", "-a"] };
         match words {
             [] => return Ok(false),
@@ -64,12 +65,12 @@ impl Test<'_, '_> {
             [operator, operand] if operator.len() == 2 && operator.starts_with('-') => {
                 self.unary(operator, operand)
             }
-            [word, _] => Err(format!("{word}: unary operator expected")),
+            [word, _] => Err(format!("{word}: unary operator expected").into()),
             _ => Err(refusal(&format!("the test '{}'", words.join(" ")))),
         }
     }
 
-    fn unary(&self, operator: &str, operand: &str) -> Result<bool, String> {
+    fn unary(&self, operator: &str, operand: &str) -> Result<bool, Failure> {
         let (files, path) = (&self.call.host.files, absolute(&self.call.script.env.cwd, operand));
         let kind = || files.kind(&path).filter(|_| !operand.is_empty());
         Ok(match operator {
@@ -83,13 +84,13 @@ impl Test<'_, '_> {
         })
     }
 
-    fn binary(&mut self, a: &str, operator: &str, b: &str) -> Result<bool, String> {
+    fn binary(&mut self, a: &str, operator: &str, b: &str) -> Result<bool, Failure> {
         let order = match operator {
             "=" | "==" | "!=" => {
                 return Ok(if self.extended { glob_matches(b, a) } else { a == b } == (operator != "!="));
             }
             "=~" if self.extended => return self.matches(a, b),
-            "=~" => return Err("=~: binary operator expected".to_owned()),
+            "=~" => return Err("=~: binary operator expected".into()),
             "<" | ">" => a.cmp(b),
             _ => self.number(a)?.cmp(&self.number(b)?),
         };
@@ -103,16 +104,16 @@ impl Test<'_, '_> {
         })
     }
 
-    fn number(&self, text: &str) -> Result<i64, String> {
+    fn number(&self, text: &str) -> Result<i64, Failure> {
         if !self.extended {
-            return text.trim().parse().map_err(|_| format!("{text}: integer expression expected"));
+            return text.trim().parse().map_err(|_| format!("{text}: integer expression expected").into());
         }
         let mut scope = Scope::new(&self.call.script.env, &self.call.host.files);
         let value = arithmetic::evaluate(text, &mut scope)?;
         if scope.assigned.is_empty() { Ok(value) } else { Err(refusal("an assignment in a test")) }
     }
 
-    fn matches(&mut self, text: &str, expression: &str) -> Result<bool, String> {
+    fn matches(&mut self, text: &str, expression: &str) -> Result<bool, Failure> {
         let groups = match Pattern::new(expression, Syntax::Extended, false, false)?.find_at(text, 0) {
             None => Vec::new(),
             Some((_, None)) => return Err(refusal("an ambiguous expression")),

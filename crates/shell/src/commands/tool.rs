@@ -67,7 +67,7 @@ pub fn kafka(host: &mut Host, env: &ShellEnv, io: &Io, mut words: Vec<String>) -
     };
     let notes = unsupported::translate_legacy_options(&mut words, &any_broker);
     if let Err(reason) = translate_addresses(lab, on, &mut words) {
-        return fail(host, io, &format!("{}: {reason}", words[0]));
+        return fail(host, io, format!("{}: {reason}", words[0]));
     }
     if words[0] == "kafka-dump-log" {
         words = words.iter().map(|word| with_node_paths(lab, env, word)).collect();
@@ -82,7 +82,7 @@ pub fn kafka(host: &mut Host, env: &ShellEnv, io: &Io, mut words: Vec<String>) -
         }
     }
     for note in notes {
-        host.write(&io.err, &format!("  = note: {note}\n"));
+        host.note_to(&io.err, &note);
     }
     Outcome::Runs(Body::Tool(Tool {
         words,
@@ -247,9 +247,8 @@ fn print_result(host: &mut Host, tool: &Tool, io: &Io, out: &str, err: &str, sta
     }
     if let Some((lab, node)) = host.lab.as_ref().zip(tool.on.as_ref()).filter(|(lab, node)| lab.is_down(node))
     {
-        let text =
-            format!("  = note: {} has ended with its container {}\n", tool.words[0], lab.display_name(node));
-        host.write(&io.err, &text);
+        let text = format!("{} has ended with its container {}", tool.words[0], lab.display_name(node));
+        host.note_to(&io.err, &text);
     }
     if status == 0 || status == lifecycle::KILLED {
         return;

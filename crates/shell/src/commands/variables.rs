@@ -1,10 +1,11 @@
 //! Commands that change a shell's variables, parameters and options.
 
 use super::call::{Call, Outcome};
+use crate::failure::{Failure, refusal};
+use crate::lang::arithmetic;
 use crate::lang::expand::Scope;
 use crate::lang::parse::is_name;
 use crate::lang::state::{Frame, ReadLine, ShellOptions, Source};
-use crate::lang::{arithmetic, refusal};
 use crate::options::Spec;
 
 /// Returns the key under which an alias is stored among the variables. It contains a space, so no variable
@@ -13,7 +14,7 @@ pub fn alias_key(name: &str) -> String {
     format!("alias {name}")
 }
 
-pub fn alias(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn alias(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let args = Spec::new("alias", "").parse(&call.words[1..])?;
     let pairs: Option<Vec<_>> = args.operands.iter().map(|word| word.split_once('=')).collect();
     let pairs = pairs.filter(|pairs| !pairs.is_empty()).ok_or_else(|| refusal("alias: listing aliases"))?;
@@ -29,14 +30,14 @@ fn checked_name<'a>(command: &str, name: &'a str) -> Result<&'a str, String> {
 }
 
 /// `export`, `local` and `declare`.
-pub fn declare(Call { script, name: command, words, .. }: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn declare(Call { script, name: command, words, .. }: &mut Call<'_>) -> Result<Outcome, Failure> {
     let args = Spec::new(command, "").options_first().parse(&words[1..])?;
     if args.operands.is_empty() {
         return Err(refusal(&format!("{command}: listing variables")));
     }
     let call = script.frames.iter().rposition(|frame| matches!(frame, Frame::Call(Some(_), _)));
     if *command == "local" && call.is_none() && !script.in_function {
-        return Err("bash: local: can only be used in a function".to_owned());
+        return Err("bash: local: can only be used in a function".into());
     }
     for word in args.operands {
         let (name, value) = word.split_once('=').map_or((word, None), |(name, value)| (name, Some(value)));
@@ -54,7 +55,7 @@ pub fn declare(Call { script, name: command, words, .. }: &mut Call<'_>) -> Resu
     Ok(Outcome::Ended(0))
 }
 
-pub fn unset(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn unset(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let args = Spec::new("unset", "-v -f").options_first().parse(&call.words[1..])?;
     let env = &mut call.script.env;
     for name in &args.operands {
@@ -84,7 +85,7 @@ pub fn option<'a>(options: &'a mut ShellOptions, name: &str) -> Option<&'a mut b
 }
 
 /// `set` has a syntax of its own, in which `+` switches an option off.
-pub fn set(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn set(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let (env, mut rest) = (&mut call.script.env, &call.words[1..]);
     if rest.is_empty() {
         return Err(refusal("set: listing variables"));
@@ -108,7 +109,7 @@ pub fn set(call: &mut Call<'_>) -> Result<Outcome, String> {
     Ok(Outcome::Ended(0))
 }
 
-pub fn shift(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn shift(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let count: usize = super::control::number(call)?.unwrap_or(1);
     let remaining = &mut call.script.env.arguments;
     let enough = count <= remaining.len();
@@ -117,16 +118,16 @@ pub fn shift(call: &mut Call<'_>) -> Result<Outcome, String> {
 }
 
 /// `let`
-pub fn evaluate(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn evaluate(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let mut scope = Scope::new(&call.script.env, &call.host.files);
-    let value = arithmetic::evaluate(&call.words[1..].join(","), &mut scope)
-        .map_err(|why| format!("bash: let: {why}"))?;
+    let value =
+        arithmetic::evaluate(&call.words[1..].join(","), &mut scope).map_err(|why| why.at("bash: let"))?;
     let assigned = scope.assigned;
     call.script.env.variables.extend(assigned);
     Ok(Outcome::Ended(i32::from(value == 0)))
 }
 
-pub fn read(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn read(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let args = Spec::new("read", "-r -p=").options_first().parse(&call.words[1..])?;
     let names = args.operands.iter().map(|name| checked_name("read", name).map(str::to_owned));
     let names = names.collect::<Result<Vec<_>, _>>()?;

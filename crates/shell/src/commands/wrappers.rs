@@ -6,10 +6,10 @@ use scenario::text::shell_quote;
 
 use super::call::{Call, Outcome, subshell};
 use super::control::nested_shell;
+use crate::failure::{Failure, refusal};
 use crate::files::HOME;
 use crate::host::task::Body;
 use crate::lang::parse::is_name;
-use crate::lang::refusal;
 use crate::lang::state::{Io, Source};
 use crate::options::{Args, Spec};
 use crate::words::{command_name, kafka_tool, parse_duration};
@@ -27,12 +27,12 @@ pub fn quoted<S: AsRef<str>>(words: &[S]) -> String {
 }
 
 /// Runs a command line as another program does, without the shell's functions and unexported variables.
-fn program(call: &Call<'_>, text: &str) -> Result<Body, String> {
-    subshell(text, call.script.env.for_program()).map_err(|why| format!("{}: {why}", call.name))
+fn program(call: &Call<'_>, text: &str) -> Result<Body, Failure> {
+    subshell(text, call.script.env.for_program()).map_err(|why| why.at(call.name))
 }
 
 /// `sudo`, `nohup`, `winpty`, `exec`, `env` and `command`. The lab host has one user, who may do everything.
-pub fn prefix(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn prefix(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let options = match call.name {
         "sudo" => "-u|--user= -E|--preserve-env -H|--set-home -i|--login -s|--shell",
         "command" => "-v",
@@ -79,14 +79,14 @@ pub fn prefix(call: &mut Call<'_>) -> Result<Outcome, String> {
 }
 
 /// `su [-] [USER] [-c COMMAND]`
-pub fn switch_user(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn switch_user(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     match Spec::new("su", "-l|--login -c|--command=").parse(&call.words[1..])?.value("-c") {
         Some(text) => program(call, text).map(Outcome::Runs),
         None => Ok(nested_shell(call.script, call.io)),
     }
 }
 
-pub fn which(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn which(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let args = Spec::new("which", "").parse(&call.words[1..])?;
     Ok(locate(call, &args.operands))
 }
@@ -114,7 +114,7 @@ fn locate(call: &mut Call<'_>, names: &[&str]) -> Outcome {
     Outcome::Ended(i32::from(found.is_empty() || (is_which && found.len() < names.len())))
 }
 
-fn xargs_options(words: &[String]) -> Result<Args<'_>, String> {
+fn xargs_options(words: &[String]) -> Result<Args<'_>, Failure> {
     let args = Spec::new("xargs", "-I= -n|--max-args= -r|--no-run-if-empty").options_first().parse(words)?;
     args.parsed::<NonZeroUsize>("-n", "a number above 0")?;
     if args.has("-I") && (args.has("-n") || args.value("-I") == Some("")) {
@@ -124,7 +124,7 @@ fn xargs_options(words: &[String]) -> Result<Args<'_>, String> {
 }
 
 /// Starts `xargs`. With `-I`, each line is handled as soon as it arrives.
-pub fn xargs(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn xargs(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let (rest, command) = (quoted(&call.words[1..]), shell_quote(XARGS_WITH_INPUT));
     let text = match xargs_options(&call.words[1..])?.has("-I") {
         false => format!("{command} \"$(cat)\" {rest}"),
@@ -140,7 +140,7 @@ pub fn xargs(call: &mut Call<'_>) -> Result<Outcome, String> {
 }
 
 /// Implements [`XARGS_WITH_INPUT`].
-pub fn xargs_with_input(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn xargs_with_input(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let args = xargs_options(call.words.get(2..).unwrap_or_default())?;
     let items =
         split_items(call.argument(), !args.has("-I")).ok_or_else(|| refusal("xargs: an unmatched quote"))?;
@@ -191,7 +191,7 @@ fn split_items(text: &str, at_blanks: bool) -> Option<Vec<String>> {
 }
 
 /// `timeout 5 COMMAND`. Every command ends at the first signal, so `--kill-after` never comes into play.
-pub fn timeout(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn timeout(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let spec = Spec::new("timeout", "-s|--signal= -k|--kill-after= --foreground").options_first();
     let args = spec.parse(&call.words[1..])?;
     if let Some(signal) = args
@@ -201,7 +201,7 @@ pub fn timeout(call: &mut Call<'_>) -> Result<Outcome, String> {
         return Err(args.invalid("-s", signal, "INT or TERM").into());
     }
     let [time, command @ ..] = &args.operands[..] else {
-        return Err("timeout: expected a duration and a command".to_owned());
+        return Err("timeout: expected a duration and a command".into());
     };
     let span = parse_duration(time).filter(|_| !command.is_empty());
     let span =
@@ -216,11 +216,11 @@ pub fn timeout(call: &mut Call<'_>) -> Result<Outcome, String> {
 }
 
 /// `watch [-n SECONDS] COMMAND`. It prints each result below the last, without a title.
-pub fn watch(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn watch(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let args = Spec::new("watch", "-n|--interval= -t|--no-title").options_first().parse(&call.words[1..])?;
     let interval = args.parsed::<f64>("-n", "seconds")?.unwrap_or(2.0).clamp(0.1, 86_400.0);
     if args.operands.is_empty() || interval.is_nan() {
-        return Err("watch: expected a command, and seconds after -n".to_owned());
+        return Err("watch: expected a command, and seconds after -n".into());
     }
     let text = format!("while true; do {}\nsleep {interval}; done", args.operands.join(" "));
     program(call, &text).map(Outcome::Runs)

@@ -1,8 +1,8 @@
 //! `tr` and `cut`.
 
+use crate::failure::{Failure, refusal};
 use crate::files::character_class;
 use crate::lang::escape::{Dialect, escaped_char};
-use crate::lang::refusal;
 use crate::options::Args;
 
 pub const TR_OPTIONS: &str = "-d|--delete -s|--squeeze-repeats";
@@ -18,7 +18,7 @@ pub struct Tr {
 }
 
 impl Tr {
-    pub fn new(args: &Args<'_>) -> Result<Tr, String> {
+    pub fn new(args: &Args<'_>) -> Result<Tr, Failure> {
         let set = |text: &&str| expand_set(text).ok_or_else(|| refusal(&format!("tr: the set '{text}'")));
         let sets: Vec<Vec<char>> = args.operands.iter().map(set).collect::<Result<_, _>>()?;
         let is_case = |text: &str| ["[:upper:]", "[:lower:]"].contains(&text);
@@ -94,11 +94,11 @@ pub struct Cut {
 }
 
 impl Cut {
-    pub fn new(args: &Args<'_>) -> Result<Cut, String> {
+    pub fn new(args: &Args<'_>) -> Result<Cut, Failure> {
         let (option, delimiter) = match (args.values("-f").count(), args.values("-c").count()) {
             (1, 0) => ("-f", Some(super::ascii_char(args, "-d")?.unwrap_or('\t'))),
             (0, 1) if !args.has("-d") && !args.has("-s") => ("-c", None),
-            _ => return Err("cut: expected fields or characters: -d : -f 1,3 or -c 1-5".to_owned()),
+            _ => return Err("cut: expected fields or characters: -d : -f 1,3 or -c 1-5".into()),
         };
         let range = |part: &str| {
             let (from, to) = part.split_once('-').unwrap_or((part, part));
@@ -117,7 +117,7 @@ impl Cut {
     }
 
     /// Processes a line without its line end.
-    pub fn line(&self, line: &str, out: &mut String) -> Result<(), String> {
+    pub fn line(&self, line: &str, out: &mut String) -> Result<(), Failure> {
         let is_wanted =
             |position: usize| self.ranges.iter().any(|(from, to)| (*from..=*to).contains(&position));
         match self.delimiter {

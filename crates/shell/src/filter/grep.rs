@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use super::pattern::{self, Pattern, Syntax};
-use crate::lang::refusal;
+use crate::failure::{Failure, refusal};
 use crate::options::Args;
 
 /// Output is never coloured, as in a pipe, and never buffered.
@@ -35,7 +35,7 @@ pub struct Grep {
 
 impl Grep {
     /// Takes the pattern from the operands, unless `-e` gives it.
-    pub fn new(name: &str, args: &mut Args<'_>) -> Result<Grep, String> {
+    pub fn new(name: &str, args: &mut Args<'_>) -> Result<Grep, Failure> {
         let mut texts: Vec<&str> = args.values("-e").collect();
         if texts.is_empty() && !args.operands.is_empty() {
             texts.push(args.operands.remove(0));
@@ -44,7 +44,7 @@ impl Grep {
             return Err(args.invalid("--color", when, "auto or never").into());
         }
         let syntax = match (args.has("-E") || name == "egrep", args.has("-F"), args.has("-P")) {
-            _ if texts.is_empty() => return Err(format!("{name}: expected a pattern")),
+            _ if texts.is_empty() => return Err(format!("{name}: expected a pattern").into()),
             (false, false, false) => Syntax::Basic,
             (true, false, false) => Syntax::Extended,
             (false, true, false) => Syntax::Fixed,
@@ -55,8 +55,8 @@ impl Grep {
             .iter()
             .flat_map(|text| text.split('\n'))
             .map(|text| pattern::translate(text, syntax, false));
-        let any = each.map(|text| Ok(format!("(?:{})", text?))).collect::<Result<Vec<_>, String>>();
-        let any = any.map_err(|why| format!("{name}: {why}"))?.join("|");
+        let any = each.map(|text| Ok(format!("(?:{})", text?))).collect::<Result<Vec<_>, Failure>>();
+        let any = any.map_err(|why| why.at(name))?.join("|");
         let whole = match (args.has("-x"), args.has("-w")) {
             (true, _) => format!("^(?:{any})$"),
             (false, true) => format!(r"\b{{start-half}}(?:{any})\b{{end-half}}"),
@@ -71,7 +71,7 @@ impl Grep {
         }
         let max_hits = args.parsed::<std::num::NonZeroUsize>("-m", "a number above 0")?;
         Ok(Grep {
-            pattern: pattern.ok_or_else(|| format!("{name}: {}", pattern::refused(&texts.join("\n"))))?,
+            pattern: pattern.ok_or_else(|| pattern::refused(&texts.join("\n")).at(name))?,
             inverted: args.has("-v"),
             counts: args.has("-c"),
             quiet: args.has("-q"),

@@ -8,7 +8,7 @@ pub mod pattern;
 mod sed;
 mod sort;
 
-use crate::lang::refusal;
+use crate::failure::{Failure, refusal};
 use crate::options::{Args, Spec};
 
 pub const NAMES: [&str; 15] = [
@@ -96,7 +96,7 @@ pub fn spec(name: &str) -> Spec<'_> {
 }
 
 /// Parses the value of an option that is one ASCII character.
-fn ascii_char(args: &Args<'_>, option: &str) -> Result<Option<char>, String> {
+fn ascii_char(args: &Args<'_>, option: &str) -> Result<Option<char>, Failure> {
     match args.value(option) {
         Some(text) if text.len() != 1 => Err(args.invalid(option, text, "one ASCII character").into()),
         text => Ok(text.and_then(|text| text.chars().next())),
@@ -105,7 +105,7 @@ fn ascii_char(args: &Args<'_>, option: &str) -> Result<Option<char>, String> {
 
 impl Filter {
     /// Creates a filter, and leaves only the names of files in the operands.
-    pub fn new(name: &str, args: &mut Args<'_>) -> Result<Filter, String> {
+    pub fn new(name: &str, args: &mut Args<'_>) -> Result<Filter, Failure> {
         let kind = match name {
             "tee" => Kind::Tee(Vec::new()),
             "head" | "tail" => {
@@ -141,7 +141,7 @@ impl Filter {
     }
 
     /// Processes a chunk of input and appends to `out`. Returns the exit status once the filter has finished.
-    pub fn process(&mut self, text: &str, ended: bool, out: &mut String) -> Result<Option<i32>, String> {
+    pub fn process(&mut self, text: &str, ended: bool, out: &mut String) -> Result<Option<i32>, Failure> {
         match &mut self.kind {
             Kind::Cat { numbers: false } | Kind::Tee(_) => out.push_str(text),
             Kind::Tr(tr) => tr.translate(text, out),
@@ -169,7 +169,7 @@ impl Filter {
     }
 
     /// Processes whole lines. Returns true if the filter needs no more input.
-    fn lines(&mut self, text: &str, out: &mut String) -> Result<bool, String> {
+    fn lines(&mut self, text: &str, out: &mut String) -> Result<bool, Failure> {
         let mut lines = text.split_inclusive('\n').peekable();
         while let Some(whole) = lines.next() {
             self.lines += 1;
@@ -202,7 +202,7 @@ impl Filter {
         Ok(false)
     }
 
-    fn finish(&mut self, out: &mut String) -> Result<i32, String> {
+    fn finish(&mut self, out: &mut String) -> Result<i32, Failure> {
         let all = if self.needs_all_input() { std::mem::take(&mut self.buffer) } else { String::new() };
         let lines = all.split_inclusive('\n');
         let before_last = |count: usize| lines.clone().count().saturating_sub(count);
@@ -239,7 +239,7 @@ mod tests {
 
     use super::*;
 
-    fn filter(words: &[&str]) -> Result<Filter, String> {
+    fn filter(words: &[&str]) -> Result<Filter, Failure> {
         Filter::new(words[0], &mut spec(words[0]).parse(&words[1..])?)
     }
 

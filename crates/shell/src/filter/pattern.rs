@@ -5,7 +5,7 @@ use std::ops::Range;
 use regex::{Captures, Regex, RegexBuilder};
 use regex_automata::{Anchored, Input, MatchKind, meta};
 
-use crate::lang::refusal;
+use crate::failure::{Failure, refusal};
 
 /// Maximum size of a compiled expression, in bytes.
 const SIZE_LIMIT: usize = 4 << 20;
@@ -28,7 +28,7 @@ pub struct Pattern {
 
 impl Pattern {
     /// Compiles one expression of `sed`, `awk` or `[[`. With `escapes`, `\t` and `\n` are control characters.
-    pub fn new(text: &str, syntax: Syntax, escapes: bool, ignores_case: bool) -> Result<Pattern, String> {
+    pub fn new(text: &str, syntax: Syntax, escapes: bool, ignores_case: bool) -> Result<Pattern, Failure> {
         Pattern::compile(&translate(text, syntax, escapes)?, syntax, ignores_case)
             .ok_or_else(|| refused(text))
     }
@@ -82,12 +82,12 @@ impl Pattern {
     }
 }
 
-pub fn refused(text: &str) -> String {
+pub fn refused(text: &str) -> Failure {
     refusal(&format!("the regular expression '{text}'"))
 }
 
 /// Translates an expression to the syntax of the `regex` crate.
-pub fn translate(text: &str, syntax: Syntax, escapes: bool) -> Result<String, String> {
+pub fn translate(text: &str, syntax: Syntax, escapes: bool) -> Result<String, Failure> {
     match syntax {
         Syntax::Fixed => Some(regex::escape(text)),
         // These mean something else to the `regex` crate.

@@ -1,7 +1,7 @@
 //! `sed` with the commands `s`, `d`, `p`, `q`, `a`, `i` and `c`, and with addresses.
 
 use super::pattern::{Pattern, Syntax};
-use crate::lang::refusal;
+use crate::failure::{Failure, refusal};
 use crate::options::Args;
 
 pub const OPTIONS: &str =
@@ -52,10 +52,10 @@ enum Replacement {
 
 impl Sed {
     /// Takes the script from the operands, unless `-e` gives it.
-    pub fn new(args: &mut Args<'_>) -> Result<Sed, String> {
+    pub fn new(args: &mut Args<'_>) -> Result<Sed, Failure> {
         let mut scripts: Vec<&str> = args.values("-e").collect();
         if scripts.is_empty() && args.operands.is_empty() {
-            return Err("sed: expected a script such as s/FROM/TO/".to_owned());
+            return Err("sed: expected a script such as s/FROM/TO/".into());
         }
         if scripts.is_empty() {
             scripts.push(args.operands.remove(0));
@@ -70,8 +70,8 @@ impl Sed {
                 return Ok(Sed { commands, quiet: args.has("-n"), owes_newline: false });
             }
             let command = parser.command().ok_or_else(|| {
-                let what = refusal(&format!("sed: the script '{script}'"));
-                format!("{what}\n  = help: it has s, d, p, q, a, i and c, after N, $, /PATTERN/ or a range of these")
+                refusal(&format!("sed: the script '{script}'"))
+                    .with_help("it has s, d, p, q, a, i and c, after N, $, /PATTERN/ or a range of these")
             });
             commands.push(command?);
         }
@@ -92,7 +92,7 @@ impl Sed {
         number: usize,
         is_last: bool,
         out: &mut String,
-    ) -> Result<bool, String> {
+    ) -> Result<bool, Failure> {
         let has_end = line.ends_with('\n');
         let mut text = line.strip_suffix('\n').unwrap_or(line).to_owned();
         let mut print = |text: &str, ends: bool| {
@@ -171,7 +171,7 @@ fn substitute(
     with: &[Replacement],
     nth: usize,
     all: bool,
-) -> Result<Option<String>, String> {
+) -> Result<Option<String>, Failure> {
     let (mut out, mut copied) = (String::new(), None);
     for (range, groups) in
         pattern.find_all(text).into_iter().skip(nth - 1).take(if all { usize::MAX } else { 1 })

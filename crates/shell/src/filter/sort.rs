@@ -2,6 +2,7 @@
 
 use std::cmp::Ordering;
 
+use crate::failure::Failure;
 use crate::options::Args;
 
 pub const OPTIONS: &str =
@@ -26,7 +27,7 @@ struct Key {
 }
 
 impl Sort {
-    pub fn new(args: &Args<'_>) -> Result<Sort, String> {
+    pub fn new(args: &Args<'_>) -> Result<Sort, Failure> {
         let whole = Key { first: 1, last: None, numeric: args.has("-n"), reversed: args.has("-r") };
         let key = |text: &str| {
             let field =

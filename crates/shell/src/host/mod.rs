@@ -13,9 +13,9 @@ use wire::sorted::{SortedMap, SortedSet};
 use crate::cluster::lab::{Lab, Setup};
 use crate::cluster::names;
 use crate::cluster::step::SessionStep;
+use crate::failure::{Failure, refusal};
 use crate::files::{Files, HOME};
 use crate::lang::expand::INITIAL_VARIABLES;
-use crate::lang::refusal;
 use crate::lang::state::{Io, Pipe, Script, ShellEnv, Sink, Source, State, TaskId};
 use task::{Body, Task};
 
@@ -25,8 +25,6 @@ const MAX_SCREEN_BYTES: usize = 8 << 20;
 const NODE_PIDS: std::ops::Range<u32> = 1_000..100_000;
 /// Maximum size of the unread text in a pipe, in bytes.
 const MAX_PIPE_BYTES: usize = 64 << 20;
-/// The start of a line that a real shell would not print.
-const NOTE: &str = "  = note: ";
 
 /// A terminal.
 #[derive(Clone, Debug, Default)]
@@ -190,8 +188,7 @@ impl Host {
 
     /// Prints on a terminal. Lines from an inactive terminal are prefixed with its name.
     pub fn show(&mut self, tab: usize, text: &str) {
-        let is_note = text.starts_with(NOTE) && text.lines().count() == 1;
-        if self.screen.len() > MAX_SCREEN_BYTES || (is_note && !self.said.insert(text.to_owned())) {
+        if self.screen.len() > MAX_SCREEN_BYTES {
             return;
         }
         let Some(terminal) = self.tabs.get_mut(tab) else { return };
@@ -215,7 +212,15 @@ impl Host {
     /// Prints a note that a real shell would not, such as a difference between this lab and the lab sheet's
     /// setup.
     pub fn note(&mut self, text: &str) {
-        self.show(self.active_tab, &format!("{NOTE}{text}\n"));
+        self.note_to(&Sink::Terminal(self.active_tab), text);
+    }
+
+    /// Writes a note to a task's output. A terminal shows it once for each line of input.
+    pub fn note_to(&mut self, sink: &Sink, text: &str) {
+        let line = format!("  = note: {text}\n");
+        if !matches!(sink, Sink::Terminal(_)) || text.contains('\n') || self.said.insert(line.clone()) {
+            self.write(sink, &line);
+        }
     }
 
     /// Lets notes and refusals be shown again. A loop shows each of them once.
@@ -231,10 +236,11 @@ impl Host {
         }
     }
 
-    /// Prints a command's error message, which has no final newline.
-    pub fn report(&mut self, io: &Io, message: &str) {
-        if message.contains("not supported") {
-            self.refuse(message);
+    /// Prints a command's error message.
+    pub fn report(&mut self, io: &Io, failure: impl Into<Failure>) {
+        let Failure { message, is_refusal } = failure.into();
+        if is_refusal {
+            self.refuse(&message);
         } else {
             self.write(&io.err, &format!("{message}\n"));
         }
@@ -254,14 +260,16 @@ impl Host {
                     return false;
                 };
                 if pipe.text.len() + text.len() > MAX_PIPE_BYTES {
-                    self.refuse(&refusal(&format!("bash: more than {} MiB in a pipe", MAX_PIPE_BYTES >> 20)));
+                    self.refuse(
+                        &refusal(&format!("bash: more than {} MiB in a pipe", MAX_PIPE_BYTES >> 20)).message,
+                    );
                     return false;
                 }
                 pipe.text.push_str(text);
             }
             Sink::File(path) => {
                 if let Err(error) = self.files.write(path, text, true) {
-                    self.refuse(&format!("{path}: {error}"));
+                    self.refuse(&error.at(path).message);
                     return false;
                 }
             }

@@ -34,6 +34,7 @@ pub enum Action {
     Step(SessionStep),
     Print(String),
     PrintError(String),
+    Note(String),
 }
 
 #[derive(Clone, Debug, Default)]
@@ -51,7 +52,7 @@ impl Plan {
 
     /// Prints a note on standard error.
     pub fn note(&mut self, text: &str) {
-        self.push(Action::PrintError(format!("  = note: {text}\n")));
+        self.push(Action::Note(text.to_owned()));
     }
 
     /// Reports that one operand has failed. The others are still processed.

@@ -1,6 +1,6 @@
 //! Integer arithmetic for `$(( … ))`, `(( … ))` and `let`.
 
-use super::refusal;
+use crate::failure::{Failure, refusal};
 
 /// Maximum nesting depth of an expression.
 const MAX_DEPTH: u32 = 60;
@@ -25,12 +25,12 @@ const LONG_OPERATORS: [&str; 14] =
 
 /// The variables that an expression reads and assigns.
 pub trait Variables {
-    fn read(&mut self, name: &str) -> Result<String, String>;
+    fn read(&mut self, name: &str) -> Result<String, Failure>;
     fn assign(&mut self, name: &str, value: String);
 }
 
 /// Evaluates an expression such as `i+1`, in which `$` has already been expanded.
-pub fn evaluate(text: &str, variables: &mut dyn Variables) -> Result<i64, String> {
+pub fn evaluate(text: &str, variables: &mut dyn Variables) -> Result<i64, Failure> {
     let text = text.replace('"', "");
     if text.trim().is_empty() {
         return Ok(0);
@@ -59,14 +59,14 @@ struct Evaluator<'a> {
     variables: &'a mut dyn Variables,
 }
 
-type Value = Result<i64, String>;
+type Value = Result<i64, Failure>;
 
 fn starts_name(text: &str) -> bool {
     text.trim_start().starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
 }
 
 impl<'a> Evaluator<'a> {
-    fn invalid(&self) -> String {
+    fn invalid(&self) -> Failure {
         refusal(&format!("the arithmetic expression '{}'", self.text.trim()))
     }
 
@@ -239,7 +239,7 @@ mod tests {
     use super::*;
 
     impl Variables for BTreeMap<String, String> {
-        fn read(&mut self, name: &str) -> Result<String, String> {
+        fn read(&mut self, name: &str) -> Result<String, Failure> {
             Ok(self.get(name).cloned().unwrap_or_default())
         }
 

@@ -1,7 +1,7 @@
 //! Brace expansion: `{a,b}`, `{1..10}`, `{01..10..2}` and `{a..e}`.
 
-use super::refusal;
 use super::syntax::{Part, Piece, Word};
+use crate::failure::{Failure, refusal};
 
 /// Maximum number of words that one word expands to.
 const MAX_WORDS: usize = 100_000;
@@ -16,7 +16,7 @@ enum Atom<'a> {
 }
 
 /// Returns the words that `word` expands to, or `None` if it has no braces.
-pub fn expand(word: &Word) -> Result<Option<Vec<Word>>, String> {
+pub fn expand(word: &Word) -> Result<Option<Vec<Word>>, Failure> {
     let has_brace =
         |part: &Part| matches!(&part.piece, Piece::Text(text) if !part.quoted && text.contains('{'));
     if !word.0.iter().any(has_brace) {
@@ -37,7 +37,7 @@ pub fn expand(word: &Word) -> Result<Option<Vec<Word>>, String> {
     Ok(Some(words))
 }
 
-fn expand_into(atoms: &[Atom<'_>], words: &mut Vec<Word>) -> Result<(), String> {
+fn expand_into(atoms: &[Atom<'_>], words: &mut Vec<Word>) -> Result<(), Failure> {
     for open in (0..atoms.len()).filter(|at| atoms[*at] == Atom::Char('{')) {
         let Some((alternatives, length)) = alternatives(&atoms[open + 1..]) else { continue };
         for alternative in alternatives {

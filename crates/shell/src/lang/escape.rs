@@ -1,6 +1,6 @@
 //! Backslash escapes, as in `$'…'`, `echo -e` and `printf`.
 
-use super::refusal;
+use crate::failure::{Failure, refusal};
 
 /// The places in which escapes occur. They differ in octal numbers and quotes.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -12,7 +12,7 @@ pub enum Dialect {
 }
 
 /// Replaces escape sequences such as `\t` with the characters they denote.
-pub fn unescape(text: &str, dialect: Dialect) -> Result<String, String> {
+pub fn unescape(text: &str, dialect: Dialect) -> Result<String, Failure> {
     let mut out = String::new();
     let mut rest = text;
     while let Some((before, escape)) = rest.split_once('\\') {
@@ -25,7 +25,7 @@ pub fn unescape(text: &str, dialect: Dialect) -> Result<String, String> {
 }
 
 /// Reads the escape that follows a backslash. Returns its character and its length in bytes.
-pub fn escaped_char(text: &str, dialect: Dialect) -> Result<(char, usize), String> {
+pub fn escaped_char(text: &str, dialect: Dialect) -> Result<(char, usize), Failure> {
     let number = |skip: usize, most: usize, radix: u32, limit: u32| {
         let digits = text[skip..].chars().take(most).map_while(|c| c.to_digit(radix));
         let (value, count) = digits.fold((0, 0), |(value, count), digit| (value * radix + digit, count + 1));

@@ -9,10 +9,11 @@ use std::sync::Arc;
 use wire::sorted::SortedMap;
 
 use super::arithmetic::{self, Variables};
+use super::braces;
 use super::parse::{assignment, is_name};
 use super::state::{ShellEnv, element_key};
 use super::syntax::{Expansion, List, Parameter, Part, Piece, Word};
-use super::{braces, refusal};
+use crate::failure::{Failure, refusal};
 use crate::files::{Files, HOME, glob_matches};
 
 /// Maximum number of bytes that the words of one command expand to.
@@ -42,12 +43,12 @@ pub const INITIAL_VARIABLES: [(&str, &str); 4] =
 pub enum Stop {
     /// The output of this command substitution is needed.
     Needs(Arc<List>),
-    Failed(String),
+    Failed(Failure),
 }
 
-impl From<String> for Stop {
-    fn from(message: String) -> Stop {
-        Stop::Failed(message)
+impl<T: Into<Failure>> From<T> for Stop {
+    fn from(failure: T) -> Stop {
+        Stop::Failed(failure.into())
     }
 }
 
@@ -113,9 +114,9 @@ fn escape_glob(text: &str) -> String {
 }
 
 impl Variables for Scope<'_> {
-    fn read(&mut self, name: &str) -> Result<String, String> {
+    fn read(&mut self, name: &str) -> Result<String, Failure> {
         let value = self.lookup(name)?;
-        self.required(name, value)
+        Ok(self.required(name, value)?)
     }
 
     fn assign(&mut self, name: &str, value: String) {
@@ -221,7 +222,7 @@ impl<'a> Scope<'a> {
         Ok(text)
     }
 
-    fn count(&mut self, bytes: usize) -> Result<(), String> {
+    fn count(&mut self, bytes: usize) -> Result<(), Failure> {
         self.expanded_bytes += bytes + 1;
         if self.expanded_bytes > MAX_EXPANDED_BYTES {
             return Err(refusal(&format!("a command of more than {} MiB", MAX_EXPANDED_BYTES >> 20)));
@@ -275,7 +276,10 @@ impl<'a> Scope<'a> {
     }
 
     /// Returns the values of `$@`, `$*`, `NAME[@]` or `NAME[*]`, and true for the forms with `*`.
-    fn list(&mut self, Parameter { name, index }: &Parameter) -> Result<Option<(Vec<String>, bool)>, String> {
+    fn list(
+        &mut self,
+        Parameter { name, index }: &Parameter,
+    ) -> Result<Option<(Vec<String>, bool)>, Failure> {
         Ok(match (name.as_str(), index.as_ref().and_then(Word::plain)) {
             ("@" | "*", _) => Some((self.env.arguments.clone(), name == "*")),
             (_, Some(all @ ("@" | "*"))) => {
@@ -315,7 +319,7 @@ impl<'a> Scope<'a> {
         self.stored("IFS").unwrap_or(" \t\n").to_owned()
     }
 
-    fn lookup(&mut self, name: &str) -> Result<Option<String>, String> {
+    fn lookup(&mut self, name: &str) -> Result<Option<String>, Failure> {
         let stored = self.stored(name).map(str::to_owned);
         Ok(Some(match name {
             "?" => self.status.to_string(),

@@ -1,7 +1,7 @@
 //! The formats of `printf`, for the shell's command, `awk` and `seq`.
 
 use super::escape::{Dialect, escaped_char, unescape};
-use super::refusal;
+use crate::failure::{Failure, refusal};
 
 /// Maximum width and precision of a conversion.
 const MAX_WIDTH: usize = 1 << 20;
@@ -27,7 +27,7 @@ pub struct Conversion {
 
 impl Format {
     /// Parses a format whose conversions are among `letters`. With `escapes`, backslashes are interpreted.
-    pub fn parse(mut text: &str, letters: &str, escapes: bool) -> Result<Format, String> {
+    pub fn parse(mut text: &str, letters: &str, escapes: bool) -> Result<Format, Failure> {
         let mut segments = Vec::new();
         while let Some(c) = text.chars().next() {
             text = &text[c.len_utf8()..];
@@ -59,8 +59,8 @@ impl Format {
     /// Applies the format once. `convert` returns the text of each conversion.
     pub fn apply(
         &self,
-        mut convert: impl FnMut(&Conversion) -> Result<String, String>,
-    ) -> Result<String, String> {
+        mut convert: impl FnMut(&Conversion) -> Result<String, Failure>,
+    ) -> Result<String, Failure> {
         let mut out = String::new();
         for segment in &self.0 {
             match segment {
@@ -92,7 +92,7 @@ impl Conversion {
     }
 
     /// Converts an argument of the shell's `printf`.
-    pub fn argument(&self, text: &str) -> Result<String, String> {
+    pub fn argument(&self, text: &str) -> Result<String, Failure> {
         let invalid = || refusal(&format!("'{text}' as a number"));
         let number = if text.is_empty() { "0" } else { text.trim_start() };
         match self.letter {
@@ -112,7 +112,7 @@ impl Conversion {
 
     /// Converts a decimal number. Bash computes with more bits than `f64` has, so a number that lies exactly
     /// between two results, but not in binary, could be rounded the other way.
-    fn decimal(&self, text: &str) -> Result<String, String> {
+    fn decimal(&self, text: &str) -> Result<String, Failure> {
         let invalid = || refusal(&format!("'{text}' as a number with this precision"));
         let value: f64 = text.parse().map_err(|_| invalid())?;
         let precision = self.precision.unwrap_or(6);
@@ -126,7 +126,7 @@ impl Conversion {
     }
 
     /// Widths count bytes, as in bash.
-    pub fn text(&self, text: &str) -> Result<String, String> {
+    pub fn text(&self, text: &str) -> Result<String, Failure> {
         let end = self.precision.unwrap_or(text.len()).min(text.len());
         let text = text.get(..end).ok_or_else(|| refusal("a precision that splits a character"))?;
         Ok(self.pad("", text, false))

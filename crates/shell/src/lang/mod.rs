@@ -13,8 +13,3 @@ mod read;
 pub mod script;
 pub mod state;
 pub mod syntax;
-
-/// Returns the message for something that a real shell or tool would do and this one does not.
-pub fn refusal(what: &str) -> String {
-    format!("{what} is not supported in this shell")
-}

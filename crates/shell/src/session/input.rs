@@ -94,7 +94,8 @@ impl Shell {
             && !self.incomplete.contains("<<")
             && let Some(name) = paste::placeholder(&self.incomplete)
         {
-            parsed = Err(ParseError::Syntax(format!("{name} is a placeholder; replace it with a value")));
+            parsed =
+                Err(ParseError::Syntax(format!("{name} is a placeholder; replace it with a value").into()));
         }
         match parsed {
             Ok(list) => {
@@ -112,7 +113,7 @@ impl Shell {
                     self.syntax_error("unexpected end of line while looking for matching `''");
                 }
             }
-            Err(ParseError::Syntax(error)) => self.syntax_error(&error),
+            Err(ParseError::Syntax(error)) => self.syntax_error(&error.message),
         }
     }
 

@@ -163,7 +163,7 @@ impl Shell {
             let last = name.rsplit(['/', '\\']).next().unwrap_or(name);
             let folder = if last.ends_with(".properties") { "/opt/kafka/config" } else { crate::files::HOME };
             if let Err(error) = self.host.files.write(&format!("{folder}/{last}"), text, false) {
-                self.host.note(&format!("{last}: {error}"));
+                self.host.note(&error.at(last).message);
             }
         }
         self
@@ -273,7 +273,7 @@ impl Shell {
     pub fn edited(&mut self, path: &str, text: &str) {
         self.snapshot_before(&format!("edit {path}"));
         if let Err(error) = self.host.files.write(path, text, false) {
-            self.host.note(&format!("{path}: {error}"));
+            self.host.note(&error.at(path).message);
         }
     }
 

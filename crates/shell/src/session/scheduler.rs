@@ -4,10 +4,10 @@ use wire::sorted::SortedMap;
 
 use crate::cluster::lab::{Lab, Watch};
 use crate::commands::{self, Outcome, filters, jobs, lifecycle, tool};
+use crate::failure::{Failure, refusal};
 use crate::files::Files;
 use crate::host::task::{Body, Task};
 use crate::host::{Host, Job};
-use crate::lang::refusal;
 use crate::lang::script::{self, Context, Interpreter};
 use crate::lang::state::{Io, Pipe, Script, Sink, Source, State, TaskId};
 
@@ -70,7 +70,7 @@ impl Host {
             }
         }
         self.status = 1;
-        self.refuse(&format!("bash: {}", refusal(&format!("running more than {MAX_TASKS} processes"))));
+        self.refuse(&refusal(&format!("bash: running more than {MAX_TASKS} processes")).message);
     }
 
     fn is_runnable(&self, id: TaskId) -> bool {
@@ -310,12 +310,12 @@ impl Context for Host {
         Host::next_id(self)
     }
 
-    fn read_file(&self, script: &Script, path: &str) -> Result<String, String> {
+    fn read_file(&self, script: &Script, path: &str) -> Result<String, Failure> {
         commands::files::read(self, &script.env, path)
     }
 
-    fn report(&mut self, io: &Io, message: &str) {
-        Host::report(self, io, message);
+    fn report(&mut self, io: &Io, failure: Failure) {
+        Host::report(self, io, failure);
     }
 
     fn seconds(&self) -> f64 {

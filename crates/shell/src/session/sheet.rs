@@ -179,7 +179,7 @@ impl Shell {
         let text = format!("{}\n", line.trim());
         match self.host.files.write(&path, &text, true) {
             Ok(()) => self.host.note(&format!("written to {path}")),
-            Err(error) => self.host.note(&format!("{path}: {error}")),
+            Err(error) => self.host.note(&error.at(&path).message),
         }
     }
 }

@@ -63,6 +63,19 @@ fn prose_does_not_swallow_commands() {
 }
 
 #[test]
+fn a_redirection_hides_a_failure_in_any_words_but_no_refusal() {
+    assert!(!pasted("ls 'not supported' 2>/dev/null").contains("cannot access"));
+    for line in ["ls --colour", "cat /dev/zero", "kcat -C -b localhost -t t -o x"] {
+        assert!(pasted(&format!("{line} 2>/dev/null")).contains("is not supported"), "{line}");
+    }
+}
+
+#[test]
+fn output_that_looks_like_a_note_is_repeated() {
+    assert_eq!(pasted("for i in 1 2; do echo '  = note: a'; done"), "  = note: a\n".repeat(2));
+}
+
+#[test]
 fn scripts_without_end_are_ended() {
     for line in [
         "f() { f; }; f",

@@ -57,10 +57,7 @@ impl Folder for CourseFolder {
             &self.resolve(path).filter(|path| path.is_file()).ok_or(FileError::Missing)?,
         )?);
         if texts.values().map(|text| text.len()).sum::<usize>() > MAX_TOTAL_BYTES {
-            let limit = MAX_TOTAL_BYTES >> 20;
-            return Err(FileError::Io(format!(
-                "reading more than {limit} MiB in all is not supported in this shell"
-            )));
+            return Err(FileError::TooMuchInAll(MAX_TOTAL_BYTES >> 20));
         }
         texts.insert(path.to_owned(), text.clone());
         Ok(text)

@@ -158,7 +158,7 @@ impl LongRunningTool for KcatConsumer {
 
 impl KcatConsumer {
     fn new(spec: &CommandSpec, terminal: &mut Terminal<'_>, rng: &mut Rng) -> Result<KcatConsumer, String> {
-        let args = Arguments::parse(&spec.words)?;
+        let args = Arguments::parse(&spec.words).map_err(|error| error.to_string())?;
         let mut plan = Plan::new(&args)?;
         normalize_settings(ClientKind::Consumer, &mut plan.settings, &spec.config);
         let config = ConsumerConfig::parse(&plan.settings).map_err(|error| format!("% ERROR: {error}"))?;

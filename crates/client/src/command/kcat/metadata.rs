@@ -36,7 +36,7 @@ fn fail(s: &mut Session<'_>, message: String) -> Interrupt {
 }
 
 pub(super) fn run(s: &mut Session<'_>) -> ToolResult {
-    let args = Arguments::parse(&s.spec.words).map_err(|why| fail(s, why))?;
+    let args = Arguments::parse(&s.spec.words).map_err(|why| fail(s, why.to_string()))?;
     let timeout = args.timeout_ms().unwrap_or_default().to_string();
     let settings = [("default.api.timeout.ms", &*timeout), ("request.timeout.ms", &*timeout)];
     let bootstrap = args.value('b').unwrap_or_default();

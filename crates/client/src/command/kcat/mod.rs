@@ -93,10 +93,23 @@ fn unsupported(what: &str) -> String {
     format!("kcat: {what} is not supported in this shell")
 }
 
+/// Why a command line is rejected, as a message for the user.
+#[derive(Debug, thiserror::Error)]
+pub enum ArgumentError {
+    /// The command line is incomplete.
+    #[error("{0}")]
+    Usage(String),
+    /// It asks for something that only the real kcat does.
+    #[error("{0}")]
+    Unsupported(String),
+}
+
 impl Arguments {
-    /// Parses and checks a command line. The error is a message for the user.
-    pub fn parse(words: &[String]) -> Result<Arguments, String> {
-        let mode = Mode::of(words).ok_or("kcat: expected -P, -C, -G, -L or -Q as the first option")?;
+    /// Parses and checks a command line.
+    pub fn parse(words: &[String]) -> Result<Arguments, ArgumentError> {
+        use ArgumentError::{Unsupported, Usage};
+        let mode = Mode::of(words)
+            .ok_or_else(|| Usage("kcat: expected -P, -C, -G, -L or -Q as the first option".into()))?;
         let mut args = Arguments { mode, options: Vec::new(), operands: Vec::new() };
         let mut rest = words[1..].iter();
         while let Some(word) = rest.next() {
@@ -108,27 +121,32 @@ impl Arguments {
                     } else {
                         Some(String::new())
                     };
-                    args.options
-                        .push((letter, value.ok_or_else(|| format!("kcat: option {word} needs a value"))?));
+                    args.options.push((
+                        letter,
+                        value.ok_or_else(|| Usage(format!("kcat: option {word} needs a value")))?,
+                    ));
                 }
-                Some(_) => return Err(unsupported(&format!("{word} together with {}", words[1]))),
+                Some(_) => {
+                    return Err(Unsupported(unsupported(&format!("{word} together with {}", words[1]))));
+                }
             }
         }
         if !args.has('b') {
-            return Err("Error: -b <broker,..> missing".into());
+            return Err(Usage("Error: -b <broker,..> missing".into()));
         }
         if !args.has('t') && !matches!(mode, Mode::Group | Mode::List) {
-            return Err("Error: -t <topic> missing".into());
+            return Err(Usage("Error: -t <topic> missing".into()));
         }
         if let Some(operand) = args.operands.first().filter(|_| !matches!(mode, Mode::Produce | Mode::Group))
         {
-            return Err(unsupported(&format!("the argument {operand}")));
+            return Err(Unsupported(unsupported(&format!("the argument {operand}"))));
         }
         match mode {
             Mode::Produce => produce::Plan::new(&args).map(drop),
             Mode::Consume | Mode::Group => consume::Plan::new(&args).map(drop),
             Mode::List | Mode::Query => metadata::check(&args),
-        }?;
+        }
+        .map_err(Unsupported)?;
         Ok(args)
     }
 

@@ -137,7 +137,7 @@ impl LongRunningTool for KcatProducer {
 
 impl KcatProducer {
     fn new(spec: &CommandSpec, rng: &mut Rng) -> Result<KcatProducer, String> {
-        let args = Arguments::parse(&spec.words)?;
+        let args = Arguments::parse(&spec.words).map_err(|error| error.to_string())?;
         let mut plan = Plan::new(&args)?;
         normalize_settings(ClientKind::Producer, &mut plan.settings, &spec.config);
         let config = ProducerConfig::parse(&plan.settings).map_err(|error| format!("% ERROR: {error}"))?;

@@ -7,6 +7,7 @@ use crate::cluster::containers::{Container, Kind};
 use crate::cluster::lab::Lab;
 use crate::commands::call::Outcome;
 use crate::commands::lifecycle::{self, parse_signal};
+use crate::failure::Failure;
 use crate::host::plan::{Action, Plan, Signal};
 use crate::options::Args;
 
@@ -87,7 +88,7 @@ impl Selection {
     }
 
     /// Stops the containers as `docker stop` does: SIGTERM, and SIGKILL after the grace period.
-    pub fn stop(&mut self, lab: &Lab, args: &Args<'_>) -> Result<(), String> {
+    pub fn stop(&mut self, lab: &Lab, args: &Args<'_>) -> Result<(), Failure> {
         let seconds = args.parsed::<u32>("--timeout", "a number of seconds")?.unwrap_or(GRACE_PERIOD);
         for container in self.containers.iter().filter(|container| container.state.frozen) {
             self.plan.push(Action::Signal(container.process.clone(), Signal::Continue));
@@ -137,16 +138,15 @@ impl Selection {
     }
 }
 
-pub(super) fn start(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, String> {
+pub(super) fn start(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, Failure> {
     if docker.host.lab.is_none() && args.operands.is_empty() {
-        return Err("there is no container to start\n  = help: docker compose up -d".to_owned());
+        return Err("there is no container to start\n  = help: docker compose up -d".into());
     }
     let check = |lab: &Lab, container: &Container| {
         check_exists(lab, container)?;
         match lab.is_frozen(container) {
             true => {
-                Err("Error response from daemon: cannot start a paused container, try unpause instead"
-                    .to_owned())
+                Err("Error response from daemon: cannot start a paused container, try unpause instead".into())
             }
             false => Ok(()),
         }
@@ -155,7 +155,7 @@ pub(super) fn start(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome,
     start_selected(docker, selection)
 }
 
-pub(super) fn restart(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, String> {
+pub(super) fn restart(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, Failure> {
     let mut selection = select(docker, args, &check_exists)?;
     if let Some(lab) = &docker.host.lab {
         selection.stop(lab, args)?;
@@ -163,7 +163,7 @@ pub(super) fn restart(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcom
     start_selected(docker, selection)
 }
 
-fn start_selected(docker: &mut Docker<'_>, mut selection: Selection) -> Result<Outcome, String> {
+fn start_selected(docker: &mut Docker<'_>, mut selection: Selection) -> Result<Outcome, Failure> {
     for container in &selection.containers {
         let settings = load::mounted_settings(docker, container)?;
         selection.plan.push(Action::Start(container.process.clone(), settings));
@@ -172,7 +172,7 @@ fn start_selected(docker: &mut Docker<'_>, mut selection: Selection) -> Result<O
     Ok(selection.run(docker))
 }
 
-pub(super) fn stop(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, String> {
+pub(super) fn stop(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, Failure> {
     let mut selection = select(docker, args, &check_exists)?;
     if let Some(lab) = &docker.host.lab {
         selection.stop(lab, args)?;
@@ -181,9 +181,9 @@ pub(super) fn stop(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, 
     Ok(selection.run(docker))
 }
 
-pub(super) fn kill(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, String> {
-    let signal = parse_signal(args.value("--signal").unwrap_or("KILL"))
-        .map_err(|why| format!("docker kill: {why}"))?;
+pub(super) fn kill(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, Failure> {
+    let signal =
+        parse_signal(args.value("--signal").unwrap_or("KILL")).map_err(|why| why.at("docker kill"))?;
     let mut selection = select(docker, args, &check_running)?;
     let names = selection.processes();
     selection.plan.actions.extend(names.iter().map(|name| Action::Signal(name.clone(), signal)));
@@ -194,15 +194,15 @@ pub(super) fn kill(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, 
     Ok(selection.run(docker))
 }
 
-pub(super) fn pause(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, String> {
+pub(super) fn pause(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, Failure> {
     set_frozen(docker, args, true)
 }
 
-pub(super) fn unpause(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, String> {
+pub(super) fn unpause(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, Failure> {
     set_frozen(docker, args, false)
 }
 
-fn set_frozen(docker: &mut Docker<'_>, args: &Args<'_>, frozen: bool) -> Result<Outcome, String> {
+fn set_frozen(docker: &mut Docker<'_>, args: &Args<'_>, frozen: bool) -> Result<Outcome, Failure> {
     let (signal, event, problem) = match frozen {
         true => (Signal::Stop, "Paused", "is already paused"),
         false => (Signal::Continue, "Unpaused", "is not paused"),
@@ -210,7 +210,7 @@ fn set_frozen(docker: &mut Docker<'_>, args: &Args<'_>, frozen: bool) -> Result<
     let check = |lab: &Lab, container: &Container| {
         check_running(lab, container)?;
         match lab.is_frozen(container) == frozen {
-            true => Err(format!("Error response from daemon: Container {} {problem}", container.name)),
+            true => Err(format!("Error response from daemon: Container {} {problem}", container.name).into()),
             false => Ok(()),
         }
     };
@@ -227,7 +227,7 @@ fn set_frozen(docker: &mut Docker<'_>, args: &Args<'_>, frozen: bool) -> Result<
 }
 
 /// `docker rm` and `docker compose rm`. Their `-v` removes anonymous volumes, which no later container uses anyway.
-pub(super) fn remove(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, String> {
+pub(super) fn remove(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, Failure> {
     let is_compose = docker.compose.is_some();
     let option = if is_compose { "--stop" } else { "--force" };
     let check = |lab: &Lab, container: &Container| {
@@ -237,7 +237,8 @@ pub(super) fn remove(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome
             false => Err(format!(
                 "cannot remove container {}: it is running; stop it first, or add {option}",
                 container.name
-            )),
+            )
+            .into()),
         }
     };
     let mut selection = select(docker, args, &check)?;

@@ -5,9 +5,9 @@ use crate::cluster::containers::{Container, Kind};
 use crate::cluster::names;
 use crate::commands::call::Outcome;
 use crate::commands::{disk, tool};
+use crate::failure::{Failure, refusal};
 use crate::files::absolute;
 use crate::host::Job;
-use crate::lang::refusal;
 use crate::lang::state::{Io, Script, ShellEnv, Sink, Source};
 use crate::options::Args;
 use crate::tutorial::unsupported;
@@ -39,9 +39,9 @@ pub(super) fn assignments(docker: &Docker<'_>, args: &Args<'_>) -> Vec<(String, 
     args.values("--env").filter_map(assignment).collect()
 }
 
-pub(super) fn exec(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, String> {
+pub(super) fn exec(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, Failure> {
     let Some((name, command)) = args.operands.split_first().filter(|(_, command)| !command.is_empty()) else {
-        return Err("\"docker exec\" requires at least 2 arguments: a container and a command".to_owned());
+        return Err("\"docker exec\" requires at least 2 arguments: a container and a command".into());
     };
     let command: Vec<String> = command.iter().map(|word| (*word).to_owned()).collect();
     let index = args.parsed::<usize>("--index", "the number of a container")?;
@@ -53,13 +53,13 @@ pub(super) fn exec(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, 
             Some(chosen.ok_or_else(|| format!("service \"{name}\" has no container with this --index"))?)
         }
         Err(_) if !has_file && names::is_auxiliary(name) && is_runnable_on_host(&command) => None,
-        Err(reason) => return Err(reason),
+        Err(reason) => return Err(reason.into()),
     };
     match container {
         Some(container) if container.kind == Kind::Node => exec_in_node(docker, args, &container, command),
         Some(container) if !is_runnable_on_host(&command) => Err(match container.kind {
-            Kind::Absent => format!("  = note: {}", absent(&container)),
-            _ => format!("docker exec: only a shell or one of Kafka's tools is supported in {name}"),
+            Kind::Absent => format!("  = note: {}", absent(&container)).into(),
+            _ => format!("docker exec: only a shell or one of Kafka's tools is supported in {name}").into(),
         }),
         _ => {
             if let Some(zookeeper) = container.as_ref().filter(|container| container.kind == Kind::ZooKeeper)
@@ -78,14 +78,15 @@ fn exec_in_node(
     args: &Args<'_>,
     container: &Container,
     command: Vec<String>,
-) -> Result<Outcome, String> {
+) -> Result<Outcome, Failure> {
     let lab = docker.host.lab()?;
     check_running(lab, container)?;
     if lab.is_frozen(container) {
         return Err(format!(
             "Error response from daemon: Container {} is paused, unpause the container before exec",
             container.name
-        ));
+        )
+        .into());
     }
     start(docker, args, Some(container.process.clone()), container.service.environment.clone(), command)
 }
@@ -94,7 +95,7 @@ pub(super) fn run_on_host(
     docker: &mut Docker<'_>,
     args: &Args<'_>,
     command: Vec<String>,
-) -> Result<Outcome, String> {
+) -> Result<Outcome, Failure> {
     start(docker, args, None, Vec::new(), command)
 }
 
@@ -105,7 +106,7 @@ fn start(
     node: Option<String>,
     mut variables: Vec<(String, String)>,
     mut command: Vec<String>,
-) -> Result<Outcome, String> {
+) -> Result<Outcome, Failure> {
     variables.extend(assignments(docker, args));
     unsupported::translate_legacy_command(&mut command);
     let opens_shell = is_shell(&command[0]) && command.len() == 1;
@@ -141,11 +142,11 @@ fn start(
 }
 
 /// `docker cp`, for one text file.
-pub(super) fn copy(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, String> {
+pub(super) fn copy(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, Failure> {
     let [from, to] = args.operands[..] else {
-        return Err("\"docker cp\" requires exactly 2 arguments.".to_owned());
+        return Err("\"docker cp\" requires exactly 2 arguments.".into());
     };
-    let mut place = |operand: &str| -> Result<(ShellEnv, String), String> {
+    let mut place = |operand: &str| -> Result<(ShellEnv, String), Failure> {
         let mut env = docker.script.env.clone();
         let Some((name, path)) = operand.split_once(':') else {
             return Ok((env.clone(), absolute(&env.cwd, operand)));
@@ -158,12 +159,12 @@ pub(super) fn copy(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, 
     let text = disk::read(host, &from_env, &from_path)
         .or_else(|| Some(Ok(host.files.text(&from_path)?.to_string())));
     let text = text.unwrap_or_else(|| match host.files.is_dir(&from_path) {
-        true => Err("copying a directory is not supported in this shell".to_owned()),
-        false => Err("no such file or directory".to_owned()),
+        true => Err(refusal("copying a directory")),
+        false => Err("no such file or directory".into()),
     });
-    let text = text.map_err(|reason| format!("docker cp: {from}: {reason}"))?;
+    let text = text.map_err(|why| why.at(&format!("docker cp: {from}")))?;
     if host.lab.as_ref().is_some_and(|lab| disk::locate(lab, &to_env, &to_path).is_some()) {
-        return Err("docker cp: writing to a log directory is not supported in this shell".to_owned());
+        return Err(refusal("docker cp: writing to a log directory"));
     }
     to_path = disk::host_path(host, &to_env, &to_path);
     if to.ends_with('/') || host.files.is_dir(&to_path) {
@@ -173,11 +174,9 @@ pub(super) fn copy(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, 
         && ["/server.properties", "/kafka.properties"].iter().any(|name| to_path.ends_with(name))
     {
         let help = "change the compose file and run `docker compose up -d`";
-        return Err(format!(
-            "docker cp: replacing a server's settings is not supported in this shell\n  = help: {help}"
-        ));
+        return Err(refusal("docker cp: replacing a server's settings").with_help(help));
     }
     host.files.create_dir_all(to_path.rsplit_once('/').map_or("/", |(folder, _)| folder));
-    host.files.write(&to_path, &text, false).map_err(|reason| format!("docker cp: {to}: {reason}"))?;
+    host.files.write(&to_path, &text, false).map_err(|why| why.at(&format!("docker cp: {to}")))?;
     Ok(Outcome::Ended(0))
 }

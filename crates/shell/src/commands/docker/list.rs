@@ -8,6 +8,7 @@ use super::{Docker, check_exists, template};
 use crate::cluster::containers::{Container, Kind};
 use crate::cluster::lab::Lab;
 use crate::commands::call::Outcome;
+use crate::failure::Failure;
 use crate::options::Args;
 use crate::words::parse_duration;
 
@@ -79,7 +80,7 @@ fn field(lab: &Lab, container: &Container, name: &str) -> Option<String> {
 
 type Test<'a> = Box<dyn Fn(&Lab, &Container) -> bool + 'a>;
 
-fn filter<'a>(args: &Args<'a>, key: &'a str, value: &'a str) -> Result<(&'a str, Test<'a>), String> {
+fn filter<'a>(args: &Args<'a>, key: &'a str, value: &'a str) -> Result<(&'a str, Test<'a>), Failure> {
     let invalid = || {
         let expected = "name=, id=, status=, health=, ancestor= or label=com.docker.compose.service=";
         args.invalid("--filter", &format!("{key}={value}"), expected)
@@ -104,7 +105,7 @@ fn filter<'a>(args: &Args<'a>, key: &'a str, value: &'a str) -> Result<(&'a str,
     Ok((key, test))
 }
 
-pub(super) fn ps(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, String> {
+pub(super) fn ps(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, Failure> {
     let given = args.values("--filter").map(|pair| pair.split_once('=').unwrap_or((pair, "")));
     let given = given.chain(args.values("--status").map(|status| ("status", status)));
     let filters = given.map(|(key, value)| filter(args, key, value)).collect::<Result<Vec<_>, _>>()?;
@@ -159,11 +160,12 @@ pub(super) fn ps(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, St
     Ok(docker.print(&text))
 }
 
-pub(super) fn inspect(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, String> {
+pub(super) fn inspect(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, Failure> {
     let Some(format) = args.value("--format").filter(|_| !args.operands.is_empty()) else {
         return Err(format!(
             "docker inspect: only --format with {INSPECT_FIELDS} is supported in this shell"
-        ));
+        )
+        .into());
     };
     for name in &args.operands {
         let container = docker.named(name)?.remove(0);
@@ -193,7 +195,7 @@ pub(super) fn inspect(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcom
     Ok(Outcome::Ended(0))
 }
 
-pub(super) fn logs(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, String> {
+pub(super) fn logs(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, Failure> {
     let tail = match args.value("--tail") {
         None | Some("all") => usize::MAX,
         Some(_) => args.parsed("--tail", "a number or all")?.unwrap_or(usize::MAX),
@@ -213,7 +215,7 @@ pub(super) fn logs(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, 
         (Some(_), names) | (None, names @ [_]) => {
             names.iter().try_for_each(|name| docker.named(name).map(|found| containers.extend(found)))?;
         }
-        (None, _) => return Err("\"docker logs\" requires exactly 1 argument.".to_owned()),
+        (None, _) => return Err("\"docker logs\" requires exactly 1 argument.".into()),
     }
     let Some(lab) = &docker.host.lab else { return Ok(Outcome::Ended(0)) };
     let start = since.map_or(f64::MIN, |span| lab.seconds() - span as f64 / 1e9);

@@ -8,6 +8,7 @@ use crate::cluster::containers::Container;
 use crate::cluster::lab::Setup;
 use crate::cluster::project::{Origin, Project, project_name};
 use crate::cluster::settings::Settings;
+use crate::failure::Failure;
 use crate::files::{HOME, absolute};
 use crate::host::Host;
 use crate::options::Args;
@@ -81,7 +82,7 @@ pub(super) fn check_project(docker: &Docker<'_>) -> Result<(), String> {
 }
 
 /// Reads the files of `docker compose up`. Without any, the session keeps its cluster.
-pub(super) fn compose_files(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<(), String> {
+pub(super) fn compose_files(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<(), Failure> {
     let current = docker.host.setup.project.clone();
     let name = docker.compose.and_then(|global| global.value("--project-name"));
     let mut files = Vec::new();
@@ -89,14 +90,16 @@ pub(super) fn compose_files(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<
         match docker.host.files.text(&path) {
             Some(text) if current.origin != Origin::Scenario => files.push((path, text.to_string())),
             None if !matches!(current.origin, Origin::BuiltIn | Origin::Scenario) => {
-                return Err(format!("open {path}: no such file or directory"));
+                return Err(format!("open {path}: no such file or directory").into());
             }
             _ => docker.note(&format!("{path} is not read: the session has a cluster of its own")),
         }
     }
     let Some((first, _)) = files.first() else {
         return match args.has("--scale") {
-            true => Err("docker compose up: --scale is not supported without a compose file".to_owned()),
+            true => {
+                Err(Failure::refused("docker compose up: --scale is not supported without a compose file"))
+            }
             false => Ok(()),
         };
     };
@@ -129,7 +132,7 @@ pub(super) fn compose_files(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<
 }
 
 /// Expresses `--scale SERVICE=N` as one more compose file.
-fn scale_file(args: &Args<'_>) -> Result<Option<(String, String)>, String> {
+fn scale_file(args: &Args<'_>) -> Result<Option<(String, String)>, Failure> {
     let mut services = Map::new();
     for value in args.values("--scale") {
         let parsed = value.split_once('=').and_then(|(name, count)| Some((name, count.parse::<u32>().ok()?)));
@@ -175,7 +178,7 @@ pub(super) fn import(
 }
 
 /// Makes a setup that of the session. A running cluster can take new settings, but no other servers.
-pub(super) fn adopt(docker: &mut Docker<'_>, setup: Setup, imported: &Imported) -> Result<(), String> {
+pub(super) fn adopt(docker: &mut Docker<'_>, setup: Setup, imported: &Imported) -> Result<(), Failure> {
     let (old, new) = (&docker.host.setup.project, &setup.project);
     if (&old.name, &old.dir, &old.services, &old.settings)
         == (&new.name, &new.dir, &new.services, &new.settings)
@@ -189,11 +192,10 @@ pub(super) fn adopt(docker: &mut Docker<'_>, setup: Setup, imported: &Imported) 
     match &mut docker.host.lab {
         Some(lab) if is_same_cluster && !lab.is_blank() => lab.update_setup(&setup),
         Some(lab) if !(lab.is_blank() || (is_provisional && lab.is_unused()) || lab.is_removed()) => {
-            return Err(
+            return Err(Failure::refused(
                 "adding or replacing servers of a cluster that is in use is not supported in this shell\n  \
-                 = help: remove its containers first, for example with `docker compose down`"
-                    .to_owned(),
-            );
+                 = help: remove its containers first, for example with `docker compose down`",
+            ));
         }
         _ => {
             if docker.host.lab.as_ref().is_some_and(|lab| lab.is_removed() && !lab.is_blank()) {

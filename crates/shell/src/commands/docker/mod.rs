@@ -15,11 +15,12 @@ use super::call::{Call, Dispatch, Outcome};
 use crate::cluster::containers::{Container, Kind};
 use crate::cluster::lab::Lab;
 use crate::cluster::names;
+use crate::failure::Failure;
 use crate::host::Host;
 use crate::lang::state::{Io, Script};
 use crate::options::{Args, Spec};
 
-type Handler = fn(&mut Docker<'_>, &Args<'_>) -> Result<Outcome, String>;
+type Handler = fn(&mut Docker<'_>, &Args<'_>) -> Result<Outcome, Failure>;
 
 /// The spellings of a subcommand, its options, and its implementation.
 const SUBCOMMANDS: &[(&[&str], &str, Handler)] = &[
@@ -82,7 +83,7 @@ struct Docker<'a> {
     compose: Option<&'a Args<'a>>,
 }
 
-pub fn docker(call: &mut Call<'_>, dispatch: Dispatch) -> Result<Outcome, String> {
+pub fn docker(call: &mut Call<'_>, dispatch: Dispatch) -> Result<Outcome, Failure> {
     if call.script.env.container.is_some() {
         call.note("a container has no docker; running this on the lab host, as in another terminal");
     }
@@ -101,13 +102,16 @@ pub fn docker(call: &mut Call<'_>, dispatch: Dispatch) -> Result<Outcome, String
             (format!("{group} {verb}"), rest)
         }
         (false, ["container", verb, rest @ ..] | [verb, rest @ ..]) => ((*verb).to_owned(), rest),
-        (_, []) => return Err(format!("docker: missing command\n  = help: {}", supported(is_compose))),
+        (_, []) => return Err(format!("docker: missing command\n  = help: {}", supported(is_compose)).into()),
     };
     let name = format!("docker {subcommand}");
     let Some((_, options, handler)) =
         SUBCOMMANDS.iter().find(|(names, ..)| names.contains(&subcommand.as_str()))
     else {
-        return Err(format!("{name} is not supported in this shell\n  = help: {}", supported(is_compose)));
+        return Err(Failure::refused(format!(
+            "{name} is not supported in this shell\n  = help: {}",
+            supported(is_compose)
+        )));
     };
     let spec = Spec::new(&name, options);
     let runs_command = subcommand.ends_with("exec") || subcommand.ends_with("run");
@@ -137,18 +141,18 @@ fn supported(is_compose: bool) -> String {
     format!("the supported commands are {}", names.join(", "))
 }
 
-fn no_images(docker: &mut Docker<'_>, _: &Args<'_>) -> Result<Outcome, String> {
+fn no_images(docker: &mut Docker<'_>, _: &Args<'_>) -> Result<Outcome, Failure> {
     docker.note("nothing to do: the lab's nodes need no images");
     Ok(Outcome::Ended(0))
 }
 
-fn version(docker: &mut Docker<'_>, _: &Args<'_>) -> Result<Outcome, String> {
+fn version(docker: &mut Docker<'_>, _: &Args<'_>) -> Result<Outcome, Failure> {
     Ok(docker.print("Docker and Docker Compose, emulated by Highwater's shell\n"))
 }
 
 impl Docker<'_> {
     fn note(&mut self, text: &str) {
-        self.host.write(&self.io.err, &format!("  = note: {text}\n"));
+        self.host.note_to(&self.io.err, text);
     }
 
     fn print(&mut self, text: &str) -> Outcome {

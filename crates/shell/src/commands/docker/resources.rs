@@ -6,6 +6,7 @@ use super::{Docker, check_exists};
 use crate::cluster::containers::Container;
 use crate::cluster::lab::Lab;
 use crate::commands::call::Outcome;
+use crate::failure::Failure;
 use crate::options::Args;
 
 /// Returns the sorted keys of the networks that existing containers use.
@@ -32,7 +33,7 @@ fn find<'a>(lab: &Lab, keys: Vec<&'a str>, name: &str) -> Option<&'a str> {
     keys.into_iter().filter(|key| lab.project().is_resource(key, name)).max_by_key(|key| key.len())
 }
 
-pub(super) fn list_networks(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, String> {
+pub(super) fn list_networks(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, Failure> {
     args.no_operands()?;
     let mut rows = vec![["NETWORK ID", "NAME", "DRIVER", "SCOPE"].map(str::to_owned).to_vec()];
     if let Some(lab) = &docker.host.lab {
@@ -45,24 +46,27 @@ pub(super) fn list_networks(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<
 }
 
 /// `network create` and `network rm`.
-pub(super) fn manage_network(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, String> {
+pub(super) fn manage_network(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, Failure> {
     let lab = docker.host.lab.as_ref().filter(|_| docker.subcommand == "network rm");
     if let Some(name) =
         args.operands.iter().find(|name| lab.is_some_and(|lab| find(lab, networks(lab), name).is_some()))
     {
         return Err(format!(
             "Error response from daemon: error while removing network: network {name} has active endpoints"
-        ));
+        )
+        .into());
     }
     docker.note("nothing to do: all containers of the lab share one network");
     Ok(Outcome::Ended(0))
 }
 
 /// `network connect` and `network disconnect`.
-pub(super) fn connect(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, String> {
+pub(super) fn connect(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, Failure> {
     let (command, connects) = (docker.subcommand, docker.subcommand == "network connect");
     let [network, name] = args.operands[..] else {
-        return Err(format!("\"docker {command}\" requires exactly 2 arguments: a network and a container"));
+        return Err(
+            format!("\"docker {command}\" requires exactly 2 arguments: a network and a container").into()
+        );
     };
     let container = docker.named(name)?.remove(0);
     let lab = docker.host.lab()?;
@@ -76,32 +80,35 @@ pub(super) fn connect(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcom
     match (connects, lab.disconnected.contains(target)) {
         (true, false) => Err(format!(
             "Error response from daemon: endpoint with name {name} already exists in network {network}"
-        )),
+        )
+        .into()),
         (false, true) => {
-            Err(format!("Error response from daemon: container {name} is not connected to network {network}"))
+            Err(format!("Error response from daemon: container {name} is not connected to network {network}")
+                .into())
         }
-        _ => lab.set_connected(target, connects).map(|()| Outcome::Ended(0)),
+        _ => lab.set_connected(target, connects).map(|()| Outcome::Ended(0)).map_err(Failure::from),
     }
 }
 
-fn check_network(lab: &Lab, container: &Container, network: &str) -> Result<(), String> {
+fn check_network(lab: &Lab, container: &Container, network: &str) -> Result<(), Failure> {
     let Some(key) = find(lab, networks(lab), network) else {
         let known: Vec<String> = networks(lab).iter().map(|key| lab.project().resource_name(key)).collect();
         return Err(format!(
             "Error response from daemon: network {network} not found\n  = help: the networks are {}",
             known.join(", ")
-        ));
+        )
+        .into());
     };
     match container.service.networks == [key] {
         true => Ok(()),
-        false => Err(format!(
+        false => Err(Failure::refused(format!(
             "docker network: {network} is not the only network of {}; several networks are not supported in this shell",
             container.name
-        )),
+        ))),
     }
 }
 
-pub(super) fn list_volumes(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, String> {
+pub(super) fn list_volumes(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, Failure> {
     args.no_operands()?;
     let names = docker
         .host
@@ -114,14 +121,14 @@ pub(super) fn list_volumes(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<O
     Ok(docker.print(&text))
 }
 
-pub(super) fn create_volume(docker: &mut Docker<'_>, _: &Args<'_>) -> Result<Outcome, String> {
+pub(super) fn create_volume(docker: &mut Docker<'_>, _: &Args<'_>) -> Result<Outcome, Failure> {
     docker.note("nothing to do: a volume is created with the first container that uses it");
     Ok(Outcome::Ended(0))
 }
 
-pub(super) fn remove_volumes(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, String> {
+pub(super) fn remove_volumes(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, Failure> {
     if args.operands.is_empty() {
-        return Err("\"docker volume rm\" requires at least 1 argument.".to_owned());
+        return Err("\"docker volume rm\" requires at least 1 argument.".into());
     }
     let mut status = 0;
     for name in &args.operands {

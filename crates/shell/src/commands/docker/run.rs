@@ -8,6 +8,7 @@ use crate::cluster::containers::{Kind, below};
 use crate::cluster::lab::{Lab, Setup};
 use crate::cluster::project::{Origin, Project};
 use crate::commands::call::Outcome;
+use crate::failure::Failure;
 use crate::files::absolute;
 use crate::options::Args;
 
@@ -15,9 +16,9 @@ pub(super) const OPTIONS: &str = "-d|--detach --rm -i|--interactive -t|--tty --n
     --env-file= -p|--publish= -v|--volume= --network|--net= --link= --add-host= --entrypoint= --platform= -u|--user=";
 
 /// A Kafka image starts a server. A tool or a shell in any image runs on the lab host.
-pub(super) fn run(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, String> {
+pub(super) fn run(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, Failure> {
     let Some((image, rest)) = args.operands.split_first() else {
-        return Err("\"docker run\" requires at least 1 argument: an image".to_owned());
+        return Err("\"docker run\" requires at least 1 argument: an image".into());
     };
     let mut command: Vec<String> =
         args.value("--entrypoint").iter().chain(rest).map(|w| (*w).to_owned()).collect();
@@ -36,9 +37,9 @@ pub(super) fn run(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, S
         return run_on_host(docker, args, command);
     }
     if !is_kafka {
-        return Err(format!(
+        return Err(Failure::refused(format!(
             "docker run: the image {image} is not supported in this shell, which runs only Kafka"
-        ));
+        )));
     }
     run_server(docker, args, image, &command)
 }
@@ -89,7 +90,7 @@ fn service(
     name: &str,
     image: &str,
     command: &[String],
-) -> Result<Value, String> {
+) -> Result<Value, Failure> {
     let literal = |text: &str| text.replace('$', "$$");
     let cwd = &docker.script.env.cwd;
     let mount = |mount: &str| match mount.split_once(':') {
@@ -117,7 +118,7 @@ fn service(
         service["hostname"] = literal(hostname).into();
     }
     match args.values("--env-file").find(|path| docker.host.files.text(&absolute(cwd, path)).is_none()) {
-        Some(path) => Err(format!("docker: open {path}: no such file or directory")),
+        Some(path) => Err(format!("docker: open {path}: no such file or directory").into()),
         None => Ok(service),
     }
 }
@@ -127,7 +128,7 @@ fn run_server(
     args: &Args<'_>,
     image: &str,
     command: &[String],
-) -> Result<Outcome, String> {
+) -> Result<Outcome, Failure> {
     let mut services = docker.host.run_services.clone();
     if let Some(lab) = docker.host.lab.as_ref().filter(|lab| lab.is_blank()) {
         services.retain(|name, _| lab.find_container(name).is_none_or(|container| !container.state.removed));
@@ -138,7 +139,8 @@ fn run_server(
     if services.contains_key(&name) && docker.host.lab.as_ref().is_none_or(exists) {
         return Err(format!(
             "docker: Error response from daemon: Conflict. The container name \"/{name}\" is already in use"
-        ));
+        )
+        .into());
     }
     services.insert(name.clone(), service(docker, args, &name, image, command)?);
     let files = vec![("docker-run.yml".to_owned(), json!({ "services": services }).to_string())];
@@ -152,13 +154,13 @@ fn run_server(
             docker.note(&format!("{name} starts together with the first broker, as a KRaft controller"));
             return Ok(Outcome::Ended(0));
         }
-        Err(reason) => return Err(reason),
+        Err(reason) => return Err(reason.into()),
     };
     let is_server = imported.nodes.iter().any(|server| server.names.first() == Some(&name));
     if !is_server && !image.contains("zookeeper") {
-        return Err(format!(
+        return Err(Failure::refused(format!(
             "docker run: {image} with this command is not supported in this shell, which runs only Kafka"
-        ));
+        )));
     }
     let setup = Setup::from_import(&imported, project, docker.host.setup.seed)?;
     load::adopt(docker, setup, &imported)?;
@@ -184,18 +186,17 @@ fn run_server(
 }
 
 /// `docker compose run SERVICE COMMAND`: a new container is just another host on the network.
-pub(super) fn run_service(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, String> {
+pub(super) fn run_service(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, Failure> {
     let Some((name, rest)) = args.operands.split_first() else {
-        return Err("\"docker compose run\" requires at least 1 argument: a service".to_owned());
+        return Err("\"docker compose run\" requires at least 1 argument: a service".into());
     };
     let container = docker.named(name)?.remove(0);
     let command: Vec<String> = rest.iter().map(|word| (*word).to_owned()).collect();
     match container.kind {
         _ if !command.is_empty() && is_runnable_on_host(&command) => run_on_host(docker, args, command),
-        Kind::Absent => Err(format!("  = note: {}", absent(&container))),
+        Kind::Absent => Err(format!("  = note: {}", absent(&container)).into()),
         _ => {
-            Err("docker compose run: only a shell or one of Kafka's tools is supported in this shell"
-                .to_owned())
+            Err("docker compose run: only a shell or one of Kafka's tools is supported in this shell".into())
         }
     }
 }

@@ -5,13 +5,14 @@ use super::{Docker, check_exists, load, unknown};
 use crate::cluster::containers::{Container, Kind};
 use crate::cluster::lab::Lab;
 use crate::commands::call::Outcome;
+use crate::failure::Failure;
 use crate::host::plan::Action;
 use crate::options::Args;
 
 pub(super) const OPTIONS: &str = "-d|--detach --wait --no-deps --force-recreate --no-recreate --scale= \
                                   -t|--timeout= --remove-orphans --build --quiet-pull";
 
-pub(super) fn up(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, String> {
+pub(super) fn up(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, Failure> {
     load::compose_files(docker, args)?;
     let profiles: Vec<&str> = docker.compose.iter().flat_map(|global| global.values("--profile")).collect();
     let mut new = None;
@@ -39,7 +40,7 @@ pub(super) fn up(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, St
 }
 
 /// Returns the named services with those that they depend on, or all services of the active profiles.
-fn wanted(lab: &Lab, args: &Args<'_>, profiles: &[&str]) -> Result<Vec<Container>, String> {
+fn wanted(lab: &Lab, args: &Args<'_>, profiles: &[&str]) -> Result<Vec<Container>, Failure> {
     let mut services: Vec<&str> = Vec::new();
     for name in &args.operands {
         let declared = lab.containers.iter().find(|container| container.service.name == *name);
@@ -81,7 +82,7 @@ pub(super) fn create(
     docker: &mut Docker<'_>,
     mut lab: Lab,
     wanted: Vec<Container>,
-) -> Result<Outcome, String> {
+) -> Result<Outcome, Failure> {
     let others = lab.containers.iter().filter(|c| c.is_node() && wanted.iter().all(|w| w.name != c.name));
     lab.hold_back(&others.map(|container| container.process.clone()).collect::<Vec<_>>())?;
     if docker.host.lab.as_ref().is_some_and(|old| old.brokers().iter().any(|b| !old.erased.contains(*b))) {
@@ -103,7 +104,7 @@ pub(super) fn converge(
     docker: &mut Docker<'_>,
     args: &Args<'_>,
     wanted: Vec<Container>,
-) -> Result<Outcome, String> {
+) -> Result<Outcome, Failure> {
     let lab = &*docker.host.lab()?;
     let settings = |container: &Container| lab.project().settings.get(&container.process);
     let is_recreated = |container: &Container| {
@@ -149,7 +150,7 @@ fn keeps_data_when_recreated(lab: &Lab, container: &Container) -> bool {
         || lab.container_log_dirs(container).iter().all(is_image_volume)
 }
 
-pub(super) fn down(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, String> {
+pub(super) fn down(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, Failure> {
     let with_volumes = args.has("--volumes");
     // The volumes of a container that was removed earlier go too.
     let check = |lab: &Lab, container: &Container| match with_volumes && container.state.removed {

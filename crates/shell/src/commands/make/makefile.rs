@@ -2,7 +2,7 @@
 
 use wire::sorted::{SortedMap, SortedSet};
 
-use crate::lang::refusal;
+use crate::failure::{Failure, refusal};
 
 /// Limits for the expansion of one line: references in all, their nesting, and the bytes of the result.
 const MAX_REFERENCES: usize = 10_000;
@@ -78,7 +78,7 @@ impl Makefile {
     }
 
     /// Reads the text of the file. The error starts with a line number.
-    pub fn read(&mut self, text: &str) -> Result<(), String> {
+    pub fn read(&mut self, text: &str) -> Result<(), Failure> {
         let mut targets: Vec<String> = Vec::new();
         for (number, line) in logical_lines(text) {
             let result = match line.strip_prefix('\t') {
@@ -92,13 +92,13 @@ impl Makefile {
                 }
                 _ => self.statement(&line, &mut targets),
             };
-            result.map_err(|why| format!("{number}: {why}"))?;
+            result.map_err(|why| why.at(&number.to_string()))?;
         }
         Ok(())
     }
 
     /// Reads an assignment or the head of a rule, and leaves in `targets` those to which the next commands belong.
-    fn statement(&mut self, line: &str, targets: &mut Vec<String>) -> Result<(), String> {
+    fn statement(&mut self, line: &str, targets: &mut Vec<String>) -> Result<(), Failure> {
         let parts: Vec<&str> = line.split("\\\n").collect();
         let joined = if parts.len() > 1 {
             parts.iter().map(|part| part.trim()).collect::<Vec<_>>().join(" ")
@@ -130,7 +130,7 @@ impl Makefile {
         Ok(())
     }
 
-    fn assign(&mut self, name: &str, sign: &str, value: &str) -> Result<(), String> {
+    fn assign(&mut self, name: &str, sign: &str, value: &str) -> Result<(), Failure> {
         if name == "SHELL" && !["bash", "sh"].iter().any(|shell| value.trim_end().ends_with(shell)) {
             return Err(refusal(&format!("the shell '{value}'")));
         }
@@ -155,7 +155,7 @@ impl Makefile {
     }
 
     /// Adds a rule, and returns its targets.
-    fn rule(&mut self, targets: &str, prerequisites: &str) -> Result<Vec<String>, String> {
+    fn rule(&mut self, targets: &str, prerequisites: &str) -> Result<Vec<String>, Failure> {
         let (targets, prerequisites) = (self.expand(targets, None)?, self.expand(prerequisites, None)?);
         let names = |text: &str| text.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
         if targets.trim() == ".PHONY" {
@@ -178,13 +178,13 @@ impl Makefile {
     }
 
     /// Returns the target of a `make` without arguments.
-    pub fn default_goal(&self) -> Result<Option<String>, String> {
+    pub fn default_goal(&self) -> Result<Option<String>, Failure> {
         let chosen = self.expand("$(.DEFAULT_GOAL)", None)?.trim().to_owned();
         Ok(if chosen.is_empty() { self.first_target.clone() } else { Some(chosen) })
     }
 
     /// Replaces the references to variables. `target` is the value of `$@`.
-    pub fn expand(&self, text: &str, target: Option<&str>) -> Result<String, String> {
+    pub fn expand(&self, text: &str, target: Option<&str>) -> Result<String, Failure> {
         let (mut out, mut references) = (String::new(), 0);
         self.expand_into(&mut out, text, target, 0, &mut references)?;
         Ok(out)
@@ -197,7 +197,7 @@ impl Makefile {
         target: Option<&str>,
         depth: usize,
         references: &mut usize,
-    ) -> Result<(), String> {
+    ) -> Result<(), Failure> {
         while let Some((before, after)) = text.split_once('$') {
             *references += 1;
             if depth > MAX_DEPTH || *references > MAX_REFERENCES || out.len() > MAX_BYTES {
@@ -231,7 +231,7 @@ mod tests {
 
     use super::*;
 
-    fn read(text: &str) -> Result<Makefile, String> {
+    fn read(text: &str) -> Result<Makefile, Failure> {
         let mut file = Makefile::new(&[("HOME", "/h")], &[("TOPIC", "given")]);
         file.read(text).map(|()| file)
     }
@@ -257,7 +257,7 @@ mod tests {
             "A != ls",
         ] {
             let error = read(&format!("# first\n{line}\n")).unwrap_err();
-            assert!(error.starts_with("2: ") && error.contains("not supported"), "{line}: {error}");
+            assert!(error.message.starts_with("2: ") && error.is_refusal, "{line}: {error:?}");
         }
         assert!(read("A = $(A)$(A)\n").unwrap().expand("$(A)", None).is_err());
     }

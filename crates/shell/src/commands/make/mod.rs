@@ -7,9 +7,9 @@ use wire::sorted::SortedSet;
 
 use super::call::{Call, Outcome, subshell};
 use super::files;
+use crate::failure::{Failure, refusal};
 use crate::files::absolute;
 use crate::lang::parse::is_name;
-use crate::lang::refusal;
 use crate::options::Spec;
 use makefile::Makefile;
 
@@ -20,7 +20,7 @@ const MAX_DEPTH: usize = 100;
 const MAX_LEVEL: u32 = 10;
 const MAX_SCRIPT_BYTES: usize = 4 << 20;
 
-pub fn run(call: &mut Call<'_>) -> Result<Outcome, String> {
+pub fn run(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let args = Spec::new("make", "-f|--file= -s|--silent").parse(&call.words[1..])?;
     let mut env = call.script.env.for_program();
     let level: u32 = env.variables.get("MAKELEVEL").and_then(|level| level.parse().ok()).unwrap_or(0);
@@ -30,15 +30,15 @@ pub fn run(call: &mut Call<'_>) -> Result<Outcome, String> {
     }
     let exists = |path: &str| call.host.files.kind(&absolute(&env.cwd, path)).is_some();
     let Some(path) = args.value("-f").or_else(|| DEFAULT_FILES.into_iter().find(|name| exists(name))) else {
-        call.host.report(call.io, &format!("make: *** There is no Makefile in {}.  Stop.", env.cwd));
+        call.host.report(call.io, format!("make: *** There is no Makefile in {}.  Stop.", env.cwd));
         return Ok(Outcome::Ended(2));
     };
-    let text = files::read(call.host, &env, path).map_err(|why| format!("make: {path}: {why}"))?;
+    let text = files::read(call.host, &env, path).map_err(|why| why.at(&format!("make: {path}")))?;
     let assignments: Vec<_> = args.operands.iter().filter_map(|word| word.split_once('=')).collect();
     let outside = env.variables.iter().filter(|(name, _)| env.exported.contains(*name));
     let outside: Vec<_> = outside.map(|(name, value)| (name.as_str(), value.as_str())).collect();
     let mut file = Makefile::new(&outside, &assignments);
-    file.read(&text).map_err(|why| format!("make: {path}:{why}"))?;
+    file.read(&text).map_err(|why| Failure { message: format!("make: {path}:{}", why.message), ..why })?;
 
     let mut goals: Vec<String> =
         args.operands.iter().filter(|word| !word.contains('=')).map(ToString::to_string).collect();
@@ -64,7 +64,7 @@ pub fn run(call: &mut Call<'_>) -> Result<Outcome, String> {
     let changed =
         changed.filter(|name| !is_unchanged(name) || assignments.iter().any(|(given, _)| given == name));
     let values = changed.map(|name| Ok((name.clone(), file.expand(&format!("$({name})"), None)?)));
-    let mut values = values.collect::<Result<Vec<_>, String>>()?;
+    let mut values = values.collect::<Result<Vec<_>, Failure>>()?;
     values.push(("MAKELEVEL".to_owned(), (level + 1).to_string()));
     values.push(("MAKEFLAGS".to_owned(), if is_silent { "s" } else { "" }.to_owned()));
     env.export(values);
@@ -89,7 +89,7 @@ fn echo(text: &str) -> String {
 
 impl Plan<'_> {
     /// `directory` is announced, as a `make` within another one does.
-    fn script(mut self, goals: &[String], directory: Option<&String>) -> Result<String, String> {
+    fn script(mut self, goals: &[String], directory: Option<&String>) -> Result<String, Failure> {
         for goal in goals {
             let before = self.script.len();
             self.make(goal, &mut Vec::new())?;
@@ -109,7 +109,7 @@ impl Plan<'_> {
     }
 
     /// Adds the commands of a target after those of its prerequisites. `needed_by` is the chain that led to it.
-    fn make(&mut self, target: &str, needed_by: &mut Vec<String>) -> Result<(), String> {
+    fn make(&mut self, target: &str, needed_by: &mut Vec<String>) -> Result<(), Failure> {
         if needed_by.len() > MAX_DEPTH || needed_by.iter().any(|known| known == target) {
             return Err(refusal(&format!("make: a target that depends on itself, as '{target}' does,")));
         }
@@ -140,9 +140,9 @@ impl Plan<'_> {
         rule.recipe.iter().try_for_each(|(number, line)| self.command(target, *number, line))
     }
 
-    fn command(&mut self, target: &str, number: usize, line: &str) -> Result<(), String> {
+    fn command(&mut self, target: &str, number: usize, line: &str) -> Result<(), Failure> {
         let place = format!("{}:{number}", self.path);
-        let line = self.file.expand(line, Some(target)).map_err(|why| format!("make: {place}: {why}"))?;
+        let line = self.file.expand(line, Some(target)).map_err(|why| why.at(&format!("make: {place}")))?;
         let command = line.trim_start_matches(['@', '-', '+', ' ', '\t']);
         let flags = &line[..line.len() - command.len()];
         if command.is_empty() {

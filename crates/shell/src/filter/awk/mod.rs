@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::pattern::{Pattern, Syntax};
+use crate::failure::{Failure, refusal};
 use crate::lang::format::Format;
-use crate::lang::refusal;
 use crate::options::Args;
 use parse::{Expression, Statement, When};
 
@@ -67,7 +67,7 @@ impl Value {
     }
 
     /// Fractions have six significant digits.
-    fn text(self) -> Result<String, String> {
+    fn text(self) -> Result<String, Failure> {
         match self {
             Value::Unset => Ok(String::new()),
             Value::Text(text) | Value::Input(text) => Ok(text),
@@ -84,14 +84,15 @@ impl Value {
 
 impl Awk {
     /// Takes the program from the operands.
-    pub fn new(args: &mut Args<'_>) -> Result<Awk, String> {
+    pub fn new(args: &mut Args<'_>) -> Result<Awk, Failure> {
         if args.operands.is_empty() {
-            return Err("awk: expected a program such as '{print $1}'".to_owned());
+            return Err("awk: expected a program such as '{print $1}'".into());
         }
         let program = args.operands.remove(0);
         let rules = parse::parse(program).ok_or_else(|| {
-            let what = refusal(&format!("awk: the program '{program}'"));
-            format!("{what}\n  = help: it has patterns, print, printf, if and variables, but no loops, arrays or functions")
+            refusal(&format!("awk: the program '{program}'")).with_help(
+                "it has patterns, print, printf, if and variables, but no loops, arrays or functions",
+            )
         })?;
         let mut variables = BTreeMap::from([("NR".to_owned(), Value::Number(0.0))]);
         variables.extend(["FS", "OFS"].map(|name| (name.to_owned(), Value::Text(" ".to_owned()))));
@@ -119,7 +120,7 @@ impl Awk {
     }
 
     /// Processes a line without its line end. Returns true if no more input is needed.
-    pub fn line(&mut self, line: &str, number: usize, out: &mut String) -> Result<bool, String> {
+    pub fn line(&mut self, line: &str, number: usize, out: &mut String) -> Result<bool, Failure> {
         self.begin(out)?;
         if self.exited {
             return Ok(true);
@@ -137,19 +138,19 @@ impl Awk {
         Ok(self.exited)
     }
 
-    pub fn finish(&mut self, out: &mut String) -> Result<(), String> {
+    pub fn finish(&mut self, out: &mut String) -> Result<(), Failure> {
         self.begin(out)?;
         self.run_rules(|when| matches!(when, When::End), out)
     }
 
-    fn begin(&mut self, out: &mut String) -> Result<(), String> {
+    fn begin(&mut self, out: &mut String) -> Result<(), Failure> {
         match std::mem::replace(&mut self.begun, true) {
             true => Ok(()),
             false => self.run_rules(|when| matches!(when, When::Begin), out),
         }
     }
 
-    fn run_rules(&mut self, applies: fn(&When) -> bool, out: &mut String) -> Result<(), String> {
+    fn run_rules(&mut self, applies: fn(&When) -> bool, out: &mut String) -> Result<(), Failure> {
         for (_, action) in self.rules.clone().iter().filter(|(when, _)| applies(when)) {
             if !self.run(action, out)? {
                 break;
@@ -162,7 +163,7 @@ impl Awk {
         self.variables.get(name).cloned().unwrap_or(Value::Unset)
     }
 
-    fn split(&mut self, line: &str) -> Result<(), String> {
+    fn split(&mut self, line: &str) -> Result<(), Failure> {
         let separator = self.variable("FS").text()?;
         let mut parts: Vec<&str> = vec![line];
         match separator.chars().count() {
@@ -174,7 +175,7 @@ impl Awk {
                 let pattern = match self.separator.take() {
                     Some((known, pattern)) if known == separator => pattern,
                     _ => Pattern::new(&separator, Syntax::Extended, true, false)
-                        .map_err(|why| format!("awk: {why}"))?,
+                        .map_err(|why| why.at("awk"))?,
                 };
                 let mut start = 0;
                 for (range, _) in pattern.find_all(line).into_iter().filter(|(range, _)| !range.is_empty()) {
@@ -190,7 +191,7 @@ impl Awk {
     }
 
     /// Returns false after `next` and `exit`.
-    fn run(&mut self, statements: &[Statement], out: &mut String) -> Result<bool, String> {
+    fn run(&mut self, statements: &[Statement], out: &mut String) -> Result<bool, Failure> {
         for statement in statements {
             match statement {
                 Statement::Print(operands) if operands.is_empty() => out.extend([&self.fields[0], "\n"]),
@@ -215,10 +216,10 @@ impl Awk {
         Ok(true)
     }
 
-    fn format(&self, operands: &[Expression]) -> Result<String, String> {
+    fn format(&self, operands: &[Expression]) -> Result<String, Failure> {
         let format = Format::parse(&self.value(&operands[0])?.text()?, "sdif", false);
         let mut arguments = operands[1..].iter();
-        format.map_err(|why| format!("awk: {why}"))?.apply(|conversion| {
+        format.map_err(|why| why.at("awk"))?.apply(|conversion| {
             let value =
                 self.value(arguments.next().ok_or_else(|| refusal("awk: printf with too few arguments"))?)?;
             match conversion.letter {
@@ -235,7 +236,7 @@ impl Awk {
         })
     }
 
-    fn value(&self, expression: &Expression) -> Result<Value, String> {
+    fn value(&self, expression: &Expression) -> Result<Value, Failure> {
         Ok(match expression {
             Expression::Number(number) => Value::Number(*number),
             Expression::Text(text) => Value::Text(text.clone()),
@@ -251,7 +252,7 @@ impl Awk {
         })
     }
 
-    fn binary(&self, operator: &str, left: Value, right: &Expression) -> Result<Value, String> {
+    fn binary(&self, operator: &str, left: Value, right: &Expression) -> Result<Value, Failure> {
         match (operator, right) {
             ("&&", _) => return Ok(truth(left.is_true() && self.value(right)?.is_true())),
             ("||", _) => return Ok(truth(left.is_true() || self.value(right)?.is_true())),

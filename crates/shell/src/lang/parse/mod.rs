@@ -7,6 +7,7 @@ mod word;
 
 use std::sync::Arc;
 
+use crate::failure::{Failure, refusal};
 use crate::lang::syntax::{
     Command, CommandKind, Connector, Expansion, Item, List, Parameter, Part, Piece, Pipeline, Redirect,
     RedirectTarget, STDOUT_AND_STDERR, Word,
@@ -20,14 +21,14 @@ pub enum ParseError {
     /// The command continues on the next line.
     Incomplete,
     /// A syntax error that no further input can fix.
-    Syntax(String),
+    Syntax(Failure),
 }
 
 type ParseResult<T> = Result<T, ParseError>;
 
 /// Returns the error for valid syntax of bash that this shell does not implement.
 fn unsupported(what: &str) -> ParseError {
-    ParseError::Syntax(super::refusal(what))
+    ParseError::Syntax(refusal(what))
 }
 
 /// Parses a list of commands.
@@ -84,7 +85,7 @@ impl Parser {
             Some(c) if is_meta(c) => c.to_string(),
             Some(_) => self.peek_word(),
         };
-        ParseError::Syntax(format!("syntax error near unexpected token `{token}'"))
+        ParseError::Syntax(format!("syntax error near unexpected token `{token}'").into())
     }
 
     /// Skips blanks, comments and line continuations.
@@ -216,7 +217,7 @@ impl Parser {
     fn command(&mut self) -> ParseResult<Command> {
         self.depth += 1;
         if self.depth > MAX_DEPTH {
-            return Err(ParseError::Syntax("commands are nested too deeply".to_owned()));
+            return Err(ParseError::Syntax("commands are nested too deeply".into()));
         }
         let mut redirects = Vec::new();
         let kind = match self.compound()? {
@@ -312,7 +313,7 @@ impl Parser {
     /// Parses text in which only `$`, backticks and backslashes are special, as in arithmetic and here-documents.
     fn expression(&self, text: &str) -> ParseResult<Word> {
         self.inner(text)?.quoted_until(None).map_err(|error| match error {
-            ParseError::Incomplete => ParseError::Syntax("unexpected end of a substitution".to_owned()),
+            ParseError::Incomplete => ParseError::Syntax("unexpected end of a substitution".into()),
             other => other,
         })
     }
@@ -320,7 +321,7 @@ impl Parser {
     /// Returns a parser for text that is nested in the current command.
     fn inner(&self, text: &str) -> ParseResult<Parser> {
         if self.depth > MAX_DEPTH {
-            return Err(ParseError::Syntax("commands are nested too deeply".to_owned()));
+            return Err(ParseError::Syntax("commands are nested too deeply".into()));
         }
         Ok(Parser::new(text, self.depth + 1))
     }
@@ -409,9 +410,9 @@ impl Parser {
     fn arithmetic_for(&mut self, text: &str) -> ParseResult<CommandKind> {
         let parts: Vec<&str> = text.split(';').collect();
         let [first, test, step] = parts[..] else {
-            return Err(ParseError::Syntax(format!(
-                "syntax error: arithmetic expression required: (({text}))"
-            )));
+            return Err(ParseError::Syntax(
+                format!("syntax error: arithmetic expression required: (({text}))").into(),
+            ));
         };
         let test = if test.trim().is_empty() { "1" } else { test };
         let before_test = |text: &str| -> ParseResult<Arc<List>> {

@@ -50,7 +50,7 @@ fn syntax_errors_match_bash() {
     for (text, token) in [("a )", ")"), ("; a", ";"), ("done", "done"), ("a >", "newline"), ("a || | b", "|")]
     {
         let error = format!("syntax error near unexpected token `{token}'");
-        assert_eq!(parse(text), Err(ParseError::Syntax(error)), "{text}");
+        assert_eq!(parse(text), Err(ParseError::Syntax(error.into())), "{text}");
     }
     assert!(matches!(parse(&"(".repeat(5_000)), Err(ParseError::Syntax(_))));
     assert!(matches!(parse(&"$(".repeat(5_000)), Err(ParseError::Syntax(_))));

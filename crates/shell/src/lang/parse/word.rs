@@ -116,7 +116,7 @@ impl Parser {
             return Err(unsupported("an escape between backticks"));
         }
         let list = self.inner(&text)?.list(&[]).map_err(|error| match error {
-            ParseError::Incomplete => ParseError::Syntax("incomplete command between backticks".to_owned()),
+            ParseError::Incomplete => ParseError::Syntax("incomplete command between backticks".into()),
             other => other,
         })?;
         Ok(Part { quoted, piece: Piece::CommandSubstitution(Arc::new(list)) })
@@ -176,7 +176,7 @@ impl Parser {
     fn nested_word(&mut self, ends: fn(char) -> bool, single_quotes: bool) -> ParseResult<Word> {
         self.depth += 1;
         if self.depth > MAX_DEPTH {
-            return Err(ParseError::Syntax("commands are nested too deeply".to_owned()));
+            return Err(ParseError::Syntax("commands are nested too deeply".into()));
         }
         let word = self.word_until(ends, single_quotes)?;
         self.depth -= 1;

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use super::{Context, Interpreter, Outcome};
+use crate::failure::{Failure, refusal};
 use crate::files::absolute;
 use crate::lang::expand::{Scope, Stop};
-use crate::lang::refusal;
 use crate::lang::state::{Frame, Io, Pipe, Sink, Source, State};
 use crate::lang::syntax::{Command, CommandKind, List, RedirectTarget, STDOUT_AND_STDERR, Word};
 
@@ -42,8 +42,8 @@ impl<C: Context> Interpreter<'_, C> {
         let assigned = scope.assigned;
         let expanded = match result {
             Ok(expanded) => expanded,
-            Err(Stop::Failed(message)) => {
-                self.abort(&message);
+            Err(Stop::Failed(failure)) => {
+                self.abort(failure);
                 return None;
             }
             Err(Stop::Needs(list)) => {
@@ -65,7 +65,7 @@ impl<C: Context> Interpreter<'_, C> {
             let (mut io, mut pipes) = (self.io(), Vec::new());
             for (fd, to) in &expanded.redirects {
                 if let Err(error) = self.redirect(*fd, to, &mut io, &mut pipes) {
-                    self.context.report(&io, &format!("bash: {error}"));
+                    self.context.report(&io, error.at("bash"));
                     self.script.status = 1;
                     return None;
                 }
@@ -145,16 +145,13 @@ impl<C: Context> Interpreter<'_, C> {
         to: &Redirection,
         io: &mut Io,
         pipes: &mut Vec<u32>,
-    ) -> Result<(), String> {
+    ) -> Result<(), Failure> {
         let sink = match to {
             Redirection::Read(path) if path == "/dev/stdin" => return Ok(()),
             Redirection::Read(source) | Redirection::Here(source) => {
                 let text = match to {
                     Redirection::Here(_) => source.clone(),
-                    _ => self
-                        .context
-                        .read_file(self.script, source)
-                        .map_err(|why| format!("{source}: {why}"))?,
+                    _ => self.context.read_file(self.script, source).map_err(|why| why.at(source))?,
                 };
                 let pipe =
                     self.add_pipe(Pipe { is_file: matches!(to, Redirection::Read(_)), ..Pipe::full(text) });
@@ -169,7 +166,7 @@ impl<C: Context> Interpreter<'_, C> {
                 device if device.starts_with("/dev/") => return Err(refusal(device)),
                 _ => {
                     let file = absolute(&self.script.env.cwd, path);
-                    self.context.files().write(&file, "", *append).map_err(|why| format!("{path}: {why}"))?;
+                    self.context.files().write(&file, "", *append).map_err(|why| why.at(path))?;
                     Sink::File(file)
                 }
             },

@@ -7,9 +7,10 @@ use std::sync::Arc;
 
 use wire::sorted::SortedMap;
 
+use super::read;
 use super::state::{Frame, Io, Pipe, ReadLine, Script, Sink, Source, State, TaskId};
 use super::syntax::{Command, CommandKind, Connector, Item, List, Piece, Pipeline};
-use super::{read, refusal};
+use crate::failure::{Failure, refusal};
 use crate::files::Files;
 
 /// Number of interpreter steps that run without time passing. A script that never blocks then sleeps for one
@@ -60,10 +61,10 @@ pub trait Context {
     fn pipes(&mut self) -> &mut SortedMap<u32, Pipe>;
     fn files(&mut self) -> &mut Files;
     /// Returns the contents of a file, or the reason why it cannot be read.
-    fn read_file(&self, script: &Script, path: &str) -> Result<String, String>;
+    fn read_file(&self, script: &Script, path: &str) -> Result<String, Failure>;
     fn write(&mut self, sink: &Sink, text: &str);
     /// Writes an error message of one or more lines, without the final newline.
-    fn report(&mut self, io: &Io, message: &str);
+    fn report(&mut self, io: &Io, failure: Failure);
     /// Returns the virtual time in nanoseconds, or `None` while there is no cluster.
     fn now(&self) -> Option<u64>;
     /// Returns the virtual seconds since the cluster became ready, or 0.
@@ -128,8 +129,8 @@ impl<C: Context> Interpreter<'_, C> {
     }
 
     /// Ends the script, or at a prompt the command line, with an error.
-    fn abort(&mut self, message: &str) {
-        self.context.report(&self.io(), &format!("bash: {message}"));
+    fn abort(&mut self, failure: Failure) {
+        self.context.report(&self.io(), failure.at("bash"));
         self.script.unwind(0);
         self.script.status = 1;
     }
@@ -138,9 +139,9 @@ impl<C: Context> Interpreter<'_, C> {
     fn step(&mut self) -> Option<State> {
         self.script.busy_steps += 1;
         if self.script.busy_steps == MAX_BUSY_STEPS {
-            self.abort(&refusal("a script that runs this long without `sleep` or a Kafka tool"));
+            self.abort(refusal("a script that runs this long without `sleep` or a Kafka tool"));
         } else if self.script.frames.len() > MAX_FRAMES {
-            self.abort(&refusal("such deep recursion"));
+            self.abort(refusal("such deep recursion"));
         }
         let script = &mut *self.script;
         let Some(frame) = script.frames.pop().filter(|_| !self.context.has_exited()) else {
