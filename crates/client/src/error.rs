@@ -1,7 +1,7 @@
 //! Errors that clients return to their callers: Kafka's exception class, error code and message.
 
 use alloc::boxed::Box;
-use alloc::string::{String, ToString};
+use alloc::string::String;
 
 use wire::error::ErrorCode;
 
@@ -22,50 +22,40 @@ pub struct ClientError {
 }
 
 impl ClientError {
+    fn new(code: ErrorCode, class: &'static str, message: impl Into<String>) -> ClientError {
+        ClientError { code, class, message: message.into(), cause: None, unexpected: None }
+    }
+
     /// Creates the exception for an error code, with the response's message or else Kafka's default.
     pub fn from_code(code: ErrorCode, message: Option<&str>) -> ClientError {
         let message = message.filter(|text| !text.is_empty()).unwrap_or_else(|| code.message());
-        ClientError {
-            code,
-            class: code.exception(),
-            message: message.to_string(),
-            cause: None,
-            unexpected: None,
-        }
+        ClientError::new(code, code.exception(), message)
     }
 
     /// `org.apache.kafka.common.errors.TimeoutException`.
     pub fn timeout(message: impl Into<String>) -> ClientError {
         let code = ErrorCode::REQUEST_TIMED_OUT;
-        ClientError { code, class: code.exception(), message: message.into(), cause: None, unexpected: None }
+        ClientError::new(code, code.exception(), message)
     }
 
     /// `org.apache.kafka.common.errors.DisconnectException`.
     pub fn disconnected(message: impl Into<String>) -> ClientError {
-        ClientError {
-            code: ErrorCode::NETWORK_EXCEPTION,
-            class: "org.apache.kafka.common.errors.DisconnectException",
-            message: message.into(),
-            cause: None,
-            unexpected: None,
-        }
+        ClientError::new(
+            ErrorCode::NETWORK_EXCEPTION,
+            "org.apache.kafka.common.errors.DisconnectException",
+            message,
+        )
     }
 
     /// `org.apache.kafka.common.errors.UnsupportedVersionException`.
     pub fn unsupported_version(message: impl Into<String>) -> ClientError {
         let code = ErrorCode::UNSUPPORTED_VERSION;
-        ClientError { code, class: code.exception(), message: message.into(), cause: None, unexpected: None }
+        ClientError::new(code, code.exception(), message)
     }
 
     /// `org.apache.kafka.common.KafkaException`, which has no code of its own.
     pub fn kafka(message: impl Into<String>) -> ClientError {
-        ClientError {
-            code: ErrorCode::UNKNOWN_SERVER_ERROR,
-            class: "org.apache.kafka.common.KafkaException",
-            message: message.into(),
-            cause: None,
-            unexpected: None,
-        }
+        ClientError::new(ErrorCode::UNKNOWN_SERVER_ERROR, "org.apache.kafka.common.KafkaException", message)
     }
 
     /// The `KafkaException` for a response with an error that the client does not expect. `prefix` precedes the error's
@@ -86,13 +76,7 @@ impl ClientError {
 
     /// `java.lang.IllegalArgumentException`.
     pub fn illegal_argument(message: impl Into<String>) -> ClientError {
-        ClientError {
-            code: ErrorCode::INVALID_REQUEST,
-            class: "java.lang.IllegalArgumentException",
-            message: message.into(),
-            cause: None,
-            unexpected: None,
-        }
+        ClientError::new(ErrorCode::INVALID_REQUEST, "java.lang.IllegalArgumentException", message)
     }
 
     /// Attaches a cause.

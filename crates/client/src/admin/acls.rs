@@ -16,8 +16,8 @@ use wire::messages::describe_acls_request::DescribeAclsRequest;
 use wire::sans_io::Now;
 
 use super::{
-    Admin, AdminResult, CallId, Op, RawResponse, RequestSender, Route, Step, all_failed, retry_at_controller,
-    to_result,
+    Admin, AdminResult, CallId, Op, RawResponse, RequestSender, Route, Step, all_failed, check,
+    retry_at_controller, to_result,
 };
 use crate::error::ClientError;
 
@@ -78,11 +78,8 @@ impl Op for DescribeAcls {
         });
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<DescribeAclsRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<DescribeAclsRequest<'_>>()?;
         let acls = response.resources.iter().flat_map(|resource| {
             resource.acls.iter().map(|acl| AclBinding {
                 pattern: pattern(resource.resource_type, &resource.resource_name, resource.pattern_type),
@@ -90,7 +87,7 @@ impl Op for DescribeAcls {
             })
         });
         let result = to_result(response.error_code, response.error_message.as_deref(), || acls.collect());
-        Step::Done(AdminResult::Acls(result))
+        Ok(Step::Done(AdminResult::Acls(result)))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -121,17 +118,12 @@ impl Op for CreateAcls {
         link.send(&CreateAclsRequest { creations: creations.collect() });
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<CreateAclsRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
-        if let Some(retry) = retry_at_controller(response.results.iter().map(|result| result.error_code)) {
-            return retry;
-        }
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<CreateAclsRequest<'_>>()?;
+        retry_at_controller(response.results.iter().map(|result| result.error_code))?;
         let results = self.acls.iter().enumerate().map(|(i, acl)| {
             let result = match response.results.get(i) {
-                Some(result) => to_result(result.error_code, result.error_message.as_deref(), || ()),
+                Some(result) => check(result.error_code, result.error_message.as_deref()),
                 None => {
                     let text = format!("The broker reported no creation result for the given ACL: {acl}");
                     Err(ClientError::from_code(ErrorCode::UNKNOWN_SERVER_ERROR, Some(&text)))
@@ -139,7 +131,7 @@ impl Op for CreateAcls {
             };
             (acl.clone(), result)
         });
-        Step::Done(AdminResult::AclsCreated(results.collect()))
+        Ok(Step::Done(AdminResult::AclsCreated(results.collect())))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -170,28 +162,22 @@ impl Op for DeleteAcls {
         link.send(&DeleteAclsRequest { filters: filters.collect() });
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let results = match raw.decode::<DeleteAclsRequest<'_>>() {
-            Ok(response) => response.filter_results,
-            Err(step) => return step,
-        };
-        if let Some(retry) = retry_at_controller(results.iter().map(|result| result.error_code)) {
-            return retry;
-        }
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let results = raw.decode::<DeleteAclsRequest<'_>>()?.filter_results;
+        retry_at_controller(results.iter().map(|result| result.error_code))?;
         if results.len() < self.filters.len() {
             let text = "The broker reported no deletion result for the given filter.";
-            return Step::Failed(ClientError::from_code(ErrorCode::UNKNOWN_SERVER_ERROR, Some(text)));
+            return Err(ClientError::from_code(ErrorCode::UNKNOWN_SERVER_ERROR, Some(text)));
         }
-        let filters_accepted = results
-            .iter()
-            .try_for_each(|result| to_result(result.error_code, result.error_message.as_deref(), || ()));
+        let filters_accepted =
+            results.iter().try_for_each(|result| check(result.error_code, result.error_message.as_deref()));
         let deleted = results.iter().flat_map(|result| &result.matching_acls).map(|acl| {
             to_result(acl.error_code, acl.error_message.as_deref(), || AclBinding {
                 pattern: pattern(acl.resource_type, &acl.resource_name, acl.pattern_type),
                 entry: entry(&acl.principal, &acl.host, acl.operation, acl.permission_type),
             })
         });
-        Step::Done(AdminResult::Acls(filters_accepted.and_then(|()| deleted.collect())))
+        Ok(Step::Done(AdminResult::Acls(filters_accepted.and_then(|()| deleted.collect()))))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {

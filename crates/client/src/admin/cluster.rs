@@ -22,7 +22,7 @@ use wire::sorted::{ColdSort, SortedMap};
 use super::{
     Admin, AdminResult, CallId, ClusterDescription, FeatureMetadata, LogDirDescription, NextRequest,
     NodeInfo, Op, QuorumInfo, QuorumReplica, RawResponse, ReplicaInfo, RequestSender, ResultMap, Route, Step,
-    UpgradeType, VersionRange, all_failed, to_result,
+    UpgradeType, VersionRange, all_failed, check,
 };
 use crate::error::ClientError;
 use crate::event::TopicPartition;
@@ -69,10 +69,8 @@ impl Admin {
         if brokers.is_empty() {
             return self.start_completed(AdminResult::LogDirs(SortedMap::new()));
         }
-        let request = |&broker: &i32| NextRequest {
-            name: "describeLogDirs".into(),
-            route: Route::Node(broker),
-            op: Box::new(DescribeLogDirs { broker }),
+        let request = |&broker: &i32| {
+            NextRequest::new("describeLogDirs", Route::Node(broker), Box::new(DescribeLogDirs { broker }))
         };
         self.start_all(now, brokers.iter().map(request).collect())
     }
@@ -103,15 +101,9 @@ impl Op for DescribeCluster {
         link.send(&request);
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<DescribeClusterRequest>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
-        if response.error_code != 0 {
-            let code = ErrorCode(response.error_code);
-            return Step::Failed(ClientError::from_code(code, response.error_message.as_deref()));
-        }
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<DescribeClusterRequest>()?;
+        check(response.error_code, response.error_message.as_deref())?;
         let mut nodes: Vec<NodeInfo> = response
             .brokers
             .iter()
@@ -123,11 +115,11 @@ impl Op for DescribeCluster {
             })
             .collect();
         nodes.cold_sort_by_key(|node| node.id);
-        Step::Done(AdminResult::Cluster(Ok(ClusterDescription {
+        Ok(Step::Done(AdminResult::Cluster(Ok(ClusterDescription {
             cluster_id: response.cluster_id.to_string(),
             controller: (response.controller_id >= 0).then_some(response.controller_id),
             nodes,
-        })))
+        }))))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -151,18 +143,13 @@ impl Op for DescribeFeatures {
         });
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<ApiVersionsRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
-        if response.error_code != 0 {
-            return Step::Failed(ClientError::from_code(ErrorCode(response.error_code), None));
-        }
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<ApiVersionsRequest<'_>>()?;
+        check(response.error_code, None)?;
         let versions = |min, max| VersionRange { min, max };
         let supported = response.supported_features.iter();
         let finalized = response.finalized_features.iter();
-        Step::Done(AdminResult::Features(Ok(FeatureMetadata {
+        Ok(Step::Done(AdminResult::Features(Ok(FeatureMetadata {
             supported: supported
                 .map(|f| (f.name.to_string(), versions(f.min_version, f.max_version)))
                 .collect(),
@@ -175,7 +162,7 @@ impl Op for DescribeFeatures {
                 .iter()
                 .map(|api| (api.api_key, versions(api.min_version, api.max_version)))
                 .collect(),
-        })))
+        }))))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -210,22 +197,16 @@ impl Op for UpdateFeatures {
         link.send(&request);
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<UpdateFeaturesRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
-        if response.error_code != 0 {
-            let code = ErrorCode(response.error_code);
-            return Step::Failed(ClientError::from_code(code, response.error_message.as_deref()));
-        }
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<UpdateFeaturesRequest<'_>>()?;
+        check(response.error_code, response.error_message.as_deref())?;
         let mut results: ResultMap<String, ()> =
             self.updates.keys().map(|name| (name.clone(), Ok(()))).collect();
         for feature_result in &response.results {
-            let result = to_result(feature_result.error_code, feature_result.error_message.as_deref(), || ());
+            let result = check(feature_result.error_code, feature_result.error_message.as_deref());
             results.insert(feature_result.feature.to_string(), result);
         }
-        Step::Done(AdminResult::Done(results))
+        Ok(Step::Done(AdminResult::Done(results)))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -250,44 +231,35 @@ impl Op for DescribeQuorum {
         });
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<DescribeQuorumRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
-        let failed =
-            |code: i16, message: Option<&str>| Step::Failed(ClientError::from_code(ErrorCode(code), message));
-        if response.error_code != 0 {
-            return failed(response.error_code, response.error_message.as_deref());
-        }
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<DescribeQuorumRequest<'_>>()?;
+        check(response.error_code, response.error_message.as_deref())?;
         let partition = match response.topics.as_slice() {
             [topic] if topic.topic_name == METADATA_TOPIC && topic.partitions.len() == 1 => {
                 &topic.partitions[0]
             }
             _ => {
-                return failed(
-                    ErrorCode::UNKNOWN_SERVER_ERROR.0,
+                return Err(ClientError::from_code(
+                    ErrorCode::UNKNOWN_SERVER_ERROR,
                     Some("DescribeMetadataQuorum answered another topic"),
-                );
+                ));
             }
         };
-        if partition.error_code != 0 {
-            return failed(partition.error_code, partition.error_message.as_deref());
-        }
+        check(partition.error_code, partition.error_message.as_deref())?;
         let replicas = |all: &[ReplicaState]| all.iter().map(quorum_replica).collect();
         let listeners = |node: &wire::messages::describe_quorum_response::Node<'_>| {
             let named = node.listeners.iter();
             let listener = named.map(|l| (l.name.to_string(), Endpoint::new(l.host.as_ref(), l.port)));
             (node.node_id, listener.collect())
         };
-        Step::Done(AdminResult::Quorum(Ok(QuorumInfo {
+        Ok(Step::Done(AdminResult::Quorum(Ok(QuorumInfo {
             leader: partition.leader_id,
             leader_epoch: partition.leader_epoch,
             high_watermark: partition.high_watermark,
             voters: replicas(&partition.current_voters),
             observers: replicas(&partition.observers),
             nodes: response.nodes.iter().map(listeners).collect(),
-        })))
+        }))))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -319,14 +291,9 @@ impl Op for DescribeLogDirs {
         link.send(&DescribeLogDirsRequest { topics: None });
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<DescribeLogDirsRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
-        if response.error_code != 0 {
-            return Step::Failed(ClientError::from_code(ErrorCode(response.error_code), None));
-        }
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<DescribeLogDirsRequest<'_>>()?;
+        check(response.error_code, None)?;
         let mut dirs = Vec::new();
         for dir in &response.results {
             let mut replicas = SortedMap::new();
@@ -342,13 +309,13 @@ impl Op for DescribeLogDirs {
             }
             dirs.push(LogDirDescription {
                 path: dir.log_dir.to_string(),
-                error: to_result(dir.error_code, None, || ()).err(),
+                error: check(dir.error_code, None).err(),
                 total_bytes: dir.total_bytes,
                 usable_bytes: dir.usable_bytes,
                 replicas,
             });
         }
-        Step::Done(AdminResult::LogDirs(SortedMap::from([(self.broker, Ok(dirs))])))
+        Ok(Step::Done(AdminResult::LogDirs(SortedMap::from([(self.broker, Ok(dirs))]))))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -370,15 +337,10 @@ impl Op for UnregisterBroker {
         link.send(&UnregisterBrokerRequest { broker_id: self.broker });
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<UnregisterBrokerRequest>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
-        match to_result(response.error_code, response.error_message.as_deref(), || ()) {
-            Ok(()) => Step::Done(AdminResult::Unregistered(Ok(()))),
-            Err(error) => Step::Failed(error),
-        }
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<UnregisterBrokerRequest>()?;
+        check(response.error_code, response.error_message.as_deref())?;
+        Ok(Step::Done(AdminResult::Unregistered(Ok(()))))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {

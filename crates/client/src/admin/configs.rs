@@ -16,7 +16,7 @@ use wire::sorted::SortedMap;
 
 use super::{
     Admin, AdminResult, AlterConfig, CallId, ConfigEntry, ConfigResource, NextRequest, Op, RawResponse,
-    RequestSender, ResultMap, Route, Step, all_failed, to_result,
+    RequestSender, ResultMap, Route, Step, all_failed, check, to_result,
 };
 use crate::error::ClientError;
 
@@ -53,10 +53,12 @@ impl Admin {
         synonyms: bool,
         documentation: bool,
     ) -> CallId {
-        let request = |(route, resources): (Route, Vec<ConfigResource>)| NextRequest {
-            name: "describeConfigs".into(),
-            route,
-            op: Box::new(DescribeConfigs { resources, synonyms, documentation }),
+        let request = |(route, resources): (Route, Vec<ConfigResource>)| {
+            NextRequest::new(
+                "describeConfigs",
+                route,
+                Box::new(DescribeConfigs { resources, synonyms, documentation }),
+            )
         };
         let routes = group_by_route(resources.iter().cloned(), |resource| resource);
         if routes.is_empty() {
@@ -71,10 +73,12 @@ impl Admin {
         resources: SortedMap<ConfigResource, Vec<AlterConfig>>,
         validate_only: bool,
     ) -> CallId {
-        let request = |(route, resources): (Route, Vec<(ConfigResource, Vec<AlterConfig>)>)| NextRequest {
-            name: "incrementalAlterConfigs".into(),
-            route,
-            op: Box::new(AlterConfigs { resources, validate_only }),
+        let request = |(route, resources): (Route, Vec<(ConfigResource, Vec<AlterConfig>)>)| {
+            NextRequest::new(
+                "incrementalAlterConfigs",
+                route,
+                Box::new(AlterConfigs { resources, validate_only }),
+            )
         };
         let routes = group_by_route(resources, |(resource, _)| resource);
         if routes.is_empty() {
@@ -110,11 +114,8 @@ impl Op for DescribeConfigs {
         link.send(&request);
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<DescribeConfigsRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<DescribeConfigsRequest<'_>>()?;
         let mut described: ResultMap<ConfigResource, Vec<ConfigEntry>> = SortedMap::new();
         for resource_result in &response.results {
             let resource = ConfigResource {
@@ -145,7 +146,7 @@ impl Op for DescribeConfigs {
         for resource in &self.resources {
             described.entry(resource.clone()).or_insert_with(|| Err(missing_result_error(resource)));
         }
-        Step::Done(AdminResult::Configs(described))
+        Ok(Step::Done(AdminResult::Configs(described)))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -182,11 +183,8 @@ impl Op for AlterConfigs {
         link.send(&request);
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<IncrementalAlterConfigsRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<IncrementalAlterConfigsRequest<'_>>()?;
         let mut altered: ResultMap<ConfigResource, ()> = SortedMap::new();
         for resource_result in &response.responses {
             let resource = ConfigResource {
@@ -195,13 +193,13 @@ impl Op for AlterConfigs {
             };
             altered.insert(
                 resource,
-                to_result(resource_result.error_code, resource_result.error_message.as_deref(), || ()),
+                check(resource_result.error_code, resource_result.error_message.as_deref()),
             );
         }
         for (resource, _) in &self.resources {
             altered.entry(resource.clone()).or_insert_with(|| Err(missing_result_error(resource)));
         }
-        Step::Done(AdminResult::ConfigsAltered(altered))
+        Ok(Step::Done(AdminResult::ConfigsAltered(altered)))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {

@@ -9,12 +9,13 @@ use alloc::vec::Vec;
 use wire::ApiKey;
 use wire::Uuid;
 use wire::batch::HeaderIter;
-use wire::error::ErrorCode;
 use wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic, ReplicaState};
 use wire::sans_io::Now;
 use wire::sorted::SortedMap;
 
-use super::{Admin, AdminResult, CallId, Op, RawResponse, RequestSender, Route, Step};
+use super::{
+    Admin, AdminResult, CallId, NextRequest, Op, RawResponse, RequestSender, Route, Step, by_topic, check,
+};
 use crate::error::ClientError;
 use crate::event::TopicPartition;
 
@@ -54,7 +55,8 @@ impl Admin {
     /// The request is not retried. It fails if the broker is unreachable, or after `request.timeout.ms`.
     pub fn fetch_replica(&mut self, now: Now, broker: i32, fetch: ReplicaFetch) -> CallId {
         let timeout = self.config.common.request_timeout;
-        self.start_with_timeout(now, timeout, "fetch", Route::Node(broker), Box::new(FetchReplica { fetch }))
+        let request = NextRequest::new("fetch", Route::Node(broker), Box::new(FetchReplica { fetch }));
+        self.start_all_with_timeout(now, timeout, vec![request])
     }
 }
 
@@ -74,31 +76,21 @@ impl Op for FetchReplica {
 
     fn send(&self, link: RequestSender<'_>) {
         let by_id = link.version > 12;
-        let mut topics: Vec<FetchTopic<'_>> = Vec::new();
-        let mut last: Option<&str> = None;
-        for (partition, &fetch_offset) in &self.fetch.partitions {
-            let fetch_partition = FetchPartition {
-                partition: partition.partition,
-                fetch_offset,
-                log_start_offset: 0,
-                partition_max_bytes: self.fetch.max_bytes,
-                ..FetchPartition::default()
-            };
-            if last.replace(&partition.topic) == Some(&partition.topic) {
-                topics
-                    .last_mut()
-                    .expect("the previous partition added an entry for this topic")
-                    .partitions
-                    .push(fetch_partition);
-                continue;
-            }
-            let id = self.fetch.topic_ids.get(&*partition.topic).copied().unwrap_or(Uuid::ZERO);
-            topics.push(FetchTopic {
-                topic: Cow::Borrowed(if by_id { "" } else { &partition.topic }),
+        let partition = |partition, &fetch_offset: &i64| FetchPartition {
+            partition,
+            fetch_offset,
+            log_start_offset: 0,
+            partition_max_bytes: self.fetch.max_bytes,
+            ..FetchPartition::default()
+        };
+        let topics = by_topic(&self.fetch.partitions, partition).map(|(name, partitions)| {
+            let id = self.fetch.topic_ids.get(name).copied().unwrap_or(Uuid::ZERO);
+            FetchTopic {
+                topic: Cow::Borrowed(if by_id { "" } else { name }),
                 topic_id: if by_id { id } else { Uuid::ZERO },
-                partitions: vec![fetch_partition],
-            });
-        }
+                partitions,
+            }
+        });
         let state = ReplicaState { replica_id: DEBUGGING_CONSUMER_ID, ..ReplicaState::default() };
         let uses_replica_state = link.version >= 15;
         let request = FetchRequest {
@@ -106,20 +98,15 @@ impl Op for FetchReplica {
             replica_state: if uses_replica_state { state } else { ReplicaState::default() },
             max_wait_ms: self.fetch.max_wait_ms,
             min_bytes: 1,
-            topics,
+            topics: topics.collect(),
             ..FetchRequest::default()
         };
         link.send(&request);
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<FetchRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
-        if response.error_code != 0 {
-            return Step::Failed(ClientError::from_code(ErrorCode(response.error_code), None));
-        }
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<FetchRequest<'_>>()?;
+        check(response.error_code, None)?;
         let mut fetched = SortedMap::new();
         for topic in &response.responses {
             let matching_id = self.fetch.topic_ids.iter().find(|(_, id)| **id == topic.topic_id);
@@ -140,7 +127,7 @@ impl Op for FetchReplica {
                 fetched.insert(TopicPartition::new(name, data.partition_index), replica);
             }
         }
-        Step::Done(AdminResult::Replicas(Ok(fetched)))
+        Ok(Step::Done(AdminResult::Replicas(Ok(fetched))))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {

@@ -18,7 +18,6 @@ use wire::messages::consumer_group_describe_response::Assignment;
 use wire::messages::delete_groups_request::DeleteGroupsRequest;
 use wire::messages::describe_cluster_request::DescribeClusterRequest;
 use wire::messages::describe_groups_request::DescribeGroupsRequest;
-use wire::messages::find_coordinator_request::FindCoordinatorRequest;
 use wire::messages::leave_group_request::{LeaveGroupRequest, MemberIdentity};
 use wire::messages::list_groups_request::ListGroupsRequest;
 use wire::messages::offset_commit_request::{
@@ -34,7 +33,8 @@ use wire::sorted::SortedMap;
 
 use super::{
     Admin, AdminResult, CallId, CommittedOffset, GroupDescription, GroupListing, MemberDescription,
-    NextRequest, NodeInfo, Op, RawResponse, RequestSender, ResultMap, Route, Step, to_result,
+    NextRequest, NodeInfo, Op, RawResponse, RequestSender, ResultMap, Route, Step, by_topic, check,
+    coordinators,
 };
 use crate::error::ClientError;
 use crate::event::TopicPartition;
@@ -54,22 +54,15 @@ impl Admin {
 
     /// Describes groups and their members.
     pub fn describe_groups(&mut self, now: Now, groups: &[String]) -> CallId {
-        self.start_group_calls(
-            now,
-            groups,
-            &GroupAction::Describe,
-            AdminResult::GroupDescriptions(SortedMap::new()),
-        )
+        if groups.is_empty() {
+            return self.start_completed(AdminResult::GroupDescriptions(SortedMap::new()));
+        }
+        self.start_group_calls(now, groups, &GroupAction::Describe)
     }
 
     /// Lists the committed offsets of a group.
     pub fn list_group_offsets(&mut self, now: Now, group: &str) -> CallId {
-        self.start_group_calls(
-            now,
-            &[group.into()],
-            &GroupAction::FetchOffsets,
-            AdminResult::GroupOffsets(SortedMap::new()),
-        )
+        self.start_group_calls(now, &[group.into()], &GroupAction::FetchOffsets)
     }
 
     /// Commits offsets for a group without members.
@@ -92,45 +85,32 @@ impl Admin {
         group: &str,
         offsets: SortedMap<TopicPartition, CommittedOffset>,
     ) -> CallId {
-        let empty_result = AdminResult::Partitions(Ok(SortedMap::new()));
         if offsets.is_empty() {
-            return self.start_completed(empty_result);
+            return self.start_completed(AdminResult::Partitions(Ok(SortedMap::new())));
         }
-        self.start_group_calls(now, &[group.into()], &GroupAction::CommitOffsets(offsets), empty_result)
+        self.start_group_calls(now, &[group.into()], &GroupAction::CommitOffsets(offsets))
     }
 
     /// Deletes committed offsets of a group.
     pub fn delete_group_offsets(&mut self, now: Now, group: &str, partitions: &[TopicPartition]) -> CallId {
-        let empty_result = AdminResult::Partitions(Ok(SortedMap::new()));
-        self.start_group_calls(
-            now,
-            &[group.into()],
-            &GroupAction::DeleteOffsets(partitions.to_vec()),
-            empty_result,
-        )
+        self.start_group_calls(now, &[group.into()], &GroupAction::DeleteOffsets(partitions.to_vec()))
     }
 
     /// Deletes groups without members.
     pub fn delete_groups(&mut self, now: Now, groups: &[String]) -> CallId {
-        self.start_group_calls(now, groups, &GroupAction::Delete, AdminResult::Done(SortedMap::new()))
+        if groups.is_empty() {
+            return self.start_completed(AdminResult::Done(SortedMap::new()));
+        }
+        self.start_group_calls(now, groups, &GroupAction::Delete)
     }
 
     /// Removes members from a group. One that has left in the meantime is no error.
     pub fn remove_members(&mut self, now: Now, group: &str, members: &[MemberDescription]) -> CallId {
         let action = GroupAction::RemoveMembers(members.to_vec());
-        self.start_group_calls(now, &[group.into()], &action, AdminResult::Done(SortedMap::new()))
+        self.start_group_calls(now, &[group.into()], &action)
     }
 
-    fn start_group_calls(
-        &mut self,
-        now: Now,
-        groups: &[String],
-        action: &GroupAction,
-        empty_result: AdminResult,
-    ) -> CallId {
-        if groups.is_empty() {
-            return self.start_completed(empty_result);
-        }
+    fn start_group_calls(&mut self, now: Now, groups: &[String], action: &GroupAction) -> CallId {
         let lookup = |group: &String| action.lookup(group.clone());
         self.start_all(now, groups.iter().map(lookup).collect())
     }
@@ -154,19 +134,18 @@ impl Op for FindBrokers {
         link.send(&DescribeClusterRequest { endpoint_type: 1, ..DescribeClusterRequest::default() });
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<DescribeClusterRequest>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
-        let list = |id: i32| NextRequest {
-            name: "listGroups".into(),
-            route: Route::Node(id),
-            op: Box::new(ListGroups { states: self.states.clone(), types: self.types.clone() }),
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<DescribeClusterRequest>()?;
+        let list = |id: i32| {
+            NextRequest::new(
+                "listGroups",
+                Route::Node(id),
+                Box::new(ListGroups { states: self.states.clone(), types: self.types.clone() }),
+            )
         };
         let partial = Some(AdminResult::Groups(Ok(Vec::new())));
         let next = response.brokers.iter().map(|broker| list(broker.broker_id)).collect();
-        Step::Next { partial, next, after_error: false }
+        Ok(Step::Next { partial, next, after_error: false })
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -195,21 +174,16 @@ impl Op for ListGroups {
         });
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<ListGroupsRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<ListGroupsRequest<'_>>()?;
         let listing = |group: &wire::messages::list_groups_response::ListedGroup<'_>| GroupListing {
             id: group.group_id.to_string(),
             protocol: group.protocol_type.to_string(),
             state: group.group_state.to_string(),
             kind: group.group_type.to_string(),
         };
-        match to_result(response.error_code, None, || response.groups.iter().map(listing).collect()) {
-            Ok(groups) => Step::Done(AdminResult::Groups(Ok(groups))),
-            Err(error) => Step::Failed(error),
-        }
+        check(response.error_code, None)?;
+        Ok(Step::Done(AdminResult::Groups(Ok(response.groups.iter().map(listing).collect()))))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -274,13 +248,13 @@ impl GroupAction {
     }
 
     /// Handles a group-level error (`CoordinatorStrategy.java` and the handlers).
-    fn on_error(&self, group: &str, code: i16, message: Option<&str>) -> Step {
+    fn on_error(&self, group: &str, code: i16, message: Option<&str>) -> Result<Step, ClientError> {
         match ErrorCode(code) {
             // The coordinator has moved or is not available yet: look it up again.
             ErrorCode::NOT_COORDINATOR | ErrorCode::COORDINATOR_NOT_AVAILABLE => {
-                Step::Next { partial: None, next: vec![self.lookup(group.into())], after_error: true }
+                Ok(Step::Next { partial: None, next: vec![self.lookup(group.into())], after_error: true })
             }
-            code => Step::Failed(ClientError::from_code(code, message)),
+            code => Err(ClientError::from_code(code, message)),
         }
     }
 }
@@ -298,29 +272,11 @@ impl Op for FindCoordinator {
     }
 
     fn send(&self, link: RequestSender<'_>) {
-        let key = Cow::Owned(self.group.clone());
-        link.send(&FindCoordinatorRequest {
-            key_type: GROUP,
-            coordinator_keys: vec![key],
-            ..FindCoordinatorRequest::default()
-        });
+        coordinators::send_lookup(GROUP, &self.group, link);
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<FindCoordinatorRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
-        let Some(found) = response.coordinators.iter().find(|c| c.key == self.group) else {
-            return Step::Failed(ClientError::from_code(ErrorCode::COORDINATOR_NOT_AVAILABLE, None));
-        };
-        if found.error_code != 0 {
-            return Step::Failed(super::coordinator_error(
-                &found.key,
-                found.error_code,
-                found.error_message.as_deref(),
-            ));
-        }
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let found = coordinators::coordinator_of(raw, &self.group)?;
         let coordinator = NodeInfo {
             id: found.node_id,
             endpoint: Endpoint::new(found.host.as_ref(), found.port as u16),
@@ -328,7 +284,7 @@ impl Op for FindCoordinator {
             fenced: false,
         };
         let next = vec![self.action.request_to(self.group.clone(), coordinator)];
-        Step::Next { partial: None, next, after_error: false }
+        Ok(Step::Next { partial: None, next, after_error: false })
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -346,29 +302,25 @@ struct Describe {
 
 impl Describe {
     fn as_classic(&self) -> NextRequest {
-        NextRequest {
-            name: GroupAction::Describe.name().into(),
-            route: Route::Node(self.coordinator.id),
-            op: Box::new(Describe { classic: true, ..self.clone() }),
-        }
+        NextRequest::new(
+            GroupAction::Describe.name(),
+            Route::Node(self.coordinator.id),
+            Box::new(Describe { classic: true, ..self.clone() }),
+        )
     }
 
     fn done(&self, description: GroupDescription) -> Step {
         Step::Done(AdminResult::GroupDescriptions(SortedMap::from([(self.group.clone(), Ok(description))])))
     }
 
-    fn on_consumer_group_response(&self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<ConsumerGroupDescribeRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
-        let Some(group) = response.groups.iter().find(|group| group.group_id == self.group) else {
-            return Step::Failed(ClientError::kafka("The coordinator answered another group"));
-        };
+    fn on_consumer_group_response(&self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<ConsumerGroupDescribeRequest<'_>>()?;
+        let group =
+            response.groups.iter().find(|group| group.group_id == self.group).ok_or_else(other_group)?;
         match ErrorCode(group.error_code) {
             ErrorCode::NONE => {}
             ErrorCode::GROUP_ID_NOT_FOUND | ErrorCode::UNSUPPORTED_VERSION => {
-                return Step::Next { partial: None, next: vec![self.as_classic()], after_error: false };
+                return Ok(Step::Next { partial: None, next: vec![self.as_classic()], after_error: false });
             }
             code => {
                 return GroupAction::Describe.on_error(&self.group, code.0, group.error_message.as_deref());
@@ -383,7 +335,7 @@ impl Describe {
             assignment: assigned_partitions(&m.assignment),
             target: Some(assigned_partitions(&m.target_assignment)),
         };
-        self.done(GroupDescription {
+        Ok(self.done(GroupDescription {
             consumer: true,
             state: group.group_state.to_string(),
             assignor: group.assignor_name.to_string(),
@@ -391,19 +343,15 @@ impl Describe {
             epoch: Some(group.group_epoch),
             target_epoch: Some(group.assignment_epoch),
             members: group.members.iter().map(member).collect(),
-        })
+        }))
     }
 
-    fn on_classic_group_response(&self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<DescribeGroupsRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
-        let Some(group) = response.groups.iter().find(|group| group.group_id == self.group) else {
-            return Step::Failed(ClientError::kafka("The coordinator answered another group"));
-        };
+    fn on_classic_group_response(&self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<DescribeGroupsRequest<'_>>()?;
+        let group =
+            response.groups.iter().find(|group| group.group_id == self.group).ok_or_else(other_group)?;
         if group.error_code != 0 {
-            let message = group.error_message.as_deref().filter(|text| !text.is_empty());
+            let message = group.error_message.as_deref();
             return GroupAction::Describe.on_error(&self.group, group.error_code, message);
         }
         let member =
@@ -416,7 +364,7 @@ impl Describe {
                 assignment: decode_assignment(&m.member_assignment),
                 target: None,
             };
-        self.done(GroupDescription {
+        Ok(self.done(GroupDescription {
             consumer: false,
             state: group.group_state.to_string(),
             assignor: group.protocol_data.to_string(),
@@ -424,7 +372,7 @@ impl Describe {
             epoch: None,
             target_epoch: None,
             members: group.members.iter().map(member).collect(),
-        })
+        }))
     }
 }
 
@@ -445,7 +393,7 @@ impl Op for Describe {
         }
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
         if self.classic { self.on_classic_group_response(raw) } else { self.on_consumer_group_response(raw) }
     }
 
@@ -456,6 +404,10 @@ impl Op for Describe {
     fn fallback(&mut self) -> Option<NextRequest> {
         (!self.classic).then(|| self.as_classic())
     }
+}
+
+fn other_group() -> ClientError {
+    ClientError::kafka("The coordinator answered another group")
 }
 
 /// Returns the partitions in a consumer group member's assignment.
@@ -540,16 +492,15 @@ impl Op for CoordinatorOp {
         }
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let step = match self.action {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        match self.action {
             GroupAction::Describe => unreachable!("describing a group is handled by the Describe operation"),
             GroupAction::FetchOffsets => self.offsets(raw),
             GroupAction::CommitOffsets(_) => self.on_offset_commit_response(raw),
             GroupAction::DeleteOffsets(_) => self.on_offset_delete_response(raw),
             GroupAction::Delete => self.on_delete_groups_response(raw),
             GroupAction::RemoveMembers(_) => self.on_leave_group_response(raw),
-        };
-        step.unwrap_or_else(|step| step)
+        }
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -561,37 +512,32 @@ fn commit_request<'r>(
     group: Cow<'r, str>,
     offsets: &SortedMap<TopicPartition, CommittedOffset>,
 ) -> OffsetCommitRequest<'r> {
-    let mut topics: SortedMap<&str, Vec<OffsetCommitRequestPartition<'r>>> = SortedMap::new();
-    for (p, committed) in offsets {
-        topics.entry(&p.topic).or_default().push(OffsetCommitRequestPartition {
-            partition_index: p.partition,
-            committed_offset: committed.offset,
-            committed_leader_epoch: committed.leader_epoch.unwrap_or(-1),
-            committed_metadata: Some(Cow::Owned(committed.metadata.clone())),
-        });
-    }
-    let topic =
-        |(name, partitions): (&str, Vec<OffsetCommitRequestPartition<'r>>)| OffsetCommitRequestTopic {
-            name: Cow::Owned(name.into()),
-            partitions,
-            ..OffsetCommitRequestTopic::default()
-        };
+    let partition = |partition_index, committed: &CommittedOffset| OffsetCommitRequestPartition {
+        partition_index,
+        committed_offset: committed.offset,
+        committed_leader_epoch: committed.leader_epoch.unwrap_or(-1),
+        committed_metadata: Some(Cow::Owned(committed.metadata.clone())),
+    };
+    let topics = by_topic(offsets, partition).map(|(name, partitions)| OffsetCommitRequestTopic {
+        name: Cow::Owned(name.into()),
+        partitions,
+        ..OffsetCommitRequestTopic::default()
+    });
     OffsetCommitRequest {
         group_id: group,
         generation_id_or_member_epoch: -1,
-        topics: topics.into_iter().map(topic).collect(),
+        topics: topics.collect(),
         ..OffsetCommitRequest::default()
     }
 }
 
 impl CoordinatorOp {
-    fn offsets(&self, raw: &RawResponse<'_>) -> Result<Step, Step> {
+    fn offsets(&self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
         let response = raw.decode::<OffsetFetchRequest<'_>>()?;
-        let Some(group) = response.groups.iter().find(|group| group.group_id == self.group) else {
-            return Err(Step::Failed(ClientError::kafka("The coordinator answered another group")));
-        };
+        let group =
+            response.groups.iter().find(|group| group.group_id == self.group).ok_or_else(other_group)?;
         if group.error_code != 0 {
-            return Err(self.action.on_error(&self.group, group.error_code, None));
+            return self.action.on_error(&self.group, group.error_code, None);
         }
         let mut offsets = SortedMap::new();
         for topic in &group.topics {
@@ -607,59 +553,57 @@ impl CoordinatorOp {
         Ok(Step::Done(AdminResult::GroupOffsets(SortedMap::from([(self.group.clone(), Ok(offsets))]))))
     }
 
-    fn on_offset_commit_response(&self, raw: &RawResponse<'_>) -> Result<Step, Step> {
+    fn on_offset_commit_response(&self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
         let response = raw.decode::<OffsetCommitRequest<'_>>()?;
         let mut results: ResultMap<TopicPartition, ()> = SortedMap::new();
         for topic in &response.topics {
             for p in &topic.partitions {
                 let coordinator_moved = [ErrorCode::NOT_COORDINATOR, ErrorCode::COORDINATOR_NOT_AVAILABLE];
                 if coordinator_moved.contains(&ErrorCode(p.error_code)) {
-                    return Err(self.action.on_error(&self.group, p.error_code, None));
+                    return self.action.on_error(&self.group, p.error_code, None);
                 }
                 if ErrorCode(p.error_code).retriable() {
-                    return Err(Step::Failed(ClientError::from_code(ErrorCode(p.error_code), None)));
+                    return Err(ClientError::from_code(ErrorCode(p.error_code), None));
                 }
                 let topic_partition = TopicPartition::new(&*topic.name, p.partition_index);
-                results.insert(topic_partition, to_result(p.error_code, None, || ()));
+                results.insert(topic_partition, check(p.error_code, None));
             }
         }
         Ok(Step::Done(AdminResult::Partitions(Ok(results))))
     }
 
-    fn on_offset_delete_response(&self, raw: &RawResponse<'_>) -> Result<Step, Step> {
+    fn on_offset_delete_response(&self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
         let response = raw.decode::<OffsetDeleteRequest<'_>>()?;
         if response.error_code != 0 {
-            return Err(self.action.on_error(&self.group, response.error_code, None));
+            return self.action.on_error(&self.group, response.error_code, None);
         }
         let mut results: ResultMap<TopicPartition, ()> = SortedMap::new();
         for topic in &response.topics {
             for p in &topic.partitions {
                 let topic_partition = TopicPartition::new(&*topic.name, p.partition_index);
-                results.insert(topic_partition, to_result(p.error_code, None, || ()));
+                results.insert(topic_partition, check(p.error_code, None));
             }
         }
         Ok(Step::Done(AdminResult::Partitions(Ok(results))))
     }
 
-    fn on_leave_group_response(&self, raw: &RawResponse<'_>) -> Result<Step, Step> {
+    fn on_leave_group_response(&self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
         let response = raw.decode::<LeaveGroupRequest<'_>>()?;
         let of_members = response.members.iter().map(|member| member.error_code);
         let mut codes =
             of_members.filter(|code| *code != ErrorCode::UNKNOWN_MEMBER_ID.0).chain([response.error_code]);
         if let Some(code) = codes.find(|code| *code != 0) {
-            return Err(self.action.on_error(&self.group, code, None));
+            return self.action.on_error(&self.group, code, None);
         }
         Ok(Step::Done(AdminResult::Done(SortedMap::from([(self.group.clone(), Ok(()))]))))
     }
 
-    fn on_delete_groups_response(&self, raw: &RawResponse<'_>) -> Result<Step, Step> {
+    fn on_delete_groups_response(&self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
         let response = raw.decode::<DeleteGroupsRequest<'_>>()?;
-        let Some(group) = response.results.iter().find(|group| group.group_id == self.group) else {
-            return Err(Step::Failed(ClientError::kafka("The coordinator answered another group")));
-        };
+        let group =
+            response.results.iter().find(|group| group.group_id == self.group).ok_or_else(other_group)?;
         if group.error_code != 0 {
-            let message = group.error_message.as_deref().filter(|text| !text.is_empty());
-            return Err(self.action.on_error(&self.group, group.error_code, message));
+            return self.action.on_error(&self.group, group.error_code, group.error_message.as_deref());
         }
         Ok(Step::Done(AdminResult::Done(SortedMap::from([(self.group.clone(), Ok(()))]))))
     }

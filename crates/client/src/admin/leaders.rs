@@ -15,12 +15,17 @@ use crate::event::TopicPartition;
 pub(super) fn send_lookup<'a>(partitions: impl Iterator<Item = &'a TopicPartition>, link: RequestSender<'_>) {
     let mut topics: Vec<&str> = partitions.map(|partition| &*partition.topic).collect();
     topics.dedup();
+    send_metadata(topics.into_iter(), link);
+}
+
+/// Sends a Metadata request that does not create the topics.
+pub(super) fn send_metadata<'a>(topics: impl Iterator<Item = &'a str>, link: RequestSender<'_>) {
     let topic = |name: &str| MetadataRequestTopic {
         name: Some(Cow::Owned(name.to_string())),
         ..MetadataRequestTopic::default()
     };
     link.send(&MetadataRequest {
-        topics: Some(topics.into_iter().map(topic).collect()),
+        topics: Some(topics.map(topic).collect()),
         allow_auto_topic_creation: false,
         ..MetadataRequest::default()
     });

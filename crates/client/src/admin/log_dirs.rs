@@ -13,8 +13,7 @@ use wire::sans_io::Now;
 use wire::sorted::SortedMap;
 
 use super::{
-    Admin, AdminResult, CallId, NextRequest, Op, RawResponse, RequestSender, Route, Step, all_failed,
-    to_result,
+    Admin, AdminResult, CallId, NextRequest, Op, RawResponse, RequestSender, Route, Step, all_failed, check,
 };
 use crate::error::ClientError;
 use crate::event::TopicPartition;
@@ -33,10 +32,12 @@ impl Admin {
         if by_broker.is_empty() {
             return self.start_completed(AdminResult::ReplicasMoved(SortedMap::new()));
         }
-        let request = |(broker, dirs)| NextRequest {
-            name: "alterReplicaLogDirs".into(),
-            route: Route::Node(broker),
-            op: Box::new(AlterReplicaLogDirs { broker, dirs }),
+        let request = |(broker, dirs)| {
+            NextRequest::new(
+                "alterReplicaLogDirs",
+                Route::Node(broker),
+                Box::new(AlterReplicaLogDirs { broker, dirs }),
+            )
         };
         self.start_all(now, by_broker.into_iter().map(request).collect())
     }
@@ -76,11 +77,8 @@ impl Op for AlterReplicaLogDirs {
         link.send(&AlterReplicaLogDirsRequest { dirs: dirs.collect() });
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<AlterReplicaLogDirsRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<AlterReplicaLogDirsRequest<'_>>()?;
         let missing = ClientError::from_code(
             ErrorCode::UNKNOWN_SERVER_ERROR,
             Some("the response has no result for it"),
@@ -91,11 +89,11 @@ impl Op for AlterReplicaLogDirs {
                 let replica =
                     (TopicPartition::new(topic.topic_name.as_ref(), partition.partition_index), self.broker);
                 if let Some(result) = results.get_mut(&replica) {
-                    *result = to_result(partition.error_code, None, || ());
+                    *result = check(partition.error_code, None);
                 }
             }
         }
-        Step::Done(AdminResult::ReplicasMoved(results))
+        Ok(Step::Done(AdminResult::ReplicasMoved(results)))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {

@@ -8,6 +8,7 @@
 mod acls;
 mod cluster;
 mod configs;
+mod coordinators;
 mod fetch;
 mod groups;
 mod leaders;
@@ -38,7 +39,7 @@ use crate::Rng;
 use crate::backoff::fork;
 use crate::config::AdminConfig;
 use crate::error::ClientError;
-use crate::event::ClientEvent;
+use crate::event::{ClientEvent, TopicPartition};
 use crate::io::{Input, Outputs};
 use crate::metadata::Metadata;
 use crate::net::{Completion, NetworkClient, Outcome, SendOptions, min_deadline};
@@ -67,8 +68,6 @@ enum Route {
 /// Next step for a request after its response.
 enum Step {
     Done(AdminResult),
-    /// Retry if the error is retriable and the deadline allows; otherwise fail with the error.
-    Failed(ClientError),
     /// Continue with follow-up requests.
     Next {
         /// The part of the result that is already available.
@@ -87,6 +86,12 @@ struct NextRequest {
     op: Box<dyn Op>,
 }
 
+impl NextRequest {
+    fn new(name: impl Into<String>, route: Route, op: Box<dyn Op>) -> NextRequest {
+        NextRequest { name: name.into(), route, op }
+    }
+}
+
 /// One kind of request: builds it and interprets its response.
 trait Op: OpClone + Send + Sync {
     fn api_key(&self) -> ApiKey;
@@ -95,7 +100,9 @@ trait Op: OpClone + Send + Sync {
         i16::MAX
     }
     fn send(&self, sender: RequestSender<'_>);
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step;
+    /// After an error, the request is retried if the error is retriable and the deadline allows; otherwise it
+    /// fails with the error.
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError>;
     /// Builds the result for an error that fails the whole request.
     fn on_failure(&mut self, error: ClientError) -> AdminResult;
     /// True if the request is never retried, and so fails with its connection.
@@ -156,11 +163,11 @@ struct RawResponse<'a> {
 }
 
 impl<'a> RawResponse<'a> {
-    /// Decodes the body. The error is the step that fails the request.
-    fn decode<R: Request<'a>>(&self) -> Result<R::Response<'a>, Step> {
+    /// Decodes the body.
+    fn decode<R: Request<'a>>(&self) -> Result<R::Response<'a>, ClientError> {
         self.done.decode::<R>(self.frame).map_err(|error| {
             let text = format!("Node {} answered with what cannot be read: {error}", self.done.node);
-            Step::Failed(ClientError::kafka(text))
+            ClientError::kafka(text)
         })
     }
 }
@@ -342,18 +349,6 @@ impl Admin {
         self.start_all_with_timeout(now, timeout, requests)
     }
 
-    /// Like `start`, with a timeout other than `default.api.timeout.ms`.
-    fn start_with_timeout(
-        &mut self,
-        now: Now,
-        timeout: Nanos,
-        name: &str,
-        route: Route,
-        op: Box<dyn Op>,
-    ) -> CallId {
-        self.start_all_with_timeout(now, timeout, alloc::vec![NextRequest { name: name.into(), route, op }])
-    }
-
     fn start_all_with_timeout(&mut self, now: Now, timeout: Nanos, requests: Vec<NextRequest>) -> CallId {
         self.next_id += 1;
         let call = CallId(self.next_id);
@@ -514,22 +509,22 @@ impl Admin {
                 request.op.on_response(&raw)
             }
             Outcome::Sent => unreachable!("every admin request expects a response"),
-            Outcome::Disconnected | Outcome::TimedOut => Step::Failed(ClientError::disconnected(format!(
+            Outcome::Disconnected | Outcome::TimedOut => Err(ClientError::disconnected(format!(
                 "Cancelled {} request with correlation id {} due to node {} being disconnected",
                 request.name, done.correlation, done.node
             ))),
         };
         match step {
-            Step::Done(result) => {
+            Ok(Step::Done(result)) => {
                 let call = request.call;
                 self.requests.remove(&done.call);
                 self.close_request(call, Some(result));
             }
-            Step::Failed(error) => {
+            Err(error) => {
                 out.event(|| ClientEvent::RequestFailed { api: done.key, error: error.code });
                 self.fail(now, done.call, error);
             }
-            Step::Next { partial, next, after_error } => {
+            Ok(Step::Next { partial, next, after_error }) => {
                 let (call, deadline) = (request.call, (request.deadline, request.deadline_wall_ms));
                 let tries = request.tries + u32::from(after_error);
                 self.requests.remove(&done.call);
@@ -628,8 +623,8 @@ impl OpenRequest {
     }
 }
 
-/// Converts an API name to that of Java's enum: `DescribeTopicPartitions` to `DESCRIBE_TOPIC_PARTITIONS`.
-fn screaming_snake_case(name: &str) -> String {
+/// Converts the name of an API or a record to that of Java's enum: `DescribeTopicPartitions` to `DESCRIBE_TOPIC_PARTITIONS`.
+pub(crate) fn screaming_snake_case(name: &str) -> String {
     let mut text = String::new();
     for (i, c) in name.chars().enumerate() {
         if c.is_ascii_uppercase() && i > 0 {
@@ -648,23 +643,35 @@ fn to_result<T>(code: i16, message: Option<&str>, value: impl FnOnce() -> T) -> 
     }
 }
 
-/// Returns the step that retries a request if one of its results is NOT_CONTROLLER.
-fn retry_at_controller(mut codes: impl Iterator<Item = i16>) -> Option<Step> {
-    let code = ErrorCode::NOT_CONTROLLER;
-    codes.any(|found| found == code.0).then(|| Step::Failed(ClientError::from_code(code, None)))
+/// Fails if the error code is not NONE.
+fn check(code: i16, message: Option<&str>) -> Result<(), ClientError> {
+    to_result(code, message, || ())
 }
 
-/// Builds the error of a FindCoordinator request for a group or a transactional id (`CoordinatorStrategy`).
-fn coordinator_error(key: &str, code: i16, message: Option<&str>) -> ClientError {
-    let code = ErrorCode(code);
-    let (id, kind) = match code {
-        ErrorCode::GROUP_AUTHORIZATION_FAILED => ("groupId", "GROUP"),
-        ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED => ("transactionalId", "TRANSACTION"),
-        _ => return ClientError::from_code(code, message),
-    };
-    let key = format!("CoordinatorKey(idValue='{key}', type={kind})");
-    let text = format!("FindCoordinator request for {id} `{key}` failed due to authorization failure");
-    ClientError::from_code(code, Some(&text))
+/// Fails, so that the request is retried, if one of its results is NOT_CONTROLLER.
+fn retry_at_controller(mut codes: impl Iterator<Item = i16>) -> Result<(), ClientError> {
+    codes.find(|&code| code == ErrorCode::NOT_CONTROLLER.0).map_or(Ok(()), |code| check(code, None))
+}
+
+/// Converts each partition's number and value to an item of a request, and groups the items by topic, in order.
+fn by_topic<'a, V, T>(
+    partitions: impl IntoIterator<Item = (&'a TopicPartition, V)>,
+    item: impl Fn(i32, V) -> T,
+) -> impl Iterator<Item = (&'a str, Vec<T>)> {
+    let mut topics: Vec<(&str, Vec<T>)> = Vec::new();
+    for (partition, value) in partitions {
+        let item = item(partition.partition, value);
+        match topics.iter_mut().rfind(|(topic, _)| *topic == &*partition.topic) {
+            Some((_, items)) => items.push(item),
+            None => topics.push((&partition.topic, alloc::vec![item])),
+        }
+    }
+    topics.into_iter()
+}
+
+/// Groups the numbers of partitions by topic, in order.
+fn numbers_by_topic(partitions: &[TopicPartition]) -> impl Iterator<Item = (&str, Vec<i32>)> {
+    by_topic(partitions.iter().map(|partition| (partition, ())), |number, ()| number)
 }
 
 /// Maps every key to the same error.

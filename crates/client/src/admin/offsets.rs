@@ -21,7 +21,7 @@ use wire::sorted::SortedMap;
 use super::leaders;
 use super::{
     Admin, AdminResult, CallId, NextRequest, OffsetInfo, Op, RawResponse, RequestSender, ResultMap, Route,
-    Step, all_failed,
+    Step, all_failed, by_topic,
 };
 use crate::config::Isolation;
 use crate::error::ClientError;
@@ -100,11 +100,8 @@ impl Op for FindLeaders {
         leaders::send_lookup(self.partitions.keys(), link);
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<MetadataRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<MetadataRequest<'_>>()?;
         let mut by_leader: SortedMap<i32, SortedMap<TopicPartition, i64>> = SortedMap::new();
         let mut failed: SortedMap<TopicPartition, ClientError> = SortedMap::new();
         let mut retry: SortedMap<TopicPartition, i64> = SortedMap::new();
@@ -127,16 +124,18 @@ impl Op for FindLeaders {
                 let codes = response.topics.iter().map(|topic| ErrorCode(topic.error_code));
                 let code = codes.into_iter().find(|code| code.is_error());
                 let code = code.unwrap_or(ErrorCode::LEADER_NOT_AVAILABLE);
-                return Step::Failed(ClientError::from_code(code, None));
+                return Err(ClientError::from_code(code, None));
             }
             next.push(self.action.lookup(retry));
         }
         let partial = (!failed.is_empty()).then(|| self.failures(failed));
         if next.is_empty() {
-            return Step::Done(partial.expect("with no request left to send, every partition has failed"));
+            return Ok(Step::Done(
+                partial.expect("with no request left to send, every partition has failed"),
+            ));
         }
         // Requests to known leaders wait for the same backoff as the repeated lookup.
-        Step::Next { partial, next, after_error: needs_retry }
+        Ok(Step::Next { partial, next, after_error: needs_retry })
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -187,35 +186,23 @@ impl Op for ListOffsets {
     }
 
     fn send(&self, link: RequestSender<'_>) {
-        let mut topics: Vec<ListOffsetsTopic<'_>> = Vec::new();
-        for (partition, &timestamp) in &self.partitions {
-            let requested = ListOffsetsPartition {
-                partition_index: partition.partition,
-                current_leader_epoch: -1,
-                timestamp,
-            };
-            match topics.last_mut().filter(|topic| topic.name == *partition.topic) {
-                Some(topic) => topic.partitions.push(requested),
-                None => topics.push(ListOffsetsTopic {
-                    name: Cow::Borrowed(&*partition.topic),
-                    partitions: alloc::vec![requested],
-                }),
-            }
-        }
+        let partition = |partition_index, &timestamp: &i64| ListOffsetsPartition {
+            partition_index,
+            current_leader_epoch: -1,
+            timestamp,
+        };
+        let topic = |(name, partitions)| ListOffsetsTopic { name: Cow::Borrowed(name), partitions };
         let request = ListOffsetsRequest {
             replica_id: -1,
             isolation_level: self.isolation.code(),
-            topics,
+            topics: by_topic(&self.partitions, partition).map(topic).collect(),
             timeout_ms: if link.version >= 10 { link.timeout_ms() } else { 0 },
         };
         link.send(&request);
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<ListOffsetsRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<ListOffsetsRequest<'_>>()?;
         let mut found: ResultMap<TopicPartition, OffsetInfo> = SortedMap::new();
         for topic in &response.topics {
             for entry in &topic.partitions {
@@ -233,11 +220,8 @@ impl Op for ListOffsets {
             }
         }
         self.partitions.retain(|partition, _| !found.contains_key(partition));
-        retry_remaining(
-            LeaderAction::ListOffsets { isolation: self.isolation },
-            &self.partitions,
-            AdminResult::Offsets(found),
-        )
+        let action = LeaderAction::ListOffsets { isolation: self.isolation };
+        Ok(retry_remaining(action, &self.partitions, AdminResult::Offsets(found)))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -256,26 +240,15 @@ impl Op for DeleteRecords {
     }
 
     fn send(&self, link: RequestSender<'_>) {
-        let mut topics: Vec<DeleteRecordsTopic<'_>> = Vec::new();
-        for (partition, &offset) in &self.partitions {
-            let requested = DeleteRecordsPartition { partition_index: partition.partition, offset };
-            match topics.last_mut().filter(|topic| topic.name == *partition.topic) {
-                Some(topic) => topic.partitions.push(requested),
-                None => topics.push(DeleteRecordsTopic {
-                    name: Cow::Borrowed(&*partition.topic),
-                    partitions: alloc::vec![requested],
-                }),
-            }
-        }
+        let partition = |partition_index, &offset: &i64| DeleteRecordsPartition { partition_index, offset };
+        let topic = |(name, partitions)| DeleteRecordsTopic { name: Cow::Borrowed(name), partitions };
+        let topics = by_topic(&self.partitions, partition).map(topic).collect();
         let request = DeleteRecordsRequest { topics, timeout_ms: link.timeout_ms() };
         link.send(&request);
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<DeleteRecordsRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<DeleteRecordsRequest<'_>>()?;
         let mut deleted: ResultMap<TopicPartition, i64> = SortedMap::new();
         for topic in &response.topics {
             for entry in &topic.partitions {
@@ -287,7 +260,11 @@ impl Op for DeleteRecords {
             }
         }
         self.partitions.retain(|partition, _| !deleted.contains_key(partition));
-        retry_remaining(LeaderAction::DeleteRecords, &self.partitions, AdminResult::LowWatermarks(deleted))
+        Ok(retry_remaining(
+            LeaderAction::DeleteRecords,
+            &self.partitions,
+            AdminResult::LowWatermarks(deleted),
+        ))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {

@@ -6,7 +6,6 @@ use alloc::string::ToString;
 use alloc::vec::Vec;
 
 use wire::ApiKey;
-use wire::error::ErrorCode;
 use wire::messages::alter_partition_reassignments_request::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
 };
@@ -19,7 +18,7 @@ use wire::sorted::SortedMap;
 
 use super::{
     Admin, AdminResult, CallId, ElectionType, Op, RawResponse, Reassignment, RequestSender, ResultMap, Route,
-    Step, to_result,
+    Step, by_topic, check, numbers_by_topic, retry_at_controller,
 };
 use crate::error::ClientError;
 use crate::event::TopicPartition;
@@ -46,12 +45,8 @@ impl Admin {
         if partitions.is_empty() {
             return self.start_completed(AdminResult::Partitions(Ok(SortedMap::new())));
         }
-        self.start(
-            now,
-            "alterPartitionReassignments",
-            Route::Controller,
-            Box::new(AlterReassignments { partitions, allow_replication_factor_change }),
-        )
+        let op = Box::new(AlterReassignments { partitions, allow_replication_factor_change });
+        self.start(now, "alterPartitionReassignments", Route::Controller, op)
     }
 
     /// Lists the ongoing reassignments of the given partitions, or of all if `None`.
@@ -60,25 +55,9 @@ impl Admin {
         now: Now,
         partitions: Option<Vec<TopicPartition>>,
     ) -> CallId {
-        self.start(
-            now,
-            "listPartitionReassignments",
-            Route::Controller,
-            Box::new(ListReassignments { partitions }),
-        )
+        let op = Box::new(ListReassignments { partitions });
+        self.start(now, "listPartitionReassignments", Route::Controller, op)
     }
-}
-
-/// Groups partitions by topic, preserving their order.
-fn group_by_topic<'a>(partitions: impl IntoIterator<Item = &'a TopicPartition>) -> Vec<(&'a str, Vec<i32>)> {
-    let mut topics: Vec<(&str, Vec<i32>)> = Vec::new();
-    for partition in partitions {
-        match topics.iter_mut().find(|(topic, _)| *topic == &*partition.topic) {
-            Some((_, numbers)) => numbers.push(partition.partition),
-            None => topics.push((&partition.topic, alloc::vec![partition.partition])),
-        }
-    }
-    topics
 }
 
 #[derive(Clone)]
@@ -96,34 +75,24 @@ impl Op for ElectLeaders {
         let topic = |(topic, partitions)| TopicPartitions { topic: Cow::Borrowed(topic), partitions };
         let request = ElectLeadersRequest {
             election_type: if link.version >= 1 { self.kind as i8 } else { 0 },
-            topic_partitions: self
-                .partitions
-                .as_ref()
-                .map(|all| group_by_topic(all).into_iter().map(topic).collect()),
+            topic_partitions: self.partitions.as_ref().map(|all| numbers_by_topic(all).map(topic).collect()),
             timeout_ms: link.timeout_ms(),
         };
         link.send(&request);
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<ElectLeadersRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
-        if response.error_code != 0 {
-            return Step::Failed(ClientError::from_code(ErrorCode(response.error_code), None));
-        }
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<ElectLeadersRequest<'_>>()?;
+        check(response.error_code, None)?;
         let mut results: ResultMap<TopicPartition, ()> = SortedMap::new();
         for topic in &response.replica_election_results {
+            retry_at_controller(topic.partition_result.iter().map(|entry| entry.error_code))?;
             for entry in &topic.partition_result {
-                if ErrorCode(entry.error_code) == ErrorCode::NOT_CONTROLLER {
-                    return Step::Failed(ClientError::from_code(ErrorCode::NOT_CONTROLLER, None));
-                }
                 let partition = TopicPartition::new(topic.topic.as_ref(), entry.partition_id);
-                results.insert(partition, to_result(entry.error_code, entry.error_message.as_deref(), || ()));
+                results.insert(partition, check(entry.error_code, entry.error_message.as_deref()));
             }
         }
-        Step::Done(AdminResult::Partitions(Ok(results)))
+        Ok(Step::Done(AdminResult::Partitions(Ok(results))))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -143,44 +112,31 @@ impl Op for AlterReassignments {
     }
 
     fn send(&self, link: RequestSender<'_>) {
-        let mut topics: Vec<ReassignableTopic<'_>> = Vec::new();
-        for (partition, replicas) in &self.partitions {
-            let reassignable =
-                ReassignablePartition { partition_index: partition.partition, replicas: replicas.clone() };
-            match topics.last_mut().filter(|topic| topic.name == *partition.topic) {
-                Some(topic) => topic.partitions.push(reassignable),
-                None => topics.push(ReassignableTopic {
-                    name: Cow::Borrowed(&*partition.topic),
-                    partitions: alloc::vec![reassignable],
-                }),
-            }
-        }
+        let partition = |partition_index, replicas: &Option<Vec<i32>>| ReassignablePartition {
+            partition_index,
+            replicas: replicas.clone(),
+        };
+        let topic = |(name, partitions)| ReassignableTopic { name: Cow::Borrowed(name), partitions };
         let request = AlterPartitionReassignmentsRequest {
             timeout_ms: link.timeout_ms(),
             // Version 0 lacks this field, and always allows the change.
             allow_replication_factor_change: self.allow_replication_factor_change || link.version < 1,
-            topics,
+            topics: by_topic(&self.partitions, partition).map(topic).collect(),
         };
         link.send(&request);
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<AlterPartitionReassignmentsRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
-        if response.error_code != 0 {
-            let code = ErrorCode(response.error_code);
-            return Step::Failed(ClientError::from_code(code, response.error_message.as_deref()));
-        }
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<AlterPartitionReassignmentsRequest<'_>>()?;
+        check(response.error_code, response.error_message.as_deref())?;
         let mut results: ResultMap<TopicPartition, ()> = SortedMap::new();
         for topic in &response.responses {
             for entry in &topic.partitions {
                 let partition = TopicPartition::new(topic.name.as_ref(), entry.partition_index);
-                results.insert(partition, to_result(entry.error_code, entry.error_message.as_deref(), || ()));
+                results.insert(partition, check(entry.error_code, entry.error_message.as_deref()));
             }
         }
-        Step::Done(AdminResult::Partitions(Ok(results)))
+        Ok(Step::Done(AdminResult::Partitions(Ok(results))))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -205,20 +161,14 @@ impl Op for ListReassignments {
         };
         let request = ListPartitionReassignmentsRequest {
             timeout_ms: link.timeout_ms(),
-            topics: self.partitions.as_ref().map(|all| group_by_topic(all).into_iter().map(topic).collect()),
+            topics: self.partitions.as_ref().map(|all| numbers_by_topic(all).map(topic).collect()),
         };
         link.send(&request);
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<ListPartitionReassignmentsRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
-        if response.error_code != 0 {
-            let code = ErrorCode(response.error_code);
-            return Step::Failed(ClientError::from_code(code, response.error_message.as_deref()));
-        }
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<ListPartitionReassignmentsRequest<'_>>()?;
+        check(response.error_code, response.error_message.as_deref())?;
         let mut ongoing = SortedMap::new();
         for topic in &response.topics {
             for entry in &topic.partitions {
@@ -230,7 +180,7 @@ impl Op for ListReassignments {
                 ongoing.insert(TopicPartition::new(topic.name.as_ref(), entry.partition_index), reassignment);
             }
         }
-        Step::Done(AdminResult::Reassignments(Ok(ongoing)))
+        Ok(Step::Done(AdminResult::Reassignments(Ok(ongoing))))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {

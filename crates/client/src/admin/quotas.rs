@@ -7,7 +7,6 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use wire::ApiKey;
-use wire::error::ErrorCode;
 use wire::messages::alter_client_quotas_request::{AlterClientQuotasRequest, EntityData, EntryData, OpData};
 use wire::messages::describe_client_quotas_request::{ComponentData, DescribeClientQuotasRequest};
 use wire::messages::list_config_resources_request::ListConfigResourcesRequest;
@@ -16,7 +15,7 @@ use wire::sorted::SortedMap;
 
 use super::{
     Admin, AdminResult, CallId, ConfigResource, Op, QuotaEntity, QuotaMatch, RawResponse, RequestSender,
-    Route, Step, to_result,
+    Route, Step, check,
 };
 use crate::error::ClientError;
 
@@ -76,15 +75,9 @@ impl Op for DescribeQuotas {
         });
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<DescribeClientQuotasRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
-        if response.error_code != 0 {
-            let code = ErrorCode(response.error_code);
-            return Step::Failed(ClientError::from_code(code, response.error_message.as_deref()));
-        }
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<DescribeClientQuotasRequest<'_>>()?;
+        check(response.error_code, response.error_message.as_deref())?;
         let quotas = response.entries.iter().flatten().map(|entry| {
             let part = |part: &wire::messages::describe_client_quotas_response::EntityData<'_>| {
                 (part.entity_type.to_string(), part.entity_name.as_deref().map(str::to_string))
@@ -92,7 +85,7 @@ impl Op for DescribeQuotas {
             let values = entry.values.iter().map(|value| (value.key.to_string(), value.value.to_bits()));
             (entry.entity.iter().map(part).collect(), values.collect())
         });
-        Step::Done(AdminResult::Quotas(Ok(quotas.collect())))
+        Ok(Step::Done(AdminResult::Quotas(Ok(quotas.collect()))))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -128,19 +121,12 @@ impl Op for AlterQuotas {
         link.send(&AlterClientQuotasRequest { entries: alloc::vec![entry], validate_only: false });
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<AlterClientQuotasRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
-        let results = response
-            .entries
-            .iter()
-            .map(|entry| to_result(entry.error_code, entry.error_message.as_deref(), || ()));
-        match results.collect::<Result<Vec<()>, ClientError>>() {
-            Ok(_) => Step::Done(AdminResult::Unregistered(Ok(()))),
-            Err(error) => Step::Failed(error),
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<AlterClientQuotasRequest<'_>>()?;
+        for entry in &response.entries {
+            check(entry.error_code, entry.error_message.as_deref())?;
         }
+        Ok(Step::Done(AdminResult::Unregistered(Ok(()))))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -163,19 +149,14 @@ impl Op for ListResources {
         link.send(&ListConfigResourcesRequest { resource_types });
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<ListConfigResourcesRequest>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
-        if response.error_code != 0 {
-            return Step::Failed(ClientError::from_code(ErrorCode(response.error_code), None));
-        }
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<ListConfigResourcesRequest>()?;
+        check(response.error_code, None)?;
         let resources = response.config_resources.iter().map(|resource| ConfigResource {
             kind: resource.resource_type,
             name: resource.resource_name.to_string(),
         });
-        Step::Done(AdminResult::ConfigResources(Ok(resources.collect())))
+        Ok(Step::Done(AdminResult::ConfigResources(Ok(resources.collect()))))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {

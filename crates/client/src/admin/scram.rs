@@ -16,8 +16,8 @@ use wire::messages::describe_user_scram_credentials_request::{
 use wire::sans_io::Now;
 
 use super::{
-    Admin, AdminResult, CallId, Op, RawResponse, RequestSender, Route, Step, all_failed, retry_at_controller,
-    to_result,
+    Admin, AdminResult, CallId, Op, RawResponse, RequestSender, Route, Step, all_failed, check,
+    retry_at_controller, to_result,
 };
 use crate::error::ClientError;
 
@@ -75,11 +75,8 @@ impl Op for DescribeCredentials {
         link.send(&DescribeUserScramCredentialsRequest { users: Some(users) });
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<DescribeUserScramCredentialsRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<DescribeUserScramCredentialsRequest<'_>>()?;
         let users = response.results.iter().map(|result| {
             let infos = result
                 .credential_infos
@@ -89,7 +86,7 @@ impl Op for DescribeCredentials {
             (result.user.to_string(), infos)
         });
         let result = to_result(response.error_code, response.error_message.as_deref(), || users.collect());
-        Step::Done(AdminResult::ScramUsers(result))
+        Ok(Step::Done(AdminResult::ScramUsers(result)))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -129,17 +126,12 @@ impl Op for AlterCredentials {
         link.send(&request);
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let results = match raw.decode::<AlterUserScramCredentialsRequest<'_>>() {
-            Ok(response) => response.results,
-            Err(step) => return step,
-        };
-        if let Some(retry) = retry_at_controller(results.iter().map(|result| result.error_code)) {
-            return retry;
-        }
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let results = raw.decode::<AlterUserScramCredentialsRequest<'_>>()?.results;
+        retry_at_controller(results.iter().map(|result| result.error_code))?;
         let by_user = self.changes.iter().map(ScramChange::user).map(|user| {
             let result = match results.iter().find(|result| result.user == user.as_str()) {
-                Some(result) => to_result(result.error_code, result.error_message.as_deref(), || ()),
+                Some(result) => check(result.error_code, result.error_message.as_deref()),
                 None => {
                     let text = format!("The broker response did not contain a result for user {user}");
                     Err(ClientError::from_code(ErrorCode::UNKNOWN_SERVER_ERROR, Some(&text)))
@@ -147,7 +139,7 @@ impl Op for AlterCredentials {
             };
             (user.clone(), result)
         });
-        Step::Done(AdminResult::Done(by_user.collect()))
+        Ok(Step::Done(AdminResult::Done(by_user.collect())))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {

@@ -20,14 +20,14 @@ use wire::messages::describe_topic_partitions_request::{
     Cursor, DescribeTopicPartitionsRequest, TopicRequest,
 };
 use wire::messages::describe_topic_partitions_response::DescribeTopicPartitionsResponsePartition;
-use wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
+use wire::messages::metadata_request::MetadataRequest;
 use wire::sans_io::Now;
 use wire::sorted::{ColdSort, SortedMap};
 
 use super::{
     Admin, AdminResult, CallId, CreatedTopic, NewPartitions, NewTopic, NextRequest, Op, PartitionDescription,
     RawResponse, RequestSender, ResultMap, Route, Step, TopicDescription, TopicListing, TopicOptions,
-    all_failed, to_result,
+    all_failed, check, leaders, retry_at_controller, to_result,
 };
 use crate::error::ClientError;
 
@@ -162,11 +162,8 @@ impl Op for ListTopics {
         });
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<MetadataRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<MetadataRequest<'_>>()?;
         let mut topics: Vec<TopicListing> = response
             .topics
             .iter()
@@ -178,7 +175,7 @@ impl Op for ListTopics {
             })
             .collect();
         topics.cold_sort_by(|a, b| a.name.cmp(&b.name));
-        Step::Done(AdminResult::Topics(Ok(topics)))
+        Ok(Step::Done(AdminResult::Topics(Ok(topics))))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -214,11 +211,8 @@ impl Op for DescribeTopicPartitions {
         });
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<DescribeTopicPartitionsRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<DescribeTopicPartitionsRequest<'_>>()?;
         let mut described: ResultMap<String, TopicDescription> = SortedMap::new();
         for topic in &response.topics {
             let name = topic.name.as_deref().unwrap_or_default().to_string();
@@ -241,7 +235,7 @@ impl Op for DescribeTopicPartitions {
             for name in core::mem::take(&mut self.remaining) {
                 described.entry(name).or_insert_with(|| Err(unknown_topic()));
             }
-            return Step::Done(AdminResult::TopicDescriptions(described));
+            return Ok(Step::Done(AdminResult::TopicDescriptions(described)));
         };
         let cursor_topic = cursor.topic_name.to_string();
         let partial = described.remove(&cursor_topic).and_then(Result::ok);
@@ -252,7 +246,7 @@ impl Op for DescribeTopicPartitions {
         let next =
             NextRequest { name: "describeTopicPartitions".into(), route: Route::Any, op: Box::new(next) };
         let partial_result = Some(AdminResult::TopicDescriptions(described));
-        Step::Next { partial: partial_result, next: vec![next], after_error: false }
+        Ok(Step::Next { partial: partial_result, next: vec![next], after_error: false })
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -295,22 +289,11 @@ impl Op for DescribeTopicsByMetadata {
     }
 
     fn send(&self, link: RequestSender<'_>) {
-        let topic = |name: &String| MetadataRequestTopic {
-            name: Some(Cow::Owned(name.clone())),
-            ..MetadataRequestTopic::default()
-        };
-        link.send(&MetadataRequest {
-            topics: Some(self.names.iter().map(topic).collect()),
-            allow_auto_topic_creation: false,
-            ..MetadataRequest::default()
-        });
+        leaders::send_metadata(self.names.iter().map(String::as_str), link);
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<MetadataRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<MetadataRequest<'_>>()?;
         let mut described: ResultMap<String, TopicDescription> = SortedMap::new();
         for topic in &response.topics {
             let name = topic.name.as_deref().unwrap_or_default().to_string();
@@ -343,7 +326,7 @@ impl Op for DescribeTopicsByMetadata {
                 Err(ClientError::from_code(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, Some(&text)))
             });
         }
-        Step::Done(AdminResult::TopicDescriptions(described))
+        Ok(Step::Done(AdminResult::TopicDescriptions(described)))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -394,14 +377,9 @@ impl Op for CreateTopics {
         link.send(&request);
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<CreateTopicsRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
-        if response.topics.iter().any(|topic| ErrorCode(topic.error_code) == ErrorCode::NOT_CONTROLLER) {
-            return Step::Failed(ClientError::from_code(ErrorCode::NOT_CONTROLLER, None));
-        }
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<CreateTopicsRequest<'_>>()?;
+        retry_at_controller(response.topics.iter().map(|topic| topic.error_code))?;
         let mut created: ResultMap<String, CreatedTopic> = SortedMap::new();
         for topic in &response.topics {
             let result = to_result(topic.error_code, topic.error_message.as_deref(), || CreatedTopic {
@@ -412,13 +390,13 @@ impl Op for CreateTopics {
             created.insert(topic.name.to_string(), result);
         }
         let requested = self.topics.iter().map(|topic| &topic.name);
-        let mut created = fail_missing(created, requested, "topic");
+        let mut created = fail_missing(created, requested);
         let Some((names, quota)) = self.quota.take_throttled(&mut created) else {
-            return Step::Done(AdminResult::Created(created));
+            return Ok(Step::Done(AdminResult::Created(created)));
         };
         let topics = self.topics.drain(..).filter(|topic| names.contains(&topic.name)).collect();
         let op = Box::new(CreateTopics { topics, validate_only: self.validate_only, quota });
-        retry_throttled(CreateTopics::NAME, op, created, AdminResult::Created)
+        Ok(retry_throttled(CreateTopics::NAME, op, created, AdminResult::Created))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -456,29 +434,20 @@ impl Op for DeleteTopics {
         link.send(&request);
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<DeleteTopicsRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
-        if response.responses.iter().any(|topic| ErrorCode(topic.error_code) == ErrorCode::NOT_CONTROLLER) {
-            return Step::Failed(ClientError::from_code(ErrorCode::NOT_CONTROLLER, None));
-        }
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<DeleteTopicsRequest<'_>>()?;
+        retry_at_controller(response.responses.iter().map(|topic| topic.error_code))?;
         let mut deleted: ResultMap<String, ()> = SortedMap::new();
         for topic in &response.responses {
-            let result = to_result(topic.error_code, topic.error_message.as_deref(), || ());
+            let result = check(topic.error_code, topic.error_message.as_deref());
             deleted.insert(topic.name.as_deref().unwrap_or_default().to_string(), result);
         }
-        let mut deleted = fail_missing(deleted, &self.names, "topic");
+        let mut deleted = fail_missing(deleted, &self.names);
         let Some((names, quota)) = self.quota.take_throttled(&mut deleted) else {
-            return Step::Done(AdminResult::Done(deleted));
+            return Ok(Step::Done(AdminResult::Done(deleted)));
         };
-        retry_throttled(
-            DeleteTopics::NAME,
-            Box::new(DeleteTopics { names, quota }),
-            deleted,
-            AdminResult::Done,
-        )
+        let op = Box::new(DeleteTopics { names, quota });
+        Ok(retry_throttled(DeleteTopics::NAME, op, deleted, AdminResult::Done))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -517,31 +486,22 @@ impl Op for CreatePartitions {
         link.send(&request);
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<CreatePartitionsRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
-        if response.results.iter().any(|topic| ErrorCode(topic.error_code) == ErrorCode::NOT_CONTROLLER) {
-            return Step::Failed(ClientError::from_code(ErrorCode::NOT_CONTROLLER, None));
-        }
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<CreatePartitionsRequest<'_>>()?;
+        retry_at_controller(response.results.iter().map(|topic| topic.error_code))?;
         let mut done: ResultMap<String, ()> = SortedMap::new();
         for topic in &response.results {
-            let result = to_result(topic.error_code, topic.error_message.as_deref(), || ());
+            let result = check(topic.error_code, topic.error_message.as_deref());
             done.insert(topic.name.to_string(), result);
         }
-        let mut done = fail_missing(done, self.topics.keys(), "topic");
+        let mut done = fail_missing(done, self.topics.keys());
         let Some((names, quota)) = self.quota.take_throttled(&mut done) else {
-            return Step::Done(AdminResult::Done(done));
+            return Ok(Step::Done(AdminResult::Done(done)));
         };
         let mut topics = core::mem::take(&mut self.topics);
         topics.retain(|name, _| names.contains(name));
-        retry_throttled(
-            CreatePartitions::NAME,
-            Box::new(CreatePartitions { topics, quota }),
-            done,
-            AdminResult::Done,
-        )
+        let op = Box::new(CreatePartitions { topics, quota });
+        Ok(retry_throttled(CreatePartitions::NAME, op, done, AdminResult::Done))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -554,11 +514,10 @@ impl Op for CreatePartitions {
 fn fail_missing<'a, V>(
     mut results: ResultMap<String, V>,
     requested: impl IntoIterator<Item = &'a String>,
-    resource_kind: &str,
 ) -> ResultMap<String, V> {
     for name in requested {
         results.entry(name.clone()).or_insert_with(|| {
-            let text = format!("The controller response did not contain a result for {resource_kind} {name}");
+            let text = format!("The controller response did not contain a result for topic {name}");
             let code = ErrorCode::UNKNOWN_SERVER_ERROR;
             Err(ClientError::from_code(code, Some(&text)))
         });

@@ -66,15 +66,13 @@ impl Op for AddVoter {
         link.send(&request);
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        match raw.decode::<AddRaftVoterRequest<'_>>() {
-            Ok(response) => step_for_error_code(
-                self.bootstrap_controllers,
-                response.error_code,
-                response.error_message.as_deref(),
-            ),
-            Err(step) => step,
-        }
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<AddRaftVoterRequest<'_>>()?;
+        step_for_error_code(
+            self.bootstrap_controllers,
+            response.error_code,
+            response.error_message.as_deref(),
+        )
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -102,15 +100,13 @@ impl Op for RemoveVoter {
         });
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        match raw.decode::<RemoveRaftVoterRequest<'_>>() {
-            Ok(response) => step_for_error_code(
-                self.bootstrap_controllers,
-                response.error_code,
-                response.error_message.as_deref(),
-            ),
-            Err(step) => step,
-        }
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<RemoveRaftVoterRequest<'_>>()?;
+        step_for_error_code(
+            self.bootstrap_controllers,
+            response.error_code,
+            response.error_message.as_deref(),
+        )
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -120,14 +116,18 @@ impl Op for RemoveVoter {
 
 /// Retries only errors that point to another controller. Any other error completes the call, even a retriable
 /// one.
-fn step_for_error_code(bootstrap_controllers: bool, code: i16, message: Option<&str>) -> Step {
+fn step_for_error_code(
+    bootstrap_controllers: bool,
+    code: i16,
+    message: Option<&str>,
+) -> Result<Step, ClientError> {
     let code = ErrorCode(code);
     if code == ErrorCode::NONE {
-        return Step::Done(AdminResult::Unregistered(Ok(())));
+        return Ok(Step::Done(AdminResult::Unregistered(Ok(()))));
     }
     let leader_moved = bootstrap_controllers && code == ErrorCode::NOT_LEADER_OR_FOLLOWER;
     if code == ErrorCode::NOT_CONTROLLER || leader_moved {
-        return Step::Failed(ClientError::from_code(code, None));
+        return Err(ClientError::from_code(code, None));
     }
-    Step::Done(AdminResult::Unregistered(Err(ClientError::from_code(code, message))))
+    Ok(Step::Done(AdminResult::Unregistered(Err(ClientError::from_code(code, message)))))
 }

@@ -17,6 +17,7 @@ use wire::sorted::SortedMap;
 
 use super::super::{
     AdminResult, NextRequest, Op, RawResponse, RequestSender, ResultMap, Route, Step, all_failed, leaders,
+    numbers_by_topic,
 };
 use super::{AbortSpec, ProducerInfo};
 use crate::error::ClientError;
@@ -79,24 +80,21 @@ impl Op for FindLeaders {
         leaders::send_lookup(self.partitions.iter(), link);
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<MetadataRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<MetadataRequest<'_>>()?;
         let mut by_leader: SortedMap<i32, Vec<TopicPartition>> = SortedMap::new();
         for partition in &self.partitions {
             match leaders::leader_of(&response, partition) {
                 Ok(leader) => by_leader.entry(leader).or_default().push(partition.clone()),
                 // The error may be transient, so repeat the lookup for all partitions.
-                Err(code) => return Step::Failed(ClientError::from_code(code, None)),
+                Err(code) => return Err(ClientError::from_code(code, None)),
             }
         }
         let next = by_leader
             .into_iter()
             .map(|(leader, partitions)| self.action.request_to(leader, partitions))
             .collect();
-        Step::Next { partial: None, next, after_error: false }
+        Ok(Step::Next { partial: None, next, after_error: false })
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -139,24 +137,13 @@ impl Op for DescribeProducers {
     }
 
     fn send(&self, link: RequestSender<'_>) {
-        let mut topics: Vec<TopicRequest<'_>> = Vec::new();
-        for partition in &self.partitions {
-            match topics.iter_mut().find(|topic| topic.name == *partition.topic) {
-                Some(topic) => topic.partition_indexes.push(partition.partition),
-                None => topics.push(TopicRequest {
-                    name: Cow::Borrowed(&*partition.topic),
-                    partition_indexes: vec![partition.partition],
-                }),
-            }
-        }
+        let topic = |(name, partition_indexes)| TopicRequest { name: Cow::Borrowed(name), partition_indexes };
+        let topics = numbers_by_topic(&self.partitions).map(topic).collect();
         link.send(&DescribeProducersRequest { topics });
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<DescribeProducersRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<DescribeProducersRequest<'_>>()?;
         let mut partial: ResultMap<TopicPartition, Vec<ProducerInfo>> = SortedMap::new();
         for topic in &response.topics {
             for entry in &topic.partitions {
@@ -171,14 +158,14 @@ impl Op for DescribeProducers {
         self.partitions.retain(|partition| !partial.contains_key(partition));
         let partial = AdminResult::Producers(partial);
         if self.partitions.is_empty() {
-            return Step::Done(partial);
+            return Ok(Step::Done(partial));
         }
         let (action, remaining) = (LeaderAction::Producers { broker: self.broker }, self.partitions.clone());
         let next = match self.broker {
             Some(broker) => action.request_to(broker, remaining),
             None => action.lookup(remaining),
         };
-        Step::Next { partial: Some(partial), next: vec![next], after_error: true }
+        Ok(Step::Next { partial: Some(partial), next: vec![next], after_error: true })
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -224,11 +211,8 @@ impl Op for AbortTransaction {
         link.send(&WriteTxnMarkersRequest { markers: vec![marker] });
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<WriteTxnMarkersRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<WriteTxnMarkersRequest<'_>>()?;
         let spec = &self.spec;
         let entry = response.markers.iter().flat_map(|marker| &marker.topics).find_map(|topic| {
             let is_our_topic = topic.name == *spec.partition.topic;
@@ -236,20 +220,20 @@ impl Op for AbortTransaction {
         });
         let Some(entry) = entry else {
             let text = format!("WriteTxnMarkers response does not contain the partition {}", spec.partition);
-            return Step::Failed(ClientError::kafka(text));
+            return Err(ClientError::kafka(text));
         };
         let code = ErrorCode(entry.error_code);
         let reason = match code {
             ErrorCode::NONE => {
                 let done = SortedMap::from([(spec.partition.clone(), Ok(()))]);
-                return Step::Done(AdminResult::Partitions(Ok(done)));
+                return Ok(Step::Done(AdminResult::Partitions(Ok(done))));
             }
             ErrorCode::NOT_LEADER_OR_FOLLOWER
             | ErrorCode::REPLICA_NOT_AVAILABLE
             | ErrorCode::BROKER_NOT_AVAILABLE
             | ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => {
                 let next = vec![LeaderAction::Abort(spec.clone()).lookup(vec![spec.partition.clone()])];
-                return Step::Next { partial: None, next, after_error: true };
+                return Ok(Step::Next { partial: None, next, after_error: true });
             }
             ErrorCode::CLUSTER_AUTHORIZATION_FAILED => "due to cluster authorization error".into(),
             ErrorCode::INVALID_PRODUCER_EPOCH => "due an invalid producer epoch".into(),
@@ -260,7 +244,7 @@ impl Op for AbortTransaction {
             code => format!("due to unexpected error: {}", code.message()),
         };
         let text = format!("WriteTxnMarkers request with {spec} failed {reason}");
-        Step::Failed(ClientError::from_code(code, Some(&text)))
+        Err(ClientError::from_code(code, Some(&text)))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {

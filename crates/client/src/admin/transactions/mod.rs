@@ -17,14 +17,15 @@ use alloc::vec::Vec;
 use wire::ApiKey;
 use wire::error::ErrorCode;
 use wire::messages::describe_transactions_request::DescribeTransactionsRequest;
-use wire::messages::find_coordinator_request::FindCoordinatorRequest;
 use wire::messages::init_producer_id_request::InitProducerIdRequest;
 use wire::messages::list_transactions_request::ListTransactionsRequest;
 use wire::messages::metadata_request::MetadataRequest;
 use wire::sans_io::Now;
 use wire::sorted::SortedMap;
 
-use super::{Admin, AdminResult, CallId, NextRequest, Op, RawResponse, RequestSender, Route, Step};
+use super::{
+    Admin, AdminResult, CallId, NextRequest, Op, RawResponse, RequestSender, Route, Step, coordinators,
+};
 use crate::error::ClientError;
 use crate::event::TopicPartition;
 use by_leader::LeaderAction;
@@ -175,21 +176,20 @@ impl Op for FindBrokers {
         link.send(&MetadataRequest { topics: Some(Vec::new()), ..MetadataRequest::default() });
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<MetadataRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<MetadataRequest<'_>>()?;
         if response.brokers.is_empty() {
-            return Step::Failed(ClientError::from_code(ErrorCode::BROKER_NOT_AVAILABLE, None));
+            return Err(ClientError::from_code(ErrorCode::BROKER_NOT_AVAILABLE, None));
         }
-        let list = |broker: i32| NextRequest {
-            name: "listTransactions(api=LIST_TRANSACTIONS)".into(),
-            route: Route::Node(broker),
-            op: Box::new(ListTransactions { broker, filter: self.filter.clone() }),
+        let list = |broker: i32| {
+            NextRequest::new(
+                "listTransactions(api=LIST_TRANSACTIONS)",
+                Route::Node(broker),
+                Box::new(ListTransactions { broker, filter: self.filter.clone() }),
+            )
         };
         let next = response.brokers.iter().map(|broker| list(broker.node_id)).collect();
-        Step::Next { partial: None, next, after_error: false }
+        Ok(Step::Next { partial: None, next, after_error: false })
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -223,22 +223,19 @@ impl Op for ListTransactions {
         });
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<ListTransactionsRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<ListTransactionsRequest<'_>>()?;
         match ErrorCode(response.error_code) {
             ErrorCode::NONE => {}
             code @ (ErrorCode::COORDINATOR_LOAD_IN_PROGRESS | ErrorCode::COORDINATOR_NOT_AVAILABLE) => {
-                return Step::Failed(ClientError::from_code(code, None));
+                return Err(ClientError::from_code(code, None));
             }
             code => {
                 let text = format!(
                     "ListTransactions request sent to broker {} failed with an unexpected exception",
                     self.broker
                 );
-                return Step::Failed(ClientError::from_code(code, Some(&text)));
+                return Err(ClientError::from_code(code, Some(&text)));
             }
         }
         let listing = |entry: &wire::messages::list_transactions_response::TransactionState<'_>| {
@@ -246,7 +243,7 @@ impl Op for ListTransactions {
             TransactionListing { id, producer_id: entry.producer_id, state }
         };
         let listings = response.transaction_states.iter().map(listing).collect();
-        Step::Done(AdminResult::Transactions(Ok(SortedMap::from([(self.broker, listings)]))))
+        Ok(Step::Done(AdminResult::Transactions(Ok(SortedMap::from([(self.broker, listings)])))))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -305,12 +302,16 @@ impl CoordinatorAction {
 
     /// Handles an error from the coordinator. `request` is the request's name in the message of Java's
     /// exception.
-    fn on_error(self, id: &str, code: ErrorCode, request: &str) -> Step {
+    fn on_error(self, id: &str, code: ErrorCode, request: &str) -> Result<Step, ClientError> {
         let reason = match code {
             ErrorCode::NOT_COORDINATOR | ErrorCode::COORDINATOR_NOT_AVAILABLE => {
-                return Step::Next { partial: None, next: vec![self.lookup(id.into())], after_error: true };
+                return Ok(Step::Next {
+                    partial: None,
+                    next: vec![self.lookup(id.into())],
+                    after_error: true,
+                });
             }
-            code if code.retriable() => return Step::Failed(ClientError::from_code(code, None)),
+            code if code.retriable() => return Err(ClientError::from_code(code, None)),
             ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED | ErrorCode::CLUSTER_AUTHORIZATION_FAILED => {
                 "due to authorization failure"
             }
@@ -318,7 +319,7 @@ impl CoordinatorAction {
             _ => "due to unexpected error",
         };
         let text = format!("{request} request for transactionalId `{id}` failed {reason}");
-        Step::Failed(ClientError::from_code(code, Some(&text)))
+        Err(ClientError::from_code(code, Some(&text)))
     }
 }
 
@@ -335,30 +336,13 @@ impl Op for FindCoordinator {
     }
 
     fn send(&self, link: RequestSender<'_>) {
-        link.send(&FindCoordinatorRequest {
-            key_type: TRANSACTION,
-            coordinator_keys: vec![Cow::Owned(self.id.clone())],
-            ..FindCoordinatorRequest::default()
-        });
+        coordinators::send_lookup(TRANSACTION, &self.id, link);
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<FindCoordinatorRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
-        let Some(found) = response.coordinators.iter().find(|found| found.key == self.id) else {
-            return Step::Failed(ClientError::from_code(ErrorCode::COORDINATOR_NOT_AVAILABLE, None));
-        };
-        if found.error_code != 0 {
-            return Step::Failed(super::coordinator_error(
-                &found.key,
-                found.error_code,
-                found.error_message.as_deref(),
-            ));
-        }
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let found = coordinators::coordinator_of(raw, &self.id)?;
         let next = vec![self.action.request_to(self.id.clone(), found.node_id)];
-        Step::Next { partial: None, next, after_error: false }
+        Ok(Step::Next { partial: None, next, after_error: false })
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -382,14 +366,11 @@ impl Op for Describe {
         link.send(&DescribeTransactionsRequest { transactional_ids });
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<DescribeTransactionsRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<DescribeTransactionsRequest<'_>>()?;
         let Some(entry) = response.transaction_states.iter().find(|entry| entry.transactional_id == self.id)
         else {
-            return Step::Failed(ClientError::kafka("The coordinator answered another transactional id"));
+            return Err(ClientError::kafka("The coordinator answered another transactional id"));
         };
         if entry.error_code != 0 {
             let code = ErrorCode(entry.error_code);
@@ -408,7 +389,7 @@ impl Op for Describe {
             partitions: partitions.collect(),
         };
         let results = SortedMap::from([(self.id.clone(), Ok(description))]);
-        Step::Done(AdminResult::TransactionDescriptions(results))
+        Ok(Step::Done(AdminResult::TransactionDescriptions(results)))
     }
 
     fn on_failure(&mut self, error: ClientError) -> AdminResult {
@@ -438,13 +419,12 @@ impl Op for Fence {
         });
     }
 
-    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
-        let response = match raw.decode::<InitProducerIdRequest<'_>>() {
-            Ok(response) => response,
-            Err(step) => return step,
-        };
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
+        let response = raw.decode::<InitProducerIdRequest<'_>>()?;
         match ErrorCode(response.error_code) {
-            ErrorCode::NONE => Step::Done(AdminResult::Done(SortedMap::from([(self.id.clone(), Ok(()))]))),
+            ErrorCode::NONE => {
+                Ok(Step::Done(AdminResult::Done(SortedMap::from([(self.id.clone(), Ok(()))]))))
+            }
             code => CoordinatorAction::Fence.on_error(&self.id, code, "InitProducerId"),
         }
     }

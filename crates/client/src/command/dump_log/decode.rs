@@ -8,6 +8,7 @@ use wire::schema::json::{self, java_double};
 use wire::schema::{Kind, SCHEMAS, Schema};
 
 use super::OptionsError;
+use crate::admin::screaming_snake_case;
 
 /// Selects how keys and values are formatted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -131,22 +132,10 @@ fn metadata_record_text(record: &Record<'_>) -> String {
         let schema = schema(Kind::Metadata, key, "").ok_or_else(|| format!("Unknown metadata id {key}"))?;
         let data =
             json::write(schema, version, &mut reader, &mut |_, _| None).map_err(|error| error.to_string())?;
-        let name = constant_case(schema.name);
+        let name = screaming_snake_case(schema.name);
         Ok(format!("{{\"type\":\"{name}\",\"version\":{version},\"data\":{data}}}"))
     };
     decode().unwrap_or_else(|reason| format!("Error at {}, skipping. {reason}", record.offset))
-}
-
-/// `ClearElrRecord` → `CLEAR_ELR_RECORD`.
-fn constant_case(name: &str) -> String {
-    let mut out = String::new();
-    for (i, c) in name.chars().enumerate() {
-        if c.is_ascii_uppercase() && i > 0 {
-            out.push('_');
-        }
-        out.push(c.to_ascii_uppercase());
-    }
-    out
 }
 
 /// Formats a coordinator record. The version of its key is the record type.
