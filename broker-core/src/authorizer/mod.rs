@@ -16,7 +16,7 @@
 mod check;
 mod configs;
 mod groups;
-mod refusal;
+pub mod refusal;
 mod rules;
 mod topics;
 mod transactions;

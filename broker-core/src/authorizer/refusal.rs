@@ -29,13 +29,18 @@ fn each<T, R>(items: &[T], result: impl FnMut(&T) -> R) -> Vec<R> {
 }
 
 pub(super) fn response(request: &AnyRequest<'_>, version: i16, error: &ApiError) -> AnyResponse<'static> {
-    let response = top_level(request, version, error)
-        .or_else(|| of_partitions(request, error.code))
-        .or_else(|| of_offsets(request, version, error.code))
-        .or_else(|| of_names(request, version, error))
+    let response = of_client(request, version, error)
         .or_else(|| of_cluster(request, version, error))
         .or_else(|| error_response(request, version, error));
     response.unwrap_or_else(|| unreachable!("{} is never refused as a whole", request.key()))
+}
+
+/// The responses of the APIs of partitions, groups and transactions, and those with only a top-level error.
+pub fn of_client(request: &AnyRequest<'_>, version: i16, error: &ApiError) -> Option<AnyResponse<'static>> {
+    top_level(request, version, error)
+        .or_else(|| of_partitions(request, error.code))
+        .or_else(|| of_offsets(request, version, error.code))
+        .or_else(|| of_names(request, version, error))
 }
 
 /// The responses that have only a top-level error.

@@ -1,9 +1,9 @@
 //! Builds the response to a request that failed entirely, as `AbstractRequest.getErrorResponse` does. An API has either
 //! one error code, or one for each requested item.
 
-mod coordinators;
 mod partitions;
 
+use broker_core::authorizer::refusal;
 use broker_core::error::ApiError;
 use broker_core::error::response::error_response as controller_error;
 use wire::frame::encode_any_response;
@@ -36,14 +36,16 @@ pub(super) fn error_frame(
     cluster: Option<&MetadataResponse<'static>>,
 ) -> Option<Rope> {
     let (Header { version, correlation_id, .. }, body) = (request.header, request.body.as_ref()?);
+    let error = ApiError::without_message(code);
     let response = match body {
         AnyRequest::Fetch(_) => AnyResponse::Fetch(partitions::fetch(session, version, code)?),
         AnyRequest::Metadata(r) => AnyResponse::Metadata(partitions::metadata(r, version, code, cluster)?),
         AnyRequest::ElectLeaders(_) if version < 1 => return None,
+        AnyRequest::DescribeLogDirs(_) if version < 3 => return None,
         _ => partitions::response(body, code.0)
-            .or_else(|| coordinators::response(body, version, code.0))
-            .or_else(|| cluster_response(body, version, code.0))
-            .or_else(|| controller_error(body, version, &ApiError::without_message(code)))?,
+            .or_else(|| own_response(body, version, code.0))
+            .or_else(|| refusal::of_client(body, version, &error).filter(|_| can_fail(body.key())))
+            .or_else(|| controller_error(body, version, &error))?,
     };
     let mut frame = encode_any_response(version, correlation_id, &response).ok()?;
     frame.advance(4);
@@ -63,22 +65,23 @@ fn each<'a, T, U>(items: &'a [T], convert: impl FnMut(&'a T) -> U) -> Vec<U> {
     items.iter().map(convert).collect()
 }
 
-/// Responds to the requests about the cluster and its settings that a broker does not forward.
-fn cluster_response<'a>(
-    request: &'a AnyRequest<'a>,
-    version: i16,
-    error_code: i16,
-) -> Option<AnyResponse<'a>> {
+/// Responds to the requests that an authorizer never refuses as a whole, or refuses with another message.
+fn own_response<'a>(request: &'a AnyRequest<'a>, version: i16, error_code: i16) -> Option<AnyResponse<'a>> {
     Some(match request {
         AnyRequest::ApiVersions(_) => AnyResponse::ApiVersions(with!(ApiVersionsResponse { error_code })),
-        AnyRequest::DescribeCluster(_) => {
-            AnyResponse::DescribeCluster(with!(DescribeClusterResponse { error_code }))
+        AnyRequest::ListGroups(_) => AnyResponse::ListGroups(with!(ListGroupsResponse { error_code })),
+        AnyRequest::ListTransactions(_) => {
+            AnyResponse::ListTransactions(with!(ListTransactionsResponse { error_code }))
         }
-        AnyRequest::DescribeLogDirs(_) if version >= 3 => {
-            AnyResponse::DescribeLogDirs(with!(DescribeLogDirsResponse { error_code }))
+        AnyRequest::FindCoordinator(_) if version < 4 => {
+            AnyResponse::FindCoordinator(with!(FindCoordinatorResponse { error_code, node_id: -1, port: -1 }))
         }
-        AnyRequest::ListConfigResources(_) => {
-            AnyResponse::ListConfigResources(with!(ListConfigResourcesResponse { error_code }))
+        AnyRequest::OffsetFetch(r) if version >= 8 => {
+            use offset_fetch_response::*;
+            let groups = each(&r.groups, |group| {
+                with!(OffsetFetchResponseGroup { group_id: group.group_id.clone(), error_code })
+            });
+            AnyResponse::OffsetFetch(with!(OffsetFetchResponse { groups }))
         }
         AnyRequest::DescribeClientQuotas(_) => {
             AnyResponse::DescribeClientQuotas(with!(DescribeClientQuotasResponse {

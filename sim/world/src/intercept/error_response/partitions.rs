@@ -9,52 +9,6 @@ use crate::intercept::request::FetchSession;
 pub(super) fn response<'a>(request: &'a AnyRequest<'a>, error_code: i16) -> Option<AnyResponse<'a>> {
     Some(match request {
         AnyRequest::Produce(r) => AnyResponse::Produce(produce(r, error_code)),
-        AnyRequest::ListOffsets(r) => {
-            use list_offsets_response::*;
-            let topics = each(&r.topics, |topic| ListOffsetsTopicResponse {
-                name: topic.name.clone(),
-                partitions: each(&topic.partitions, |p| {
-                    with!(ListOffsetsPartitionResponse { partition_index: p.partition_index, error_code })
-                }),
-            });
-            AnyResponse::ListOffsets(with!(ListOffsetsResponse { topics }))
-        }
-        AnyRequest::OffsetForLeaderEpoch(r) => {
-            use offset_for_leader_epoch_response::*;
-            let topics = each(&r.topics, |topic| OffsetForLeaderTopicResult {
-                topic: topic.topic.clone(),
-                partitions: each(&topic.partitions, |p| EpochEndOffset {
-                    error_code,
-                    partition: p.partition,
-                    leader_epoch: -1,
-                    end_offset: -1,
-                }),
-            });
-            AnyResponse::OffsetForLeaderEpoch(with!(OffsetForLeaderEpochResponse { topics }))
-        }
-        AnyRequest::AlterReplicaLogDirs(r) => {
-            use alter_replica_log_dirs_response::*;
-            let topics =
-                r.dirs.iter().flat_map(|dir| &dir.topics).map(|topic| AlterReplicaLogDirTopicResult {
-                    topic_name: topic.name.clone(),
-                    partitions: each(&topic.partitions, |&partition_index| {
-                        AlterReplicaLogDirPartitionResult { partition_index, error_code }
-                    }),
-                });
-            AnyResponse::AlterReplicaLogDirs(with!(AlterReplicaLogDirsResponse { results: topics.collect() }))
-        }
-        AnyRequest::DeleteRecords(r) => {
-            use delete_records_response::*;
-            let topics = each(&r.topics, |topic| DeleteRecordsTopicResult {
-                name: topic.name.clone(),
-                partitions: each(&topic.partitions, |p| DeleteRecordsPartitionResult {
-                    partition_index: p.partition_index,
-                    low_watermark: -1,
-                    error_code,
-                }),
-            });
-            AnyResponse::DeleteRecords(with!(DeleteRecordsResponse { topics }))
-        }
         AnyRequest::DescribeProducers(r) => {
             use describe_producers_response::*;
             let topics = each(&r.topics, |topic| TopicResponse {
