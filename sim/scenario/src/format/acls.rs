@@ -64,11 +64,9 @@ impl Authorization {
         let switch = security.field("authorizer");
         if !switch.and_then(Tree::boolean).unwrap_or(rules.is_some()) {
             return match switch.filter(|_| rules.is_some_and(|rules| !rules.one_or_many().is_empty())) {
-                Some(switch) => Err(Diagnostic::new(
-                    switch.span.clone(),
-                    "\"acls\" have no effect without the authorizer",
-                )
-                .help("remove \"authorizer\", or empty \"acls\"")),
+                Some(switch) => Err(switch
+                    .error("\"acls\" have no effect without the authorizer")
+                    .help("remove \"authorizer\", or empty \"acls\"")),
                 None => Ok(None),
             };
         }
@@ -103,7 +101,7 @@ impl Cluster {
 }
 
 fn add_rule(rule: &Tree, acls: &mut Vec<AclBinding>) -> Result<(), Diagnostic> {
-    let error = |text: &str| Diagnostic::new(rule.span.clone(), text.to_owned());
+    let error = |text: &str| rule.error(text.to_owned());
     let patterns = patterns(rule)?;
     let principals: Vec<String> = items(rule, "principal").iter().map(principal).collect::<Result<_, _>>()?;
     let host = rule.optional("host", host)?.unwrap_or_else(|| WILDCARD.to_owned());
@@ -169,8 +167,7 @@ fn patterns(rule: &Tree) -> Result<Vec<ResourcePattern>, Diagnostic> {
                 let text = format!(
                     "\"{name}\" matches no topic: * is a wildcard only as the whole of a literal name"
                 );
-                return Err(Diagnostic::new(tree.span.clone(), text)
-                    .help("write a prefix without *, and \"pattern\": \"prefixed\""));
+                return Err(tree.error(text).help("write a prefix without *, and \"pattern\": \"prefixed\""));
             }
             patterns.push(ResourcePattern { resource_type, name, pattern_type });
         }
@@ -186,7 +183,7 @@ fn name(tree: &Tree) -> Result<String, Diagnostic> {
     let name = read::text(tree)?;
     if name.is_empty() || name.len() > MAX_NAME_BYTES {
         let text = format!("found a name of {} bytes, expected 1 to {MAX_NAME_BYTES}", name.len());
-        return Err(Diagnostic::new(tree.span.clone(), text));
+        return Err(tree.error(text));
     }
     Ok(name.to_owned())
 }
@@ -198,7 +195,7 @@ fn principal(tree: &Tree) -> Result<String, Diagnostic> {
     }
     let user = principal.split_once(':').map_or(&*principal, |(_, user)| user);
     let text = format!("\"{principal}\" is not the principal of a user");
-    Err(Diagnostic::new(tree.span.clone(), text).help(format!("write \"User:{user}\"")))
+    Err(tree.error(text).help(format!("write \"User:{user}\"")))
 }
 
 fn host(tree: &Tree) -> Result<String, Diagnostic> {
@@ -208,7 +205,7 @@ fn host(tree: &Tree) -> Result<String, Diagnostic> {
     }
     let text =
         format!("found \"{host}\", expected an IP address or *: Kafka does not resolve the host of an ACL");
-    Err(Diagnostic::new(tree.span.clone(), text))
+    Err(tree.error(text))
 }
 
 fn operation(tree: &Tree, kind: ResourceType) -> Result<Operation, Diagnostic> {
@@ -218,7 +215,7 @@ fn operation(tree: &Tree, kind: ResourceType) -> Result<Operation, Diagnostic> {
         let names: Vec<&str> = supported().map(Operation::pascal_name).collect();
         let text = format!("\"{name}\" is not an operation on a {}", kind.pascal_name());
         let help = suggestion(name, &names).unwrap_or_default();
-        Diagnostic::new(tree.span.clone(), text).help(help)
+        tree.error(text).help(help)
     })
 }
 

@@ -31,12 +31,13 @@ fn parse(tree: &Tree, names: &Names<'_>) -> Result<String, Diagnostic> {
     let is_legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');
     if address.is_empty() || address.len() > 253 || !address.chars().all(is_legal) || address == "0.0.0.0" {
         let text = format!("found \"{address}\", expected a host name such as \"kafka-a\" or \"10.1.0.7\"");
-        return Err(Diagnostic::new(tree.span.clone(), text).help("an address has no port"));
+        return Err(tree.error(text).help("an address has no port"));
     }
     let mut hosts = names.nodes.iter().chain(&names.clients).chain(names.clusters.iter().map(|c| &c.name));
     if is_localhost(&address) || RESERVED.contains(&address.as_str()) || hosts.any(|host| *host == address) {
         let text = format!("\"{address}\" already means another host");
-        return Err(Diagnostic::new(tree.span.clone(), text)
+        return Err(tree
+            .error(text)
             .help("to advertise an address that does not lead to the node, set advertised.listeners"));
     }
     Ok(address)
@@ -57,7 +58,7 @@ pub(crate) fn check_nodes<'t>(
             let Some(tree) = own.find_map(|entry| entry.value.field("address")) else { continue };
             if let Some(other) = owners.insert(parse(tree, names)?, &node.name) {
                 let text = format!("{} has the same address as {other}", node.name);
-                return Err(Diagnostic::new(tree.span.clone(), text));
+                return Err(tree.error(text));
             }
         }
     }
@@ -72,7 +73,8 @@ pub(crate) fn of_step(tree: &Tree, verb: &Verb, names: &Names<'_>) -> Result<Opt
         [Target::Name(name)] if names.nodes.contains(name) || names.aliases.contains(name) => {
             parse(address, names).map(Some)
         }
-        _ => Err(Diagnostic::new(started.span.clone(), "an address belongs to one node, expected its name")
+        _ => Err(started
+            .error("an address belongs to one node, expected its name")
             .help("write one start step for each node")),
     }
 }

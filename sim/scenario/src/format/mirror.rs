@@ -142,7 +142,7 @@ fn properties(mirror: &Tree) -> Result<Vec<Property>, Diagnostic> {
         (None, Some(file)) => {
             let problem =
                 "a file of properties can only be named in a scenario that is itself read from a file";
-            return Err(Diagnostic::new(file.span.clone(), problem).help("write them in \"properties\""));
+            return Err(file.error(problem).help("write them in \"properties\""));
         }
         _ => {
             let start = mirror.span.start..mirror.span.start + 1;
@@ -157,8 +157,7 @@ fn properties(mirror: &Tree) -> Result<Vec<Property>, Diagnostic> {
         return tree.entries().iter().map(property).collect();
     };
     let text = lines.iter().map(read::string).collect::<Result<Vec<_>, _>>()?.join("\n");
-    let parsed = wire::properties::parse(&text)
-        .map_err(|error| Diagnostic::new(tree.span.clone(), error.to_string()))?;
+    let parsed = wire::properties::parse(&text).map_err(|error| tree.error(error.to_string()))?;
     let property = |property: wire::properties::Property| {
         let span = lines.get(property.line - 1).unwrap_or(tree).span.clone();
         Property { key: property.key, value: property.value, span }

@@ -177,10 +177,7 @@ impl<'a> Names<'a> {
         if let Err(message) = check_topic_name(topic) {
             let diagnostic = Diagnostic::new(span.clone(), message);
             let known: Vec<&str> = self.topics.iter().map(String::as_str).collect();
-            return Err(match suggestion(topic.trim(), &known) {
-                Some(help) => diagnostic.help(help),
-                None => diagnostic,
-            });
+            return Err(diagnostic.suggest(topic.trim(), &known));
         }
         // A mirror creates `dc1.orders`.
         if self.clusters.iter().any(|cluster| topic.starts_with(&cluster.name)) {
@@ -243,11 +240,9 @@ impl<'a> Names<'a> {
         is_short_form: bool,
     ) -> Result<Option<String>, Diagnostic> {
         match &self.clusters[..] {
-            [first, _, ..] if is_short_form => Err(Diagnostic::new(
-                tree.span.clone(),
-                "each cluster has its own quorum, expected the name of one",
-            )
-            .help(format!("write \"{}\"", first.name))),
+            [first, _, ..] if is_short_form => Err(tree
+                .error("each cluster has its own quorum, expected the name of one")
+                .help(format!("write \"{}\"", first.name))),
             _ if is_short_form => Ok(None),
             clusters => Ok(Some(cluster_named(clusters, tree)?.name.clone())),
         }
@@ -273,7 +268,7 @@ impl<'a> Names<'a> {
     pub(crate) fn check_not_a_cluster(&self, name: &str, tree: &Tree) -> Result<(), Diagnostic> {
         if self.clusters.iter().any(|cluster| cluster.name == name) {
             let text = format!("\"{name}\" is already the name of a cluster");
-            return Err(Diagnostic::new(tree.span.clone(), text).help("choose another name"));
+            return Err(tree.error(text).help("choose another name"));
         }
         Ok(())
     }
@@ -298,7 +293,8 @@ pub(crate) fn target(tree: &Tree, names: &mut Names<'_>) -> Result<Target, Diagn
         return Ok(Target::Name(id.to_string()));
     }
     let [entry] = tree.entries() else {
-        return Err(Diagnostic::new(tree.span.clone(), "a node reference has exactly one key")
+        return Err(tree
+            .error("a node reference has exactly one key")
             .help("one of leader_of, follower_of, coordinator_of, controller, rack"));
     };
     let text = read::text(&entry.value)?;
@@ -317,7 +313,7 @@ pub(crate) fn target(tree: &Tree, names: &mut Names<'_>) -> Result<Target, Diagn
             let known: Vec<&str> = names.racks.iter().map(String::as_str).collect();
             let help = suggestion(text, &known).unwrap_or_else(|| "give nodes a \"rack\"".to_owned());
             let text = format!("no node is in the rack \"{text}\"");
-            return Err(Diagnostic::new(entry.value.span.clone(), text).help(help));
+            return Err(entry.value.error(text).help(help));
         }
         _ if names.clusters.is_empty() => {
             Schema::Words(&["active"]).check(&entry.value)?;
@@ -346,17 +342,14 @@ fn check_name(name: &str, tree: &Tree, names: &Names<'_>) -> Result<(), Diagnost
         return Ok(());
     }
     let known: Vec<&str> = known().collect();
-    let diagnostic = Diagnostic::new(tree.span.clone(), format!("there is no node or client \"{name}\""));
-    Err(match suggestion(name, &known) {
-        Some(help) => diagnostic.help(help),
-        None => diagnostic,
-    })
+    let diagnostic = tree.error(format!("there is no node or client \"{name}\""));
+    Err(diagnostic.suggest(name, &known))
 }
 
 pub(crate) fn targets(tree: &Tree, names: &mut Names<'_>) -> Result<Vec<Target>, Diagnostic> {
     let all: Vec<Target> = tree.one_or_many().iter().map(|t| target(t, names)).collect::<Result<_, _>>()?;
     if all.is_empty() {
-        return Err(Diagnostic::new(tree.span.clone(), "found an empty list, expected at least one name"));
+        return Err(tree.error("found an empty list, expected at least one name"));
     }
     Ok(all)
 }
@@ -371,11 +364,9 @@ pub(crate) fn only_nodes(
         if let Target::Name(name) | Target::OutsideClient(name) = target
             && (names.clients.contains(name) || matches!(target, Target::OutsideClient(_)))
         {
-            return Err(Diagnostic::new(
-                tree.span.clone(),
-                format!("\"{name}\" is a client, expected a node"),
-            )
-            .help("to end a client, use kill"));
+            return Err(tree
+                .error(format!("\"{name}\" is a client, expected a node"))
+                .help("to end a client, use kill"));
         }
     }
     Ok(all)
@@ -425,20 +416,14 @@ pub(crate) fn check_distinct(a: &[Target], b: &[Target], tree: &Tree) -> Result<
     let has_no_link =
         |a: &[Target], b: &[Target]| a.iter().any(is_outside) && a.iter().chain(b).all(is_no_broker);
     if has_no_link(a, b) || has_no_link(b, a) {
-        return Err(Diagnostic::new(
-            tree.span.clone(),
-            "neither side has a broker, and clients connect only to brokers",
-        )
-        .help("a name that is no node is taken as a client.id"));
+        return Err(tree
+            .error("neither side has a broker, and clients connect only to brokers")
+            .help("a name that is no node is taken as a client.id"));
     }
     match (a, b) {
-        ([Target::Name(one)], [Target::Name(other)]) if one == other && !is_group(one) => {
-            Err(Diagnostic::new(
-                tree.span.clone(),
-                format!("both sides are {one}: there is no network between them"),
-            )
-            .help("\"rest\" means all other hosts"))
-        }
+        ([Target::Name(one)], [Target::Name(other)]) if one == other && !is_group(one) => Err(tree
+            .error(format!("both sides are {one}: there is no network between them"))
+            .help("\"rest\" means all other hosts")),
         _ => Ok(()),
     }
 }

@@ -42,7 +42,7 @@ pub(crate) fn cluster_named<'a>(clusters: &'a [Cluster], tree: &Tree) -> Result<
             true => "only the clusters in \"clusters\" have names".to_owned(),
             false => suggestion(name, &known).unwrap_or_else(|| format!("clusters: {}", known.join(", "))),
         };
-        Diagnostic::new(tree.span.clone(), format!("there is no cluster \"{name}\"")).help(help)
+        tree.error(format!("there is no cluster \"{name}\"")).help(help)
     })
 }
 
@@ -64,7 +64,7 @@ fn agreed_cluster<'a>(
                 found.name,
                 expected.name
             );
-            return Err(Diagnostic::new(place.span.clone(), text).help("a Kafka client uses one cluster"));
+            return Err(place.error(text).help("a Kafka client uses one cluster"));
         }
     }
     Ok(agreed)
@@ -86,8 +86,7 @@ pub(crate) fn client_cluster<'a>(
         (Some(cluster), _) | (None, [cluster]) => Ok(cluster),
         (None, _) => {
             let text = format!("{name} needs the key \"cluster\", since the scenario has several");
-            Err(Diagnostic::new(tree.span.start..tree.span.start + 1, text)
-                .help(format!("add \"cluster\": \"{}\"", clusters[0].name)))
+            Err(tree.error_at_start(text).help(format!("add \"cluster\": \"{}\"", clusters[0].name)))
         }
     }
 }
@@ -121,7 +120,8 @@ pub(crate) fn of_step(
     }
     let Some(cluster) = named.map(|cluster| cluster.id) else {
         return match tree.field("topics") {
-            Some(topics) => Err(Diagnostic::new(topics.span.clone(), "\"topics\" needs \"cluster\"")
+            Some(topics) => Err(topics
+                .error("\"topics\" needs \"cluster\"")
                 .help("it sets what consumers read after they move to another cluster")),
             None => Ok(None),
         };
@@ -146,7 +146,7 @@ fn place_command(
 
 fn topics(list: &Tree, names: &mut Names<'_>) -> Result<Vec<String>, Diagnostic> {
     if list.one_or_many().is_empty() {
-        return Err(Diagnostic::new(list.span.clone(), "found an empty list, expected at least one topic"));
+        return Err(list.error("found an empty list, expected at least one topic"));
     }
     let topic = |tree: &Tree| {
         names.check_topic(read::text(tree)?, &tree.span)?;

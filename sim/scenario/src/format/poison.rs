@@ -51,7 +51,7 @@ fn check_message(entry: &Entry, clients: &[Client]) -> Result<(), Diagnostic> {
         let number: u32 = digits.parse().ok()?;
         (number.to_string() == digits).then_some((name, number))
     });
-    let problem = |text: String| Diagnostic::new(entry.key_span.clone(), text);
+    let problem = |text: String| entry.key_error(text);
     let Some((name, number)) = parts else {
         return Err(problem(format!("\"{}\" is not the name of a message", entry.key))
             .help("message 40 of the producer shop is shop-40"));

@@ -88,8 +88,7 @@ impl Security {
     pub(crate) fn parse(cluster: &Tree) -> Result<Option<Security>, Diagnostic> {
         let Some(tree) = cluster.field("security") else { return Ok(None) };
         let mechanism = tree.optional("mechanism", |name| {
-            Mechanism::from_name(read::text(name)?)
-                .map_err(|error| Diagnostic::new(name.span.clone(), error.to_string()))
+            Mechanism::from_name(read::text(name)?).map_err(|error| name.error(error.to_string()))
         })?;
         let mechanism = mechanism.unwrap_or(Mechanism::Scram(Hash::Sha256));
         let user = |password: String| User { password: password.into(), derived: OnceLock::new() };
@@ -235,16 +234,13 @@ fn check_user_name(entry: &Entry, index: usize, mechanism: Mechanism) -> Result<
     } else {
         return Ok(());
     };
-    Err(Diagnostic::new(entry.key_span.clone(), text))
+    Err(entry.key_error(text))
 }
 
 fn password(tree: &Tree) -> Result<String, Diagnostic> {
     let password = read::protocol_string(tree)?;
     if password.is_empty() || password.contains('\0') {
-        return Err(Diagnostic::new(
-            tree.span.clone(),
-            "a password must not be empty or contain a zero byte",
-        ));
+        return Err(tree.error("a password must not be empty or contain a zero byte"));
     }
     Ok(password)
 }
@@ -257,12 +253,12 @@ pub(crate) fn all_users<'a>(clusters: impl Iterator<Item = &'a Cluster>) -> Vec<
 /// Parses the keys `user` and `password` of a client or a step. `users` is the result of [`all_users`].
 pub(crate) fn user_login(tree: &Tree, users: &[String]) -> Result<Option<UserLogin>, Diagnostic> {
     let Some(name) = tree.field("user") else {
-        let stray = |password: &Tree| Diagnostic::new(password.span.clone(), "\"password\" needs \"user\"");
+        let stray = |password: &Tree| password.error("\"password\" needs \"user\"");
         return tree.field("password").map_or(Ok(None), |password| Err(stray(password)));
     };
     let (user, password) =
         (read::protocol_string(name)?, tree.optional("password", password)?.map(Secret::from));
-    let fail = |text: String, help: String| Err(Diagnostic::new(name.span.clone(), text).help(help));
+    let fail = |text: String, help: String| Err(name.error(text).help(help));
     if users.is_empty() {
         let help = format!("add to the cluster: \"security\": {{ \"users\": {{ \"{user}\": \"…\" }} }}");
         return fail("\"user\" needs a cluster with \"security\"".to_owned(), help);
@@ -295,7 +291,7 @@ pub(crate) fn user_login(tree: &Tree, users: &[String]) -> Result<Option<UserLog
 pub(crate) fn check_clients(root: &Tree, clusters: &[Cluster], clients: &[Client]) -> Result<(), Diagnostic> {
     for (client, entry) in clients.iter().zip(root.field("clients").map_or(&[][..], Tree::entries)) {
         let protocol = client.config.get("security.protocol");
-        let fail = |text: String, help: &str| Err(Diagnostic::new(entry.key_span.clone(), text).help(help));
+        let fail = |text: String, help: &str| Err(entry.key_error(text).help(help));
         if protocol.is_some_and(|protocol| protocol.trim().to_uppercase().ends_with("SSL")) {
             return fail(
                 format!("{} uses TLS, which a scenario cannot", client.name),

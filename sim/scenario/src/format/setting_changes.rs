@@ -68,7 +68,7 @@ pub(crate) fn of_step(
     for item in unset {
         let name = read::text(item)?;
         if broker_core::config::node_key(name).is_none() {
-            return Err(Diagnostic::new(item.span.clone(), format!("unknown broker setting \"{name}\"")));
+            return Err(item.error(format!("unknown broker setting \"{name}\"")));
         }
         named.push((name, &item.span));
         changes.unset.push(name.to_owned());

@@ -63,10 +63,9 @@ pub(crate) fn settings(
 fn unknown<'a>(entry: &Entry, component: &str, known: impl Iterator<Item = &'a str>) -> Diagnostic {
     if let Some(instead) = removed_setting_hint(&entry.key) {
         let text = format!("Kafka 4 no longer has the setting \"{}\"", entry.key);
-        return Diagnostic::new(entry.key_span.clone(), text).help(instead);
+        return entry.key_error(text).help(instead);
     }
-    let diagnostic =
-        Diagnostic::new(entry.key_span.clone(), format!("unknown {component} setting \"{}\"", entry.key));
+    let diagnostic = entry.key_error(format!("unknown {component} setting \"{}\"", entry.key));
     match nearest(&entry.key, known) {
         Some(near) => diagnostic.help(format!("did you mean \"{near}\"?")),
         None => diagnostic.help(format!("expected the name of one of Kafka's {component} settings")),
@@ -82,14 +81,13 @@ fn node(entry: &Entry, value: &str) -> Result<(), Diagnostic> {
     if has_sasl_prefix || base == "sasl.jaas.config" {
         reject_if_ineffective(entry, real_node_reason(&entry.key, value))?;
     }
-    key.parse(value).map_err(|e| Diagnostic::new(entry.value.span.clone(), e.to_string()))?;
+    key.parse(value).map_err(|e| entry.value.error(e.to_string()))?;
     reject_if_ineffective(entry, unsupported_reason(false, &entry.key, value))
 }
 
 fn topic(entry: &Entry, value: &str) -> Result<(), Diagnostic> {
     topic_key(&entry.key).ok_or_else(|| unknown(entry, "topic", TOPIC_KEYS.iter().map(|k| k.name)))?;
-    validate_topic(&entry.key, value)
-        .map_err(|message| Diagnostic::new(entry.value.span.clone(), message))?;
+    validate_topic(&entry.key, value).map_err(|message| entry.value.error(message))?;
     reject_if_ineffective(entry, unsupported_reason(true, &entry.key, value))
 }
 
@@ -97,7 +95,7 @@ fn reject_if_ineffective(entry: &Entry, missing: Option<&str>) -> Result<(), Dia
     match missing {
         Some(message) => {
             let text = format!("\"{}\" has no effect here: {message}", entry.key);
-            Err(Diagnostic::new(entry.value.span.clone(), text).help("remove it"))
+            Err(entry.value.error(text).help("remove it"))
         }
         None => Ok(()),
     }
@@ -136,7 +134,7 @@ pub(crate) fn check_combined(
         let protocols = find_setting(root, node, "listener.security.protocol.map");
         if let Some(map) = protocols.filter(|_| scenario.cluster.security.is_some()) {
             let text = "\"security\" determines the protocol of every listener";
-            return Err(Diagnostic::new(map.span.clone(), text).help("remove this setting"));
+            return Err(map.error(text).help("remove this setting"));
         }
         let config = known.parse(node, &given).map_err(|error| {
             let settings = match error {
@@ -150,7 +148,8 @@ pub(crate) fn check_combined(
         })?;
         if let Some(map) = protocols.filter(|_| config.security.of(Listener::Broker).protocol.uses_sasl()) {
             let text = "Highwater's own clients use the inter-broker listener, and have no login for it";
-            return Err(Diagnostic::new(map.span.clone(), text)
+            return Err(map
+                .error(text)
                 .help("use the key \"security\" of the cluster, or secure only an additional listener"));
         }
         checked.0.insert(node.name.clone(), (given, config.clone()));
@@ -178,7 +177,7 @@ fn check_identity(root: &Tree, node: &NodeDef, given: &SortedMap<String, String>
     for (name, differs) in [("node.id", id_differs), ("process.roles", found != roles)] {
         if let Some(value) = find_setting(root, node, name).filter(|_| differs) {
             let text = format!("{name} of {} is determined by its entry in \"cluster\"", node.name);
-            return Err(Diagnostic::new(value.span.clone(), text).help("remove it"));
+            return Err(value.error(text).help("remove it"));
         }
     }
     Ok(())
@@ -212,8 +211,8 @@ fn client_setting(entry: &Entry, kind: ClientKind, value: &str) -> Result<(), Di
     };
     client::config::check(kind, &entry.key, value).map_err(|error| match error {
         ClientError::Unknown { .. } => unknown(entry, component, client::config::names(kind)),
-        ClientError::Unsupported { .. } => Diagnostic::new(entry.key_span.clone(), error.to_string()),
-        error => Diagnostic::new(entry.value.span.clone(), error.to_string()),
+        ClientError::Unsupported { .. } => entry.key_error(error.to_string()),
+        error => entry.value.error(error.to_string()),
     })
 }
 

@@ -7,7 +7,6 @@ use super::placement;
 use super::values::strings;
 use super::verbs::{VERB_KEYS, VERBS, Verb, VerbInput, VerbSpec, keys};
 use crate::diagnostic::Diagnostic;
-use crate::syntax::nearest::suggestion;
 use crate::syntax::read;
 use crate::syntax::schema::{Field, Object, ObjectId, Schema, opt};
 use crate::syntax::tree::{self, Entry, Kind, Tree};
@@ -85,11 +84,8 @@ fn variants_of(tree: &Tree, key: &str, names: &Names<'_>) -> Result<Vec<String>,
         let name = read::text(item)?;
         if !names.variants.iter().any(|v| v == name) {
             let known: Vec<&str> = names.variants.iter().map(String::as_str).collect();
-            let diagnostic = Diagnostic::new(item.span.clone(), format!("there is no variant \"{name}\""));
-            return Err(match suggestion(name, &known) {
-                Some(help) => diagnostic.help(help),
-                None => diagnostic,
-            });
+            let diagnostic = item.error(format!("there is no variant \"{name}\""));
+            return Err(diagnostic.suggest(name, &known));
         }
     }
     Ok(strings(tree.field(key)))
@@ -107,11 +103,9 @@ pub(crate) fn step(
         let allowed = || spec.extra_keys.iter().copied().chain(COMMON.iter().map(|key| key.name));
         if entry.key != word && !allowed().any(|key| key == entry.key) {
             let allowed: Vec<&str> = allowed().collect();
-            return Err(Diagnostic::new(
-                entry.key_span.clone(),
-                format!("\"{}\" does not go with \"{word}\"", entry.key),
-            )
-            .help(format!("keys that go with \"{word}\": {}", allowed.join(", "))));
+            return Err(entry
+                .key_error(format!("\"{}\" does not go with \"{word}\"", entry.key))
+                .help(format!("keys that go with \"{word}\": {}", allowed.join(", "))));
         }
     }
     let text = |key: &str| tree.field(key).and_then(Tree::text).map(str::to_owned);
@@ -152,14 +146,12 @@ fn verb_of(tree: &Tree) -> Result<(&'static VerbSpec, &Tree), Diagnostic> {
     let start = tree.span.start..tree.span.start + 1;
     match (verbs.next(), verbs.next()) {
         (Some((spec, first)), None) => Ok((spec, &first.value)),
-        (Some((_, first)), Some((_, second))) => Err(Diagnostic::new(
-            second.key_span.clone(),
-            format!(
+        (Some((_, first)), Some((_, second))) => Err(second
+            .key_error(format!(
                 "this step has two verbs, \"{}\" and \"{}\"; expected exactly one",
                 first.key, second.key
-            ),
-        )
-        .help("write two steps: without a wait between them, they happen at the same moment, in order")),
+            ))
+            .help("write two steps: without a wait between them, they happen at the same moment, in order")),
         (None, _) => {
             let verbs: Vec<&str> = VERBS.iter().map(|spec| spec.word()).collect();
             Err(Diagnostic::new(start, "this step has no verb").help(format!("verbs: {}", verbs.join(", "))))

@@ -59,13 +59,10 @@ pub(crate) fn swarm(
             Kind::List(values) if !values.is_empty() => values.clone(),
             Kind::Text(range) => range_of(range, &entry.value)?,
             _ => {
-                return Err(Diagnostic::new(
-                    entry.value.span.clone(),
-                    format!(
-                        "found {}, expected values to draw from such as [1, 3, 5], or a range such as \"3..5\"",
-                        entry.value.describe()
-                    ),
-                ));
+                return Err(entry.value.error(format!(
+                    "found {}, expected values to draw from such as [1, 3, 5], or a range such as \"3..5\"",
+                    entry.value.describe()
+                )));
             }
         };
         for value in &values {
@@ -94,11 +91,8 @@ fn range_of(text: &str, tree: &Tree) -> Result<Vec<Tree>, Diagnostic> {
         (low <= high && high - low < MAX_RANGE_LEN).then_some(low..=high)
     });
     let numbers = numbers.ok_or_else(|| {
-        Diagnostic::new(
-            tree.span.clone(),
-            format!("\"{text}\" is not a range of whole numbers, expected one such as \"3..5\""),
-        )
-        .help("for other values, use a list")
+        tree.error(format!("\"{text}\" is not a range of whole numbers, expected one such as \"3..5\""))
+            .help("for other values, use a list")
     })?;
     Ok(numbers.map(|n| Tree { span: tree.span.clone(), kind: Kind::Number(n.to_string()) }).collect())
 }

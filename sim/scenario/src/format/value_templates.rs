@@ -71,16 +71,18 @@ pub fn read_value_lines(path: &Path) -> Result<Vec<String>, ValueFileError> {
 pub(crate) fn parse(producer: &Tree) -> Result<Option<ValueTemplates>, Diagnostic> {
     let Some(value) = producer.field("value") else { return Ok(None) };
     if let Some(size) = producer.field("size") {
-        return Err(Diagnostic::new(size.span.clone(), "a producer with a value cannot have a size")
+        return Err(size
+            .error("a producer with a value cannot have a size")
             .help("remove \"size\": a value is exactly the text of its template"));
     }
     if value.field("file").is_some() {
         let problem = "a file of values can only be named in a scenario that is itself read from a file";
-        return Err(Diagnostic::new(value.span.clone(), problem)
+        return Err(value
+            .error(problem)
             .help("write the lines as a list: \"value\": [\"first\", \"second\"]"));
     }
     let texts = value.one_or_many().iter().map(read::string).collect::<Result<_, _>>()?;
-    let empty = || Diagnostic::new(value.span.clone(), "found an empty list, expected at least one template");
+    let empty = || value.error("found an empty list, expected at least one template");
     ValueTemplates::new(texts).ok_or_else(empty).map(Some)
 }
 

@@ -66,7 +66,7 @@ fn idle_timeout(tree: &Tree) -> Result<crate::Duration, Diagnostic> {
     let timeout = read::duration(tree)?;
     if timeout.0 == 0 {
         let text = "an idle timeout of 0 would drop everything, expected a duration such as \"350s\"";
-        return Err(Diagnostic::new(tree.span.clone(), text).help("leave it out for no timeout"));
+        return Err(tree.error(text).help("leave it out for no timeout"));
     }
     Ok(timeout)
 }

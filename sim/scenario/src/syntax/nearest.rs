@@ -1,5 +1,7 @@
 //! Suggests the most similar valid word for a mistyped one.
 
+use crate::diagnostic::Diagnostic;
+
 pub use wire::nearest::nearest;
 
 /// Returns `did you mean "x"?` or, if no word is similar and there are only a few, a list of all valid words.
@@ -8,6 +10,13 @@ pub fn suggestion(word: &str, known: &[&str]) -> Option<String> {
         return Some(format!("did you mean \"{near}\"?"));
     }
     (!known.is_empty() && known.len() <= 24).then(|| format!("valid values: {}", known.join(", ")))
+}
+
+impl Diagnostic {
+    /// Replaces the help with a [`suggestion`], if there is one.
+    pub(crate) fn suggest(self, word: &str, known: &[&str]) -> Diagnostic {
+        Diagnostic { help: suggestion(word, known).or(self.help), ..self }
+    }
 }
 
 #[cfg(test)]

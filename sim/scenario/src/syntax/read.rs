@@ -17,12 +17,7 @@ pub(crate) fn scalar_to_string(tree: &Tree) -> String {
 impl Tree {
     /// Returns the value of a required key.
     pub fn required(&self, key: &str) -> Result<&Tree, Diagnostic> {
-        let missing = || {
-            Diagnostic::new(
-                self.span.start..self.span.start + 1,
-                format!("this object needs the key \"{key}\""),
-            )
-        };
+        let missing = || self.error_at_start(format!("this object needs the key \"{key}\""));
         self.field(key).ok_or_else(missing)
     }
 
@@ -53,8 +48,7 @@ pub(crate) fn protocol_string(tree: &Tree) -> Result<String, Diagnostic> {
         return Ok(text);
     }
     let message = format!("found a string of {} bytes, expected at most {MAX_BYTES}", text.len());
-    Err(Diagnostic::new(tree.span.clone(), message)
-        .help("shorten it: Kafka's protocol limits the length of strings"))
+    Err(tree.error(message).help("shorten it: Kafka's protocol limits the length of strings"))
 }
 
 /// Parses an integer that fits in `T`.
@@ -101,7 +95,7 @@ pub fn one_of<T: Copy>(tree: &Tree, all: &[T], name: fn(T) -> &'static str) -> R
     all.iter().copied().find(|value| tree.text() == Some(name(*value))).ok_or_else(|| {
         let names: Vec<&str> = all.iter().map(|value| name(*value)).collect();
         let message = format!("found {}, expected one of {}", tree.describe(), names.join(", "));
-        Diagnostic::new(tree.span.clone(), message)
+        tree.error(message)
     })
 }
 

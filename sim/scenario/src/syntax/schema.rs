@@ -209,7 +209,7 @@ impl Schema {
 
     /// Builds the diagnostic for a value that does not match this schema.
     pub(crate) fn mismatch(&self, tree: &Tree) -> Diagnostic {
-        Diagnostic::new(tree.span.clone(), format!("found {}, expected {}", tree.describe(), self.expected()))
+        tree.error(format!("found {}, expected {}", tree.describe(), self.expected()))
     }
 
     /// Validates a value and returns the first error.
@@ -318,10 +318,8 @@ impl Object {
                 None => {
                     let known: Vec<&str> = self.fields.iter().map(|f| f.name).collect();
                     let kind = if self.id == ObjectId::Step { "verb or key" } else { "key" };
-                    let diagnostic = Diagnostic::new(
-                        entry.key_span.clone(),
-                        format!("unknown {kind} \"{}\" in {}", entry.key, self.name),
-                    );
+                    let diagnostic =
+                        entry.key_error(format!("unknown {kind} \"{}\" in {}", entry.key, self.name));
                     let misplaced = MISPLACED_KEYS
                         .iter()
                         .find(|(object, key, _)| (*object, *key) == (self.id, entry.key.as_str()));
@@ -334,11 +332,9 @@ impl Object {
             }
         }
         match self.fields.iter().find(|f| f.required && tree.field(f.name).is_none()) {
-            Some(missing) => Err(Diagnostic::new(
-                tree.span.start..tree.span.start + 1,
-                format!("{} needs the key \"{}\"", self.name, missing.name),
-            )
-            .help(format!("{}: {}", missing.name, missing.doc))),
+            Some(missing) => Err(tree
+                .error_at_start(format!("{} needs the key \"{}\"", self.name, missing.name))
+                .help(format!("{}: {}", missing.name, missing.doc))),
             None => Ok(()),
         }
     }

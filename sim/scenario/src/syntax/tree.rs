@@ -106,7 +106,24 @@ fn number(text: &str) -> serde_json::Value {
     integer.or_else(float).map_or(serde_json::Value::Null, serde_json::Value::Number)
 }
 
+impl Entry {
+    /// Returns a diagnostic that points at the key.
+    pub(crate) fn key_error(&self, text: impl Into<String>) -> Diagnostic {
+        Diagnostic::new(self.key_span.clone(), text)
+    }
+}
+
 impl Tree {
+    /// Returns a diagnostic that points at this value.
+    pub(crate) fn error(&self, text: impl Into<String>) -> Diagnostic {
+        Diagnostic::new(self.span.clone(), text)
+    }
+
+    /// Returns a diagnostic that points at the opening bracket of this value, which may span many lines.
+    pub(crate) fn error_at_start(&self, text: impl Into<String>) -> Diagnostic {
+        Diagnostic::new(self.span.start..self.span.start + 1, text)
+    }
+
     /// Describes the value for an error message: `the number 12`, `the string "x"`, `a list`.
     pub fn describe(&self) -> String {
         match &self.kind {

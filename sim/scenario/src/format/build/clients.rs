@@ -10,7 +10,6 @@ use crate::format::settings::{ConfigScope, check_client_config, settings};
 use crate::format::values::{parse_partition, strings};
 use crate::format::verbs::command;
 use crate::format::{mirror, placement, security};
-use crate::syntax::nearest::suggestion;
 use crate::syntax::read;
 use crate::syntax::tree::Tree;
 use crate::{Attack, Client, ClientKind, Cluster, Commit, Duration, StartPosition, units};
@@ -23,35 +22,30 @@ pub(super) fn clients(root: &Tree, clusters: &[Cluster]) -> Result<Vec<Client>, 
             || clusters.iter().flat_map(|c| &c.nodes).any(|n| n.name == entry.key)
             || entry.key.is_empty()
         {
-            return Err(Diagnostic::new(
-                entry.key_span.clone(),
-                format!(
-                    "\"{}\" cannot be a client's name: it is empty, reserved, or the name of a node",
-                    entry.key
-                ),
-            ));
+            return Err(entry.key_error(format!(
+                "\"{}\" cannot be a client's name: it is empty, reserved, or the name of a node",
+                entry.key
+            )));
         }
         if clusters.iter().any(|cluster| cluster.name == entry.key) {
             let text = format!("\"{}\" cannot be a client's name: it is the name of a cluster", entry.key);
-            return Err(Diagnostic::new(entry.key_span.clone(), text));
+            return Err(entry.key_error(text));
         }
         let kinds = entry.value.entries();
         let [kind] = kinds else {
-            return Err(Diagnostic::new(
-                entry.value.span.clone(),
-                format!(
-                    "found {} kinds of client, expected exactly one of {}",
-                    kinds.len(),
-                    CLIENT_KINDS.join(", ")
-                ),
-            ));
+            return Err(entry.value.error(format!(
+                "found {} kinds of client, expected exactly one of {}",
+                kinds.len(),
+                CLIENT_KINDS.join(", ")
+            )));
         };
         let client = client(&entry.key, &kind.key, &kind.value, clusters)?;
         check_program_cluster(&client, &clients, &kind.value)?;
         for process in client.processes() {
             if let Some(process) = processes.replace(process) {
                 let text = format!("two clients have a process named \"{process}\"");
-                return Err(Diagnostic::new(entry.key_span.clone(), text)
+                return Err(entry
+                    .key_error(text)
                     .help("the instances of a client are called NAME.1, NAME.2, …"));
             }
         }
@@ -93,11 +87,9 @@ fn client(name: &str, kind: &str, tree: &Tree, clusters: &[Cluster]) -> Result<C
     if let Some(rate) = tree.field("rate")
         && rate.text().and_then(units::rate) == Some(0.0)
     {
-        return Err(Diagnostic::new(
-            rate.span.clone(),
-            "a client with a rate of 0 sends nothing, expected a rate such as \"100/s\"",
-        )
-        .help("to start a client later, use \"start\": \"later\" and a step that starts it"));
+        return Err(rate
+            .error("a client with a rate of 0 sends nothing, expected a rate such as \"100/s\"")
+            .help("to start a client later, use \"start\": \"later\" and a step that starts it"));
     }
     let scope = match kind {
         "consumer" => client::config::ClientKind::Consumer,
@@ -160,10 +152,7 @@ fn client(name: &str, kind: &str, tree: &Tree, clusters: &[Cluster]) -> Result<C
 pub(super) fn restart_delay(tree: &Tree) -> Result<Duration, Diagnostic> {
     let delay = read::duration(tree)?;
     if delay < Duration(10_000_000) {
-        return Err(Diagnostic::new(
-            tree.span.clone(),
-            format!("found a delay of {delay}, expected at least 10ms"),
-        ));
+        return Err(tree.error(format!("found a delay of {delay}, expected at least 10ms")));
     }
     Ok(delay)
 }
@@ -181,11 +170,8 @@ fn hostile(tree: &Tree, cluster: &Cluster) -> Result<ClientKind, Diagnostic> {
         targets.extend(nodes.map(|n| n.name.clone()));
         if targets.len() == before {
             let known: Vec<&str> = cluster.nodes.iter().map(|n| n.name.as_str()).collect();
-            let diagnostic = Diagnostic::new(target.span.clone(), format!("there is no node \"{name}\""));
-            return Err(match suggestion(name, &known) {
-                Some(help) => diagnostic.help(help),
-                None => diagnostic,
-            });
+            let diagnostic = target.error(format!("there is no node \"{name}\""));
+            return Err(diagnostic.suggest(name, &known));
         }
     }
     if targets.is_empty() {
@@ -208,26 +194,19 @@ fn consumer(tree: &Tree, processing: Duration) -> Result<ClientKind, Diagnostic>
     }
     let topics = strings(tree.field("topics"));
     if topics.is_empty() == partitions.is_empty() {
-        return Err(Diagnostic::new(
-            tree.span.start..tree.span.start + 1,
-            "a consumer needs either topics and group, or partitions",
-        ));
+        return Err(tree.error_at_start("a consumer needs either topics and group, or partitions"));
     }
     if !topics.is_empty() && tree.field("group").is_none() {
-        return Err(Diagnostic::new(
-            tree.span.start..tree.span.start + 1,
-            "a consumer with topics needs a group",
-        )
-        .help("or give it partitions such as \"purchases-0\""));
+        return Err(tree
+            .error_at_start("a consumer with topics needs a group")
+            .help("or give it partitions such as \"purchases-0\""));
     }
     let from = match tree.field("from") {
         None => StartPosition::Reset,
         Some(from) if partitions.is_empty() => {
-            return Err(Diagnostic::new(
-                from.span.clone(),
-                "\"from\" can only be used with partitions: a group starts at its committed offsets",
-            )
-            .help("for a new group, set auto.offset.reset in config"));
+            return Err(from
+                .error("\"from\" can only be used with partitions: a group starts at its committed offsets")
+                .help("for a new group, set auto.offset.reset in config"));
         }
         Some(from) => match from.text() {
             Some("beginning") => StartPosition::Beginning,

@@ -39,10 +39,7 @@ pub(super) fn cluster(tree: &Tree, id: ClusterId, name: &str) -> Result<Cluster,
     for (is_broker, role) in [(true, "brokers"), (false, "controllers")] {
         let any = nodes.iter().any(|n| if is_broker { n.broker } else { n.controller });
         if !any {
-            return Err(Diagnostic::new(
-                tree.span.start..tree.span.start + 1,
-                format!("the cluster has no {role}, expected at least one"),
-            ));
+            return Err(tree.error_at_start(format!("the cluster has no {role}, expected at least one")));
         }
     }
     let config = settings(tree.field("config"), ConfigScope::Node)?;
@@ -91,13 +88,12 @@ fn check_initial_nodes(tree: &Tree, nodes: &[NodeDef]) -> Result<(), Diagnostic>
     } else {
         return Ok(());
     };
-    Err(Diagnostic::new(tree.span.start..tree.span.start + 1, text))
+    Err(tree.error_at_start(text))
 }
 
 fn mutants(tree: Option<&Tree>) -> Result<Vec<Mutant>, Diagnostic> {
     let find = |item: &Tree| {
-        Mutant::find(read::text(item)?)
-            .map_err(|error| Diagnostic::new(item.span.clone(), error.text).help(error.help))
+        Mutant::find(read::text(item)?).map_err(|error| item.error(error.text).help(error.help))
     };
     tree.map_or(&[][..], Tree::one_or_many).iter().map(find).collect()
 }
@@ -116,10 +112,10 @@ fn node_list(tree: &Tree, first: i32) -> Result<Vec<NodeEntry<'_>>, Diagnostic> 
             .iter()
             .map(|e| match e.key.parse::<i32>() {
                 Ok(id) if id >= 0 => Ok((id, e.key_span.clone(), Some(&e.value))),
-                _ => Err(Diagnostic::new(
-                    e.key_span.clone(),
-                    format!("\"{}\" is not a node id, expected a whole number such as \"1\"", e.key),
-                )),
+                _ => Err(e.key_error(format!(
+                    "\"{}\" is not a node id, expected a whole number such as \"1\"",
+                    e.key
+                ))),
             })
             .collect(),
     }
@@ -141,7 +137,7 @@ fn push_node(
     let voter = def.and_then(|d| d.field("voter"));
     if let Some(tree) = voter.filter(|_| !controller) {
         let text = format!("{name} does not have the controller role, so it cannot vote");
-        return Err(Diagnostic::new(tree.span.clone(), text));
+        return Err(tree.error(text));
     }
     nodes.push(NodeDef {
         name,

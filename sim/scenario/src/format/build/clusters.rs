@@ -31,10 +31,9 @@ pub(super) fn clusters(root: &Tree) -> Result<(Vec<Cluster>, Vec<Vec<Topic>>), D
             "found both \"cluster\" and \"clusters\", expected one of them",
         )
         .help("give the cluster a name, and move it into \"clusters\"")),
-        (None, None) => {
-            Err(Diagnostic::new(root.span.start..root.span.start + 1, "a scenario needs the key \"cluster\"")
-                .help("cluster: The brokers and controllers."))
-        }
+        (None, None) => Err(root
+            .error_at_start("a scenario needs the key \"cluster\"")
+            .help("cluster: The brokers and controllers.")),
     }
 }
 
@@ -50,7 +49,7 @@ fn named_clusters(root: &Tree, tree: &Tree) -> Result<(Vec<Cluster>, Vec<Vec<Top
     let entries = tree.entries();
     if !(1..=MAX_CLUSTERS).contains(&entries.len()) {
         let text = format!("found {} clusters, expected 1 to {MAX_CLUSTERS}", entries.len());
-        return Err(Diagnostic::new(tree.span.start..tree.span.start + 1, text));
+        return Err(tree.error_at_start(text));
     }
     let (mut clusters, mut all_topics) = (Vec::new(), Vec::new());
     for (index, entry) in (0..).zip(entries) {
@@ -62,7 +61,7 @@ fn named_clusters(root: &Tree, tree: &Tree) -> Result<(Vec<Cluster>, Vec<Vec<Top
     let is_node = |entry: &&Entry| clusters.iter().flat_map(|c| &c.nodes).any(|node| node.name == entry.key);
     if let Some(entry) = entries.iter().find(is_node) {
         let text = format!("\"{}\" cannot be a cluster's name: it is the name of a node", entry.key);
-        return Err(Diagnostic::new(entry.key_span.clone(), text));
+        return Err(entry.key_error(text));
     }
     Ok((clusters, all_topics))
 }
@@ -83,7 +82,7 @@ fn check_name(entry: &Entry) -> Result<(), Diagnostic> {
     } else {
         return Ok(());
     };
-    Err(Diagnostic::new(entry.key_span.clone(), text).help("use a name such as \"dc1\""))
+    Err(entry.key_error(text).help("use a name such as \"dc1\""))
 }
 
 pub(super) fn links(root: &Tree, clusters: &[Cluster]) -> Result<Vec<ClusterLink>, Diagnostic> {
@@ -96,13 +95,14 @@ pub(super) fn links(root: &Tree, clusters: &[Cluster]) -> Result<Vec<ClusterLink
         let between = match ids[..] {
             [a, b] if a != b => [a, b],
             _ => {
-                return Err(Diagnostic::new(pair.span.clone(), "expected two different clusters")
+                return Err(pair
+                    .error("expected two different clusters")
                     .help("the links within a cluster are set by its \"network\""));
             }
         };
         if links.iter().any(|link| link.between == between) {
             let text = "an earlier entry is between the same clusters";
-            return Err(Diagnostic::new(pair.span.clone(), text).help("an entry applies in both directions"));
+            return Err(pair.error(text).help("an entry applies in both directions"));
         }
         links.push(ClusterLink { between, settings: link_settings(Some(tree))? });
     }

@@ -80,8 +80,7 @@ fn sometimes(tree: Option<&Tree>) -> Result<Vec<String>, Diagnostic> {
     for name in tree.map_or(&[][..], Tree::one_or_many) {
         let text = read::text(name)?;
         if !known.contains(&text) {
-            let diagnostic =
-                Diagnostic::new(name.span.clone(), format!("there is no domain event \"{text}\""));
+            let diagnostic = name.error(format!("there is no domain event \"{text}\""));
             let help = match nearest(text, known.iter().copied()) {
                 Some(near) => format!("did you mean \"{near}\"?"),
                 None => {

@@ -17,7 +17,8 @@ pub(super) fn program(tree: &Tree) -> Result<Program, Diagnostic> {
     let words = tree.required("command")?;
     let command: Vec<String> = words.one_or_many().iter().map(os_string).collect::<Result<_, _>>()?;
     if command.first().is_none_or(String::is_empty) {
-        return Err(Diagnostic::new(words.span.clone(), "this command names no executable")
+        return Err(words
+            .error("this command names no executable")
             .help("list the executable and its arguments, such as [\"python3\", \"billing.py\"]"));
     }
     with_command(tree, command)
@@ -36,7 +37,7 @@ pub(super) fn with_command(tree: &Tree, command: Vec<String>) -> Result<Program,
 fn os_string(tree: &Tree) -> Result<String, Diagnostic> {
     let text = scalar_to_string(tree);
     if text.contains('\0') {
-        return Err(Diagnostic::new(tree.span.clone(), "a program cannot be given the character NUL"));
+        return Err(tree.error("a program cannot be given the character NUL"));
     }
     Ok(text)
 }
@@ -45,7 +46,7 @@ fn environment(tree: &Tree) -> Result<SortedMap<String, String>, Diagnostic> {
     let mut variables = SortedMap::new();
     for entry in tree.entries() {
         let name = entry.key.as_str();
-        let refuse = |text| Err(Diagnostic::new(entry.key_span.clone(), text));
+        let refuse = |text| Err(entry.key_error(text));
         if name.is_empty() || name.contains(['=', '\0']) {
             return refuse("the name of an environment variable cannot be empty or contain \"=\" or NUL");
         }
@@ -57,7 +58,7 @@ fn environment(tree: &Tree) -> Result<SortedMap<String, String>, Diagnostic> {
         if value == wire::security::HIDDEN {
             let text =
                 format!("the value of {name} was hidden in the report or film that this is copied from");
-            return Err(Diagnostic::new(entry.value.span.clone(), text).help("fill it in again"));
+            return Err(entry.value.error(text).help("fill it in again"));
         }
         variables.insert(entry.key.clone(), value);
     }
@@ -68,12 +69,11 @@ fn delivery(tree: &Tree) -> Result<Delivery, Diagnostic> {
     let (from, to) = (tree.optional("from", read::string)?, tree.required("to")?);
     let sink = match read::text(to)? {
         STDOUT if from.is_none() => {
-            return Err(Diagnostic::new(to.span.clone(), "printed results need an input topic")
-                .help("name it in \"from\""));
+            return Err(to.error("printed results need an input topic").help("name it in \"from\""));
         }
         STDOUT => Sink::Stdout,
         topic if from.as_deref() == Some(topic) => {
-            return Err(Diagnostic::new(to.span.clone(), "\"from\" and \"to\" are the same topic").help(
+            return Err(to.error("\"from\" and \"to\" are the same topic").help(
                 "results could not be told from inputs: write them to another topic, or to \"stdout\"",
             ));
         }
@@ -82,7 +82,8 @@ fn delivery(tree: &Tree) -> Result<Delivery, Diagnostic> {
     let guarantee = Guarantee::of_delivery(tree)?;
     let ordered = tree.field("ordered").and_then(Tree::boolean).unwrap_or(false);
     if let Some(only) = tree.field("only").filter(|_| from.is_none()) {
-        return Err(Diagnostic::new(only.span.clone(), "\"only\" selects inputs, and there are none")
+        return Err(only
+            .error("\"only\" selects inputs, and there are none")
             .help("name the input topic in \"from\""));
     }
     Ok(Delivery { from, to: sink, guarantee, ordered, only: tree.optional("only", InputFilter::read)? })
@@ -99,9 +100,8 @@ impl Guarantee {
 
 impl InputFilter {
     pub fn read(tree: &Tree) -> Result<InputFilter, Diagnostic> {
-        InputFilter::new(read::text(tree)?).map_err(|error| {
-            Diagnostic::new(tree.span.clone(), "this is not a regular expression").help(error.to_string())
-        })
+        InputFilter::new(read::text(tree)?)
+            .map_err(|error| tree.error("this is not a regular expression").help(error.to_string()))
     }
 }
 

@@ -30,7 +30,7 @@ pub(super) fn check(root: &Tree, clients: &[Client]) -> Result<(), Diagnostic> {
         finally("restore").filter(|restore| has_delivery && restore.boolean() == Some(false))
     {
         let text = "a scenario with a \"delivery\" is always restored, so that its program can catch up";
-        return Err(Diagnostic::new(restore.span.clone(), text).help("remove \"restore\""));
+        return Err(restore.error(text).help("remove \"restore\""));
     }
     let expectations = finally("expect").map_or(&[][..], Tree::one_or_many);
     expectations.iter().try_for_each(|expect| check_fields(expect, &programs, true))
@@ -46,8 +46,7 @@ fn check_steps(steps: Option<&Tree>, programs: &[String]) -> Result<(), Diagnost
             violation.filter(|name| AT_THE_END.iter().any(|late| name.text() == Some(late.name())))
         {
             let text = "a program's delivery is checked only at the end of the run";
-            return Err(Diagnostic::new(name.span.clone(), text)
-                .help("list the name in \"finally\": { \"violations\": […] }"));
+            return Err(name.error(text).help("list the name in \"finally\": { \"violations\": […] }"));
         }
     }
     Ok(())
@@ -70,7 +69,7 @@ fn check_fields(expect: &Tree, programs: &[String], is_final: bool) -> Result<()
             continue;
         };
         let text = format!("{name} is a program, and {problem} \"{}\"", entry.key);
-        return Err(Diagnostic::new(entry.key_span.clone(), text).help(help));
+        return Err(entry.key_error(text).help(help));
     }
     Ok(())
 }

@@ -12,19 +12,17 @@ pub(crate) fn topics(root: &Tree, cluster: &Cluster) -> Result<Vec<Topic>, Diagn
     for tree in root.field("topics").map_or(&[][..], Tree::one_or_many) {
         let name_tree = tree.required("name")?;
         let name = read::string(name_tree)?;
-        check_topic_name(&name).map_err(|message| Diagnostic::new(name_tree.span.clone(), message))?;
+        check_topic_name(&name).map_err(|message| name_tree.error(message))?;
         if topics.iter().any(|t| t.name == name) {
-            return Err(Diagnostic::new(name_tree.span.clone(), format!("two topics are called \"{name}\"")));
+            return Err(name_tree.error(format!("two topics are called \"{name}\"")));
         }
         let assignment = tree.field("assignment").map(|a| assignment(a, cluster)).transpose()?;
         if let (Some(_), Some(other)) =
             (&assignment, tree.field("partitions").or_else(|| tree.field("replication_factor")))
         {
-            return Err(Diagnostic::new(
-                other.span.clone(),
-                "this cannot be combined with assignment, which already determines it",
-            )
-            .help("remove one of the two"));
+            return Err(other
+                .error("this cannot be combined with assignment, which already determines it")
+                .help("remove one of the two"));
         }
         let factor = match (&assignment, tree.field("replication_factor")) {
             (Some(assignment), _) => assignment[0].len() as i64,
@@ -85,37 +83,27 @@ fn assignment(tree: &Tree, cluster: &Cluster) -> Result<Vec<Vec<i32>>, Diagnosti
             let broker: i32 = read::integer(id)?;
             if !brokers.contains(&broker) {
                 let known: Vec<String> = brokers.iter().map(i32::to_string).collect();
-                return Err(Diagnostic::new(id.span.clone(), format!("there is no broker {broker}"))
+                return Err(id
+                    .error(format!("there is no broker {broker}"))
                     .help(format!("brokers: {}", known.join(", "))));
             }
             if !initial.contains(&broker) {
-                return Err(Diagnostic::new(
-                    id.span.clone(),
-                    format!("broker {broker} starts later than this topic"),
-                )
-                .help("move replicas to it with kafka-reassign-partitions"));
+                return Err(id
+                    .error(format!("broker {broker} starts later than this topic"))
+                    .help("move replicas to it with kafka-reassign-partitions"));
             }
             if replicas.contains(&broker) {
-                return Err(Diagnostic::new(
-                    id.span.clone(),
-                    format!("broker {broker} appears twice in the replicas of a partition"),
-                ));
+                return Err(id.error(format!("broker {broker} appears twice in the replicas of a partition")));
             }
             replicas.push(broker);
         }
         if replicas.is_empty() || all.first().is_some_and(|first| first.len() != replicas.len()) {
-            return Err(Diagnostic::new(
-                row.span.clone(),
-                "expected the same number of replicas, at least one, for every partition",
-            ));
+            return Err(row.error("expected the same number of replicas, at least one, for every partition"));
         }
         all.push(replicas);
     }
     if all.is_empty() {
-        return Err(Diagnostic::new(
-            tree.span.clone(),
-            "found no partition, expected at least one such as [1, 2, 3]",
-        ));
+        return Err(tree.error("found no partition, expected at least one such as [1, 2, 3]"));
     }
     Ok(all)
 }

@@ -36,7 +36,8 @@ impl Totals {
                 let text = format!(
                     "the scenario has more than {MAX_STEPS} steps in all; this step runs {times} times"
                 );
-                return Err(Diagnostic::new(tree.span.start..tree.span.start + 1, text)
+                return Err(tree
+                    .error_at_start(text)
                     .help("nested repetitions multiply: lower one of their \"times\""));
             }
             let (key, duration) = match &step.verb {
@@ -64,7 +65,6 @@ impl Totals {
             true => format!("this takes {duration}, but a run ends after {limit}"),
             false => format!("the steps up to here take {total}, but a run ends after {limit}"),
         };
-        Diagnostic::new(tree.span.clone(), text)
-            .help("\"limit\" at the top of the file sets the maximum virtual time of a run")
+        tree.error(text).help("\"limit\" at the top of the file sets the maximum virtual time of a run")
     }
 }

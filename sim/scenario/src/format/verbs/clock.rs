@@ -50,10 +50,9 @@ fn clock(tree: &Tree, names: &mut Names<'_>) -> Result<Clock, Diagnostic> {
             let (sign, rest) =
                 text.strip_prefix('-').map_or((1, text.strip_prefix('+').unwrap_or(text)), |rest| (-1, rest));
             let size = units::duration(rest).ok_or_else(|| {
-                Diagnostic::new(
-                    step.span.clone(),
-                    format!("\"{text}\" is not a clock step, expected a duration such as \"2h\" or \"-2h\""),
-                )
+                step.error(format!(
+                    "\"{text}\" is not a clock step, expected a duration such as \"2h\" or \"-2h\""
+                ))
             })?;
             Some(sign * size.0 as i64)
         }
@@ -61,10 +60,9 @@ fn clock(tree: &Tree, names: &mut Names<'_>) -> Result<Clock, Diagnostic> {
     let drift_ppm = tree.field("drift_ppm").and_then(Tree::integer);
     let reset = tree.field("default").and_then(Tree::boolean) == Some(true);
     if reset == (step.is_some() || drift_ppm.is_some()) {
-        return Err(Diagnostic::new(
-            tree.span.start..tree.span.start + 1,
-            "a clock change needs either step or drift_ppm, or \"default\": true",
-        ));
+        return Err(
+            tree.error_at_start("a clock change needs either step or drift_ppm, or \"default\": true")
+        );
     }
     Ok(Clock { node: target(tree.required("node")?, names)?, step, drift_ppm, reset })
 }

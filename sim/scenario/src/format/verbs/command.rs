@@ -12,7 +12,6 @@ use crate::diagnostic::Diagnostic;
 use crate::format::clusters::{expand_bootstrap, map_bootstrap_lists};
 use crate::format::names::{LAB, Names, RESERVED};
 use crate::format::{placement, security};
-use crate::syntax::nearest::suggestion;
 use crate::syntax::read;
 use crate::syntax::schema::{Field, Schema, opt};
 use crate::syntax::tree::{Kind, Tree};
@@ -221,26 +220,21 @@ fn open_input(step: &Tree) -> Result<bool, Diagnostic> {
     };
     if step.field("background").is_none() {
         let text = "this command waits for input that no later step can give it";
-        return Err(Diagnostic::new(open.span.clone(), text).help("add \"background\", a name for \"type\""));
+        return Err(open.error(text).help("add \"background\", a name for \"type\""));
     }
     Ok(true)
 }
 
 fn typed(verb: &VerbInput<'_>, names: &Names<'_>) -> Result<TypedInput, Diagnostic> {
     let Some(into) = verb.step.field("into") else {
-        let diagnostic =
-            Diagnostic::new(verb.value.span.clone(), "\"type\" needs \"into\", the name of a command");
+        let diagnostic = verb.value.error("\"type\" needs \"into\", the name of a command");
         return Err(diagnostic.help("a command in the background with \"stdin_open\": true"));
     };
     let name = read::text(into)?;
     if !names.background.contains(name) {
-        let diagnostic =
-            Diagnostic::new(into.span.clone(), format!("no command runs in the background as \"{name}\""));
+        let diagnostic = into.error(format!("no command runs in the background as \"{name}\""));
         let known: Vec<&str> = names.background.iter().map(String::as_str).collect();
-        return Err(match suggestion(name, &known) {
-            Some(help) => diagnostic.help(help),
-            None => diagnostic,
-        });
+        return Err(diagnostic.suggest(name, &known));
     }
     let end_of_input = verb.step.field("end_of_input").and_then(Tree::boolean).unwrap_or(false);
     Ok(TypedInput { into: name.to_owned(), text: lines(verb.value), end_of_input })
@@ -253,9 +247,7 @@ fn background(tree: &Tree, names: &mut Names<'_>) -> Result<String, Diagnostic> 
         let text = format!(
             "\"{name}\" cannot be the name of a command: it is reserved, or the name of a node or client"
         );
-        return Err(
-            Diagnostic::new(tree.span.clone(), text).help("later steps stop the command by this name")
-        );
+        return Err(tree.error(text).help("later steps stop the command by this name"));
     }
     names.check_not_a_cluster(&name, tree)?;
     names.background.insert(name.clone());
@@ -279,14 +271,12 @@ pub(crate) fn client_words(value: &Tree, cluster: &Cluster) -> Result<Vec<String
     // An admin client runs repeatedly on its own host, even while the named node is down.
     if on.is_some() && words.iter().any(|w| w.contains("localhost")) {
         let text = "an admin client runs on its own host: no broker listens on localhost there";
-        return Err(Diagnostic::new(value.span.clone(), text)
-            .help("use the name of a broker, as in \"broker-1:9092\""));
+        return Err(value.error(text).help("use the name of a broker, as in \"broker-1:9092\""));
     }
     match error_at_start(&words, nodes) {
-        Some(error) => {
-            Err(Diagnostic::new(value.span.clone(), format!("this command fails each time: {error}"))
-                .help("check its options, and use the name of a broker, as in \"broker-1:9092\""))
-        }
+        Some(error) => Err(value
+            .error(format!("this command fails each time: {error}"))
+            .help("check its options, and use the name of a broker, as in \"broker-1:9092\"")),
         None => Ok(words),
     }
 }
@@ -313,12 +303,8 @@ fn error_at_start(words: &[String], nodes: &[&str]) -> Option<String> {
 fn check_node(value: &Tree, on: Option<&str>, nodes: &[&str]) -> Result<(), Diagnostic> {
     match on {
         Some(name) if name != LAB && !nodes.contains(&name) => {
-            let diagnostic =
-                Diagnostic::new(value.span.clone(), format!("there is no node \"{name}\" to run this on"));
-            Err(match suggestion(name, nodes) {
-                Some(help) => diagnostic.help(help),
-                None => diagnostic,
-            })
+            let diagnostic = value.error(format!("there is no node \"{name}\" to run this on"));
+            Err(diagnostic.suggest(name, nodes))
         }
         _ => Ok(()),
     }
@@ -326,16 +312,13 @@ fn check_node(value: &Tree, on: Option<&str>, nodes: &[&str]) -> Result<(), Diag
 
 /// Splits a command line, and checks that it starts with a known tool.
 fn tool_line(value: &Tree) -> Result<CommandLine, Diagnostic> {
-    let line = split(read::text(value)?).map_err(|message| Diagnostic::new(value.span.clone(), message))?;
+    let line = split(read::text(value)?).map_err(|message| value.error(message))?;
     let words = &line.words;
     if tools().contains(&words[0].as_str()) || client::command::kcat::Mode::of(words).is_some() {
         return Ok(line);
     }
-    let diagnostic = Diagnostic::new(value.span.clone(), format!("there is no tool \"{}\"", words[0]));
-    Err(match suggestion(&words[0], &tools()) {
-        Some(help) => diagnostic.help(help),
-        None => diagnostic,
-    })
+    let diagnostic = value.error(format!("there is no tool \"{}\"", words[0]));
+    Err(diagnostic.suggest(&words[0], &tools()))
 }
 
 fn patterns(tree: Option<&Tree>) -> Result<Vec<Pattern>, Diagnostic> {
@@ -354,7 +337,7 @@ fn pattern(tree: &Tree) -> Result<Pattern, Diagnostic> {
                 let message = e.to_string();
                 let last =
                     message.lines().last().unwrap_or("").trim().trim_start_matches("error: ").to_owned();
-                Err(Diagnostic::new(tree.span.clone(), format!("{text} is not a regular expression: {last}")))
+                Err(tree.error(format!("{text} is not a regular expression: {last}")))
             }
         },
     }

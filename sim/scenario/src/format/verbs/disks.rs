@@ -6,7 +6,6 @@ use super::VerbSpec;
 use crate::diagnostic::Diagnostic;
 use crate::format::names::{Names, TARGET, one_node};
 use crate::format::values::parse_partition;
-use crate::syntax::nearest::suggestion;
 use crate::syntax::read;
 use crate::syntax::schema::{Object, ObjectId, Schema, opt, req};
 use crate::syntax::tree::Tree;
@@ -35,7 +34,7 @@ pub(crate) fn cluster_id(tree: &Tree) -> Result<String, Diagnostic> {
         || !id.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_'))
     {
         let text = format!("\"{id}\" is not a cluster id: expected 1 to 64 ASCII alphanumerics, '_' and '-'");
-        return Err(Diagnostic::new(tree.span.clone(), text));
+        return Err(tree.error(text));
     }
     Ok(id)
 }
@@ -205,23 +204,15 @@ fn restore(tree: &Tree, names: &mut Names<'_>) -> Result<Restore, Diagnostic> {
             let name = read::text(snapshot)?;
             if !names.snapshots.contains(name) {
                 let known: Vec<&str> = names.snapshots.iter().map(String::as_str).collect();
-                let diagnostic = Diagnostic::new(
-                    snapshot.span.clone(),
-                    format!("no earlier step takes a snapshot \"{name}\""),
-                );
-                return Err(match suggestion(name, &known) {
-                    Some(help) => diagnostic.help(help),
-                    None => diagnostic.help("{ \"snapshot\": { \"node\": …, \"name\": … } } takes one"),
-                });
+                let diagnostic = snapshot.error(format!("no earlier step takes a snapshot \"{name}\""));
+                let diagnostic = diagnostic.help("{ \"snapshot\": { \"node\": …, \"name\": … } } takes one");
+                return Err(diagnostic.suggest(name, &known));
             }
             RestoreSource::Snapshot(name.to_owned())
         }
         (None, Some(node)) => RestoreSource::Node(one_node(node, names)?),
         _ => {
-            return Err(Diagnostic::new(
-                tree.span.start..tree.span.start + 1,
-                "a restored disk needs either snapshot, or a node in from",
-            ));
+            return Err(tree.error_at_start("a restored disk needs either snapshot, or a node in from"));
         }
     };
     Ok(Restore { node: one_node(tree.required("node")?, names)?, from })
@@ -239,12 +230,14 @@ fn disk(tree: &Tree, names: &mut Names<'_>) -> Result<DiskFault, Diagnostic> {
     let fault_specific_keys = [("stall", "slow"), ("bits", "bit_flip"), ("where", "bit_flip")];
     for (key, to) in fault_specific_keys {
         if let Some(part) = tree.field(key).filter(|_| word != to) {
-            return Err(Diagnostic::new(part.span.clone(), format!("\"{key}\" does not go with \"{word}\""))
+            return Err(part
+                .error(format!("\"{key}\" does not go with \"{word}\""))
                 .help(format!("it belongs to the disk fault \"{to}\"")));
         }
     }
     if let Some(part) = tree.field("after").filter(|_| word == "none") {
-        return Err(Diagnostic::new(part.span.clone(), "\"after\" does not go with \"none\"")
+        return Err(part
+            .error("\"after\" does not go with \"none\"")
             .help("put a wait before this step instead"));
     }
     let node = one_node(tree.required("node")?, names)?;
@@ -293,11 +286,9 @@ fn disk(tree: &Tree, names: &mut Names<'_>) -> Result<DiskFault, Diagnostic> {
 
 fn resize(tree: &Tree, size: u64, names: &mut Names<'_>) -> Result<DiskFault, Diagnostic> {
     if let Some(other) = tree.entries().iter().find(|entry| !["node", "size", "dir"].contains(&&*entry.key)) {
-        return Err(Diagnostic::new(
-            other.key_span.clone(),
-            format!("\"{}\" does not go with \"size\"", other.key),
-        )
-        .help("a step either resizes a disk or starts a fault"));
+        return Err(other
+            .key_error(format!("\"{}\" does not go with \"size\"", other.key))
+            .help("a step either resizes a disk or starts a fault"));
     }
     let node = one_node(tree.required("node")?, names)?;
     let dir = tree.field("dir").map(|dir| log_dir(dir, &node, names)).transpose()?;
@@ -313,13 +304,10 @@ fn after(tree: &Tree) -> Result<After, Diagnostic> {
     match (units::duration(text), units::size(text)) {
         (Some(time), _) => Ok(After::Time(wire::sans_io::Nanos(time.0))),
         (None, Some(bytes)) => Ok(After::Bytes(bytes)),
-        (None, None) => Err(Diagnostic::new(
-            tree.span.clone(),
-            format!(
-                "found {}, expected a duration such as \"10s\" or a size such as \"64KiB\"",
-                tree.describe()
-            ),
-        )),
+        (None, None) => Err(tree.error(format!(
+            "found {}, expected a duration such as \"10s\" or a size such as \"64KiB\"",
+            tree.describe()
+        ))),
     }
 }
 
@@ -332,6 +320,7 @@ fn log_dir(tree: &Tree, node: &Target, names: &Names<'_>) -> Result<String, Diag
     if known.iter().any(|d| same_dir(d, &dir)) {
         return Ok(dir);
     }
-    Err(Diagnostic::new(tree.span.clone(), format!("{node} has no log directory \"{dir}\""))
+    Err(tree
+        .error(format!("{node} has no log directory \"{dir}\""))
         .help(format!("log directories of {node}: {}", known.join(", "))))
 }

@@ -123,7 +123,7 @@ pub(super) fn intercept_name(tree: &Tree, names: &Names<'_>) -> Result<String, D
     let known: Vec<&str> = names.intercepts.iter().map(String::as_str).collect();
     let help = suggestion(&name, &known)
         .unwrap_or_else(|| format!("add \"as\": \"{name}\" to the step with \"intercept\""));
-    Err(Diagnostic::new(tree.span.clone(), format!("no earlier step has an intercept \"{name}\"")).help(help))
+    Err(tree.error(format!("no earlier step has an intercept \"{name}\"")).help(help))
 }
 
 fn intercept(verb: &VerbInput<'_>, names: &mut Names<'_>) -> Result<Intercept, Diagnostic> {
@@ -135,11 +135,9 @@ fn intercept(verb: &VerbInput<'_>, names: &mut Names<'_>) -> Result<Intercept, D
         names.check_topic(read::text(topic)?, &topic.span)?;
     }
     if names.clients.is_empty() && names.outside_clients.is_none() {
-        return Err(Diagnostic::new(
-            tree.span.start..tree.span.start + 1,
-            "the scenario has no client to intercept",
-        )
-        .help("an intercept acts on the requests of \"clients\", not on those of commands or nodes"));
+        return Err(tree
+            .error_at_start("the scenario has no client to intercept")
+            .help("an intercept acts on the requests of \"clients\", not on those of commands or nodes"));
     }
     let times = match tree.field("times") {
         Some(always) if always.text().is_some() => None,
@@ -160,7 +158,7 @@ fn intercept(verb: &VerbInput<'_>, names: &mut Names<'_>) -> Result<Intercept, D
 
 fn non_empty(tree: &Tree) -> Result<&[Tree], Diagnostic> {
     match tree.one_or_many() {
-        [] => Err(Diagnostic::new(tree.span.clone(), "found an empty list, expected at least one name")),
+        [] => Err(tree.error("found an empty list, expected at least one name")),
         items => Ok(items),
     }
 }
@@ -174,8 +172,7 @@ fn apis(tree: &Tree) -> Result<Vec<ApiKey>, Diagnostic> {
                 Some(near) => format!("did you mean \"{near}\"?"),
                 None => format!("APIs: {}", known().map(ApiKey::name).collect::<Vec<_>>().join(", ")),
             };
-            Diagnostic::new(item.span.clone(), format!("\"{name}\" is not an API that a broker serves"))
-                .help(help)
+            item.error(format!("\"{name}\" is not an API that a broker serves")).help(help)
         })
     };
     non_empty(tree)?.iter().map(api).collect()
@@ -191,7 +188,8 @@ fn check_condition(
     let Some((value, api)) = tree.field(key).zip(apis.iter().find(|api| !has(**api))) else { return Ok(()) };
     let possible: Vec<&str> =
         intercept::client_apis().iter().filter(|api| has(**api)).map(|api| api.name()).collect();
-    Err(Diagnostic::new(value.span.clone(), format!("{api} requests cannot be selected by {key}"))
+    Err(value
+        .error(format!("{api} requests cannot be selected by {key}"))
         .help(format!("remove \"{key}\", or use one of {}", possible.join(", "))))
 }
 
@@ -205,7 +203,7 @@ fn clients(tree: &Tree, names: &Names<'_>) -> Result<Vec<Target>, Diagnostic> {
             return Ok(Target::Name(name));
         }
         let known: Vec<&str> = names.clients.iter().map(String::as_str).collect();
-        let diagnostic = Diagnostic::new(item.span.clone(), format!("there is no client \"{name}\""));
+        let diagnostic = item.error(format!("there is no client \"{name}\""));
         Err(Diagnostic { help: suggestion(&name, &known), ..diagnostic })
     };
     non_empty(tree)?.iter().map(client).collect()
@@ -216,7 +214,8 @@ fn brokers(tree: &Tree, names: &mut Names<'_>) -> Result<Vec<Target>, Diagnostic
         .map_err(|diagnostic| diagnostic.help("\"to\" selects brokers, and \"from\" clients"))?;
     let is_controller = |target: &&Target| matches!(target, Target::Name(name) if names.nodes.contains(name) && !names.brokers.contains(name));
     match all.iter().find(is_controller) {
-        Some(node) => Err(Diagnostic::new(tree.span.clone(), format!("{node} is not a broker"))
+        Some(node) => Err(tree
+            .error(format!("{node} is not a broker"))
             .help("clients send their requests to brokers only")),
         None => Ok(all),
     }
@@ -233,13 +232,14 @@ fn action(intercept: &Tree, apis: &[ApiKey], names: &Names<'_>) -> Result<Action
         None => action_object(tree, apis, names)?,
     };
     close.map_or(Ok(action), |close| {
-        Err(Diagnostic::new(close.span.clone(), "\"close\" goes only with drop_request and drop_response"))
+        Err(close.error("\"close\" goes only with drop_request and drop_response"))
     })
 }
 
 fn action_object(tree: &Tree, apis: &[ApiKey], names: &Names<'_>) -> Result<Action<Target>, Diagnostic> {
     let Some(entry) = tree.entries().iter().find(|entry| ACTION_KEYS.contains(&entry.key.as_str())) else {
-        return Err(Diagnostic::new(tree.span.clone(), "this action does nothing")
+        return Err(tree
+            .error("this action does nothing")
             .help(format!("add one of {}", ACTION_KEYS.join(", "))));
     };
     let (key, value) = (entry.key.as_str(), &entry.value);
@@ -250,10 +250,7 @@ fn action_object(tree: &Tree, apis: &[ApiKey], names: &Names<'_>) -> Result<Acti
     };
     if let Some(other) = tree.entries().iter().find(|e| e.key != key && !companions.contains(&e.key.as_str()))
     {
-        return Err(Diagnostic::new(
-            other.key_span.clone(),
-            format!("\"{}\" does not go with \"{key}\"", other.key),
-        ));
+        return Err(other.key_error(format!("\"{}\" does not go with \"{key}\"", other.key)));
     }
     let span = |tree: &Tree| read::duration(tree).map(|duration| Nanos(duration.0));
     let fault = match key {
@@ -278,15 +275,13 @@ fn action_object(tree: &Tree, apis: &[ApiKey], names: &Names<'_>) -> Result<Acti
 fn error(tree: &Tree, apis: &[ApiKey]) -> Result<Action<Target>, Diagnostic> {
     let name = read::text(tree)?;
     if let Some(api) = apis.iter().find(|api| !intercept::can_fail(**api)) {
-        return Err(Diagnostic::new(
-            tree.span.clone(),
-            format!("{api} requests cannot be answered with an error"),
-        )
-        .help("use drop_request"));
+        return Err(tree
+            .error(format!("{api} requests cannot be answered with an error"))
+            .help("use drop_request"));
     }
     intercept::error_named(name).map(Action::Error).map_err(|known| {
         let help = suggestion(&name.to_uppercase(), &known)
             .unwrap_or_else(|| "expected a name such as \"NOT_ENOUGH_REPLICAS\"".to_owned());
-        Diagnostic::new(tree.span.clone(), format!("\"{name}\" is not an error of Kafka")).help(help)
+        tree.error(format!("\"{name}\" is not an error of Kafka")).help(help)
     })
 }

@@ -193,9 +193,7 @@ fn link(tree: &Tree, names: &mut Names<'_>) -> Result<Link, Diagnostic> {
     let restore_default = tree.field("default").and_then(Tree::boolean) == Some(true);
     let settings = link_settings(Some(tree))?;
     if restore_default == (settings != LinkSettings::default()) {
-        return Err(Diagnostic::new(
-            tree.span.start..tree.span.start + 1,
-            "a link needs either latency, loss, bandwidth, tail, connect or idle_timeout, or \"default\": true",
+        return Err(tree.error_at_start("a link needs either latency, loss, bandwidth, tail, connect or idle_timeout, or \"default\": true",
         ));
     }
     let to_tree = tree.required("to")?;

@@ -88,6 +88,6 @@ fn span(verb: &VerbInput<'_>) -> Result<DurationRange, Diagnostic> {
             "found {}, expected a duration such as \"10s\" or a range such as \"1s..5s\"",
             tree.describe()
         );
-        Diagnostic::new(tree.span.clone(), text)
+        tree.error(text)
     })
 }

@@ -50,17 +50,13 @@ fn repeat(tree: &Tree, names: &mut Names<'_>, variant: Option<&str>) -> Result<R
     };
     let times = tree.optional("times", read::integer)?;
     if times.is_some() != each.is_empty() {
-        return Err(Diagnostic::new(
-            tree.span.start..tree.span.start + 1,
-            "a repetition needs either times, or each and as",
-        ));
+        return Err(tree.error_at_start("a repetition needs either times, or each and as"));
     }
     let name = tree.field("as").and_then(Tree::text).map(str::to_owned);
     if each.is_empty() == name.is_some() {
-        return Err(Diagnostic::new(
-            tree.span.start..tree.span.start + 1,
-            "each and as must be used together: as is the name that the steps use",
-        ));
+        return Err(
+            tree.error_at_start("each and as must be used together: as is the name that the steps use")
+        );
     }
     if let Some(name) = &name {
         names.check_not_a_cluster(name, tree.required("as")?)?;

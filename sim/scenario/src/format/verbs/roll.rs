@@ -59,7 +59,8 @@ fn roll(verb: &VerbInput<'_>, names: &mut Names<'_>) -> Result<Roll, Diagnostic>
     let is_client = |target: &Target| matches!(target, Target::Name(name) if names.clients.contains(name));
     let wait_key = step.field("until").or_else(|| step.field("within"));
     if let Some(key) = wait_key.filter(|_| targets.iter().all(is_client)) {
-        return Err(Diagnostic::new(key.span.clone(), "a roll waits for nodes, but not for clients")
+        return Err(key
+            .error("a roll waits for nodes, but not for clients")
             .help("\"gap\" sets a pause between two instances"));
     }
     let until = match step.field("until").and_then(Tree::text) {
@@ -68,9 +69,7 @@ fn roll(verb: &VerbInput<'_>, names: &mut Names<'_>) -> Result<Roll, Diagnostic>
         _ => RollUntil::InSync,
     };
     if let Some(within) = step.field("within").filter(|_| until == RollUntil::Started) {
-        return Err(
-            Diagnostic::new(within.span.clone(), "this roll waits for nothing").help("remove \"within\"")
-        );
+        return Err(within.error("this roll waits for nothing").help("remove \"within\""));
     }
     Ok(Roll {
         targets,

@@ -32,7 +32,7 @@ impl fmt::Display for MirrorSubject {
 
 pub(super) fn subject(expect: &Tree, names: &Names<'_>) -> Result<MirrorSubject, Diagnostic> {
     let flow = expect.required("mirror")?;
-    let error = |text: String| Diagnostic::new(flow.span.clone(), text);
+    let error = |text: String| flow.error(text);
     let clusters: Vec<&str> = names.clusters.iter().map(|cluster| cluster.name.as_str()).collect();
     if clusters.len() < 2 {
         return Err(error("a mirror needs two clusters".to_owned()).help("declare them in \"clusters\""));

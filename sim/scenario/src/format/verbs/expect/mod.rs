@@ -180,23 +180,16 @@ pub(crate) fn expect(
     let mut fields = Vec::new();
     for entry in tree.entries().iter().filter(|e| !selects(&e.key)) {
         let Some(&field) = allowed.iter().find(|field| field.key() == entry.key) else {
-            let diagnostic = Diagnostic::new(
-                entry.key_span.clone(),
-                format!("\"{}\" is not a field of a {}", entry.key, subject.key),
-            );
-            return Err(match suggestion(&entry.key, &known) {
-                Some(help) => diagnostic.help(help),
-                None => diagnostic,
-            });
+            let diagnostic =
+                entry.key_error(format!("\"{}\" is not a field of a {}", entry.key, subject.key));
+            return Err(diagnostic.suggest(&entry.key, &known));
         };
         fields.push((field, parse_matcher(field, &on, &entry.value, names)?));
     }
     if fields.is_empty() && !matches!(on, Subject::Violation(_)) {
-        return Err(Diagnostic::new(
-            tree.span.clone(),
-            format!("this expectation on a {} has no field", subject.key),
-        )
-        .help(format!("fields: {}", known.join(", "))));
+        return Err(tree
+            .error(format!("this expectation on a {} has no field", subject.key))
+            .help(format!("fields: {}", known.join(", "))));
     }
     let (within, holds_for) = (within.map(read::duration), holds_for.map(read::duration));
     Ok(Expect {
@@ -253,7 +246,7 @@ fn check_window_fits(expect: &Tree, since: u64) -> Result<(), Diagnostic> {
             let text = format!(
                 "a window of {window} is too long: the last step that changed something was at most {passed} ago"
             );
-            return Err(Diagnostic::new(over.span.clone(), text).help(format!(
+            return Err(over.error(text).help(format!(
                 "put {{ \"wait\": \"{window}\" }} before this step, or add \"within\" to it, which waits for the window"
             )));
         }
@@ -265,7 +258,7 @@ fn check_window_fits(expect: &Tree, since: u64) -> Result<(), Diagnostic> {
 pub(crate) fn reject_rates(expect: &Tree) -> Result<(), Diagnostic> {
     rate_entries(expect).next().map_or(Ok(()), |entry| {
         let text = format!("{} cannot be measured at the end: all clients have stopped", entry.key);
-        Err(Diagnostic::new(entry.key_span.clone(), text).help("move the expectation to the steps"))
+        Err(entry.key_error(text).help("move the expectation to the steps"))
     })
 }
 
@@ -278,15 +271,15 @@ fn subject_of(tree: &Tree) -> Result<&Entry, Diagnostic> {
     let mut found = tree.entries().iter().filter(|e| SUBJECTS.contains(&e.key.as_str()));
     match (found.next(), found.next()) {
         (Some(first), None) => Ok(first),
-        (Some(first), Some(second)) => Err(Diagnostic::new(
-            second.key_span.clone(),
-            format!("this expectation is on both a {} and a {}, expected one subject", first.key, second.key),
-        )
-        .help("write two steps: without a wait between them, both are checked at the same moment")),
-        (None, _) => {
-            Err(Diagnostic::new(tree.span.start..tree.span.start + 1, "this expectation has no subject")
-                .help(format!("subjects: {}", SUBJECTS.join(", "))))
-        }
+        (Some(first), Some(second)) => Err(second
+            .key_error(format!(
+                "this expectation is on both a {} and a {}, expected one subject",
+                first.key, second.key
+            ))
+            .help("write two steps: without a wait between them, both are checked at the same moment")),
+        (None, _) => Err(tree
+            .error_at_start("this expectation has no subject")
+            .help(format!("subjects: {}", SUBJECTS.join(", ")))),
     }
 }
 
@@ -303,22 +296,15 @@ fn read_subject(entry: &Entry, names: &mut Names<'_>) -> Result<Subject, Diagnos
             let known: Vec<&str> =
                 names.clients.iter().chain(&names.background).map(String::as_str).collect();
             if !known.contains(&name.as_str()) && names.outside_clients.is_none() {
-                let diagnostic =
-                    Diagnostic::new(entry.value.span.clone(), format!("there is no client \"{name}\""));
-                return Err(match suggestion(&name, &known) {
-                    Some(help) => diagnostic.help(help),
-                    None => diagnostic,
-                });
+                let diagnostic = entry.value.error(format!("there is no client \"{name}\""));
+                return Err(diagnostic.suggest(&name, &known));
             }
             Subject::Client(name)
         }
         "group" => Subject::Group(names.qualified(text()?, &entry.value.span)?),
         "quorum" => {
             if entry.value.boolean() == Some(false) {
-                return Err(Diagnostic::new(
-                    entry.value.span.clone(),
-                    "found false, expected \"quorum\": true",
-                ));
+                return Err(entry.value.error("found false, expected \"quorum\": true"));
             }
             Subject::Quorum
         }
@@ -356,11 +342,7 @@ fn parse_matcher(
             let known = ["starting", "running", "fenced", "stopping", "paused", "down", "halted"];
             let found = tree.text().ok_or_else(|| mismatch(tree, "a state"))?;
             if !known.contains(&found) {
-                return Err(Diagnostic::new(
-                    tree.span.clone(),
-                    format!("\"{found}\" is not a state of a node"),
-                )
-                .help(
+                return Err(tree.error(format!("\"{found}\" is not a state of a node")).help(
                     suggestion(found, &known)
                         .expect("the list of states is short enough to be suggested in full"),
                 ));
@@ -390,7 +372,7 @@ const GROUP_STATES: [&str; 7] =
 fn group_state(tree: &Tree) -> Result<Matcher, Diagnostic> {
     let found = tree.text().ok_or_else(|| mismatch(tree, "a state"))?;
     if !GROUP_STATES.contains(&found) {
-        let diagnostic = Diagnostic::new(tree.span.clone(), format!("\"{found}\" is not a state of a group"));
+        let diagnostic = tree.error(format!("\"{found}\" is not a state of a group"));
         return Err(
             diagnostic.help(suggestion(found, &GROUP_STATES).unwrap_or_else(|| GROUP_STATES.join(", ")))
         );
@@ -433,7 +415,7 @@ fn committed(tree: &Tree) -> Result<Matcher, Diagnostic> {
 }
 
 fn mismatch(tree: &Tree, expected: &str) -> Diagnostic {
-    Diagnostic::new(tree.span.clone(), format!("found {}, expected {expected}", tree.describe()))
+    tree.error(format!("found {}, expected {expected}", tree.describe()))
 }
 
 /// Returns the operand of `{ "not": … }`, if `not` is the only key.
@@ -461,7 +443,8 @@ fn id(tree: &Tree, names: &mut Names<'_>) -> Result<Target, Diagnostic> {
                 if known.contains(&n.to_string().as_str()) {
                     Ok(Target::Name(n.to_string()))
                 } else {
-                    Err(Diagnostic::new(tree.span.clone(), format!("there is no node with the id {n}"))
+                    Err(tree
+                        .error(format!("there is no node with the id {n}"))
                         .help(format!("ids: {}", known.join(", "))))
                 }
             }
@@ -512,7 +495,7 @@ fn bounds(tree: &Tree) -> Result<(Option<f64>, Option<f64>), Diagnostic> {
     let bound = |key: &str| tree.field(key).map(quantity).transpose();
     let (low, high) = (bound("at_least")?, bound("at_most")?);
     if low.is_none() && high.is_none() {
-        return Err(Diagnostic::new(tree.span.clone(), "expected at_least, at_most or both"));
+        return Err(tree.error("expected at_least, at_most or both"));
     }
     Ok((low, high))
 }
@@ -554,7 +537,7 @@ fn latencies(tree: &Tree) -> Result<Matcher, Diagnostic> {
         quantiles.push((quantile, matcher));
     }
     if quantiles.is_empty() {
-        return Err(Diagnostic::new(tree.span.clone(), "expected at least one of p50, p99, max"));
+        return Err(tree.error("expected at least one of p50, p99, max"));
     }
     Ok(Matcher::Quantiles(quantiles, tree.optional("over", read::duration)?))
 }
