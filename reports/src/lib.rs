@@ -36,7 +36,8 @@ pub use verb::VerbKind;
 pub const CHECKER: &str = "checker";
 
 /// The outcome of a run. A failed expectation takes precedence over a violation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum Verdict {
     /// All expectations held and no disallowed violation was found.
     Pass,
@@ -67,15 +68,7 @@ impl Verdict {
 
     /// Returns the verdict's name in the JSON document.
     pub fn name(self) -> &'static str {
-        match self {
-            Verdict::Pass => "pass",
-            Verdict::Expectation => "expectation",
-            Verdict::Violation => "violation",
-            Verdict::Liveness => "liveness",
-            Verdict::Nondeterministic => "nondeterministic",
-            Verdict::Crash => "crash",
-            Verdict::Interrupted => "interrupted",
-        }
+        self.into()
     }
 
     /// Returns the process exit code for the verdict.

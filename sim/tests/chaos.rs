@@ -181,7 +181,8 @@ fn uncoverable_kinds_need_an_explicit_weight() {
     };
     let mut scenario = json("chaos/chaos-small.json");
     let by_default = drawn(&scenario);
-    let uncovered: Vec<_> = scenario::ChaosKind::ALL.into_iter().filter(|kind| !kind.is_default()).collect();
+    let uncovered: Vec<_> =
+        scenario::ChaosKind::ALL.iter().copied().filter(|kind| !kind.is_default()).collect();
     assert_eq!(by_default.len() + uncovered.len(), scenario::ChaosKind::ALL.len());
     for kind in &uncovered {
         assert!(!by_default.iter().any(|(word, _)| *word == kind.word()), "{}", kind.word());

@@ -28,7 +28,9 @@ use crate::metadata::{ConfigKey, ResourceType};
 const MAX_VALUE_LENGTH: usize = 32_767;
 const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr, strum::FromRepr)]
+#[strum(serialize_all = "UPPERCASE")]
+#[repr(i8)]
 pub enum ConfigOp {
     Set,
     /// Remove the override, so that the next layer's value applies.
@@ -40,19 +42,8 @@ pub enum ConfigOp {
 }
 
 impl ConfigOp {
-    fn from_id(id: i8) -> Option<ConfigOp> {
-        [ConfigOp::Set, ConfigOp::Delete, ConfigOp::Append, ConfigOp::Subtract]
-            .get(usize::try_from(id).ok()?)
-            .copied()
-    }
-
     fn name(self) -> &'static str {
-        match self {
-            ConfigOp::Set => "SET",
-            ConfigOp::Delete => "DELETE",
-            ConfigOp::Append => "APPEND",
-            ConfigOp::Subtract => "SUBTRACT",
-        }
+        self.into()
     }
 }
 
@@ -78,7 +69,7 @@ impl State {
                 continue;
             }
             let altered = resource_key(id, &duplicates).and_then(|key| {
-                let ops = resource.configs.iter().map(|c| match ConfigOp::from_id(c.config_operation) {
+                let ops = resource.configs.iter().map(|c| match ConfigOp::from_repr(c.config_operation) {
                     Some(op) => Ok((&*c.name, op, c.value.as_deref())),
                     None => Err(unknown_op(c.config_operation)),
                 });

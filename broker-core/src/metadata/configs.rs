@@ -5,7 +5,8 @@ use wire::records::ConfigRecord;
 use wire::sorted::SortedMap;
 
 /// Type of a configuration resource, numbered and ordered as in Kafka.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr, strum::FromRepr)]
+#[strum(serialize_all = "SCREAMING_SNAKE_CASE")]
 #[repr(i8)]
 pub enum ResourceType {
     Topic = 2,
@@ -20,14 +21,7 @@ pub enum ResourceType {
 
 impl ResourceType {
     pub fn from_id(id: i8) -> Option<ResourceType> {
-        Some(match id {
-            2 => ResourceType::Topic,
-            4 => ResourceType::Broker,
-            8 => ResourceType::BrokerLogger,
-            16 => ResourceType::ClientMetrics,
-            32 => ResourceType::Group,
-            _ => return None,
-        })
+        ResourceType::from_repr(id)
     }
 
     /// The type's number on the wire.
@@ -37,13 +31,7 @@ impl ResourceType {
 
     /// Returns Kafka's name of the type.
     pub fn name(self) -> &'static str {
-        match self {
-            ResourceType::Topic => "TOPIC",
-            ResourceType::Broker => "BROKER",
-            ResourceType::BrokerLogger => "BROKER_LOGGER",
-            ResourceType::ClientMetrics => "CLIENT_METRICS",
-            ResourceType::Group => "GROUP",
-        }
+        self.into()
     }
 }
 

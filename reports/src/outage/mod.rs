@@ -63,7 +63,8 @@ impl OutageReport {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Default)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Default, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum OutageKind {
     /// Messages failed.
     Refused,
@@ -83,14 +84,7 @@ pub enum OutageKind {
 impl OutageKind {
     /// Returns the kind's name in JSON.
     pub fn name(self) -> &'static str {
-        match self {
-            OutageKind::Refused => "refused",
-            OutageKind::Stalled => "stalled",
-            OutageKind::Behind => "behind",
-            OutageKind::Uncommitted => "uncommitted",
-            OutageKind::Crashed => "crashed",
-            OutageKind::Reset => "reset",
-        }
+        self.into()
     }
 }
 

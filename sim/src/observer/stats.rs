@@ -9,7 +9,7 @@ use wire::ErrorCode;
 const MAX_LATENCY_US: u64 = 3_600_000_000;
 
 /// Counts and latencies of one client of the scenario, summed over all its instances and restarts.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct ClientStats {
     /// Messages created.
     pub sent: u64,
@@ -42,32 +42,6 @@ pub struct ClientStats {
     acks: Series,
     reads: Series,
     latencies: Latencies,
-}
-
-impl Default for ClientStats {
-    fn default() -> ClientStats {
-        ClientStats {
-            sent: 0,
-            acked: 0,
-            failed: 0,
-            indefinite: 0,
-            received: 0,
-            processed: 0,
-            committed: 0,
-            aborted: 0,
-            lost: 0,
-            duplicated: 0,
-            last_error: None,
-            has_sent_batch: false,
-            started: false,
-            killed: false,
-            fatal_error: None,
-            ended_in_illegal_state: false,
-            acks: Series::default(),
-            reads: Series::default(),
-            latencies: Latencies::new(),
-        }
-    }
 }
 
 impl ClientStats {
@@ -198,14 +172,16 @@ struct LatencySample {
 
 const MAX_RECENT_MESSAGES: u64 = 1 << 16;
 
-impl Latencies {
-    fn new() -> Latencies {
+impl Default for Latencies {
+    fn default() -> Latencies {
         // Let the histogram grow on demand: most clients record no latencies, and the range of one hour takes
         // 180 KB.
         let histogram = Histogram::new(3).expect("three significant digits are a valid precision");
         Latencies { histogram, recent: VecDeque::new(), recent_count: 0 }
     }
+}
 
+impl Latencies {
     fn add(&mut self, at: u64, ns: u64, count: u64) {
         let us = (ns / 1_000).clamp(1, MAX_LATENCY_US);
         self.histogram.record_n(us, count).expect("the histogram resizes automatically");

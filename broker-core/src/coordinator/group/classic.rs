@@ -16,7 +16,7 @@ use wire::sorted::{SortedMap, SortedSet};
 use crate::net::RequestToken;
 
 /// The state of a classic group.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
 pub enum State {
     /// No members, but there may be offsets.
     Empty,
@@ -33,13 +33,7 @@ pub enum State {
 impl State {
     /// Returns Kafka's name of the state.
     pub fn name(self) -> &'static str {
-        match self {
-            State::Empty => "Empty",
-            State::PreparingRebalance => "PreparingRebalance",
-            State::CompletingRebalance => "CompletingRebalance",
-            State::Stable => "Stable",
-            State::Dead => "Dead",
-        }
+        self.into()
     }
 
     /// Returns true if this state may be entered from `from` (`ClassicGroupState.validPreviousStates`).

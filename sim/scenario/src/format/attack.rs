@@ -1,7 +1,19 @@
 //! The kinds of frames that a hostile client sends.
 
 /// The defect of a hostile frame.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    strum::IntoStaticStr,
+    strum::VariantArray,
+    strum::VariantNames,
+)]
+#[strum(serialize_all = "snake_case")]
 pub enum Attack {
     /// Random bytes.
     Garbage,
@@ -25,41 +37,13 @@ pub enum Attack {
 
 impl Attack {
     /// All attacks, in the order of the manual.
-    pub const ALL: [Attack; 9] = [
-        Attack::Garbage,
-        Attack::Huge,
-        Attack::Unfinished,
-        Attack::Truncated,
-        Attack::OldVersion,
-        Attack::Counts,
-        Attack::Damaged,
-        Attack::Stale,
-        Attack::Large,
-    ];
+    pub const ALL: &[Attack] = <Attack as strum::VariantArray>::VARIANTS;
 
     /// Names of all attacks in scenario files.
-    pub(crate) const WORDS: [&'static str; Attack::ALL.len()] = {
-        let mut words = [""; Attack::ALL.len()];
-        let mut index = 0;
-        while index < words.len() {
-            words[index] = Attack::ALL[index].word();
-            index += 1;
-        }
-        words
-    };
+    pub(crate) const WORDS: &[&str] = <Attack as strum::VariantNames>::VARIANTS;
 
     /// Returns the attack's name in scenario files.
-    pub const fn word(self) -> &'static str {
-        match self {
-            Attack::Garbage => "garbage",
-            Attack::Huge => "huge",
-            Attack::Unfinished => "unfinished",
-            Attack::Truncated => "truncated",
-            Attack::OldVersion => "old_version",
-            Attack::Counts => "counts",
-            Attack::Damaged => "damaged",
-            Attack::Stale => "stale",
-            Attack::Large => "large",
-        }
+    pub fn word(self) -> &'static str {
+        self.into()
     }
 }

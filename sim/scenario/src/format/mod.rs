@@ -412,7 +412,7 @@ const HOSTILE: Schema = Schema::Object(&Object {
         ),
         opt(
             "sends",
-            Schema::List(&Schema::Words(&Attack::WORDS)),
+            Schema::List(&Schema::Words(Attack::WORDS)),
             "The kinds of frames to send. Default: all kinds.",
         ),
     ],

@@ -58,7 +58,8 @@ pub enum Sink {
     Stdout,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum Guarantee {
     AtMostOnce,
     AtLeastOnce,
@@ -70,11 +71,7 @@ impl Guarantee {
 
     /// Returns the name in a scenario and in a report.
     pub fn name(self) -> &'static str {
-        match self {
-            Guarantee::AtMostOnce => "at_most_once",
-            Guarantee::AtLeastOnce => "at_least_once",
-            Guarantee::ExactlyOnce => "exactly_once",
-        }
+        self.into()
     }
 }
 

@@ -105,7 +105,7 @@ impl Hostile {
     }
 
     fn attack(&mut self, conn: ConnId, out: &mut Outputs) {
-        let kinds: &[Attack] = if self.spec.attacks.is_empty() { &Attack::ALL } else { &self.spec.attacks };
+        let kinds: &[Attack] = if self.spec.attacks.is_empty() { Attack::ALL } else { &self.spec.attacks };
         let attack = kinds[self.frames.below(kinds.len() as u64) as usize];
         let frame = self.frames.frame(attack);
         self.remaining -= 1;

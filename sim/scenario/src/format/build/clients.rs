@@ -177,7 +177,7 @@ fn hostile(tree: &Tree, cluster: &Cluster) -> Result<ClientKind, Diagnostic> {
     if targets.is_empty() {
         targets = cluster.nodes.iter().filter(|n| n.broker).map(|n| n.name.clone()).collect();
     }
-    let attack = |t: &Tree| Attack::ALL.into_iter().find(|attack| Some(attack.word()) == t.text());
+    let attack = |t: &Tree| Attack::ALL.iter().copied().find(|attack| Some(attack.word()) == t.text());
     let sends = tree.field("sends").map_or(&[][..], Tree::one_or_many);
     Ok(ClientKind::Hostile {
         rate: tree.optional("rate", read::rate)?.unwrap_or(20.0),

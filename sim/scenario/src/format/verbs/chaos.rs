@@ -58,38 +58,21 @@ const CHAOS_SCHEMA: Schema = Schema::Object(&Object {
     ],
 });
 
-const fn weight(name: &'static str) -> Field {
-    opt(name, Schema::Int(0, 1_000_000), "The weight of this kind. Default: 0, which means never.")
-}
-
-const CHAOS_KINDS: [Field; 23] = [
-    weight("kill"),
-    weight("crash_loop"),
-    weight("stop"),
-    weight("power_off"),
-    weight("wipe"),
-    weight("stale_disk"),
-    weight("pause"),
-    weight("cut"),
-    weight("link"),
-    weight("disk"),
-    weight("clock"),
-    weight("client_kill"),
-    weight("client_stop"),
-    weight("hostile"),
-    weight("admin"),
-    weight("voters"),
-    weight("bit_flip"),
-    weight("lost_sync"),
-    weight("unclean_election"),
-    weight("request_drop"),
-    weight("request_error"),
-    weight("request_delay"),
-    weight("request_kill"),
-];
+const CHAOS_KINDS: [Field; ChaosKind::ALL.len()] = {
+    let weight =
+        opt("", Schema::Int(0, 1_000_000), "The weight of this kind. Default: 0, which means never.");
+    let mut fields = [weight; ChaosKind::ALL.len()];
+    let mut index = 0;
+    while index < fields.len() {
+        fields[index].name = ChaosKind::ALL[index].word();
+        index += 1;
+    }
+    fields
+};
 
 /// A kind of fault that chaos can inject.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr, strum::VariantArray)]
+#[strum(serialize_all = "snake_case", const_into_str)]
 pub enum ChaosKind {
     /// kill -9 of a node, followed by a restart.
     Kill,
@@ -142,59 +125,11 @@ pub enum ChaosKind {
 
 impl ChaosKind {
     /// All kinds, in the order of the manual.
-    pub const ALL: [ChaosKind; 23] = [
-        ChaosKind::Kill,
-        ChaosKind::CrashLoop,
-        ChaosKind::Stop,
-        ChaosKind::PowerOff,
-        ChaosKind::Wipe,
-        ChaosKind::StaleDisk,
-        ChaosKind::Pause,
-        ChaosKind::Cut,
-        ChaosKind::Link,
-        ChaosKind::Disk,
-        ChaosKind::Clock,
-        ChaosKind::ClientKill,
-        ChaosKind::ClientStop,
-        ChaosKind::Hostile,
-        ChaosKind::Admin,
-        ChaosKind::Voters,
-        ChaosKind::BitFlip,
-        ChaosKind::LostSync,
-        ChaosKind::UncleanElection,
-        ChaosKind::RequestDrop,
-        ChaosKind::RequestError,
-        ChaosKind::RequestDelay,
-        ChaosKind::RequestKill,
-    ];
+    pub const ALL: &[ChaosKind] = <ChaosKind as strum::VariantArray>::VARIANTS;
 
     /// Returns the kind's name in scenario files.
-    pub fn word(self) -> &'static str {
-        match self {
-            ChaosKind::Kill => "kill",
-            ChaosKind::CrashLoop => "crash_loop",
-            ChaosKind::Stop => "stop",
-            ChaosKind::PowerOff => "power_off",
-            ChaosKind::Wipe => "wipe",
-            ChaosKind::StaleDisk => "stale_disk",
-            ChaosKind::Pause => "pause",
-            ChaosKind::Cut => "cut",
-            ChaosKind::Link => "link",
-            ChaosKind::Disk => "disk",
-            ChaosKind::Clock => "clock",
-            ChaosKind::ClientKill => "client_kill",
-            ChaosKind::ClientStop => "client_stop",
-            ChaosKind::Hostile => "hostile",
-            ChaosKind::Admin => "admin",
-            ChaosKind::Voters => "voters",
-            ChaosKind::BitFlip => "bit_flip",
-            ChaosKind::LostSync => "lost_sync",
-            ChaosKind::UncleanElection => "unclean_election",
-            ChaosKind::RequestDrop => "request_drop",
-            ChaosKind::RequestError => "request_error",
-            ChaosKind::RequestDelay => "request_delay",
-            ChaosKind::RequestKill => "request_kill",
-        }
+    pub const fn word(self) -> &'static str {
+        self.into_str()
     }
 
     /// Returns true if the kind is drawn without `faults`: `keep` can cover it, so that all guarantees hold despite
@@ -250,7 +185,8 @@ fn chaos(tree: &Tree) -> Result<Chaos, Diagnostic> {
         Some(faults) => faults.field(kind.word()).and_then(Tree::integer).unwrap_or(0) as u32,
     };
     let faults: Vec<(ChaosKind, u32)> = ChaosKind::ALL
-        .into_iter()
+        .iter()
+        .copied()
         .map(|kind| (kind, weight(kind)))
         .filter(|(_, weight)| *weight > 0)
         .collect();

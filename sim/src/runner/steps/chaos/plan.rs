@@ -168,11 +168,11 @@ mod tests {
     /// Removing a kind leaves the slots of the other kinds, and their draws, unchanged.
     #[test]
     fn removing_a_kind_keeps_the_slots_of_the_others() {
-        let all: Vec<(ChaosKind, u32)> = ChaosKind::ALL.into_iter().map(|kind| (kind, 2)).collect();
+        let all: Vec<(ChaosKind, u32)> = ChaosKind::ALL.iter().copied().map(|kind| (kind, 2)).collect();
         for swarm in [false, true] {
             for seed in 0..3 {
                 let whole = Plan::new(seed, 0, &chaos(&all, swarm));
-                for out in ChaosKind::ALL {
+                for &out in ChaosKind::ALL {
                     let rest: Vec<_> = all.iter().copied().filter(|(kind, _)| *kind != out).collect();
                     let less = Plan::new(seed, 0, &chaos(&rest, swarm));
                     for slot in whole.slots.iter().filter(|slot| slot.kind != out).step_by(7) {
@@ -204,7 +204,7 @@ mod tests {
 
     #[test]
     fn seeds_of_a_swarm_differ_in_kinds_and_rates() {
-        let all: Vec<(ChaosKind, u32)> = ChaosKind::ALL.into_iter().map(|kind| (kind, 1)).collect();
+        let all: Vec<(ChaosKind, u32)> = ChaosKind::ALL.iter().copied().map(|kind| (kind, 1)).collect();
         let (mut subsets, mut rates) = (wire::sorted::SortedSet::new(), Vec::new());
         for seed in 0..50 {
             let plan = Plan::new(seed, 0, &chaos(&all, true));
