@@ -152,12 +152,21 @@ pub struct ShardCx<'c, 'n, L> {
 }
 
 impl<'c, 'n, L> ShardCx<'c, 'n, L> {
+    fn new(
+        parts: &'c mut BrokerParts<'_, 'n>,
+        partition: i32,
+        epoch: i32,
+        writes: &'c mut Vec<Write<L>>,
+    ) -> Self {
+        ShardCx { ctx: &mut *parts.ctx, image: parts.image, partition, epoch, writes }
+    }
+
     /// Creates a context without a shard, for sending error responses.
     pub(super) fn without_shard(
         parts: &'c mut BrokerParts<'_, 'n>,
         writes: &'c mut Vec<Write<L>>,
     ) -> ShardCx<'c, 'n, L> {
-        ShardCx { ctx: &mut *parts.ctx, image: parts.image, partition: -1, epoch: -1, writes }
+        ShardCx::new(parts, -1, -1, writes)
     }
 
     /// Returns an empty batch for [`ShardCx::write`].
@@ -293,13 +302,7 @@ impl<S: Shard> Runtime<S> {
     ) -> Result<R, ErrorCode> {
         let Some(slot) = self.shards.get_mut(&partition) else { return Err(ErrorCode::NOT_COORDINATOR) };
         let mut writes = Vec::new();
-        let mut cx = ShardCx {
-            ctx: &mut *parts.ctx,
-            image: parts.image,
-            partition,
-            epoch: slot.epoch,
-            writes: &mut writes,
-        };
+        let mut cx = ShardCx::new(parts, partition, slot.epoch, &mut writes);
         let result = call(&mut slot.shard, &mut cx);
         self.execute_writes(parts, partition, writes);
         self.arm(partition);
@@ -403,13 +406,7 @@ impl<S: Shard> Runtime<S> {
     ) {
         let Some(slot) = self.shards.get_mut(&partition) else { return };
         let mut writes = Vec::new();
-        let mut cx = ShardCx {
-            ctx: &mut *parts.ctx,
-            image: parts.image,
-            partition,
-            epoch: slot.epoch,
-            writes: &mut writes,
-        };
+        let mut cx = ShardCx::new(parts, partition, slot.epoch, &mut writes);
         slot.shard.on_write_complete(&mut cx, deferred, result);
         queue.extend(writes);
     }
@@ -456,13 +453,7 @@ impl<S: Shard> Runtime<S> {
     fn unload(&mut self, parts: &mut BrokerParts<'_, '_>, partition: i32) {
         let Some(mut slot) = self.shards.remove(&partition) else { return };
         let mut writes = Vec::new();
-        let mut cx = ShardCx {
-            ctx: &mut *parts.ctx,
-            image: parts.image,
-            partition,
-            epoch: slot.epoch,
-            writes: &mut writes,
-        };
+        let mut cx = ShardCx::new(parts, partition, slot.epoch, &mut writes);
         for deferred in slot.pending.drain(..).filter_map(|pending| pending.deferred) {
             slot.shard.on_write_complete(&mut cx, deferred, Err(ErrorCode::NOT_COORDINATOR));
         }

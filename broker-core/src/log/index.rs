@@ -24,61 +24,110 @@ pub(super) struct TimeEntry {
     pub offset: i64,
 }
 
+/// An entry of an index file. Its offset is stored relative to the segment's base offset.
+pub(super) trait Entry<const SIZE: usize>: Copy {
+    /// The entry that stands for the start of the segment.
+    fn start(base: i64) -> Self;
+    fn parse(bytes: &[u8; SIZE], base: i64) -> Self;
+    fn offset(self) -> i64;
+}
+
 /// A file of fixed-size entries.
 #[derive(Clone, Debug)]
-struct IndexFile<const SIZE: usize> {
+pub(super) struct Index<E, const SIZE: usize> {
     file: FileId,
     entries: u32,
     /// True if modified since the last sync started.
     dirty: bool,
+    base: i64,
+    last: E,
 }
 
-impl<const SIZE: usize> IndexFile<SIZE> {
-    fn open(disk: &mut dyn Disk, path: &str) -> Result<IndexFile<SIZE>, DiskError> {
+impl<E: Entry<SIZE>, const SIZE: usize> Index<E, SIZE> {
+    pub fn open(disk: &mut dyn Disk, path: &str, base: i64) -> Result<Self, DiskError> {
         let file = disk.open(path, true)?;
         let entries = (disk.len(file)? / SIZE as u64) as u32;
-        let mut table = IndexFile { file, entries, dirty: false };
+        let mut index = Index { file, entries, dirty: false, base, last: E::start(base) };
         if disk.len(file)? != u64::from(entries) * SIZE as u64 {
-            table.truncate(disk, entries)?;
+            index.truncate(disk, entries)?;
+        } else {
+            index.last = index.entry_before(disk, entries)?;
         }
-        Ok(table)
+        Ok(index)
     }
 
-    fn entry(&self, disk: &mut dyn Disk, slot: u32) -> Result<[u8; SIZE], DiskError> {
+    /// The last entry; the segment's start if there is none.
+    pub fn last(&self) -> E {
+        self.last
+    }
+
+    fn entry(&self, disk: &mut dyn Disk, slot: u32) -> Result<E, DiskError> {
         let mut bytes = [0; SIZE];
         disk.read_at(self.file, u64::from(slot) * SIZE as u64, &mut bytes)?;
-        Ok(bytes)
+        Ok(E::parse(&bytes, self.base))
     }
 
-    fn append(&mut self, disk: &mut dyn Disk, entry: [u8; SIZE]) -> Result<(), DiskError> {
+    fn entry_before(&self, disk: &mut dyn Disk, slot: u32) -> Result<E, DiskError> {
+        match slot.checked_sub(1) {
+            None => Ok(E::start(self.base)),
+            Some(slot) => self.entry(disk, slot),
+        }
+    }
+
+    fn push(&mut self, disk: &mut dyn Disk, entry: E, bytes: [u8; SIZE]) -> Result<(), DiskError> {
         self.dirty = true;
-        disk.append(self.file, &[Bytes::from(Vec::from(entry))])?;
+        disk.append(self.file, &[Bytes::from(Vec::from(bytes))])?;
         self.entries += 1;
+        self.last = entry;
         Ok(())
     }
 
     fn truncate(&mut self, disk: &mut dyn Disk, entries: u32) -> Result<(), DiskError> {
         self.dirty = true;
         self.entries = entries;
-        disk.truncate(self.file, u64::from(entries) * SIZE as u64)
+        disk.truncate(self.file, u64::from(entries) * SIZE as u64)?;
+        self.last = self.entry_before(disk, entries)?;
+        Ok(())
     }
 
     /// Returns the number of leading entries for which `below` is true, as `slice::partition_point` does.
-    fn partition_point(
-        &self,
-        disk: &mut dyn Disk,
-        below: impl Fn(&[u8; SIZE]) -> bool,
-    ) -> Result<u32, DiskError> {
+    fn partition_point(&self, disk: &mut dyn Disk, below: impl Fn(E) -> bool) -> Result<u32, DiskError> {
         let (mut low, mut high) = (0, self.entries);
         while low < high {
             let middle = low + (high - low) / 2;
-            if below(&self.entry(disk, middle)?) {
+            if below(self.entry(disk, middle)?) {
                 low = middle + 1;
             } else {
                 high = middle;
             }
         }
         Ok(low)
+    }
+
+    /// Drops entries at `offset` and above.
+    pub fn truncate_to(&mut self, disk: &mut dyn Disk, offset: i64) -> Result<(), DiskError> {
+        let keep = self.partition_point(disk, |entry| entry.offset() < offset)?;
+        if keep < self.entries {
+            self.truncate(disk, keep)?;
+        }
+        Ok(())
+    }
+
+    pub fn clear(&mut self, disk: &mut dyn Disk) -> Result<(), DiskError> {
+        self.truncate(disk, 0)
+    }
+
+    pub fn file(&self) -> FileId {
+        self.file
+    }
+
+    pub fn mark_dirty(&mut self) {
+        self.dirty = true;
+    }
+
+    /// Returns true if the file needs a sync, and clears the flag.
+    pub fn take_dirty(&mut self) -> bool {
+        core::mem::take(&mut self.dirty)
     }
 }
 
@@ -94,45 +143,31 @@ const OFFSET_ENTRY_SIZE: usize = 8;
 const TIME_ENTRY_SIZE: usize = 12;
 
 /// `.index`: entries of relative offset (i32) and position (i32), both ascending.
-#[derive(Clone, Debug)]
-pub(super) struct OffsetIndex {
-    table: IndexFile<OFFSET_ENTRY_SIZE>,
-    base: i64,
-    last: OffsetPosition,
+pub(super) type OffsetIndex = Index<OffsetPosition, OFFSET_ENTRY_SIZE>;
+
+impl Entry<OFFSET_ENTRY_SIZE> for OffsetPosition {
+    fn start(base: i64) -> Self {
+        OffsetPosition { offset: base, position: 0 }
+    }
+
+    fn parse(bytes: &[u8; OFFSET_ENTRY_SIZE], base: i64) -> Self {
+        OffsetPosition { offset: base + i64::from(i32_at(bytes, 0)), position: i32_at(bytes, 4) as u32 }
+    }
+
+    fn offset(self) -> i64 {
+        self.offset
+    }
 }
 
 impl OffsetIndex {
-    pub fn open(disk: &mut dyn Disk, path: &str, base: i64) -> Result<OffsetIndex, DiskError> {
-        let table = IndexFile::open(disk, path)?;
-        let mut index = OffsetIndex { table, base, last: OffsetPosition { offset: base, position: 0 } };
-        index.load_last(disk)?;
-        Ok(index)
-    }
-
-    fn load_last(&mut self, disk: &mut dyn Disk) -> Result<(), DiskError> {
-        self.last = match self.table.entries.checked_sub(1) {
-            None => OffsetPosition { offset: self.base, position: 0 },
-            Some(slot) => self.parse(&self.table.entry(disk, slot)?),
-        };
-        Ok(())
-    }
-
-    fn parse(&self, entry: &[u8; OFFSET_ENTRY_SIZE]) -> OffsetPosition {
-        OffsetPosition { offset: self.base + i64::from(i32_at(entry, 0)), position: i32_at(entry, 4) as u32 }
-    }
-
     pub fn is_full(&self, max_bytes: u32) -> bool {
-        self.table.entries >= max_bytes / OFFSET_ENTRY_SIZE as u32
-    }
-
-    pub fn last(&self) -> OffsetPosition {
-        self.last
+        self.entries >= max_bytes / OFFSET_ENTRY_SIZE as u32
     }
 
     /// Appends an entry. Its offset must be above the last entry's.
     pub fn append(&mut self, disk: &mut dyn Disk, offset: i64, position: u32) -> Result<(), DiskError> {
         assert!(
-            self.table.entries == 0 || offset > self.last.offset && position > self.last.position,
+            self.entries == 0 || offset > self.last.offset && position > self.last.position,
             "index entry {offset} at position {position} does not follow {:?}",
             self.last
         );
@@ -141,101 +176,49 @@ impl OffsetIndex {
         let mut entry = [0; OFFSET_ENTRY_SIZE];
         entry[..4].copy_from_slice(&relative.to_be_bytes());
         entry[4..].copy_from_slice(&position.to_be_bytes());
-        self.table.append(disk, entry)?;
-        self.last = OffsetPosition { offset, position };
-        Ok(())
+        self.push(disk, OffsetPosition { offset, position }, entry)
     }
 
     /// The greatest entry whose offset is not above `offset`; the segment's start if there is none.
     pub fn lookup(&self, disk: &mut dyn Disk, offset: i64) -> Result<OffsetPosition, DiskError> {
-        if self.table.entries > 0 && self.last.offset <= offset {
+        if self.entries > 0 && self.last.offset <= offset {
             return Ok(self.last);
         }
-        let slot = self.table.partition_point(disk, |entry| self.parse(entry).offset <= offset)?;
+        let slot = self.partition_point(disk, |entry| entry.offset <= offset)?;
         self.entry_before(disk, slot)
     }
 
     /// The greatest entry whose position is not above `position`; the segment's start if there is none.
     pub fn lookup_position(&self, disk: &mut dyn Disk, position: u32) -> Result<OffsetPosition, DiskError> {
-        if self.table.entries > 0 && self.last.position <= position {
+        if self.entries > 0 && self.last.position <= position {
             return Ok(self.last);
         }
-        let slot = self.table.partition_point(disk, |entry| self.parse(entry).position <= position)?;
+        let slot = self.partition_point(disk, |entry| entry.position <= position)?;
         self.entry_before(disk, slot)
-    }
-
-    fn entry_before(&self, disk: &mut dyn Disk, slot: u32) -> Result<OffsetPosition, DiskError> {
-        match slot.checked_sub(1) {
-            None => Ok(OffsetPosition { offset: self.base, position: 0 }),
-            Some(slot) => Ok(self.parse(&self.table.entry(disk, slot)?)),
-        }
-    }
-
-    /// Drops entries at `offset` and above.
-    pub fn truncate_to(&mut self, disk: &mut dyn Disk, offset: i64) -> Result<(), DiskError> {
-        let keep = self.table.partition_point(disk, |entry| self.parse(entry).offset < offset)?;
-        if keep < self.table.entries {
-            self.table.truncate(disk, keep)?;
-            self.load_last(disk)?;
-        }
-        Ok(())
-    }
-
-    pub fn clear(&mut self, disk: &mut dyn Disk) -> Result<(), DiskError> {
-        self.table.truncate(disk, 0)?;
-        self.load_last(disk)
-    }
-
-    pub fn file(&self) -> FileId {
-        self.table.file
-    }
-
-    pub fn mark_dirty(&mut self) {
-        self.table.dirty = true;
-    }
-
-    /// Returns true if the file needs a sync, and clears the flag.
-    pub fn take_dirty(&mut self) -> bool {
-        core::mem::take(&mut self.table.dirty)
     }
 }
 
 /// `.timeindex`: entries of timestamp (i64) and relative offset (i32), both ascending.
-#[derive(Clone, Debug)]
-pub(super) struct TimeIndex {
-    table: IndexFile<TIME_ENTRY_SIZE>,
-    base: i64,
-    last: TimeEntry,
+pub(super) type TimeIndex = Index<TimeEntry, TIME_ENTRY_SIZE>;
+
+impl Entry<TIME_ENTRY_SIZE> for TimeEntry {
+    fn start(base: i64) -> Self {
+        TimeEntry { timestamp: -1, offset: base }
+    }
+
+    fn parse(bytes: &[u8; TIME_ENTRY_SIZE], base: i64) -> Self {
+        TimeEntry { timestamp: i64_at(bytes, 0), offset: base + i64::from(i32_at(bytes, 8)) }
+    }
+
+    fn offset(self) -> i64 {
+        self.offset
+    }
 }
 
 impl TimeIndex {
-    pub fn open(disk: &mut dyn Disk, path: &str, base: i64) -> Result<TimeIndex, DiskError> {
-        let table = IndexFile::open(disk, path)?;
-        let mut index = TimeIndex { table, base, last: TimeEntry { timestamp: -1, offset: base } };
-        index.load_last(disk)?;
-        Ok(index)
-    }
-
-    fn load_last(&mut self, disk: &mut dyn Disk) -> Result<(), DiskError> {
-        self.last = match self.table.entries.checked_sub(1) {
-            None => TimeEntry { timestamp: -1, offset: self.base },
-            Some(slot) => self.parse(&self.table.entry(disk, slot)?),
-        };
-        Ok(())
-    }
-
-    fn parse(&self, entry: &[u8; TIME_ENTRY_SIZE]) -> TimeEntry {
-        TimeEntry { timestamp: i64_at(entry, 0), offset: self.base + i64::from(i32_at(entry, 8)) }
-    }
-
     /// Returns true if only one slot is left, which is reserved for the entry written on roll.
     pub fn is_full(&self, max_bytes: u32) -> bool {
-        self.table.entries + 1 >= max_bytes / TIME_ENTRY_SIZE as u32
-    }
-
-    /// The last entry; timestamp -1 at the base offset if there is none.
-    pub fn last(&self) -> TimeEntry {
-        self.last
+        self.entries + 1 >= max_bytes / TIME_ENTRY_SIZE as u32
     }
 
     /// Adds an entry if its timestamp is above the last one.
@@ -244,7 +227,7 @@ impl TimeIndex {
             return Ok(());
         }
         assert!(
-            self.table.entries == 0 || entry.offset >= self.last.offset,
+            self.entries == 0 || entry.offset >= self.last.offset,
             "time index entry {entry:?} does not follow {:?}",
             self.last
         );
@@ -253,46 +236,13 @@ impl TimeIndex {
         let mut bytes = [0; TIME_ENTRY_SIZE];
         bytes[..8].copy_from_slice(&entry.timestamp.to_be_bytes());
         bytes[8..].copy_from_slice(&relative.to_be_bytes());
-        self.table.append(disk, bytes)?;
-        self.last = entry;
-        Ok(())
+        self.push(disk, entry, bytes)
     }
 
     /// The greatest entry whose timestamp is not above `timestamp`; -1 at the segment's start if there is none.
     pub fn lookup(&self, disk: &mut dyn Disk, timestamp: i64) -> Result<TimeEntry, DiskError> {
-        let slot = self.table.partition_point(disk, |entry| self.parse(entry).timestamp <= timestamp)?;
-        match slot.checked_sub(1) {
-            None => Ok(TimeEntry { timestamp: -1, offset: self.base }),
-            Some(slot) => Ok(self.parse(&self.table.entry(disk, slot)?)),
-        }
-    }
-
-    /// Drops entries at `offset` and above.
-    pub fn truncate_to(&mut self, disk: &mut dyn Disk, offset: i64) -> Result<(), DiskError> {
-        let keep = self.table.partition_point(disk, |entry| self.parse(entry).offset < offset)?;
-        if keep < self.table.entries {
-            self.table.truncate(disk, keep)?;
-            self.load_last(disk)?;
-        }
-        Ok(())
-    }
-
-    pub fn clear(&mut self, disk: &mut dyn Disk) -> Result<(), DiskError> {
-        self.table.truncate(disk, 0)?;
-        self.load_last(disk)
-    }
-
-    pub fn file(&self) -> FileId {
-        self.table.file
-    }
-
-    pub fn mark_dirty(&mut self) {
-        self.table.dirty = true;
-    }
-
-    /// Returns true if the file needs a sync, and clears the flag.
-    pub fn take_dirty(&mut self) -> bool {
-        core::mem::take(&mut self.table.dirty)
+        let slot = self.partition_point(disk, |entry| entry.timestamp <= timestamp)?;
+        self.entry_before(disk, slot)
     }
 }
 

@@ -344,15 +344,6 @@ impl ConsumerGroup {
         self.targets.get(member).cloned().unwrap_or_default()
     }
 
-    /// Returns the topics that a member subscribes to, by name or by regular expression.
-    pub fn subscribed_topics(&self, member: &Member) -> TopicNames {
-        match self.regexes.get(&member.regex).filter(|_| !member.regex.is_empty()) {
-            None => member.topics.clone(),
-            Some(resolved) if member.topics.is_empty() => resolved.topics.clone(),
-            Some(resolved) => Arc::new(member.topics.union(&resolved.topics).cloned().collect()),
-        }
-    }
-
     /// Returns true if any member subscribes to `topic`.
     pub fn is_subscribed_to(&self, topic: &str) -> bool {
         self.members.values().any(|member| {

@@ -202,6 +202,7 @@ impl GroupDraft<'_> {
     }
 }
 
+/// Returns the topics that a member subscribes to, by name or by regular expression.
 fn subscribed_topics(regexes: &SortedMap<Arc<str>, ResolvedRegex>, member: &Member) -> TopicNames {
     match regexes.get(&member.regex).filter(|_| !member.regex.is_empty()) {
         None => member.topics.clone(),
