@@ -57,10 +57,8 @@ const COMMANDS: &[Parser] = &[
 ];
 
 pub(super) fn run(s: &mut Session<'_>) -> ToolResult {
-    let arguments = match Arguments::parse("kafka-cluster", &TOOL, COMMANDS, s.arguments()) {
-        Ok(arguments) => arguments,
-        Err(error) => return Err(s.unread(error)),
-    };
+    let arguments =
+        Arguments::parse("kafka-cluster", &TOOL, COMMANDS, s.arguments()).map_err(|error| s.unread(error))?;
     let broker = match (arguments.command, arguments.value("--id")) {
         ("unregister", None) => return Err(usage_error(s, "argument --id/-i is required")),
         ("unregister", Some(text)) => match text.parse::<i32>() {

@@ -121,10 +121,8 @@ impl ConsoleConsumer {
         rng: &mut Rng,
     ) -> ToolResult<ConsoleConsumer> {
         let words = spec.words.get(1..).unwrap_or_default();
-        let options = match Options::parse(OPTIONS, words) {
-            Ok(options) => options,
-            Err(error) => return Err(terminal.usage(OPTIONS, error.message_text())),
-        };
+        let options =
+            Options::parse(OPTIONS, words).map_err(|error| terminal.usage(OPTIONS, error.message_text()))?;
         terminal.help_or_version(&options, OPTIONS, ABOUT)?;
         check_options(&options, terminal)?;
         let mut settings = consumer_settings(spec, &options, terminal)?;

@@ -147,10 +147,8 @@ impl ConsoleProducer {
         rng: &mut Rng,
     ) -> ToolResult<ConsoleProducer> {
         let words = spec.words.get(1..).unwrap_or_default();
-        let options = match Options::parse(OPTIONS, words) {
-            Ok(options) => options,
-            Err(error) => return Err(terminal.usage(OPTIONS, error.message_text())),
-        };
+        let options =
+            Options::parse(OPTIONS, words).map_err(|error| terminal.usage(OPTIONS, error.message_text()))?;
         terminal.help_or_version(&options, OPTIONS, ABOUT)?;
         terminal.check(OPTIONS, options.check_present(&["topic"]))?;
         let bootstrap = options.required("bootstrap-server")?.to_string();

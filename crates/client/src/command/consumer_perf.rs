@@ -126,10 +126,8 @@ impl running::LongRunningTool for ConsumerPerf {
 impl ConsumerPerf {
     fn try_new(spec: &CommandSpec, terminal: &mut Terminal<'_>, rng: &mut Rng) -> ToolResult<ConsumerPerf> {
         let words = spec.words.get(1..).unwrap_or_default();
-        let options = match Options::parse(OPTIONS, words) {
-            Ok(options) => options,
-            Err(error) => return Err(terminal.usage(OPTIONS, error.message_text())),
-        };
+        let options =
+            Options::parse(OPTIONS, words).map_err(|error| terminal.usage(OPTIONS, error.message_text()))?;
         terminal.help_or_version(&options, OPTIONS, ABOUT)?;
         check_options(&options, terminal)?;
         if !options.has("hide-header") {

@@ -515,10 +515,8 @@ fn validate_headers(
 
 fn parse_plan(spec: &CommandSpec, terminal: &mut Terminal<'_>) -> ToolResult<Plan> {
     let words = to_named_arguments(spec.words.get(1..).unwrap_or_default(), terminal)?;
-    let options = match Options::parse(OPTIONS, &words) {
-        Ok(options) => options,
-        Err(error) => return Err(terminal.usage(OPTIONS, error.message_text())),
-    };
+    let options =
+        Options::parse(OPTIONS, &words).map_err(|error| terminal.usage(OPTIONS, error.message_text()))?;
     terminal.help_or_version(&options, OPTIONS, ABOUT)?;
     terminal.check(OPTIONS, options.check_present(&REQUIRED))?;
     let acks = options.required("producer-acks")?.to_string();

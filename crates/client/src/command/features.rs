@@ -132,10 +132,8 @@ fn usage_error(s: &mut Session<'_>, message: &str) -> Interrupt {
 }
 
 fn execute(s: &mut Session<'_>) -> ToolResult {
-    let arguments = match Arguments::parse("kafka-features", &TOOL, COMMANDS, s.arguments()) {
-        Ok(arguments) => arguments,
-        Err(error) => return Err(report_parse_error(s, error)),
-    };
+    let arguments = Arguments::parse("kafka-features", &TOOL, COMMANDS, s.arguments())
+        .map_err(|error| report_parse_error(s, error))?;
     let node = match arguments.value("--node-id").map(|text| (text, text.parse::<i32>())) {
         None => None,
         Some((_, Ok(node))) => Some(node),

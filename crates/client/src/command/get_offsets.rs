@@ -39,10 +39,7 @@ fn terse(text: impl Into<String>) -> Exception {
 }
 
 fn execute(s: &mut Session<'_>) -> ToolResult {
-    let options = match Options::parse(OPTIONS, s.arguments()) {
-        Ok(options) => options,
-        Err(error) => return Err(terse(error.message_text()).into()),
-    };
+    let options = Options::parse(OPTIONS, s.arguments()).map_err(|error| terse(error.message_text()))?;
     s.help_or_version(&options, OPTIONS, ABOUT)?;
     s.check(OPTIONS, options.check_present(&["bootstrap-server"]))?;
     let bootstrap = options.required("bootstrap-server")?;

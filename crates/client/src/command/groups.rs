@@ -17,10 +17,8 @@ const OPTIONS: Help = Help(super::help::GROUPS);
 const TYPES: [&str; 4] = ["classic", "consumer", "share", "streams"];
 
 pub(super) fn run(s: &mut Session<'_>) -> ToolResult {
-    let options = match Options::parse(OPTIONS, s.arguments()) {
-        Ok(options) => options,
-        Err(error) => return Err(s.usage(OPTIONS, error.message_text())),
-    };
+    let options =
+        Options::parse(OPTIONS, s.arguments()).map_err(|error| s.usage(OPTIONS, error.message_text()))?;
     s.help_or_version(&options, OPTIONS, ABOUT)?;
     check(s, &options)?;
     list(s, &options).map_err(|interrupt| match interrupt {

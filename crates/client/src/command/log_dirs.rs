@@ -31,9 +31,7 @@ pub(super) fn run(s: &mut Session<'_>) -> ToolResult {
     let cluster = ids_in_order(cluster.iter().map(|node| node.id));
     let mut requested = SortedSet::new();
     for text in split(options.value("broker-list")?) {
-        let not_a_number =
-            || Exception::new("java.lang.NumberFormatException", format!("For input string: \"{text}\""));
-        requested.insert(text.parse::<i32>().map_err(|_| not_a_number())?);
+        requested.insert(text.parse::<i32>().map_err(|_| Exception::number_format(text))?);
     }
     let unknown = ids_in_order(requested.iter().copied().filter(|id| !cluster.contains(id)));
     if !unknown.is_empty() {

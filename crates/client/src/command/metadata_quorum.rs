@@ -76,10 +76,8 @@ fn terse(s: &mut Session<'_>, text: &str) -> Interrupt {
 
 pub(super) fn run(s: &mut Session<'_>) -> ToolResult {
     let words = s.arguments();
-    let arguments = match Arguments::parse("kafka-metadata-quorum", &TOOL, COMMANDS, words) {
-        Ok(arguments) => arguments,
-        Err(error) => return Err(s.unread(error)),
-    };
+    let arguments =
+        Arguments::parse("kafka-metadata-quorum", &TOOL, COMMANDS, words).map_err(|error| s.unread(error))?;
     let controllers = arguments.has("--bootstrap-controller");
     let connection = if controllers { "--bootstrap-controller" } else { "--bootstrap-server" };
     let bootstrap = arguments.value(connection).unwrap_or_default();

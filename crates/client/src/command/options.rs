@@ -159,10 +159,7 @@ impl Options {
         match text.strip_prefix('+').unwrap_or(text).parse() {
             Ok(number) => Ok(Some(number)),
             Err(_) => {
-                let cause = Exception::new(
-                    "java.lang.NumberFormatException",
-                    format!("For input string: \"{text}\""),
-                );
+                let cause = Exception::number_format(text);
                 let cause = Exception::wrapping("joptsimple.internal.ReflectionException", cause);
                 Err(Exception { cause: Some(Box::new(cause)), ..cannot_parse(text, name) })
             }

@@ -63,6 +63,10 @@ impl Exception {
         Exception::new("java.lang.IllegalArgumentException", message)
     }
 
+    pub fn number_format(text: &str) -> Exception {
+        Exception::new("java.lang.NumberFormatException", format!("For input string: \"{text}\""))
+    }
+
     /// Wraps `cause` in the `ExecutionException` that `Future.get` throws.
     pub fn execution(cause: impl Into<Exception>) -> Exception {
         Exception::wrapping("java.util.concurrent.ExecutionException", cause.into())
@@ -178,11 +182,10 @@ pub(super) struct AdminTool {
 
 impl AdminTool {
     pub fn new(tool: ToolFn, rng: Rng) -> AdminTool {
-        let call_states = Vec::new();
         AdminTool {
             tool,
             admin: None,
-            call_states,
+            call_states: Vec::new(),
             printed: 0,
             exit: None,
             started_ms: None,

@@ -422,9 +422,7 @@ fn is_internal(topic: &str) -> bool {
 /// Parses lines of the form `TOPIC,PARTITION,OFFSET`.
 fn parse_plan(text: &str) -> Result<Offsets, Exception> {
     fn number<T: core::str::FromStr>(text: &str) -> Result<T, Exception> {
-        text.parse().map_err(|_| {
-            Exception::new("java.lang.NumberFormatException", format!("For input string: \"{text}\""))
-        })
+        text.parse().map_err(|_| Exception::number_format(text))
     }
     if text.is_empty() {
         return Err(parse_exception("Error parsing reset plan CSV file. It is empty,"));

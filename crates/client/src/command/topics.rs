@@ -193,9 +193,7 @@ fn replica_assignment(options: &Options) -> Result<Vec<Vec<i32>>, Exception> {
 }
 
 fn broker_id(text: &str) -> Result<i32, Exception> {
-    text.parse().map_err(|_| {
-        Exception::new("java.lang.NumberFormatException", format!("For input string: \"{text}\""))
-    })
+    text.parse().map_err(|_| Exception::number_format(text))
 }
 
 /// Parses the repeatable `--config name=value`.

@@ -150,9 +150,7 @@ pub fn topics(text: &str) -> Result<Vec<String>, Exception> {
 pub fn brokers(text: &str) -> Result<Vec<i32>, Exception> {
     let mut brokers = Vec::new();
     for part in text.split(',') {
-        let not_a_number =
-            || Exception::new("java.lang.NumberFormatException", format!("For input string: \"{part}\""));
-        brokers.push(part.parse::<i32>().map_err(|_| not_a_number())?);
+        brokers.push(part.parse::<i32>().map_err(|_| Exception::number_format(part))?);
     }
     let duplicated: Vec<String> =
         duplicates(brokers.iter().copied()).iter().map(ToString::to_string).collect();
