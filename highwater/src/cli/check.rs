@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueEnum};
 
 use super::json;
-use super::usage_error;
 use checkers::jepsen::{self, Case, FoundAnomaly, History, Key, Options, SubVia, Verdict};
 use scenario::nearest::nearest;
 use scenario::text;
@@ -53,25 +52,14 @@ pub enum Via {
 }
 
 /// Checks a history.
-pub fn check(args: &CheckArgs) -> u8 {
-    let options = match options(args) {
-        Ok(options) => options,
-        Err(error) => return usage_error(&error),
-    };
+pub fn check(args: &CheckArgs) -> Result<u8, String> {
+    let options = options(args)?;
     let path = args.file.display().to_string();
-    let text = match read(&args.file) {
-        Ok(text) => text,
-        Err(error) => return usage_error(&error),
-    };
-    let history = match History::parse(&text) {
-        Ok(history) => history,
-        Err(problem) => {
-            let color = std::io::stderr().is_terminal();
-            return usage_error(&problem.render(&path, &text, color));
-        }
-    };
+    let text = read(&args.file)?;
+    let history = History::parse(&text)
+        .map_err(|problem| problem.render(&path, &text, std::io::stderr().is_terminal()))?;
     if history.ops.is_empty() {
-        return usage_error(&format!(
+        return Err(format!(
             "error: {path}: the file contains no client operations\n  = help: an operation looks like {{:process 0, :type :invoke, :f :poll, :value [[:poll]]}}"
         ));
     }
@@ -86,9 +74,9 @@ pub fn check(args: &CheckArgs) -> u8 {
         super::out::plain(&renderer.render(&verdict, args.all));
     }
     match (verdict.is_valid(), verdict.unknown.first()) {
-        (false, _) => ANOMALY_FOUND,
-        (true, None) => 0,
-        (true, Some(first)) => usage_error(&renderer.unknown(*first)),
+        (false, _) => Ok(ANOMALY_FOUND),
+        (true, None) => Ok(0),
+        (true, Some(first)) => Err(renderer.unknown(*first)),
     }
 }
 

@@ -11,7 +11,7 @@ use reports::{Verdict, terminal::WIDTH};
 
 use super::shrink::shrink_generated;
 use super::sweep::{Seeds, parse_budget, parse_seeds};
-use super::{INTERRUPTED, json, usage_error};
+use super::{INTERRUPTED, json};
 use scenario::text::shell_quote_path;
 use search::explore::findings::{self, Finding, Findings, Run};
 use search::explore::name;
@@ -68,11 +68,8 @@ struct Totals {
 }
 
 /// Generates and runs scenarios. On ^C, reports the results so far.
-pub fn explore(args: &ExploreArgs) -> u8 {
-    let mut out = match Outputs::open(args) {
-        Ok(out) => out,
-        Err(why) => return usage_error(&why),
-    };
+pub fn explore(args: &ExploreArgs) -> Result<u8, String> {
+    let mut out = Outputs::open(args)?;
     let (first, last) = args.seeds.bounds();
     let (count, elapsed) = ((last - first).saturating_add(1), runner::stopwatch());
     let (mut totals, mut failed) = (Totals::default(), None);
@@ -92,10 +89,8 @@ pub fn explore(args: &ExploreArgs) -> u8 {
             }
         },
     );
-    let ended = match (ended.map_err(|error| error.to_string()), failed) {
-        (_, Some(error)) | (Err(error), None) => return usage_error(&error),
-        (Ok(ended), None) => ended,
-    };
+    failed.map_or(Ok(()), Err)?;
+    let ended = ended.map_err(|error| error.to_string())?;
     let (summary, findings) = (totals.summary(count, ended, elapsed()), totals.findings.all());
     for (cause, found) in &findings {
         super::print(&format!(
@@ -106,8 +101,8 @@ pub fn explore(args: &ExploreArgs) -> u8 {
     }
     super::print(&summary);
     match ended {
-        StopReason::Interrupted => INTERRUPTED,
-        _ => totals.worst().exit_code(),
+        StopReason::Interrupted => Ok(INTERRUPTED),
+        _ => Ok(totals.worst().exit_code()),
     }
 }
 

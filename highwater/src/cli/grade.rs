@@ -7,7 +7,7 @@ use clap::Args;
 use scenario::{Scenario, ScenarioFile};
 use shell::Failure;
 
-use super::{load, out, usage_error};
+use super::{load, out};
 use crate::builtin;
 
 /// Exercises whose scenarios are outside the `course` directory.
@@ -27,14 +27,10 @@ pub struct GradeArgs {
 }
 
 /// Prints which goals were reached. Returns 0 if all were, and 1 otherwise.
-pub fn grade(args: &GradeArgs) -> u8 {
-    match load_and_grade(args) {
-        Ok((name, grade)) => {
-            out::plain(&render(&name, &grade));
-            u8::from(!grade.is_solved())
-        }
-        Err(error) => usage_error(&error),
-    }
+pub fn grade(args: &GradeArgs) -> Result<u8, String> {
+    let (name, grade) = load_and_grade(args)?;
+    out::plain(&render(&name, &grade));
+    Ok(u8::from(!grade.is_solved()))
 }
 
 fn load_and_grade(args: &GradeArgs) -> Result<(String, shell::Grade), String> {

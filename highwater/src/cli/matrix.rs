@@ -12,7 +12,7 @@ use search::sweep::plan::{self, Plan};
 use search::sweep::pool::{self, StopReason};
 
 use super::sweep::{Seeds, parse_budget, parse_seeds};
-use super::{INTERRUPTED, UNFINISHED, apply, load, out, usage_error};
+use super::{INTERRUPTED, UNFINISHED, apply, load, out};
 
 /// Help for a scenario that lacks the keys that the settings override.
 const MISSING_KEYS_HELP: &str = "\n  = help: its first topic needs \"replication_factor\" and \"config\", its producer \"config\"; start from this example: highwater scenarios durability > my-own.json";
@@ -75,11 +75,9 @@ pub enum YesNo {
 }
 
 /// Measures every combination and prints the results.
-pub fn matrix(args: &MatrixArgs) -> u8 {
-    match plan(args).and_then(|(plan, cells, producer)| run(args, plan, cells, producer)) {
-        Ok(code) => code,
-        Err(error) => usage_error(&error),
-    }
+pub fn matrix(args: &MatrixArgs) -> Result<u8, String> {
+    let (plan, cells, producer) = plan(args)?;
+    run(args, plan, cells, producer)
 }
 
 /// Returns the runs, the cells that they belong to, and the name of the producer.

@@ -183,29 +183,36 @@ pub fn main() -> ExitCode {
             return ExitCode::from(out::finish(0));
         }
     };
-    let code = match cli.command {
+    let code = run_command(cli.command).unwrap_or_else(|message| usage_error(&message));
+    world::program::StateDir::remove_all();
+    ExitCode::from(out::finish(code))
+}
+
+/// Returns the exit code, or the message of a usage error.
+fn run_command(command: Option<Command>) -> Result<u8, String> {
+    Ok(match command {
         None => print(GUIDE),
         Some(Command::Run(args)) => run::run(&args),
         Some(Command::Test(args)) => test::test(&args),
-        Some(Command::Replay(args)) => replay::replay(&args),
+        Some(Command::Replay(args)) => replay::replay(&args)?,
         Some(Command::Sweep(args)) => sweep::sweep(&args),
         Some(Command::Audit(args)) => audit::audit(&args),
-        Some(Command::Matrix(args)) => matrix::matrix(&args),
-        Some(Command::Explore(args)) => explore::explore(&args),
-        Some(Command::Check(args)) => check::check(&args),
-        Some(Command::Shrink(args)) => shrink::shrink(&args),
+        Some(Command::Matrix(args)) => matrix::matrix(&args)?,
+        Some(Command::Explore(args)) => explore::explore(&args)?,
+        Some(Command::Check(args)) => check::check(&args)?,
+        Some(Command::Shrink(args)) => shrink::shrink(&args)?,
         Some(Command::Up(args)) => up::up(&args),
         Some(Command::Ctl(args)) => ctl::ctl(&args),
         Some(Command::Broker(args)) => broker::broker(&args),
         Some(Command::Storage(command)) => broker::storage(&command),
-        Some(Command::Shell(args)) => shell::shell(&args),
-        Some(Command::Grade(args)) => grade::grade(&args),
+        Some(Command::Shell(args)) => shell::shell(&args)?,
+        Some(Command::Grade(args)) => grade::grade(&args)?,
         Some(Command::Scenarios { name: None, all }) => list::list(all),
         Some(Command::Scenarios { name: Some(name), .. }) => list::show(&name),
-        Some(Command::Page(args)) => page::page(&args),
-        Some(Command::Ui(args)) => ui::ui(&args),
-        Some(Command::New(args)) => new::new(&args),
-        Some(Command::Import(args)) => import::import(&args),
+        Some(Command::Page(args)) => page::page(&args)?,
+        Some(Command::Ui(args)) => ui::ui(&args)?,
+        Some(Command::New(args)) => new::new(&args)?,
+        Some(Command::Import(args)) => import::import(&args)?,
         Some(Command::Completions { shell }) => {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut Cli::command(), "highwater", &mut script);
@@ -229,9 +236,7 @@ pub fn main() -> ExitCode {
             }
             code
         }
-    };
-    world::program::StateDir::remove_all();
-    ExitCode::from(out::finish(code))
+    })
 }
 
 /// Prints trusted text without sanitizing it, and returns exit code 0.

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 
-use super::{out, usage_error};
+use super::out;
 use scenario::text::shell_quote_path;
 
 /// Options of `highwater new`.
@@ -53,11 +53,8 @@ impl Fault {
 }
 
 /// Writes the scenario. An existing file is not overwritten.
-pub fn new(args: &NewArgs) -> u8 {
-    let (brokers, controllers, fault) = match choices(args) {
-        Ok(answers) => answers,
-        Err(problem) => return usage_error(&problem),
-    };
+pub fn new(args: &NewArgs) -> Result<u8, String> {
+    let (brokers, controllers, fault) = choices(args)?;
     let text = scenario(brokers, controllers, fault);
     let written = OpenOptions::new().write(true).create_new(true).open(&args.file);
     match written.and_then(|mut file| file.write_all(text.as_bytes())) {
@@ -67,14 +64,14 @@ pub fn new(args: &NewArgs) -> u8 {
                 "Wrote {}. Run it, edit it and run it again:\n\n  highwater run {file} --seed 1\n",
                 args.file.display()
             ));
-            0
+            Ok(0)
         }
         Err(e) => {
             let (problem, help) = match e.kind() {
                 ErrorKind::AlreadyExists => ("this file already exists".to_owned(), "choose another file"),
                 _ => (format!("it cannot be written: {e}"), "choose a file in an existing directory"),
             };
-            usage_error(&format!("error: {}: {problem}\n  = help: {help}", args.file.display()))
+            Err(format!("error: {}: {problem}\n  = help: {help}", args.file.display()))
         }
     }
 }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
-use super::{files, film, load, out, usage_error};
+use super::{files, film, load, out};
 use search::explain;
 use sim::runner::{self, RunOptions};
 use wire::{Codecs, Compression};
@@ -44,20 +44,17 @@ pub struct PageArgs {
 }
 
 /// Runs the scenarios and writes the page.
-pub fn page(args: &PageArgs) -> u8 {
-    match build_page(args).and_then(|page| film::save(&args.out, page.as_bytes()).map(|()| page.len())) {
-        Ok(bytes) => {
-            out::plain(&format!("{}: {} kB. Open it in a browser.\n", args.out.display(), bytes / 1000));
-            if !args.films_only && args.simulator.is_none() && ::page::SIMULATOR.is_none() {
-                out::plain(
-                    "The page shows the runs but cannot modify them, because this binary was built without the simulator. \
+pub fn page(args: &PageArgs) -> Result<u8, String> {
+    let page = build_page(args)?;
+    film::save(&args.out, page.as_bytes())?;
+    out::plain(&format!("{}: {} kB. Open it in a browser.\n", args.out.display(), page.len() / 1000));
+    if !args.films_only && args.simulator.is_none() && ::page::SIMULATOR.is_none() {
+        out::plain(
+            "The page shows the runs but cannot modify them, because this binary was built without the simulator. \
                      Build it with page/build-wasm and pass it with --simulator, or use `highwater ui`, which needs neither.\n",
-                );
-            }
-            0
-        }
-        Err(error) => usage_error(&error),
+        );
     }
+    Ok(0)
 }
 
 fn build_page(args: &PageArgs) -> Result<String, String> {

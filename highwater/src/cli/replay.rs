@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use reports::Verdict;
 
-use super::{programs::Permission, record::Record, run::show, usage_error};
+use super::{programs::Permission, record::Record, run::show};
 use scenario::text;
 use sim::runner::{self, RunOptions};
 
@@ -34,11 +34,8 @@ pub fn read(path: &Path) -> Result<Record, String> {
 
 /// Runs a record again. The exit code is 5 if this build wrote the record and the run differs; otherwise it is that of the
 /// run's verdict.
-pub fn replay(args: &ReplayArgs) -> u8 {
-    let record = match read(&args.record) {
-        Ok(record) => record,
-        Err(error) => return usage_error(&error),
-    };
+pub fn replay(args: &ReplayArgs) -> Result<u8, String> {
+    let record = read(&args.record)?;
     let build = super::record::build();
     let same_build = build == record.build;
     if !same_build {
@@ -47,13 +44,10 @@ pub fn replay(args: &ReplayArgs) -> u8 {
             record.build
         ));
     }
-    let scenario = match record
+    let scenario = record
         .scenario_file(args.programs)
         .and_then(|file| file.with_overrides(record.variant.as_deref(), &record.overrides))
-    {
-        Ok(scenario) => scenario,
-        Err(error) => return usage_error(&error.to_string()),
-    };
+        .map_err(|error| error.to_string())?;
     let options = RunOptions {
         seed: record.seed,
         reproduce: format!(
@@ -63,10 +57,7 @@ pub fn replay(args: &ReplayArgs) -> u8 {
         ),
         ..RunOptions::default()
     };
-    let mut outcome = match runner::run(&scenario, &options) {
-        Ok(outcome) => outcome,
-        Err(error) => return usage_error(&format!("error: {error}")),
-    };
+    let mut outcome = runner::run(&scenario, &options).map_err(|error| format!("error: {error}"))?;
     let differs = outcome.trail != record.trail;
     if differs && same_build {
         let location = match outcome.trail.divergence(&record.trail) {
@@ -90,5 +81,5 @@ pub fn replay(args: &ReplayArgs) -> u8 {
             record.trail.end
         ));
     }
-    outcome.report.verdict.exit_code()
+    Ok(outcome.report.verdict.exit_code())
 }

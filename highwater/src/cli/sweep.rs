@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use super::changes::Changes;
 use super::ci::CiArgs;
 use super::pages::{self, Page};
-use super::{INTERRUPTED, UNFINISHED, files, load_file, out, usage_error};
+use super::{INTERRUPTED, UNFINISHED, files, load_file, out};
 use crate::{Error, ErrorKind, source};
 use scenario::text::shell_quote;
 use scenario::{ScenarioFile, units};
@@ -129,11 +129,12 @@ pub fn sweep(args: &SweepArgs) -> u8 {
         return refuse(&error);
     }
     let file = scenario_file.path.display().to_string();
-    if args.merge.is_empty() {
+    let code = if args.merge.is_empty() {
         run(args, &scenario_file, &plan, file)
     } else {
         merge(args, &scenario_file, &plan, file)
-    }
+    };
+    code.unwrap_or_else(|error| super::usage_error(&error))
 }
 
 fn build_plan(args: &SweepArgs, scenario_file: &ScenarioFile) -> Result<Plan, Error> {
@@ -167,11 +168,8 @@ fn build_plan(args: &SweepArgs, scenario_file: &ScenarioFile) -> Result<Plan, Er
     }
 }
 
-fn run(args: &SweepArgs, scenario_file: &ScenarioFile, plan: &Arc<Plan>, file: String) -> u8 {
-    let mut lines = match RunWriter::open(args.jsonl.as_deref(), args.json, plan) {
-        Ok(lines) => lines,
-        Err(why) => return usage_error(&why),
-    };
+fn run(args: &SweepArgs, scenario_file: &ScenarioFile, plan: &Arc<Plan>, file: String) -> Result<u8, String> {
+    let mut lines = RunWriter::open(args.jsonl.as_deref(), args.json, plan)?;
     let (bar, elapsed) = (progress_bar(args.json, plan.len()), runner::stopwatch());
     let (mut totals, mut failed) = (SweepTotals::default(), None);
     let work = plan.clone();
@@ -195,7 +193,7 @@ fn run(args: &SweepArgs, scenario_file: &ScenarioFile, plan: &Arc<Plan>, file: S
     let ended = match ended.map_err(|error| error.to_string()) {
         Ok(StopReason::Stopped) if out::closed() => StopReason::OutputClosed,
         Ok(ended) => ended,
-        Err(error) if totals.runs == 0 => return usage_error(&error),
+        Err(error) if totals.runs == 0 => return Err(error),
         Err(error) => {
             failed = Some(error);
             StopReason::Stopped
@@ -206,10 +204,8 @@ fn run(args: &SweepArgs, scenario_file: &ScenarioFile, plan: &Arc<Plan>, file: S
     let (pages, page_error) = write_pages(args, scenario_file, plan, &totals, &info);
     failed = failed.or(page_error);
     lines.end(tail(args, plan, &totals, &info, &pages));
-    if let Err(error) = report(args, plan, &totals, &info, &pages, file) {
-        return usage_error(&error);
-    }
-    failed.map_or_else(|| exit_code(&totals, &info), |error| usage_error(&error))
+    report(args, plan, &totals, &info, &pages, file)?;
+    failed.map_or_else(|| Ok(exit_code(&totals, &info)), Err)
 }
 
 /// Returns the exit code of a sweep that has ended.
@@ -221,12 +217,10 @@ pub(super) fn exit_code(totals: &SweepTotals, info: &SweepInfo) -> u8 {
     }
 }
 
-fn merge(args: &SweepArgs, scenario_file: &ScenarioFile, plan: &Plan, file: String) -> u8 {
+fn merge(args: &SweepArgs, scenario_file: &ScenarioFile, plan: &Plan, file: String) -> Result<u8, String> {
     let elapsed = runner::stopwatch();
-    let Merged { totals, missing, repeated, builds } = match merge::merge(plan, &args.merge) {
-        Ok(merged) => merged,
-        Err(error) => return usage_error(&error.to_string()),
-    };
+    let Merged { totals, missing, repeated, builds } =
+        merge::merge(plan, &args.merge).map_err(|error| error.to_string())?;
     let info = SweepInfo {
         planned: plan.total_runs(),
         ended: StopReason::Done,
@@ -239,10 +233,8 @@ fn merge(args: &SweepArgs, scenario_file: &ScenarioFile, plan: &Plan, file: Stri
         document.extend(tail(args, plan, &totals, &info, &pages));
         out::json(&(Value::Object(document).to_string() + "\n"));
     }
-    let reported = report(args, plan, &totals, &info, &pages, file);
-    if let Err(error) = reported.and_then(|()| page_error.map_or(Ok(()), Err)) {
-        return usage_error(&error);
-    }
+    report(args, plan, &totals, &info, &pages, file)?;
+    page_error.map_or(Ok(()), Err)?;
     if builds.len() > 1 {
         out::eprintln(&format!(
             "warning: the shards were run by different builds:\n  {}",
@@ -253,11 +245,11 @@ fn merge(args: &SweepArgs, scenario_file: &ScenarioFile, plan: &Plan, file: Stri
         out::eprintln(&format!("{repeated} runs appear in more than one file and are counted once"));
     }
     match missing {
-        Some((count, seed)) if totals.worst() != Verdict::Nondeterministic => usage_error(&format!(
+        Some((count, seed)) if totals.worst() != Verdict::Nondeterministic => Err(format!(
             "error: {count} of {} runs are missing from these files; the first is seed {seed}\n  = help: run the shard that contains it (--shard) and merge again",
             plan.total_runs()
         )),
-        _ => totals.worst().exit_code(),
+        _ => Ok(totals.worst().exit_code()),
     }
 }
 

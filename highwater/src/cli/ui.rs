@@ -9,7 +9,7 @@ use control::simulator::Respond;
 use play::{Call, Platform, Simulator};
 use scenario::ScenarioFile;
 
-use super::{load, out, programs, record, usage_error};
+use super::{load, out, programs, record};
 
 /// Options of `highwater ui`.
 #[derive(Args, Debug)]
@@ -23,11 +23,8 @@ pub struct UiArgs {
 }
 
 /// Serves the page until a signal ends the process.
-pub fn ui(args: &UiArgs) -> u8 {
-    match serve(args) {
-        Ok(()) => 0,
-        Err(error) => usage_error(&error),
-    }
+pub fn ui(args: &UiArgs) -> Result<u8, String> {
+    serve(args).map(|()| 0)
 }
 
 fn serve(args: &UiArgs) -> Result<(), String> {

@@ -10,7 +10,7 @@ use ::import::{Files, Imported, MAX_FILE_SIZE, Options, Source};
 use clap::Args;
 use scenario::text::{self, shell_quote_path};
 
-use super::{files, out, usage_error};
+use super::{files, out};
 
 /// Options of `highwater import`.
 #[derive(Args, Debug)]
@@ -34,29 +34,24 @@ pub struct ImportArgs {
 }
 
 /// Writes the scenario and reports whether any settings were dropped or changed.
-pub fn import(args: &ImportArgs) -> u8 {
+pub fn import(args: &ImportArgs) -> Result<u8, String> {
     let outputs = [("--out", args.out.as_ref())];
     let result = match &args.bootstrap_server {
         Some(address) => running::import(address, args.command_config.as_deref()),
         None => import_files(&args.files, &outputs, &args.profiles, false).map(|(imported, _)| imported),
     };
-    match result.and_then(|imported| write(args, &imported).map(|()| imported)) {
-        Ok(imported) => {
-            let nodes: Vec<&str> = imported.nodes.iter().map(|alias| alias.node.as_str()).collect();
-            let remarks = match imported.remarks.is_empty() {
-                true => "All settings were imported.",
-                false => {
-                    "Some settings were dropped or changed: see the comments at the top of the scenario."
-                }
-            };
-            out::eprintln(&format!("Imported: {}. {remarks}", nodes.join(", ")));
-            if let Some(file) = &args.out {
-                out::eprintln(&format!("Run it:\n\n  highwater run {}", shell_quote_path(file)));
-            }
-            0
-        }
-        Err(error) => usage_error(&error),
+    let imported = result?;
+    write(args, &imported)?;
+    let nodes: Vec<&str> = imported.nodes.iter().map(|alias| alias.node.as_str()).collect();
+    let remarks = match imported.remarks.is_empty() {
+        true => "All settings were imported.",
+        false => "Some settings were dropped or changed: see the comments at the top of the scenario.",
+    };
+    out::eprintln(&format!("Imported: {}. {remarks}", nodes.join(", ")));
+    if let Some(file) = &args.out {
+        out::eprintln(&format!("Run it:\n\n  highwater run {}", shell_quote_path(file)));
     }
+    Ok(0)
 }
 
 /// The result of an import, with the names and contents of its input files.

@@ -16,7 +16,7 @@ use rustyline::validate::Validator;
 use rustyline::{CompletionType, Config, Context, Editor, Helper};
 use shell::{Reply, Sheet, Shell};
 
-use super::{import, load, out, usage_error};
+use super::{import, load, out};
 
 mod clock;
 mod folder;
@@ -39,21 +39,18 @@ pub struct ShellArgs {
 }
 
 /// Runs a session and returns the exit code of its last command.
-pub fn shell(args: &ShellArgs) -> u8 {
+pub fn shell(args: &ShellArgs) -> Result<u8, String> {
     let seed = args.seed.unwrap_or_else(crate::source::random_seed);
-    let (shell, sheet) = match open(&args.files, seed) {
-        Ok(opened) => opened,
-        Err(error) => return usage_error(&error),
-    };
+    let (shell, sheet) = open(&args.files, seed)?;
     if sheet.is_none() && std::io::stdin().is_terminal() && std::io::stdout().is_terminal() {
         out::eprintln(&format!("seed {seed}; type the commands of your lab sheet, or `help`"));
         return run_interactive(shell);
     }
     out::eprintln(&format!("seed {seed}"));
-    match sheet {
+    Ok(match sheet {
         Some(sheet) => sheet::run_file(shell, sheet),
         None => sheet::run_input(shell.with_sheet()),
-    }
+    })
 }
 
 /// Creates the session for the files of the command line, and reads the lab sheet among them.
@@ -133,15 +130,13 @@ fn catch_interrupts(flag: Arc<AtomicBool>) {
 }
 
 /// Runs an interactive session.
-fn run_interactive(shell: Shell) -> u8 {
+fn run_interactive(shell: Shell) -> Result<u8, String> {
     let interrupted = shell.interrupt_flag();
     catch_interrupts(interrupted.clone());
     let shell = Arc::new(Mutex::new(shell));
     let config = Config::builder().completion_type(CompletionType::List).auto_add_history(true).build();
-    let mut editor: Editor<Completions, DefaultHistory> = match Editor::with_config(config) {
-        Ok(editor) => editor,
-        Err(error) => return usage_error(&format!("error: this terminal cannot be used: {error}")),
-    };
+    let mut editor: Editor<Completions, DefaultHistory> = Editor::with_config(config)
+        .map_err(|error| format!("error: this terminal cannot be used: {error}"))?;
     editor.set_helper(Some(Completions(shell.clone())));
     loop {
         let (prompt, pace) = {
@@ -159,7 +154,7 @@ fn run_interactive(shell: Shell) -> u8 {
             Ok(line) => lock(&shell).line(&line),
             Err(ReadlineError::Interrupted) => lock(&shell).interrupt(),
             Err(ReadlineError::Eof) => lock(&shell).end_of_input(),
-            Err(error) => return usage_error(&format!("error: the terminal cannot be read: {error}")),
+            Err(error) => return Err(format!("error: the terminal cannot be read: {error}")),
         };
         if let Some((path, text)) = &reply.edit {
             match run_editor(path, text) {
@@ -168,7 +163,7 @@ fn run_interactive(shell: Shell) -> u8 {
             }
         }
         if show(&reply) {
-            return lock(&shell).status();
+            return Ok(lock(&shell).status());
         }
     }
 }

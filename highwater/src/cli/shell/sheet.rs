@@ -6,7 +6,8 @@ use std::path::Path;
 use shell::{MAX_FILE_BYTES, Reply, Sheet, Shell};
 
 use super::folder::read_text;
-use super::{out, show, usage_error};
+use super::{out, show};
+use crate::cli::usage_error;
 
 /// True for a lab sheet, by the extension of its file.
 pub fn is_sheet(path: &Path) -> bool {
