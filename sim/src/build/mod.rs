@@ -486,14 +486,8 @@ pub fn transactional_id(client: &Client, process: &str) -> Option<String> {
 }
 
 /// Returns a consumer's commit mode. A consumer without a group never commits.
-fn commit_mode(commit: scenario::Commit, in_group: bool) -> Commit {
-    match commit {
-        _ if !in_group => Commit::None,
-        scenario::Commit::Auto => Commit::Auto,
-        scenario::Commit::Before => Commit::Before,
-        scenario::Commit::After => Commit::After,
-        scenario::Commit::None => Commit::None,
-    }
+fn commit_mode(commit: Commit, in_group: bool) -> Commit {
+    if in_group { commit } else { Commit::None }
 }
 
 /// Returns the bootstrap servers whose names resolve. Kafka's clients resolve them once, at construction.

@@ -156,7 +156,7 @@ pub(super) struct ReplicaDescription {
 /// Returns the single partition of a message, which must be that of the metadata log.
 fn metadata_partition<'t, T, P>(
     topics: &'t [T],
-    is_metadata: impl Fn(&T) -> bool,
+    is_metadata: impl Fn(&'t T) -> bool,
     partitions: impl Fn(&'t T) -> &'t [P],
     index: impl Fn(&P) -> i32,
 ) -> Result<&'t P, ErrorCode> {
@@ -167,6 +167,15 @@ fn metadata_partition<'t, T, P>(
         },
         _ => Err(ErrorCode::INVALID_REQUEST),
     }
+}
+
+/// Like [`metadata_partition`], for the APIs that name the topic. `parts` returns its name and its partitions.
+fn named_partition<'t, T, P>(
+    topics: &'t [T],
+    parts: impl Fn(&'t T) -> (&'t str, &'t [P]),
+    index: impl Fn(&P) -> i32,
+) -> Result<&'t P, ErrorCode> {
+    metadata_partition(topics, |t| parts(t).0 == METADATA_TOPIC, |t| parts(t).1, index)
 }
 
 fn check_cluster(cluster_id: &str, given: Option<&str>) -> Result<(), ErrorCode> {
@@ -182,12 +191,7 @@ fn voter_key(id: i32, directory_id: Uuid) -> Option<ReplicaKey> {
 
 pub(super) fn read_vote(request: &m::VoteRequest<'_>, cluster_id: &str) -> Result<Request, ErrorCode> {
     check_cluster(cluster_id, request.cluster_id.as_deref())?;
-    let p = metadata_partition(
-        &request.topics,
-        |t| t.topic_name == METADATA_TOPIC,
-        |t| &t.partitions,
-        |p| p.partition_index,
-    )?;
+    let p = named_partition(&request.topics, |t| (&t.topic_name, &t.partitions), |p| p.partition_index)?;
     Ok(Request::Vote(Vote {
         voter: voter_key(request.voter_id, p.voter_directory_id),
         replica: ReplicaKey::new(p.replica_id, p.replica_directory_id),
@@ -202,12 +206,7 @@ pub(super) fn read_begin_quorum_epoch(
     cluster_id: &str,
 ) -> Result<Request, ErrorCode> {
     check_cluster(cluster_id, request.cluster_id.as_deref())?;
-    let p = metadata_partition(
-        &request.topics,
-        |t| t.topic_name == METADATA_TOPIC,
-        |t| &t.partitions,
-        |p| p.partition_index,
-    )?;
+    let p = named_partition(&request.topics, |t| (&t.topic_name, &t.partitions), |p| p.partition_index)?;
     let voter = voter_key(request.voter_id, p.voter_directory_id);
     Ok(Request::BeginQuorumEpoch(BeginQuorumEpoch { voter, leader: p.leader_id, epoch: p.leader_epoch }))
 }
@@ -217,12 +216,7 @@ pub(super) fn read_end_quorum_epoch(
     cluster_id: &str,
 ) -> Result<Request, ErrorCode> {
     check_cluster(cluster_id, request.cluster_id.as_deref())?;
-    let p = metadata_partition(
-        &request.topics,
-        |t| t.topic_name == METADATA_TOPIC,
-        |t| &t.partitions,
-        |p| p.partition_index,
-    )?;
+    let p = named_partition(&request.topics, |t| (&t.topic_name, &t.partitions), |p| p.partition_index)?;
     let candidates = p.preferred_candidates.iter().map(|c| (c.candidate_id, c.candidate_directory_id));
     let successors = p.preferred_successors.iter().map(|id| (*id, Uuid::ZERO));
     let preferred_candidates =
@@ -276,14 +270,9 @@ pub(super) fn read_fetch_snapshot(
 }
 
 pub(super) fn read_describe_quorum(request: &m::DescribeQuorumRequest<'_>) -> Result<Request, ErrorCode> {
-    metadata_partition(
-        &request.topics,
-        |t| t.topic_name == METADATA_TOPIC,
-        |t| &t.partitions,
-        |p| p.partition_index,
-    )
-    .map(|_| Request::DescribeQuorum)
-    .map_err(|_| ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)
+    named_partition(&request.topics, |t| (&t.topic_name, &t.partitions), |p| p.partition_index)
+        .map(|_| Request::DescribeQuorum)
+        .map_err(|_| ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)
 }
 
 // --- parsing responses
@@ -304,36 +293,21 @@ fn or_rejected(response: Result<Response, ErrorCode>) -> Response {
 
 pub(super) fn read_vote_response(response: &m::VoteResponse<'_>) -> Response {
     or_rejected(check_top_level_error(response.error_code).and_then(|()| {
-        let p = metadata_partition(
-            &response.topics,
-            |t| t.topic_name == METADATA_TOPIC,
-            |t| &t.partitions,
-            |p| p.partition_index,
-        )?;
+        let p = named_partition(&response.topics, |t| (&t.topic_name, &t.partitions), |p| p.partition_index)?;
         Ok(Response::Vote(leader_and_epoch(p.error_code, p.leader_id, p.leader_epoch), p.vote_granted))
     }))
 }
 
 pub(super) fn read_begin_quorum_epoch_response(response: &m::BeginQuorumEpochResponse<'_>) -> Response {
     or_rejected(check_top_level_error(response.error_code).and_then(|()| {
-        let p = metadata_partition(
-            &response.topics,
-            |t| t.topic_name == METADATA_TOPIC,
-            |t| &t.partitions,
-            |p| p.partition_index,
-        )?;
+        let p = named_partition(&response.topics, |t| (&t.topic_name, &t.partitions), |p| p.partition_index)?;
         Ok(Response::BeginQuorumEpoch(leader_and_epoch(p.error_code, p.leader_id, p.leader_epoch)))
     }))
 }
 
 pub(super) fn read_end_quorum_epoch_response(response: &m::EndQuorumEpochResponse<'_>) -> Response {
     or_rejected(check_top_level_error(response.error_code).and_then(|()| {
-        let p = metadata_partition(
-            &response.topics,
-            |t| t.topic_name == METADATA_TOPIC,
-            |t| &t.partitions,
-            |p| p.partition_index,
-        )?;
+        let p = named_partition(&response.topics, |t| (&t.topic_name, &t.partitions), |p| p.partition_index)?;
         Ok(Response::EndQuorumEpoch(leader_and_epoch(p.error_code, p.leader_id, p.leader_epoch)))
     }))
 }
@@ -364,12 +338,7 @@ pub(super) fn read_fetch_response(response: m::FetchResponse<'_>) -> Response {
 
 pub(super) fn read_fetch_snapshot_response(response: m::FetchSnapshotResponse<'_>) -> Response {
     or_rejected(check_top_level_error(response.error_code).and_then(|()| {
-        let p = metadata_partition(
-            &response.topics,
-            |t| t.name == METADATA_TOPIC,
-            |t| &t.partitions,
-            |p| p.index,
-        )?;
+        let p = named_partition(&response.topics, |t| (&t.name, &t.partitions), |p| p.index)?;
         let status =
             leader_and_epoch(p.error_code, p.current_leader.leader_id, p.current_leader.leader_epoch);
         let known = p.error_code == 0 && p.snapshot_id.end_offset >= 0 && p.snapshot_id.epoch >= 0;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+pub use client::workload::Commit;
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::program::{Program, ProgramHost};
@@ -338,16 +339,4 @@ pub enum StartPosition {
     End,
     /// At the given offsets. Other partitions use `auto.offset.reset`.
     Offsets(SortedMap<(String, i32), i64>),
-}
-
-/// Commit mode of a consumer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Commit {
-    /// Every `auto.commit.interval.ms`.
-    Auto,
-    /// Before a poll's records are processed.
-    Before,
-    /// After a poll's records are processed.
-    After,
-    None,
 }

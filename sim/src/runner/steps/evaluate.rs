@@ -180,17 +180,19 @@ fn join<T: ToString>(items: impl Iterator<Item = T>) -> String {
     items.map(|i| i.to_string()).collect::<Vec<_>>().join(", ")
 }
 
+/// Returns the description of a checked field, as an error if the field is not as expected.
+fn held((text, ok): (String, bool)) -> Result<String, String> {
+    if ok { Ok(text) } else { Err(text) }
+}
+
 fn on_partition(expect: &Expect, view: &dyn View, topic: &str, partition: i32) -> Result<String, String> {
     let state = view
         .partition(topic, partition)
         .ok_or_else(|| format!("there is no partition {topic}-{partition}"))?;
     let mut found = Vec::new();
     for &(field, ref matcher) in &expect.fields {
-        let (text, ok) = partition_field(field, matcher, view, topic, partition, &state)?;
-        if !ok {
-            return Err(text);
-        }
-        found.push(text);
+        let checked = partition_field(field, matcher, view, topic, partition, &state)?;
+        found.push(held(checked)?);
     }
     Ok(found.join(", "))
 }
@@ -242,15 +244,12 @@ fn on_client(expect: &Expect, view: &dyn View, name: &str) -> Result<String, Str
     let absent = || format!("{name} has not started");
     let mut found = Vec::new();
     for &(field, ref matcher) in &expect.fields {
-        let (text, ok) = match field {
+        let checked = match field {
             ExpectField::Printed => printed(matcher, &view.printed(name).ok_or_else(absent)?),
             ExpectField::LongestOutage => longest_outage(matcher, view, &expect.subject),
             _ => client_field(field, matcher, view, view.client(name).ok_or_else(absent)?),
         };
-        if !ok {
-            return Err(text);
-        }
-        found.push(text);
+        found.push(held(checked)?);
     }
     Ok(found.join(", "))
 }
@@ -277,16 +276,13 @@ fn on_group(expect: &Expect, view: &dyn View, name: &str) -> Result<String, Stri
     };
     let mut found = Vec::new();
     for &(field, ref matcher) in &expect.fields {
-        let (text, ok) = match field {
+        let checked = match field {
             ExpectField::Missed => counted(field, matcher, view.missed(name)),
             ExpectField::LongestOutage => longest_outage(matcher, view, &expect.subject),
             ExpectField::Lag => counted(field, matcher, group.lag),
             _ => group_field(field, matcher, &group),
         };
-        if !ok {
-            return Err(text);
-        }
-        found.push(text);
+        found.push(held(checked)?);
     }
     Ok(format!("group {name}: {}", found.join(", ")))
 }
@@ -433,7 +429,7 @@ fn on_quorum(expect: &Expect, view: &dyn View) -> Result<String, String> {
     let quorum = view.quorum();
     let mut found = Vec::new();
     for &(field, ref matcher) in &expect.fields {
-        let (text, ok) = match field {
+        let checked = match field {
             ExpectField::Leader => {
                 let leader = quorum.leader.map_or("none".to_owned(), |l| l.to_string());
                 (format!("leader {leader}"), one_of(matcher, quorum.leader.unwrap_or(-1), view)?)
@@ -449,10 +445,7 @@ fn on_quorum(expect: &Expect, view: &dyn View) -> Result<String, String> {
                 None => ("lag unknown, because there is no leader".to_owned(), false),
             },
         };
-        if !ok {
-            return Err(text);
-        }
-        found.push(text);
+        found.push(held(checked)?);
     }
     Ok(found.join(", "))
 }
@@ -461,11 +454,8 @@ fn on_node(expect: &Expect, view: &dyn View, target: &Target) -> Result<String, 
     let mut found = Vec::new();
     for name in view.resolve_names(target).map_err(describe)? {
         if let Some(matcher) = expect.get(ExpectField::State) {
-            let (text, ok) = word(matcher, &view.node_state(&name), &name);
-            if !ok {
-                return Err(text);
-            }
-            found.push(text);
+            let checked = word(matcher, &view.node_state(&name), &name);
+            found.push(held(checked)?);
         }
         if let Some(matcher) = expect.get(ExpectField::Event) {
             let partition = expect
