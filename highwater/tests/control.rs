@@ -214,7 +214,7 @@ fn only_the_metrics_port_works_without_the_token() {
         assert!(status == expected && error["kind"].is_string(), "{line} {body}: {status} {text}");
     }
     let open = |line| response(send(up.text("metrics"), line, "Host: localhost", ""));
-    assert_eq!(response(send(up.text("metrics"), "GET /metrics", "Host: a.test", "")).0, 403);
+    assert_eq!(response(send(up.text("metrics"), "GET /metrics", "Host: host.docker.internal", "")).0, 200);
     assert_eq!(open("GET /health"), (200, "broker-1 running\ncontroller-101 running\n".to_owned()));
     assert!(open("GET /metrics").1.contains("activecontrollercount{node=\"controller-101\"} 1"));
     assert_eq!(open("GET /v1/state").0, 404);

@@ -13,12 +13,15 @@ use crate::access::{Token, authorize, check_site};
 use crate::http::reply::{Body, Reply, RequestError, reply};
 use crate::http::{Action, Limits, Server, require_get};
 
-/// Serves only these two endpoints, to requests that name this machine. `/metrics` shows the names of topics,
-/// so it also needs one of `tokens` if there are any. `/health` never does.
+/// Serves only these two endpoints. `/metrics` shows the names of topics, so secured nodes have `tokens`: a request
+/// must then name this machine, and `/metrics` needs one of them.
 pub fn serve(listener: TcpListener, source: Arc<dyn Source>, tokens: Vec<Token>) -> io::Result<Server> {
     let port = listener.local_addr()?.port();
     let router = move |head: &Parts| {
-        check_site(head, port)?;
+        // An open cluster takes any name, such as the one by which a container reaches its host.
+        if !tokens.is_empty() {
+            check_site(head, port)?;
+        }
         let is_admitted =
             tokens.is_empty() || tokens.iter().any(|token| authorize(head, token, port).is_ok());
         match head.uri.path() {
