@@ -2,6 +2,7 @@
 
 use history::film::format::{Fact, Kind, Link};
 use serde::Serialize;
+use wire::sorted::ColdSort;
 
 use crate::Subject;
 use crate::run::{Group, Message, Partition, Reason, Run, Skipped};
@@ -80,7 +81,7 @@ pub(crate) fn chains(run: &Run, subject: Subject) -> Vec<Chain> {
     };
     // Of the chains of one instant, the last is the most complete.
     chains.retain(|chain| chain.from > 0);
-    chains.sort_by_key(|chain| chain.from);
+    chains.cold_sort_by_key(|chain| chain.from);
     chains.reverse();
     chains.dedup_by_key(|chain| chain.from);
     chains.reverse();
@@ -277,7 +278,7 @@ fn partition_chains(run: &Run, partition: &Partition) -> Vec<Chain> {
     }
     // A loss stays the headline, so it stays the question.
     let mut losses: Vec<&Message> = own().filter(|message| message.lost.is_some()).collect();
-    losses.sort_by_key(|message| (message.lost, message.made));
+    losses.cold_sort_by_key(|message| (message.lost, message.made));
     losses.dedup_by(|next, first| {
         next.lost.zip(first.lost).is_some_and(|(next, first)| next - first < 1_000_000)
     });

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use history::film::Fate;
 use history::film::format::{Document, FilmError, Kind};
+use wire::sorted::ColdSort;
 
 use super::{Owner, Run};
 use crate::curve::{Count, Curve};
@@ -88,7 +89,7 @@ impl Run {
         };
         let mut groups: Vec<Group> = facts.into_iter().map(group).collect();
         groups.retain(|group| !group.rows.is_empty());
-        groups.sort_by_key(|group| group.facts[0]);
+        groups.cold_sort_by_key(|group| group.facts[0]);
         let batches = batches(document)?;
         let commits = document.rows(&document.commits, ["at", "group", "partition", "offset"])?;
         let compactions = document.rows(&document.compactions, ["at", "partition", "first", "last"])?;
@@ -171,7 +172,7 @@ impl Run {
                 }
             }
         }
-        done.sort_by_key(|(time, ..)| *time);
+        done.cold_sort_by_key(|(time, ..)| *time);
         let (mut repeats, mut ended, mut all_ended) = (Vec::new(), BTreeSet::new(), true);
         for (time, process, record) in done {
             let handling = handled.entry(record).or_default();

@@ -9,6 +9,7 @@ use checkers::program::outside::{Clue, display_name};
 use reports::{KeyEventRow, VerbKind};
 use sim::observer::narrator;
 use wire::sans_io::Nanos;
+use wire::sorted::ColdSort;
 use world::{ProcEvent, SimTime};
 
 use super::history::{ClusterHistory, Leadership};
@@ -137,10 +138,10 @@ impl<'a> Causes<'a> {
                 )
             }
         };
-        rows.sort_by(|one, other| one.at_seconds.total_cmp(&other.at_seconds));
+        rows.cold_sort_by(|one, other| one.at_seconds.total_cmp(&other.at_seconds));
         rows.truncate(MAX_ROWS);
         rows.extend(own);
-        rows.sort_by(|one, other| one.at_seconds.total_cmp(&other.at_seconds));
+        rows.cold_sort_by(|one, other| one.at_seconds.total_cmp(&other.at_seconds));
         rows
     }
 
