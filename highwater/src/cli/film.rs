@@ -51,7 +51,7 @@ pub fn text(scenario: &Scenario, text: &str, set: &[String], outcome: &Outcome) 
     let drawn = scenario.drawn(outcome.report.seed).map_err(|problem| format!("error: {problem}"))?;
     let about =
         FilmMetadata { program: &record::build(), scenario: &drawn, text, set, report: &outcome.report };
-    Ok(story::film_to_json(&film, &about))
+    Ok(story::film_to_json(film, &about))
 }
 
 /// Writes an output file.

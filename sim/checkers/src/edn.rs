@@ -106,13 +106,13 @@ impl<'t> Forms<'t> {
     }
 
     /// Returns the next form, or `None` at the end of the text.
-    pub fn next_form(&mut self) -> Result<Option<Node<'t>>, Diagnostic> {
+    pub(crate) fn next_form(&mut self) -> Result<Option<Node<'t>>, Diagnostic> {
         self.form_before(Terminator::Text)
     }
 
     /// Enters the vector that starts here, if there is one. [`Forms::next_in_vector`] then yields its
     /// elements.
-    pub fn enter_vector(&mut self) -> bool {
+    pub(crate) fn enter_vector(&mut self) -> bool {
         self.skip_space();
         let is_vector = self.byte() == Some(b'[');
         if is_vector {

@@ -69,7 +69,7 @@ impl ExactlyOnce {
 
     /// Forgets the ranges of a group, or of all groups if `None`, because their offsets may be reset
     /// arbitrarily.
-    pub fn forget(&mut self, group: Option<&Arc<str>>) {
+    pub(crate) fn forget(&mut self, group: Option<&Arc<str>>) {
         let keep = |other: &Arc<str>| group.is_some_and(|group| group != other);
         self.consumed.retain(|(other, _), _| keep(other));
         self.expired.retain(|(other, _), _| keep(other));

@@ -116,12 +116,12 @@ impl Groups {
 
     /// Restricts the checks of committed offsets to these groups. Other groups belong to a client that
     /// commits arbitrary offsets.
-    pub fn check_only(&mut self, groups: impl IntoIterator<Item = Arc<str>>) {
+    pub(crate) fn check_only(&mut self, groups: impl IntoIterator<Item = Arc<str>>) {
         self.checked = Some(groups.into_iter().collect());
     }
 
     /// Returns whether no simulated client or command can have committed offsets of a group.
-    pub fn is_left_to_programs(&self, group: &str) -> bool {
+    pub(crate) fn is_left_to_programs(&self, group: &str) -> bool {
         let may_be_it = |named: &Option<Arc<str>>| named.as_deref().is_none_or(|named| named == group);
         self.checked.as_ref().is_some_and(|checked| !checked.iter().any(|name| **name == *group))
             && !self.ever_reset.iter().any(may_be_it)
@@ -141,7 +141,7 @@ impl Groups {
 
     /// Returns the groups and topics in which a member still owns a partition of a deleted topic, while another member
     /// owns the partition of that name in the new topic. Both consume it (`scenarios/anomalies/A58.json`).
-    pub fn owned_across_deletion(&self) -> Vec<(Arc<str>, Arc<str>)> {
+    pub(crate) fn owned_across_deletion(&self) -> Vec<(Arc<str>, Arc<str>)> {
         let mut found = Vec::new();
         for (name, group) in &self.groups {
             for (process, member) in &group.members {
@@ -216,7 +216,7 @@ impl Groups {
     }
 
     /// Records that a process has joined a generation.
-    pub fn on_joined(&mut self, process: usize, group: &Arc<str>, generation: i32) {
+    pub(crate) fn on_joined(&mut self, process: usize, group: &Arc<str>, generation: i32) {
         let now = self.now;
         let state = self.group(group);
         let member = state.members.entry(process).or_default();
@@ -229,7 +229,7 @@ impl Groups {
     }
 
     /// Records a process's committed transaction, which consumed the records before these offsets.
-    pub fn transaction_committed(&mut self, process: usize, offsets: &[(TopicPartition, i64)]) {
+    pub(crate) fn transaction_committed(&mut self, process: usize, offsets: &[(TopicPartition, i64)]) {
         let Some(group) = self.group_of.get(&process).cloned() else { return };
         self.group(&group).copied.extend(offsets.iter().cloned());
         let group = &group;
@@ -249,7 +249,7 @@ impl Groups {
 
     /// Records all partitions that a process owns now. `outdated` lists those that had already been
     /// reassigned when it took them over.
-    pub fn on_assignment(
+    pub(crate) fn on_assignment(
         &mut self,
         process: usize,
         group: &Arc<str>,
@@ -286,7 +286,7 @@ impl Groups {
     }
 
     /// Records that a process has revoked or lost partitions.
-    pub fn on_revoked(&mut self, process: usize, group: &Arc<str>, partitions: &[TopicPartition]) {
+    pub(crate) fn on_revoked(&mut self, process: usize, group: &Arc<str>, partitions: &[TopicPartition]) {
         if let Some(member) = self.group(group).members.get_mut(&process) {
             member.owned.retain(|partition| !partitions.contains(partition));
             member.predating.retain(|partition| !partitions.contains(partition));
@@ -302,14 +302,14 @@ impl Groups {
 
     /// Records that a consumer's position was reset because the log lacks the requested offset. Its next
     /// commit may be lower than the previous one.
-    pub fn allow_rewind(&mut self, process: usize, partition: &TopicPartition) {
+    pub(crate) fn allow_rewind(&mut self, process: usize, partition: &TopicPartition) {
         if let Some(group) = self.group_of.get(&process).cloned() {
             self.group(&group).may_rewind.insert(partition.clone());
         }
     }
 
     /// Records a commit that got no response. It may still reach the coordinator.
-    pub fn on_commit_unacknowledged(
+    pub(crate) fn on_commit_unacknowledged(
         &mut self,
         process: usize,
         group: &Arc<str>,
@@ -443,7 +443,7 @@ impl Groups {
 
     /// Handles a commit that a superseded coordinator reports late, which was either written earlier or will
     /// be lost. It never lowers the known offset, but later commits must not fall below it.
-    pub fn committed_late(&mut self, name: &Arc<str>, offsets: &[(TopicPartition, i64)]) {
+    pub(crate) fn committed_late(&mut self, name: &Arc<str>, offsets: &[(TopicPartition, i64)]) {
         let group = self.group(name);
         for (partition, offset) in offsets {
             if let Some((known, _)) = group.committed.get_mut(partition) {

@@ -51,7 +51,7 @@ impl Incarnations {
 
     /// Returns true if a broker's event concerns a replica of a deleted topic.
     #[inline]
-    pub fn is_stale_event(&self, node: i32, event: &Event) -> bool {
+    pub(crate) fn is_stale_event(&self, node: i32, event: &Event) -> bool {
         if self.deleted.is_empty() {
             return false;
         }

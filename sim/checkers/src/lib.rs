@@ -12,8 +12,8 @@ pub mod authorization;
 mod edn;
 mod exemption_kind;
 pub mod history;
-pub mod incarnations;
-pub mod mistake;
+mod incarnations;
+mod mistake;
 
 pub mod evidence;
 pub mod jepsen;
@@ -21,7 +21,7 @@ pub mod mirror;
 pub mod transactions;
 mod violation;
 
-pub mod exactly_once;
+mod exactly_once;
 pub mod positions;
 pub mod program;
 pub mod replicas;

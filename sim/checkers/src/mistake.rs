@@ -39,7 +39,7 @@ pub enum Mistake {
 
 impl Mistake {
     /// Returns the sentence that follows the facts in a report.
-    pub fn advice(self) -> Option<&'static str> {
+    pub(crate) fn advice(self) -> Option<&'static str> {
         Some(match self {
             Mistake::CommitBeyondFetched => {
                 "Commit the offset of the last processed record plus one, and no more."

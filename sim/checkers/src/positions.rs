@@ -116,7 +116,7 @@ impl Positions {
     }
 
     /// Records the end of a client's transaction. Unless it committed, the client consumes its records again.
-    pub fn transaction_ended(&mut self, client: usize, committed: bool) {
+    pub(crate) fn transaction_ended(&mut self, client: usize, committed: bool) {
         self.polled.retain(|(known, _), position| {
             if *known != client {
                 return true;
@@ -171,7 +171,7 @@ impl Positions {
     }
 
     /// Returns the creation time of the last message that was acknowledged to a producer in a partition.
-    pub fn last_acked(&self, producer: u32, at: PartitionIndex) -> Option<Instant> {
+    pub(crate) fn last_acked(&self, producer: u32, at: PartitionIndex) -> Option<Instant> {
         self.sent.get(&(producer as usize, at)).map(|(made, _)| made.at)
     }
 

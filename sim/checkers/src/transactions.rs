@@ -147,7 +147,7 @@ impl Transactions {
     }
 
     /// Returns true if a transactional client writes to the topic.
-    pub fn writes_to(&self, topic: &str) -> bool {
+    pub(crate) fn writes_to(&self, topic: &str) -> bool {
         self.topics.contains(topic)
     }
 
@@ -317,7 +317,7 @@ impl Transactions {
     }
 
     /// Returns the transactional id of a producer id.
-    pub fn id_of(&self, producer: i64) -> Option<&str> {
+    pub(crate) fn id_of(&self, producer: i64) -> Option<&str> {
         self.ids.get(&producer).map(String::as_str)
     }
 
@@ -330,7 +330,7 @@ impl Transactions {
     }
 
     /// Returns the transactional records that are not known to be committed.
-    pub fn aborted_records(&self) -> impl Iterator<Item = (PartitionIndex, i64)> + '_ {
+    pub(crate) fn aborted_records(&self) -> impl Iterator<Item = (PartitionIndex, i64)> + '_ {
         self.by_record.keys().copied().filter(|(at, offset)| self.is_committed(*at, *offset) == Some(false))
     }
 

@@ -170,7 +170,7 @@ impl Observation {
 
 impl Violation {
     /// Marks the violation as exempt.
-    pub fn allowed_by(self, kind: ExemptionKind) -> Violation {
+    pub(crate) fn allowed_by(self, kind: ExemptionKind) -> Violation {
         Violation { cause: Cause::Allowed(kind), ..self }
     }
 }

@@ -32,7 +32,7 @@ impl Diagnostic {
     }
 
     /// Hides the passwords in `source` that the message quotes.
-    pub fn without_secrets(mut self, source: &str) -> Diagnostic {
+    pub(crate) fn without_secrets(mut self, source: &str) -> Diagnostic {
         let is_marked = |secret: &Range<usize>| secret.start < self.span.end && self.span.start < secret.end;
         let secrets = Secrets::of(&[source]);
         for secret in secrets.ranges(source).into_iter().filter(is_marked) {

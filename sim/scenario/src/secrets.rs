@@ -44,7 +44,7 @@ static SECRET_OPTION: LazyLock<Regex> = LazyLock::new(|| {
         format!(r"\x00{option}=([^\x00]+)"),
         // What begins with two dashes is the next option.
         format!(r"\x00{option}\x00+(-?[^\x00-][^\x00]*)"),
-        format!(r"\x00(?:--user|-u)(?:=|\x00+)[^\x00:]*:([^\x00]+)"),
+        r"\x00(?:--user|-u)(?:=|\x00+)[^\x00:]*:([^\x00]+)".to_owned(),
         // Inside of an argument: a script for a shell, a URL's query, a header.
         format!("(?:{SECRET_NAME}=| {option} +| (?:--user|-u)[ =][^\\x00 :]*:|Bearer ){word}"),
     ];

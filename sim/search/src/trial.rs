@@ -65,13 +65,13 @@ impl<'a> Trials<'a> {
     }
 
     /// Returns the remedies that had a comparable trial, in the order in which they were tried.
-    pub fn tried(&self) -> impl Iterator<Item = &Remedy> {
+    pub(crate) fn tried(&self) -> impl Iterator<Item = &Remedy> {
         self.tried.iter().filter(|(_, report)| report.is_some()).map(|(remedy, _)| remedy)
     }
 
     /// Returns the first remedy for whose trial `judge` returns a result. Once the budget is spent, only those count
     /// that have been tried before.
-    pub fn first_effective<T>(
+    pub(crate) fn first_effective<T>(
         &mut self,
         remedies: Vec<Remedy>,
         judge: impl Fn(&RunReport) -> Option<T>,

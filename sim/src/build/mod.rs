@@ -169,7 +169,7 @@ pub fn cluster_id(seed: u64) -> Uuid {
 }
 
 /// Derives the id of a cluster from the seed and its name. Without a name, it is [`cluster_id`].
-pub fn id_of_cluster(seed: u64, cluster: &Cluster) -> Uuid {
+pub(crate) fn id_of_cluster(seed: u64, cluster: &Cluster) -> Uuid {
     id_from_stream(seed, &cluster.qualify("cluster id"))
 }
 
@@ -213,12 +213,12 @@ fn initial_voters(scenario: &Scenario, seed: u64) -> Option<VoterSet> {
 }
 
 /// Converts a scenario's duration range to the world's type.
-pub fn nanos_range(range: DurationRange) -> Between {
+pub(crate) fn nanos_range(range: DurationRange) -> Between {
     Between { low: Nanos(range.low.0), high: Nanos(range.high.0) }
 }
 
 /// Applies a scenario's link settings on top of `spec`.
-pub fn link_spec(settings: &LinkSettings, mut spec: LinkSpec) -> LinkSpec {
+pub(crate) fn link_spec(settings: &LinkSettings, mut spec: LinkSpec) -> LinkSpec {
     if let Some(latency) = settings.latency {
         spec.latency = nanos_range(latency);
     }
@@ -268,7 +268,7 @@ pub fn names(scenario: &Scenario) -> Names {
 
 /// Returns the factory for the next incarnation of a client process. `first` holds the numbers of its first
 /// message and its first transaction.
-pub fn process_factory(
+pub(crate) fn process_factory(
     scenario: &Scenario,
     client: &Client,
     process: &str,

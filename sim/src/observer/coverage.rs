@@ -99,7 +99,7 @@ impl Coverage {
         }
     }
 
-    pub fn on_client_event(&mut self, event: &ClientEvent) {
+    pub(crate) fn on_client_event(&mut self, event: &ClientEvent) {
         self.record_kind(event.into());
     }
 

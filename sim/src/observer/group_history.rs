@@ -81,7 +81,7 @@ pub struct RebalanceCause {
 }
 
 /// Returns whether a client uses the classic group protocol.
-pub fn is_classic(client: &Client) -> bool {
+pub(crate) fn is_classic(client: &Client) -> bool {
     client.config.get("group.protocol").is_none_or(|protocol| protocol != "consumer")
 }
 
@@ -94,7 +94,7 @@ fn consumer_of(process: &client::Process) -> Option<&Consumer> {
 }
 
 /// Returns the number of partitions of a topic.
-pub fn partition_count(partitions: &Partitions, topic: &str) -> i32 {
+pub(crate) fn partition_count(partitions: &Partitions, topic: &str) -> i32 {
     partitions.range((topic.to_owned(), 0)..).take_while(|((name, _), _)| name == topic).count() as i32
 }
 

@@ -72,7 +72,7 @@ impl Processed {
     }
 
     /// Returns true if all offsets of a partition below `end` were processed.
-    pub fn has_all(&self, partition: PartitionIndex, end: i64) -> bool {
+    pub(crate) fn has_all(&self, partition: PartitionIndex, end: i64) -> bool {
         (0..end).all(|offset| self.has(partition, offset))
     }
 }
@@ -120,7 +120,7 @@ impl Processing {
     /// Fast path: counts a poll's records immediately if processing takes no time and no other records are
     /// pending. Returns false if that does not apply.
     #[inline]
-    pub fn try_process_immediately(
+    pub(crate) fn try_process_immediately(
         &mut self,
         client_index: usize,
         partition: PartitionIndex,
@@ -180,7 +180,7 @@ impl Processing {
 
     /// Records that retention deleted `messages` from a partition. Groups that consume the partition but have
     /// not reached them will never get them.
-    pub fn expire(&mut self, partition: PartitionIndex, messages: impl Iterator<Item = i64> + Clone) {
+    pub(crate) fn expire(&mut self, partition: PartitionIndex, messages: impl Iterator<Item = i64> + Clone) {
         for group in self.groups.values_mut().filter(|group| group.seen.contains_key(&partition)) {
             let missed: Vec<i64> = messages.clone().filter(|offset| !group.has(partition, *offset)).collect();
             group.expired.entry(partition).or_default().extend(missed);
@@ -188,7 +188,7 @@ impl Processing {
     }
 
     /// Forgets the partitions of a deleted topic, since a new topic of the same name has different records.
-    pub fn topic_deleted(&mut self, in_topic: impl Fn(PartitionIndex) -> bool) {
+    pub(crate) fn topic_deleted(&mut self, in_topic: impl Fn(PartitionIndex) -> bool) {
         for group in self.groups.values_mut() {
             group.seen.retain(|partition, _| !in_topic(*partition));
             group.expired.retain(|partition, _| !in_topic(*partition));
@@ -199,7 +199,7 @@ impl Processing {
     }
 
     /// Discards the unfinished records of a process that has exited.
-    pub fn client_exited(&mut self, client_index: usize) {
+    pub(crate) fn client_exited(&mut self, client_index: usize) {
         if let Some(worker) = self.workers.get_mut(&client_index) {
             worker.pending.clear();
         }
@@ -230,7 +230,7 @@ impl CoordinatorKeys {
 
     /// Describes the groups or transactional ids that the leader of `partition` coordinates. `count` is the
     /// number of partitions of its internal topic.
-    pub fn describe_for(&self, partition: &TopicPartition, count: i32) -> Vec<String> {
+    pub(crate) fn describe_for(&self, partition: &TopicPartition, count: i32) -> Vec<String> {
         let (kind, ids) = match &*partition.topic {
             GROUP_TOPIC => ("group", &self.groups),
             TRANSACTION_TOPIC => ("transactional id", &self.transactional_ids),

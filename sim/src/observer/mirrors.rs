@@ -101,7 +101,7 @@ impl Mirrors {
 
     /// Returns the first offset that a group has to process in a partition. Those below a translated offset are the
     /// group's work on the other cluster.
-    pub fn start_of_group(&self, group: &str, place: Place) -> i64 {
+    pub(crate) fn start_of_group(&self, group: &str, place: Place) -> i64 {
         let start = self.reads.get(group).and_then(|reads| reads.get(&place)?.start());
         if self.translated.contains(&(group.into(), place)) { start.unwrap_or(i64::MAX) } else { 0 }
     }

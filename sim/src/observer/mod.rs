@@ -204,16 +204,16 @@ impl Observer {
     }
 
     /// Starts capturing the events that are relevant to the given findings.
-    pub fn start_recordings(&mut self, recordings: Vec<Recording>) {
+    pub(crate) fn start_recordings(&mut self, recordings: Vec<Recording>) {
         self.recordings = recordings;
     }
 
-    pub fn take_recordings(&mut self) -> Vec<Recording> {
+    pub(crate) fn take_recordings(&mut self) -> Vec<Recording> {
         std::mem::take(&mut self.recordings)
     }
 
     /// Finishes the film and returns it, if one was recorded.
-    pub fn finish_film(&mut self, world: &mut World) -> Option<Film> {
+    pub(crate) fn finish_film(&mut self, world: &mut World) -> Option<Film> {
         let builder = self.recorder.take()?;
         let subjects =
             self.findings().into_iter().map(|(cluster, finding)| (cluster, &finding.violation.subject));
@@ -222,7 +222,7 @@ impl Observer {
     }
 
     /// Starts recording the clients' history for export.
-    pub fn start_export(&mut self, export: Export) {
+    pub(crate) fn start_export(&mut self, export: Export) {
         self.export = Some(Box::new(export));
     }
 
@@ -259,7 +259,7 @@ impl Observer {
     }
 
     /// Returns the number of messages that a producer process has created.
-    pub fn messages_created(&self, process: &str) -> u64 {
+    pub(crate) fn messages_created(&self, process: &str) -> u64 {
         self.clients.get(process).map_or(0, |client| client.made)
     }
 
@@ -302,7 +302,7 @@ impl Observer {
         self.add_entry_of_kind(EntryKind::Other, at, source, text, tone);
     }
 
-    pub fn add_entry_of_kind(
+    pub(crate) fn add_entry_of_kind(
         &mut self,
         kind: EntryKind,
         at: SimTime,
@@ -317,7 +317,7 @@ impl Observer {
     }
 
     /// Lets warnings that were already reported appear in the timeline again.
-    pub fn forget_warnings(&mut self) {
+    pub(crate) fn forget_warnings(&mut self) {
         self.timeline.forget_warnings();
     }
 
@@ -327,13 +327,13 @@ impl Observer {
     }
 
     /// Passes the content of a leader's log to the checkers, as if the final reader had read it.
-    pub fn set_final_log(&mut self, topic: &str, partition: i32, log: &LogContent, names: &Names) {
+    pub(crate) fn set_final_log(&mut self, topic: &str, partition: i32, log: &LogContent, names: &Names) {
         let read = FinalRead { start: log.start, end: log.end, complete: log.complete };
         self.checkers.set_final_contents(topic, partition, &log.messages(names), read);
     }
 
     /// Continues a partition's final read with the records of `log` that it has not reached.
-    pub fn extend_final_read(&mut self, topic: &str, partition: i32, log: &LogContent, names: &Names) {
+    pub(crate) fn extend_final_read(&mut self, topic: &str, partition: i32, log: &LogContent, names: &Names) {
         let progress = self.checkers.final_read_progress(topic, partition);
         let Some(read) = progress.filter(|read| read.end < log.end) else { return };
         let mut tail = log.messages(names);
@@ -343,12 +343,12 @@ impl Observer {
     }
 
     /// Returns true if the final reader has read a partition completely.
-    pub fn is_final_read_complete(&self, topic: &str, partition: i32) -> bool {
+    pub(crate) fn is_final_read_complete(&self, topic: &str, partition: i32) -> bool {
         self.checkers.final_read_progress(topic, partition).is_some_and(|read| read.complete)
     }
 
     /// Checks the history against the records that the final reader found.
-    pub fn check_history(&mut self, at: SimTime) {
+    pub(crate) fn check_history(&mut self, at: SimTime) {
         self.checkers.check_history();
         self.collect_findings(at);
         for at in 0..self.roles.len() {
@@ -364,12 +364,12 @@ impl Observer {
 
     /// Marks a partition's final read as incomplete because it did not reach the high watermark, regardless
     /// of what the reader could see.
-    pub fn mark_final_read_incomplete(&mut self, topic: &str, partition: i32) {
+    pub(crate) fn mark_final_read_incomplete(&mut self, topic: &str, partition: i32) {
         self.checkers.mark_final_read_incomplete(topic, partition);
     }
 
     /// Returns the offset that the final read has reached in a partition.
-    pub fn final_read_offset(&self, topic: &str, partition: i32) -> Option<i64> {
+    pub(crate) fn final_read_offset(&self, topic: &str, partition: i32) -> Option<i64> {
         self.checkers.final_read_progress(topic, partition).map(|read| read.end)
     }
 

@@ -273,7 +273,7 @@ fn partition_change(
 
 /// Describes the fields of a partition that changed. Gives no reason, since an outside observer does not know
 /// it.
-pub fn describe_partition_change(
+pub(crate) fn describe_partition_change(
     name: &str,
     before: &PartitionState,
     after: &PartitionState,
@@ -322,7 +322,7 @@ pub fn ids(all: &[i32]) -> String {
 }
 
 /// Returns the text and tone of the timeline entry for a client's event, or `None` if it has no entry.
-pub fn client_event(event: &ClientEvent) -> Option<(String, Tone)> {
+pub(crate) fn client_event(event: &ClientEvent) -> Option<(String, Tone)> {
     match event {
         ClientEvent::ConsumerFailed { error, message }
         | ClientEvent::ProducerFailed { error, message, .. } => {

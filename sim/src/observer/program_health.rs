@@ -146,7 +146,7 @@ impl ProgramHealth {
     }
 
     /// Returns the problem because of which the run cannot go on.
-    pub fn fatal_problem(&self) -> Option<&ProgramProblem> {
+    pub(crate) fn fatal_problem(&self) -> Option<&ProgramProblem> {
         self.fatal.as_ref()
     }
 

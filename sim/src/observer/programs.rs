@@ -103,7 +103,7 @@ impl Observer {
     }
 
     /// Judges the programs after the final read. Returns the reasons why guarantees could not be checked.
-    pub fn check_programs(&mut self, scenario: &Scenario, at: SimTime) -> Vec<String> {
+    pub(crate) fn check_programs(&mut self, scenario: &Scenario, at: SimTime) -> Vec<String> {
         let verdict =
             self.verdicts.as_ref().map(|verdicts| verdicts.programs.judge(&self.evidence(scenario)));
         let Some((verdicts, verdict)) = self.verdicts.as_mut().zip(verdict) else { return Vec::new() };

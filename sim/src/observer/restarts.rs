@@ -52,12 +52,12 @@ impl Restarts {
     }
 
     /// Returns whether a process has the key `restart`.
-    pub fn applies_to(&self, process: &str) -> bool {
+    pub(crate) fn applies_to(&self, process: &str) -> bool {
         self.delays.contains_key(process)
     }
 
     /// Returns whether a process is down and will be started again.
-    pub fn is_pending(&self, process: &str) -> bool {
+    pub(crate) fn is_pending(&self, process: &str) -> bool {
         self.due.contains_key(process)
     }
 

@@ -16,7 +16,7 @@ impl Observer {
         self.roles[at] = Some(ProcessInfo { name: name.into(), role, cluster: self.selected, offset_reset });
     }
 
-    pub fn register_node(&mut self, proc: ProcId, name: &str, id: i32) {
+    pub(crate) fn register_node(&mut self, proc: ProcId, name: &str, id: i32) {
         self.cluster.nodes.insert(id, proc);
         self.register(proc, name, Role::Node(id), None);
     }
@@ -56,11 +56,11 @@ impl Observer {
         self.register(proc, name, Role::Client(role), offset_reset);
     }
 
-    pub fn register_reader(&mut self, proc: ProcId) {
+    pub(crate) fn register_reader(&mut self, proc: ProcId) {
         self.register(proc, "final-reader", Role::Reader, None);
     }
 
-    pub fn register_command(&mut self, proc: ProcId, name: &str, words: &[String]) {
+    pub(crate) fn register_command(&mut self, proc: ProcId, name: &str, words: &[String]) {
         self.checkers.settings.command(words);
         if words.iter().any(|word| word == "remove-controller") {
             self.voter_removals.push(proc);
@@ -69,7 +69,7 @@ impl Observer {
     }
 
     /// Returns the number of running commands that remove a voter from the quorum.
-    pub fn pending_voter_removals(&self, world: &World) -> usize {
+    pub(crate) fn pending_voter_removals(&self, world: &World) -> usize {
         let runs = |proc: &&ProcId| !matches!(world.state(**proc), ProcState::Down | ProcState::Halted);
         self.voter_removals.iter().filter(runs).count()
     }

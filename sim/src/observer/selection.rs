@@ -49,7 +49,7 @@ impl Observer {
         self.selected
     }
 
-    pub fn cluster_ids(&self) -> impl Iterator<Item = ClusterId> + use<> {
+    pub(crate) fn cluster_ids(&self) -> impl Iterator<Item = ClusterId> + use<> {
         (0..=self.parked.len() as u8).map(ClusterId)
     }
 
@@ -85,15 +85,15 @@ impl Observer {
         self.parked.iter().find(|parked| parked.id == id)
     }
 
-    pub fn state_of(&self, id: ClusterId) -> &ClusterState {
+    pub(crate) fn state_of(&self, id: ClusterId) -> &ClusterState {
         self.parked(id).map_or(&self.cluster, |parked| &parked.cluster)
     }
 
-    pub fn checkers_of(&self, id: ClusterId) -> &Checkers {
+    pub(crate) fn checkers_of(&self, id: ClusterId) -> &Checkers {
         self.parked(id).map_or(&*self.checkers, |parked| &*parked.checkers)
     }
 
-    pub fn checkers_of_mut(&mut self, id: ClusterId) -> &mut Checkers {
+    pub(crate) fn checkers_of_mut(&mut self, id: ClusterId) -> &mut Checkers {
         self.parked
             .iter_mut()
             .find(|parked| parked.id == id)
@@ -126,7 +126,7 @@ impl Observer {
     }
 
     /// Returns the number of partition changes and of findings in all clusters.
-    pub fn change_counts(&self) -> (u64, usize) {
+    pub(crate) fn change_counts(&self) -> (u64, usize) {
         let own = (self.cluster.partition_changes, self.checkers.findings.len());
         self.parked.iter().fold(own, |(changes, findings), parked| {
             (changes + parked.cluster.partition_changes, findings + parked.checkers.findings.len())
@@ -135,7 +135,7 @@ impl Observer {
 
     /// Returns true while a configuration change is propagating in any cluster.
     #[inline]
-    pub fn config_change_pending(&self) -> bool {
+    pub(crate) fn config_change_pending(&self) -> bool {
         self.checkers.config_change_pending()
             || self.parked.iter().any(|parked| parked.checkers.config_change_pending())
     }

@@ -77,12 +77,12 @@ impl ClientStats {
     }
 
     /// Returns the number of acknowledgements in each full second between `from` and `to` (nanoseconds).
-    pub fn acked_each_second(&self, from: u64, to: u64) -> Vec<u64> {
+    pub(crate) fn acked_each_second(&self, from: u64, to: u64) -> Vec<u64> {
         self.acks.each_second(from, to)
     }
 
     /// Returns the records received per second in the window that ends at `now`.
-    pub fn received_rate(&self, now: u64, over: u64) -> f64 {
+    pub(crate) fn received_rate(&self, now: u64, over: u64) -> f64 {
         self.reads.rate(now, over)
     }
 
@@ -96,7 +96,7 @@ impl ClientStats {
 
     /// Returns a latency quantile in milliseconds, where 1.0 is the maximum. It covers the whole run, or
     /// `window` given as its end and its length.
-    pub fn quantile_ms(&self, quantile: f64, window: Option<(u64, u64)>) -> Option<f64> {
+    pub(crate) fn quantile_ms(&self, quantile: f64, window: Option<(u64, u64)>) -> Option<f64> {
         self.latencies.quantile_ms(quantile, window)
     }
 }

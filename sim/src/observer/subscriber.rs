@@ -50,7 +50,7 @@ pub(super) struct Observed<'a> {
 
 impl Observed<'_> {
     /// Returns true if an event of a node reaches the checkers and [`ClusterState`].
-    pub fn is_checked(&self) -> bool {
+    pub(crate) fn is_checked(&self) -> bool {
         self.world.is_some() && !self.of_deleted_topic
     }
 }

@@ -15,7 +15,7 @@ impl ScenarioRunner {
         self.observer.selected()
     }
 
-    pub fn cluster_ids(&self) -> impl Iterator<Item = ClusterId> + use<> {
+    pub(crate) fn cluster_ids(&self) -> impl Iterator<Item = ClusterId> + use<> {
         self.observer.cluster_ids()
     }
 
@@ -54,7 +54,7 @@ impl ScenarioRunner {
     }
 
     /// Describes each condition that keeps any cluster from being healthy and idle.
-    pub fn pending_in_all_clusters(&self, probe: &impl ClusterProbe) -> Vec<String> {
+    pub(crate) fn pending_in_all_clusters(&self, probe: &impl ClusterProbe) -> Vec<String> {
         let mut all = Vec::new();
         self.inspect_each_cluster(|runner| {
             all.extend(probe.pending(runner).iter().map(|text| runner.scenario.cluster.label(text)));
@@ -63,12 +63,12 @@ impl ScenarioRunner {
     }
 
     /// Returns the cluster that a process of a client uses now, or will use when it is started.
-    pub fn cluster_of_process(&self, client: &Client, process: &str) -> ClusterId {
+    pub(crate) fn cluster_of_process(&self, client: &Client, process: &str) -> ClusterId {
         self.moved.get(process).copied().unwrap_or(client.clusters[0])
     }
 
     /// Returns the cluster of a client's first process.
-    pub fn cluster_of_client(&self, client: &Client) -> ClusterId {
+    pub(crate) fn cluster_of_client(&self, client: &Client) -> ClusterId {
         self.cluster_of_process(client, &client.processes()[0])
     }
 

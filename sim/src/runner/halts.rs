@@ -28,7 +28,7 @@ impl Clone for Halts {
 
 impl Halts {
     #[inline]
-    pub fn are_set(&self) -> bool {
+    pub(crate) fn are_set(&self) -> bool {
         self.0.is_some()
     }
 }

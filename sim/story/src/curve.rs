@@ -35,7 +35,7 @@ impl Curve {
     }
 
     /// Builds a curve from values in chronological order. Of several at one time, the last one counts.
-    pub fn of_values(values: impl IntoIterator<Item = (Micros, i64)>) -> Curve {
+    pub(crate) fn of_values(values: impl IntoIterator<Item = (Micros, i64)>) -> Curve {
         let mut curve = Curve::default();
         values.into_iter().for_each(|(at, value)| curve.set(at, value));
         curve
@@ -71,7 +71,7 @@ impl Curve {
     }
 
     /// Returns the time of the first change after `at`.
-    pub fn next_change(&self, at: Micros) -> Option<Micros> {
+    pub(crate) fn next_change(&self, at: Micros) -> Option<Micros> {
         self.0.get(self.0.partition_point(|(when, _)| *when <= at)).map(|(when, _)| *when)
     }
 
@@ -91,14 +91,14 @@ impl Curve {
     }
 
     /// Returns the first time in `from..to` at which the curve is highest.
-    pub fn peak_time(&self, from: Micros, to: Micros) -> Micros {
+    pub(crate) fn peak_time(&self, from: Micros, to: Micros) -> Micros {
         let peak = self.during(from, to).iter().min_by_key(|(_, value)| -value);
         peak.map_or(from, |(at, _)| from.max(*at))
     }
 
     /// Returns the intervals from a value above `high` to the next that is at most `low`, if they last `shortest`.
     /// The two levels keep a sentence from flickering.
-    pub fn episodes(&self, high: i64, low: i64, shortest: Micros) -> Episodes {
+    pub(crate) fn episodes(&self, high: i64, low: i64, shortest: Micros) -> Episodes {
         let (mut found, mut since) = (Vec::new(), None);
         for (at, value) in &self.0 {
             match since {

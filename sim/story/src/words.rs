@@ -56,7 +56,7 @@ pub fn plural(number: i64, one: &str, many: &str) -> String {
 }
 
 /// `is` or `are`
-pub fn is_or_are<T>(items: &[T]) -> &'static str {
+pub(crate) fn is_or_are<T>(items: &[T]) -> &'static str {
     if items.len() == 1 { "is" } else { "are" }
 }
 

@@ -15,7 +15,7 @@ use std::collections::VecDeque;
 use wire::Rope;
 
 /// Size of a full chunk, in bytes.
-pub const CHUNK: usize = 64 * 1024;
+pub(crate) const CHUNK: usize = 64 * 1024;
 
 /// Shorter pieces are copied without checking whether they are already in a chunk.
 const MIN_SHARED_BYTES: usize = 64;
@@ -139,7 +139,7 @@ impl ChunkStore {
     }
 
     /// Like [`ChunkStore::open`], but preallocates the full chunk.
-    pub fn open_preallocated(&mut self) -> ChunkId {
+    pub(crate) fn open_preallocated(&mut self) -> ChunkId {
         let id = self.open();
         let chunk = &mut self.chunks[id.0 as usize];
         (chunk.tail, chunk.is_preallocated) = (BytesMut::with_capacity(CHUNK), true);
@@ -171,7 +171,7 @@ impl ChunkStore {
 
     /// Fast path of [`ChunkStore::pack`], for when the allocated memory has more room than these bytes need.
     #[inline]
-    pub fn try_pack_fast(&mut self, id: ChunkId, bytes: &[u8]) -> Option<Extent> {
+    pub(crate) fn try_pack_fast(&mut self, id: ChunkId, bytes: &[u8]) -> Option<Extent> {
         let chunk = &mut self.chunks[id.0 as usize];
         if !(1..chunk.tail.capacity() - chunk.tail.len()).contains(&bytes.len()) {
             return None;
@@ -359,7 +359,7 @@ impl ChunkStore {
     }
 
     /// Returns the number of bytes held in chunks, for memory accounting.
-    pub fn bytes_held(&self) -> usize {
+    pub(crate) fn bytes_held(&self) -> usize {
         self.chunks.iter().map(Chunk::len).sum()
     }
 }

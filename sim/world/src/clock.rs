@@ -35,7 +35,7 @@ impl Clock {
     }
 
     /// Returns true if the wall clock has an offset or drifts.
-    pub fn is_wrong(&self) -> bool {
+    pub(crate) fn is_wrong(&self) -> bool {
         self.offset != 0 || self.drift_ppm != 0
     }
 
@@ -45,7 +45,7 @@ impl Clock {
     }
 
     /// Sets the drift from `at` on, keeping the offset accumulated so far.
-    pub fn drift(&mut self, at: SimTime, ppm: i64) {
+    pub(crate) fn drift(&mut self, at: SimTime, ppm: i64) {
         *self = Clock { offset: self.skew(at), since: at, drift_ppm: ppm };
     }
 

@@ -15,13 +15,13 @@
 //! modules `time` to `net` below are its parts, each usable alone.
 
 // Each module imports only those of earlier groups.
-pub mod chunks;
+mod chunks;
 mod id;
 pub mod time;
 
 pub mod clock;
 pub mod digest;
-pub mod queue;
+mod queue;
 pub mod rng;
 
 pub mod disk;

@@ -57,7 +57,7 @@ impl SimRng {
 
     /// Returns true with a probability of `ppm` parts per million.
     #[inline]
-    pub fn bool_ppm(&mut self, ppm: u32) -> bool {
+    pub(crate) fn bool_ppm(&mut self, ppm: u32) -> bool {
         self.below(1_000_000) < u64::from(ppm)
     }
 }

@@ -76,13 +76,17 @@ impl Stages {
     pub(crate) fn on_event(&mut self, event: SocketEvent, sockets: &mut Sockets) -> Option<SocketEvent> {
         match event {
             SocketEvent::Frame(conn, ref frame) => {
-                if self.update(conn, sockets, |outside, cx| outside.on_request(frame.clone(), cx)) {
+                let is_outside =
+                    self.update(conn, sockets, |outside, cx| outside.on_request(frame.clone(), cx));
+                if is_outside {
                     sockets.flush();
                     return None;
                 }
             }
             SocketEvent::Closed(conn, reason) => {
-                if self.update(conn, sockets, |outside, cx| outside.on_client_closed(reason, cx)) {
+                let is_outside =
+                    self.update(conn, sockets, |outside, cx| outside.on_client_closed(reason, cx));
+                if is_outside {
                     sockets.flush();
                     // The unsent responses are gone, so they must not keep the node from the last requests.
                     return self.is_open_in_node(conn).then_some(SocketEvent::Sent(conn, 0));

@@ -74,7 +74,7 @@ fn child_of(thread: &str) -> Option<String> {
             let is_ci = std::env::var_os("CI").is_some_and(|value| !value.is_empty());
             assert!(!is_ci, "{path}: {error}; CI needs a kernel with CONFIG_PROC_CHILDREN");
             // The test harness hides what `eprintln!` prints in a test that passes.
-            writeln!(std::io::stderr(), "a test is skipped: {path}: {error}").unwrap();
+            _ = writeln!(std::io::stderr(), "a test is skipped: {path}: {error}");
             None
         }
     }

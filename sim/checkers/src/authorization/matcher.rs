@@ -24,7 +24,7 @@ impl<'a> Subject<'a> {
         Some((listener, Subject { principal: requester.principal.as_str(), host: &requester.host, config }))
     }
 
-    pub fn is_super_user(&self) -> bool {
+    pub(crate) fn is_super_user(&self) -> bool {
         self.config.super_users.iter().any(|user| user == self.principal)
     }
 

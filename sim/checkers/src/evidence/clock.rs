@@ -38,7 +38,7 @@ impl Clock {
     }
 
     /// Returns the present state.
-    pub fn moment(&self) -> Moment {
+    pub(crate) fn moment(&self) -> Moment {
         Moment { at: self.now, created: self.created.as_slice().into() }
     }
 

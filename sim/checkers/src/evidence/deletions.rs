@@ -24,7 +24,7 @@ pub struct Deletion {
 
 impl Deletion {
     /// Returns whether a deleted topic had a record at this offset, and whether the message is old enough to be that one.
-    pub fn may_have_held(&self, partition: i32, offset: i64, message: Option<Message>) -> bool {
+    pub(crate) fn may_have_held(&self, partition: i32, offset: i64, message: Option<Message>) -> bool {
         self.ends.get(partition as usize).is_some_and(|end| offset < *end)
             && message.is_none_or(|message| self.until.follows(message))
     }

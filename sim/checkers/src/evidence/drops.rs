@@ -80,7 +80,7 @@ pub struct Drops {
 
 impl Drops {
     /// Returns all drops, newest first.
-    pub fn newest_first(&self) -> impl Iterator<Item = &Dropped> + Clone {
+    pub(crate) fn newest_first(&self) -> impl Iterator<Item = &Dropped> + Clone {
         self.all.iter().rev()
     }
 
@@ -158,7 +158,7 @@ impl Drops {
     }
 
     /// Forgets the records below a new log start offset.
-    pub fn forget_below(&mut self, offset: i64) {
+    pub(crate) fn forget_below(&mut self, offset: i64) {
         let first = (offset, Message { client: 0, number: 0 });
         // A consumer or a transaction can still refer to a recent drop.
         let old = self.all.len().saturating_sub(RECENT_DROPS);

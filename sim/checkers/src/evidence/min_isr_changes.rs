@@ -93,18 +93,18 @@ impl MinIsrChanges {
     }
 
     /// Returns true if a node has not applied a value yet, or applied it less than a step ago.
-    pub fn is_propagating(&self) -> bool {
+    pub(crate) fn is_propagating(&self) -> bool {
         !self.outdated.is_empty()
     }
 
     /// Returns true if the setting was changed at all.
-    pub fn has_changes(&self) -> bool {
+    pub(crate) fn has_changes(&self) -> bool {
         !self.latest.is_empty()
     }
 
     /// Records that offsets from `first` up to the high watermark `end` were committed although an eligible
     /// replica may lack them.
-    pub fn raced(&mut self, topic: &str, partition: i32, first: i64, end: i64) {
+    pub(crate) fn raced(&mut self, topic: &str, partition: i32, first: i64, end: i64) {
         let raced = self.raced.entry((topic.to_owned(), partition)).or_insert(first..end);
         *raced = raced.start.min(first)..raced.end.max(end);
     }
@@ -118,7 +118,7 @@ impl MinIsrChanges {
 
     /// Returns true if the record at `offset` was committed under a value that the controller had already
     /// replaced.
-    pub fn has_raced(&self, topic: &str, partition: i32, offset: i64) -> bool {
+    pub(crate) fn has_raced(&self, topic: &str, partition: i32, offset: i64) -> bool {
         self.raced.get(&(topic.to_owned(), partition)).is_some_and(|raced| raced.contains(&offset))
     }
 }

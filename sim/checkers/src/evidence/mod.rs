@@ -9,16 +9,16 @@
 //! when retention deletes them.
 
 pub mod clock;
-pub mod copies;
-pub mod deletions;
-pub mod drops;
-pub mod min_isr_changes;
-pub mod out_of_isr;
-pub mod readded;
-pub mod real_nodes;
-pub mod resends;
+pub(crate) mod copies;
+pub(crate) mod deletions;
+pub(crate) mod drops;
+pub(crate) mod min_isr_changes;
+pub(crate) mod out_of_isr;
+pub(crate) mod readded;
+pub(crate) mod real_nodes;
+pub(crate) mod resends;
 pub mod settings;
-pub mod topology;
+pub(crate) mod topology;
 pub mod voters;
 
 use crate::ExemptionKind;

@@ -59,7 +59,7 @@ impl OutOfIsrIntervals {
     }
 
     /// Records that a broker has compacted its log of a partition below an offset.
-    pub fn on_cleaned(&mut self, at: SimTime, topic: &str, partition: i32, broker: i32, below: i64) {
+    pub(crate) fn on_cleaned(&mut self, at: SimTime, topic: &str, partition: i32, broker: i32, below: i64) {
         let key = |replica: i32| (topic.to_owned(), partition, replica);
         for ((.., replica), (since, missed)) in self.out_of_isr.range_mut(key(i32::MIN)..=key(i32::MAX)) {
             if *replica != broker {

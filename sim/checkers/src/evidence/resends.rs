@@ -71,7 +71,7 @@ impl Resends {
     }
 
     /// Returns whether the producer sent this message more than once.
-    pub fn was_retried(&self, message: Message) -> bool {
+    pub(crate) fn was_retried(&self, message: Message) -> bool {
         self.retried.get(message.client as usize).is_some_and(|bits| bits.has(message.number))
     }
 
@@ -82,12 +82,12 @@ impl Resends {
     }
 
     /// Returns whether this message was in a batch that was split.
-    pub fn was_split(&self, message: Message) -> bool {
+    pub(crate) fn was_split(&self, message: Message) -> bool {
         self.split.get(&message.client).is_some_and(|bits| bits.has(message.number))
     }
 
     /// Records messages that a leader could not recognize.
-    pub fn add_unrecognized(&mut self, new: Unrecognized) {
+    pub(crate) fn add_unrecognized(&mut self, new: Unrecognized) {
         let is_same = |known: &&mut Unrecognized| {
             (known.partition, known.first.client, known.exemption.kind)
                 == (new.partition, new.first.client, new.exemption.kind)
@@ -105,7 +105,7 @@ impl Resends {
     }
 
     /// Returns why a leader did not recognize a retried message; in any partition if none is given.
-    pub fn unrecognized_exemption(
+    pub(crate) fn unrecognized_exemption(
         &self,
         message: Message,
         partition: Option<PartitionIndex>,
@@ -120,7 +120,7 @@ impl Resends {
     }
 
     /// Records the offsets at which a command's records were acknowledged.
-    pub fn acked_to_command(&mut self, at: PartitionIndex, offsets: Range<i64>) {
+    pub(crate) fn acked_to_command(&mut self, at: PartitionIndex, offsets: Range<i64>) {
         match self.by_command.range_mut((at, i64::MIN)..=(at, offsets.start)).next_back() {
             Some((_, end)) if *end >= offsets.start => *end = offsets.end.max(*end),
             _ => _ = self.by_command.insert((at, offsets.start), offsets.end),
@@ -128,17 +128,17 @@ impl Resends {
     }
 
     /// Records that a command's records may be in a topic at unknown offsets.
-    pub fn sent_by_command_without_offsets(&mut self, topic: &Arc<str>) {
+    pub(crate) fn sent_by_command_without_offsets(&mut self, topic: &Arc<str>) {
         self.by_command_without_offsets.insert(topic.clone());
     }
 
     /// Returns the offsets that were acknowledged to commands.
-    pub fn command_offsets(&self) -> impl Iterator<Item = (PartitionIndex, Range<i64>)> {
+    pub(crate) fn command_offsets(&self) -> impl Iterator<Item = (PartitionIndex, Range<i64>)> {
         self.by_command.iter().map(|((at, start), end)| (*at, *start..*end))
     }
 
     /// Returns whether a command's records may be in a topic at unknown offsets.
-    pub fn has_command_records_without_offsets(&self, topic: &str) -> bool {
+    pub(crate) fn has_command_records_without_offsets(&self, topic: &str) -> bool {
         self.by_command_without_offsets.contains(topic)
     }
 
@@ -162,7 +162,7 @@ impl Resends {
     }
 
     /// Returns the reasons why a group may have consumed a message twice, oldest first. An unknown message counts as old.
-    pub fn reread_exemptions(
+    pub(crate) fn reread_exemptions(
         &self,
         group: &str,
         topic: &str,

@@ -196,7 +196,7 @@ impl Settings {
     }
 
     /// Returns the setting or command that allows an unclean election in a partition now.
-    pub fn unclean_election_allowed_by(&self, topic: &str, partition: i32) -> Option<&'static str> {
+    pub(crate) fn unclean_election_allowed_by(&self, topic: &str, partition: i32) -> Option<&'static str> {
         if self.values(topic, UNCLEAN).any(|value| value.is_some_and(is_true)) {
             return Some("unclean.leader.election.enable=true");
         }
@@ -218,7 +218,7 @@ impl Settings {
     }
 
     /// Returns the shortest time for which a topic has kept transaction markers, in milliseconds.
-    pub fn marker_retention_ms(&self, topic: &str) -> u64 {
+    pub(crate) fn marker_retention_ms(&self, topic: &str) -> u64 {
         let own = ConfigResource::Topic(topic.into());
         let applies = |resource: &ConfigResource| {
             *resource == own || matches!(resource, ConfigResource::Broker(_) | ConfigResource::BrokerDefault)
@@ -228,17 +228,17 @@ impl Settings {
     }
 
     /// Returns the longest `replica.lag.time.max.ms` of any broker.
-    pub fn replica_lag_ms(&self) -> u64 {
+    pub(crate) fn replica_lag_ms(&self) -> u64 {
         self.numbers("", ("", "replica.lag.time.max.ms"), 30_000).max().unwrap_or(30_000)
     }
 
     /// Returns the shortest `producer.id.expiration.ms` of any broker.
-    pub fn producer_expiration_ms(&self) -> u64 {
+    pub(crate) fn producer_expiration_ms(&self) -> u64 {
         self.lowest("", ("", "producer.id.expiration.ms"), 86_400_000)
     }
 
     /// Returns whether every broker has `transaction.partition.verification.enable`.
-    pub fn verifies_transactions(&self) -> bool {
+    pub(crate) fn verifies_transactions(&self) -> bool {
         self.values("", ("", "transaction.partition.verification.enable"))
             .all(|value| value.is_none_or(is_true))
     }

@@ -25,7 +25,7 @@ impl Topology {
     }
 
     /// Returns the source topic and the group of each copy into `topic`.
-    pub fn copies_into<'a>(&'a self, topic: &'a str) -> impl Iterator<Item = (&'a str, &'a str)> {
+    pub(crate) fn copies_into<'a>(&'a self, topic: &'a str) -> impl Iterator<Item = (&'a str, &'a str)> {
         let into = self.0.iter().filter(move |((to, _), _)| to == topic);
         into.flat_map(|((_, from), groups)| groups.iter().map(move |group| (from.as_str(), group.as_str())))
     }

@@ -90,7 +90,7 @@ impl Voters {
     }
 
     /// Records that the only voter has committed up to an offset.
-    pub fn committed_alone(&mut self, high_watermark: i64) {
+    pub(crate) fn committed_alone(&mut self, high_watermark: i64) {
         self.committed_alone = self.committed_alone.max(high_watermark);
     }
 
@@ -111,7 +111,7 @@ impl Voters {
     }
 
     /// Returns why the committed record at `offset` may be lost.
-    pub fn lost_record_exemption(&self, offset: i64, clock: &Clock) -> Option<Exemption> {
+    pub(crate) fn lost_record_exemption(&self, offset: i64, clock: &Clock) -> Option<Exemption> {
         let election = self.elections.iter().rfind(|election| offset < election.damage.log_end)?;
         let lost = election.exemption(&format!("offset {offset} of the metadata log"), clock);
         Some(match election.damage.epoch {
@@ -121,19 +121,19 @@ impl Voters {
     }
 
     /// Returns why metadata that was committed before `since` may be lost.
-    pub fn lost_since_exemption(&self, since: SimTime, clock: &Clock) -> Option<Exemption> {
+    pub(crate) fn lost_since_exemption(&self, since: SimTime, clock: &Clock) -> Option<Exemption> {
         let election = self.elections.iter().rfind(|election| election.damage.fault.at >= since)?;
         Some(election.exemption("a committed change of this partition", clock))
     }
 
     /// Returns why an epoch may have two leaders.
-    pub fn double_election_exemption(&self, epoch: i32, clock: &Clock) -> Option<Exemption> {
+    pub(crate) fn double_election_exemption(&self, epoch: i32, clock: &Clock) -> Option<Exemption> {
         let election = self.elections.iter().rfind(|e| e.epoch == epoch && epoch <= e.damage.epoch)?;
         Some(election.exemption("its epoch and its vote", clock))
     }
 
     /// Returns why a node may have forgotten its vote in an epoch.
-    pub fn lost_vote_exemption(&self, id: i32, epoch: i32, clock: &Clock) -> Option<Exemption> {
+    pub(crate) fn lost_vote_exemption(&self, id: i32, epoch: i32, clock: &Clock) -> Option<Exemption> {
         let Damage { fault, .. } =
             self.nodes.get(&id)?.damage.iter().rfind(|damage| epoch <= damage.epoch)?;
         Some(
@@ -144,7 +144,7 @@ impl Voters {
     }
 
     /// Returns why the batch at `offset` may differ between nodes although one leader wrote it.
-    pub fn corruption_exemption(&self, offset: i64, clock: &Clock) -> Option<Exemption> {
+    pub(crate) fn corruption_exemption(&self, offset: i64, clock: &Clock) -> Option<Exemption> {
         let mut all = self.nodes.values().flat_map(|node| &node.damage);
         let Damage { node, fault, .. } =
             all.find(|d| d.fault.kind == FaultKind::Flipped && offset < d.log_end)?;

@@ -215,7 +215,7 @@ pub struct Compaction<'a> {
 impl Compaction<'_> {
     /// Returns true if compaction may have removed the record at `offset`. In the cleaned range, that applies
     /// to every record but the last of its key, and to every record that no client has seen.
-    pub fn may_have_removed(&self, at: PartitionIndex, offset: i64) -> bool {
+    pub(crate) fn may_have_removed(&self, at: PartitionIndex, offset: i64) -> bool {
         let Some(partition) = self.history.partitions.get(at.0).filter(|p| offset < p.cleaned) else {
             return false;
         };
@@ -293,7 +293,7 @@ impl History {
     }
 
     /// Like `read`, for all messages of a batch or a poll.
-    pub fn read_all(&mut self, at: PartitionIndex, messages: impl Iterator<Item = (i64, Message)>) {
+    pub(crate) fn read_all(&mut self, at: PartitionIndex, messages: impl Iterator<Item = (i64, Message)>) {
         let mut slots = &mut self.partitions[at.0].slots;
         for (offset, message) in messages {
             if let Some(first) = slots.record(offset, message) {
@@ -303,13 +303,8 @@ impl History {
         }
     }
 
-    /// Records that the final read found a message at an offset.
-    pub fn record_final_read(&mut self, at: PartitionIndex, offset: i64, message: Message) {
-        self.record_final_reads(at, [(offset, message)].into_iter());
-    }
-
-    /// Like `record_final_read`, for all messages of a poll.
-    pub fn record_final_reads(
+    /// Records the messages that a poll of the final read found, with their offsets.
+    pub(crate) fn record_final_reads(
         &mut self,
         at: PartitionIndex,
         messages: impl Iterator<Item = (i64, Message)> + Clone,
@@ -350,7 +345,7 @@ impl History {
 
     /// Returns the first offset in `from..to` that holds a known message, cannot have been compacted, and
     /// satisfies `matters`.
-    pub fn first_message_between(
+    pub(crate) fn first_message_between(
         &self,
         at: PartitionIndex,
         from: i64,
@@ -365,7 +360,7 @@ impl History {
     }
 
     /// Returns the offsets in `from..to` that hold a known message.
-    pub fn known_between(
+    pub(crate) fn known_between(
         &self,
         at: PartitionIndex,
         from: i64,
@@ -377,14 +372,14 @@ impl History {
     }
 
     /// Returns the message that clients saw last at an offset.
-    pub fn message_at(&self, at: PartitionIndex, offset: i64) -> Option<Message> {
+    pub(crate) fn message_at(&self, at: PartitionIndex, offset: i64) -> Option<Message> {
         let slots = &self.partitions[at.0].slots;
         let index = usize::try_from(offset - slots.base).ok()?;
         slots.slots.get(index).copied().filter(|message| *message != EMPTY_SLOT)
     }
 
     /// Returns all messages that clients saw at these offsets, including those that another one displaced.
-    pub fn records_in(
+    pub(crate) fn records_in(
         &self,
         at: PartitionIndex,
         offsets: Range<i64>,
@@ -555,7 +550,7 @@ impl History {
     }
 
     /// Returns true if [`History::take_anomalies`] would return anything.
-    pub fn has_anomalies(&self) -> bool {
+    pub(crate) fn has_anomalies(&self) -> bool {
         !self.anomalies.is_empty()
     }
 

@@ -14,6 +14,12 @@ fn p() -> (String, i32) {
     ("t".to_owned(), 0)
 }
 
+impl History {
+    fn record_final_read(&mut self, at: PartitionIndex, offset: i64, message: Message) {
+        self.record_final_reads(at, [(offset, message)].into_iter());
+    }
+}
+
 #[test]
 fn recreated_topic_starts_with_an_empty_history() {
     let mut h = History::default();

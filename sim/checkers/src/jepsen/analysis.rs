@@ -41,7 +41,7 @@ impl VersionOrder {
     }
 
     /// Describes how `to` fails to come after `from`.
-    pub fn describe_regression(&self, from: i64, to: i64) -> &'static str {
+    pub(crate) fn describe_regression(&self, from: i64, to: i64) -> &'static str {
         match self.distance(Some(&from), Some(&to)) {
             _ if from == to => "is the same value again",
             0 => "has the same offset",
@@ -135,7 +135,7 @@ impl<'h> Analysis<'h> {
 
     /// Returns true if an operation definitely took effect: it completed with `:ok`, or one of its values was
     /// read.
-    pub fn took_effect(&self, op: &Op) -> bool {
+    pub(crate) fn took_effect(&self, op: &Op) -> bool {
         let seen = |(key, pairs): (&Key, &Vec<Pair>)| {
             pairs.iter().any(|(_, value)| self.read.contains(&(*key, *value)))
         };
@@ -183,7 +183,7 @@ impl<'h> Analysis<'h> {
 }
 
 /// Formats a list of values, abbreviated if it is long.
-pub fn abbreviate(values: &[i64]) -> String {
+pub(crate) fn abbreviate(values: &[i64]) -> String {
     const MAX_SHOWN: usize = 8;
     let shown: Vec<String> = values.iter().take(MAX_SHOWN).map(i64::to_string).collect();
     match values.len() {

@@ -13,11 +13,11 @@ use super::analysis::Analysis;
 use super::ops::{Key, Kind};
 
 /// Write-write dependency. Edge kinds are bits of a mask.
-pub const WW: u8 = 1;
+pub(crate) const WW: u8 = 1;
 /// Write-read dependency: the source wrote a value that the target polled.
-pub const WR: u8 = 2;
+pub(crate) const WR: u8 = 2;
 /// Real-time dependency: the source completed before the target was invoked.
-pub const REALTIME: u8 = 4;
+pub(crate) const REALTIME: u8 = 4;
 
 /// A dependency between two nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -191,7 +191,12 @@ impl Graph {
 
     /// Returns, for each component with several operations, up to `limit` internal edges of the kinds in
     /// `through`, in node order.
-    pub fn edges_within(&self, components: &Components, through: u8, limit: usize) -> Vec<Vec<(u32, Edge)>> {
+    pub(crate) fn edges_within(
+        &self,
+        components: &Components,
+        through: u8,
+        limit: usize,
+    ) -> Vec<Vec<(u32, Edge)>> {
         let mut within: Vec<Vec<(u32, Edge)>> = vec![Vec::new(); components.sizes.len()];
         for node in 0..self.ops.len() as u32 {
             let component = components.component_of[node as usize];

@@ -132,7 +132,7 @@ pub struct Op {
 
 impl Op {
     /// Returns true if the operation sends or polls.
-    pub fn is_data(&self) -> bool {
+    pub(crate) fn is_data(&self) -> bool {
         matches!(self.f, F::Send | F::Poll | F::Txn)
     }
 }

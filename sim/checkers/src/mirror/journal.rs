@@ -108,7 +108,7 @@ impl Journal {
     }
 
     /// Returns whether a mirror has ever been assigned the partition.
-    pub fn has_started(&self) -> bool {
+    pub(crate) fn has_started(&self) -> bool {
         !self.passes.is_empty()
     }
 

@@ -43,7 +43,7 @@ impl Mistake {
 }
 
 impl Explanation {
-    pub fn allowed_by(self, exemption: Option<Exemption>) -> Explanation {
+    pub(crate) fn allowed_by(self, exemption: Option<Exemption>) -> Explanation {
         Explanation { exemption, ..self }
     }
 
@@ -119,7 +119,7 @@ impl<'a> Case<'a> {
     }
 
     /// Returns the end of a run if it came soon after `act`.
-    pub fn end_soon_after(&self, act: Act) -> Option<End> {
+    pub(crate) fn end_soon_after(&self, act: Act) -> Option<End> {
         self.journal.runs[act.run].end.filter(|end| end.at.time <= act.at.time + SOON)
     }
 
@@ -135,7 +135,7 @@ impl<'a> Case<'a> {
     }
 
     /// Returns a sentence with the last line on a run's standard error, after a space, or an empty string.
-    pub fn last_error_line(&self, run: RunId) -> String {
+    pub(crate) fn last_error_line(&self, run: RunId) -> String {
         let line = self.journal.runs[run].last_error_line.as_ref();
         line.map_or_else(String::new, |line| format!(" The last line on its standard error was \"{line}\"."))
     }

@@ -186,13 +186,13 @@ impl Wait {
 }
 
 /// Returns the time by which a coordinator has aborted an abandoned transaction.
-pub fn abort_time(began: SimTime, timeout: Nanos) -> SimTime {
+pub(crate) fn abort_time(began: SimTime, timeout: Nanos) -> SimTime {
     began + timeout.min(MAX_TIMEOUT) + ABORT_DELAY
 }
 
 /// Returns whether the records of the program `writer` in the result topic of the program `index` are results of the
 /// latter. A program may hand its work to another one that has no guarantee of its own for that topic.
-pub fn writes_results_of(journals: &[Journal], writer: usize, index: usize) -> bool {
+pub(crate) fn writes_results_of(journals: &[Journal], writer: usize, index: usize) -> bool {
     writer == index || journals[writer].result_topic() != journals[index].result_topic()
 }
 

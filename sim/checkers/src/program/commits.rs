@@ -94,7 +94,7 @@ impl Commits {
     }
 
     /// Handles the response to an OffsetFetch request.
-    pub fn on_fetched(
+    pub(crate) fn on_fetched(
         &mut self,
         process: &Arc<str>,
         exchange: Exchange,

@@ -100,7 +100,7 @@ pub struct FetchedPartition {
 
 impl FetchedPartition {
     /// Returns the batches that a consumer passes on: no markers, and with `read_committed` no aborted records.
-    pub fn visible_batches(&self, read_committed: bool) -> impl Iterator<Item = Batch> {
+    pub(crate) fn visible_batches(&self, read_committed: bool) -> impl Iterator<Item = Batch> {
         let (mut aborted, mut aborting) = (self.aborted.iter().peekable(), SortedSet::new());
         Batches::new(&self.batches).map_while(Result::ok).filter(move |batch| {
             let header = &batch.header;
@@ -122,12 +122,12 @@ impl FetchedPartition {
 }
 
 /// Returns the offset after a batch, whose header may be nonsense.
-pub fn batch_end(header: &BatchHeader) -> i64 {
+pub(crate) fn batch_end(header: &BatchHeader) -> i64 {
     header.base_offset.saturating_add(i64::from(header.last_offset_delta) + 1)
 }
 
 /// Returns the records of a batch, up to the first malformed one.
-pub fn whole_records(batch: &Batch) -> Vec<WholeRecord> {
+pub(crate) fn whole_records(batch: &Batch) -> Vec<WholeRecord> {
     let Ok(records) = batch.records(&StdCodecs, MAX_BATCH_BYTES) else { return Vec::new() };
     records.iter().map_while(Result::ok).map(|record| WholeRecord::from(&record)).collect()
 }

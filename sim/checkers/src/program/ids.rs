@@ -135,16 +135,16 @@ impl InputIds {
         true
     }
 
-    pub fn add_deleted_result(&mut self, result: &WholeRecord) {
+    pub(crate) fn add_deleted_result(&mut self, result: &WholeRecord) {
         let inputs = self.in_result(result);
         self.with_deleted_result.extend(inputs);
     }
 
-    pub fn has_deleted_result(&self, input: Message) -> bool {
+    pub(crate) fn has_deleted_result(&self, input: Message) -> bool {
         self.with_deleted_result.contains(&input)
     }
 
-    pub fn is_distinct(&self, partition: &TopicPartition, offset: i64) -> bool {
+    pub(crate) fn is_distinct(&self, partition: &TopicPartition, offset: i64) -> bool {
         self.source.is_none() && !self.retries.contains(&(partition.clone(), offset))
     }
 
@@ -152,12 +152,12 @@ impl InputIds {
         format!("\"{}\"", excerpt(&self.ids[message.number as usize]))
     }
 
-    pub fn in_input(&self, record: &WholeRecord) -> Option<Message> {
+    pub(crate) fn in_input(&self, record: &WholeRecord) -> Option<Message> {
         self.exact.get(self.source().pick(record).first()?).map(message)
     }
 
     /// Returns the inputs of a result, sorted and each once.
-    pub fn in_result(&self, record: &WholeRecord) -> Vec<Message> {
+    pub(crate) fn in_result(&self, record: &WholeRecord) -> Vec<Message> {
         if self.ids.is_empty() {
             return Vec::new();
         }

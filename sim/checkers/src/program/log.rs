@@ -115,7 +115,7 @@ pub fn sends(
     })
 }
 
-pub fn all_sends(journals: &[Journal]) -> impl Iterator<Item = (SendId, &Attempt, &SentRecord)> {
+pub(crate) fn all_sends(journals: &[Journal]) -> impl Iterator<Item = (SendId, &Attempt, &SentRecord)> {
     journals.iter().enumerate().flat_map(|(index, journal)| sends(index, journal))
 }
 
@@ -136,7 +136,7 @@ pub fn acknowledgement(id: SendId, attempt: &Attempt) -> Option<Acknowledgement>
 }
 
 /// Returns the offset at which a record was acknowledged.
-pub fn acked_offset(id: SendId, attempt: &Attempt) -> Option<i64> {
+pub(crate) fn acked_offset(id: SendId, attempt: &Attempt) -> Option<i64> {
     match attempt.answer {
         Answer::Acked { offset: base @ 0.., .. } => base.checked_add(id.record as i64),
         _ => None,

@@ -40,7 +40,7 @@ impl MessageNames {
     }
 
     /// Returns whether an input needs a result of its own, even if an equal input has one.
-    pub fn is_distinct(&self, partition: &TopicPartition, offset: i64) -> bool {
+    pub(crate) fn is_distinct(&self, partition: &TopicPartition, offset: i64) -> bool {
         self.ids().is_some_and(|ids| ids.is_distinct(partition, offset))
     }
 
@@ -53,7 +53,7 @@ impl MessageNames {
     }
 
     /// Returns the messages that a result names in its value, its key or the values of its headers.
-    pub fn in_result(&self, record: &WholeRecord) -> Vec<Message> {
+    pub(crate) fn in_result(&self, record: &WholeRecord) -> Vec<Message> {
         match self.ids() {
             Some(ids) => ids.in_result(record),
             None => self.in_fields(fields(record)),
@@ -61,7 +61,7 @@ impl MessageNames {
     }
 
     /// Returns the messages that an input is. If it has a producer's header, other names in it are only content.
-    pub fn in_input(&self, record: &WholeRecord) -> Vec<Message> {
+    pub(crate) fn in_input(&self, record: &WholeRecord) -> Vec<Message> {
         if let Some(ids) = self.ids() {
             return ids.in_input(record).into_iter().collect();
         }
@@ -72,7 +72,7 @@ impl MessageNames {
     }
 
     /// Returns the messages that any of the fields names, sorted and each once.
-    pub fn in_fields<'a>(&self, fields: impl IntoIterator<Item = &'a [u8]>) -> Vec<Message> {
+    pub(crate) fn in_fields<'a>(&self, fields: impl IntoIterator<Item = &'a [u8]>) -> Vec<Message> {
         let mut found = Vec::new();
         for bytes in fields {
             let field = Field::new(bytes);
@@ -137,11 +137,11 @@ impl Words {
     }
 
     /// Returns the indexes of the ids in a record, sorted and each once.
-    pub fn in_record(&self, record: &WholeRecord) -> Vec<usize> {
+    pub(crate) fn in_record(&self, record: &WholeRecord) -> Vec<usize> {
         self.in_fields(fields(record))
     }
 
-    pub fn in_fields<'a>(&self, fields: impl IntoIterator<Item = &'a [u8]>) -> Vec<usize> {
+    pub(crate) fn in_fields<'a>(&self, fields: impl IntoIterator<Item = &'a [u8]>) -> Vec<usize> {
         let mut found = Vec::new();
         for bytes in fields {
             let (field, mut start) = (Field::new(bytes), 0);

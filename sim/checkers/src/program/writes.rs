@@ -66,7 +66,7 @@ impl<'a> Case<'a> {
     }
 
     /// Returns the anomalies of the program's records. With `by_key`, only records with the same key are in an order.
-    pub fn write_anomalies(&self, by_key: bool) -> Vec<Anomaly> {
+    pub(crate) fn write_anomalies(&self, by_key: bool) -> Vec<Anomaly> {
         let (mut anomalies, mut written) = (Vec::new(), Vec::new());
         for sends in self.records() {
             let found = sends.iter().filter_map(|id| match self.placement.fate(*id) {
@@ -131,7 +131,7 @@ impl<'a> Case<'a> {
     }
 
     /// Returns the first sentence and the explanation of an anomaly.
-    pub fn explain_write(&self, anomaly: Anomaly) -> (String, Explanation) {
+    pub(crate) fn explain_write(&self, anomaly: Anomaly) -> (String, Explanation) {
         let (label, attempt) = (self.label(anomaly.send()), self.attempt(anomaly.send()));
         let partition = &attempt.partition;
         match anomaly {
@@ -157,7 +157,7 @@ impl<'a> Case<'a> {
     }
 
     /// Explains a batch of an idempotent producer that is in the log twice.
-    pub fn explain_appended_again(&self, attempt: &Attempt, producer_id: i64) -> Explanation {
+    pub(crate) fn explain_appended_again(&self, attempt: &Attempt, producer_id: i64) -> Explanation {
         let facts = format!(
             "{} retried its batch with the same sequence number, and the cluster appended it again.",
             self.who(attempt.act.run)
@@ -168,7 +168,7 @@ impl<'a> Case<'a> {
     }
 
     /// Returns the finding of the client history, which is exempt if the program's own settings allow it.
-    pub fn history_finding(&self, anomaly: Anomaly) -> ProgramFinding {
+    pub(crate) fn history_finding(&self, anomaly: Anomaly) -> ProgramFinding {
         let (headline, explanation) = self.explain_write(anomaly);
         let attempt = self.attempt(anomaly.send());
         let who = self.who(attempt.act.run);
@@ -191,7 +191,7 @@ impl<'a> Case<'a> {
     }
 
     /// Explains a confirmed record that is not in the log. `noun` names the record.
-    pub fn explain_gone(&self, id: SendId, noun: &str) -> Explanation {
+    pub(crate) fn explain_gone(&self, id: SendId, noun: &str) -> Explanation {
         let attempt = self.attempt(id);
         let Attempt { act, broker, partition, acks, .. } = attempt;
         let who = self.who(act.run);
@@ -216,7 +216,7 @@ impl<'a> Case<'a> {
     }
 
     /// Returns the exemption for a record whose transaction an earlier transaction's EndTxn may have ended.
-    pub fn ended_by_late_request(&self, attempt: &Attempt) -> Option<Exemption> {
+    pub(crate) fn ended_by_late_request(&self, attempt: &Attempt) -> Option<Exemption> {
         let earlier = self.journal.output.unanswered_end_before(attempt.transaction?)?;
         Some(ExemptionKind::SharedTransactionEpoch.because(format!(
             "An EndTxn request for the transaction that began at {} got no response. The record's transaction has the same epoch, so that request can end it.",
@@ -225,7 +225,7 @@ impl<'a> Case<'a> {
     }
 
     /// States that a record was sent again after a failure.
-    pub fn retry_facts(&self, first: SendId, again: SendId, noun: &str) -> String {
+    pub(crate) fn retry_facts(&self, first: SendId, again: SendId, noun: &str) -> String {
         let (first, again) = (self.attempt(first), self.attempt(again));
         let outcome = match first.answer {
             Answer::Error { at, error } if at < again.act.at => format!("received {}", error.name()),

@@ -24,7 +24,7 @@ pub struct Committed {
 
 impl Committed {
     /// Records that a node has begun to request votes.
-    pub fn became_candidate(&mut self, node: i32, epoch: i32) {
+    pub(crate) fn became_candidate(&mut self, node: i32, epoch: i32) {
         if epoch > self.epoch {
             self.candidates.insert(node, epoch);
         }
@@ -50,7 +50,7 @@ impl Committed {
     }
 
     /// Records a node's new high watermark. `newest` is the newest epoch and its leader.
-    pub fn advanced(&mut self, node: i32, high_watermark: i64, newest: Option<(i32, i32)>) {
+    pub(crate) fn advanced(&mut self, node: i32, high_watermark: i64, newest: Option<(i32, i32)>) {
         self.known.insert(node, high_watermark);
         // Only the leader of the newest epoch advances the committed end; the other nodes learn of it later.
         if let Some((epoch, leader)) = newest
@@ -79,7 +79,7 @@ impl Committed {
     }
 
     /// Forgets the high watermark of a node that has lost data.
-    pub fn forget(&mut self, node: i32) {
+    pub(crate) fn forget(&mut self, node: i32) {
         self.known.remove(&node);
     }
 }

@@ -11,7 +11,7 @@ pub struct Leaders(SortedMap<i32, i32>);
 
 impl Leaders {
     /// Records the leader of an epoch, as reported by the leader itself or by another node.
-    pub fn on_leader(&mut self, leader: i32, epoch: i32) -> Option<Observation> {
+    pub(crate) fn on_leader(&mut self, leader: i32, epoch: i32) -> Option<Observation> {
         match self.0.insert(epoch, leader) {
             Some(other) if other != leader => Some(
                 Observation::new(

@@ -4,7 +4,7 @@
 
 pub(crate) mod committed_metadata_never_lost;
 pub(crate) mod election_safety;
-pub mod flushed_before_counted;
+pub(crate) mod flushed_before_counted;
 pub(crate) mod metadata_log_matching;
 pub(crate) mod one_vote_per_epoch;
 pub(crate) mod own_epoch_first;
@@ -87,13 +87,19 @@ impl Quorum {
 
     /// Checks a commit of the leader against the voters' flushed offsets. `changing` is true if the voter set
     /// can change.
-    pub fn leader_committed(&mut self, node: i32, high_watermark: i64, voters: &[Voter], changing: bool) {
+    pub(crate) fn leader_committed(
+        &mut self,
+        node: i32,
+        high_watermark: i64,
+        voters: &[Voter],
+        changing: bool,
+    ) {
         let early = self.appended.committed(node, high_watermark, voters, changing);
         self.report(early);
     }
 
     /// Records the start of a node's process.
-    pub fn process_started(&mut self, node: i32) {
+    pub(crate) fn process_started(&mut self, node: i32) {
         self.appended.started(node);
     }
 
@@ -153,7 +159,7 @@ mod fixtures {
         Event::MetadataCommitted { high_watermark }
     }
 
-    pub fn violated(events: &[(i32, Event)]) -> Vec<&'static str> {
+    pub(crate) fn violated(events: &[(i32, Event)]) -> Vec<&'static str> {
         let mut quorum = Quorum::default();
         for (node, event) in events {
             quorum.on_event(*node, event);

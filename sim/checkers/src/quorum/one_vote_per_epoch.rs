@@ -28,7 +28,7 @@ impl Votes {
     }
 
     /// Forgets the vote of a voter whose disk was wiped.
-    pub fn forget(&mut self, voter: i32) {
+    pub(crate) fn forget(&mut self, voter: i32) {
         self.0.remove(&voter);
     }
 }

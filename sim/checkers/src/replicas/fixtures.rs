@@ -41,7 +41,7 @@ pub fn produce(base: i64, last: i64, producer_id: i64, producer_epoch: i16, sequ
 }
 
 /// Turns an append of a leader into one of a follower.
-pub fn as_follower(event: Event) -> Event {
+pub(crate) fn as_follower(event: Event) -> Event {
     match event {
         Event::RecordsAppended { partition, base_offset, log_end_offset, epoch, batches, .. } => {
             let as_leader = false;
@@ -62,7 +62,7 @@ pub fn watermark(to: i64) -> Event {
 }
 
 /// A follower's high watermark moves.
-pub fn follower_watermark(to: i64) -> Event {
+pub(crate) fn follower_watermark(to: i64) -> Event {
     Event::HighWatermarkAdvanced { partition: tp(), from: 0, to, as_leader: false }
 }
 
@@ -72,7 +72,13 @@ pub fn state(leader: i32, leader_epoch: i32, partition_epoch: i32, isr: &[i32]) 
 }
 
 /// The controller commits a state with eligible leader replicas.
-pub fn with_elr(leader: i32, leader_epoch: i32, partition_epoch: i32, isr: &[i32], elr: &[i32]) -> Event {
+pub(crate) fn with_elr(
+    leader: i32,
+    leader_epoch: i32,
+    partition_epoch: i32,
+    isr: &[i32],
+    elr: &[i32],
+) -> Event {
     let after = PartitionState {
         leader,
         leader_epoch,
@@ -110,13 +116,13 @@ pub fn opened(log_end: i64, epochs: &[(i32, i64)]) -> Event {
 }
 
 /// A log with a given start offset is opened.
-pub fn opened_from(log_start_offset: i64, log_end_offset: i64, epochs: &[(i32, i64)]) -> Event {
+pub(crate) fn opened_from(log_start_offset: i64, log_end_offset: i64, epochs: &[(i32, i64)]) -> Event {
     let (topic_id, epochs) = (None, epochs.to_vec());
     Event::LogOpened { partition: tp(), topic_id, log_start_offset, log_end_offset, epochs }
 }
 
 /// A log is flushed up to an offset.
-pub fn synced_to(up_to: i64) -> Event {
+pub(crate) fn synced_to(up_to: i64) -> Event {
     Event::LogFlushed { partition: tp(), up_to }
 }
 
@@ -131,7 +137,7 @@ pub fn fault(kind: FaultKind) -> DiskFault {
 }
 
 /// The controller registers a broker.
-pub fn broker_registered(broker: i32) -> Event {
+pub(crate) fn broker_registered(broker: i32) -> Event {
     Event::BrokerRegistered { broker, broker_epoch: 9, clean: false }
 }
 

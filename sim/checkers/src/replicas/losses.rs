@@ -28,7 +28,7 @@ pub struct Evidence {
 
 impl Partition {
     /// Returns the partition's evidence, and creates it if there is none.
-    pub fn evidence_mut(&mut self) -> &mut Evidence {
+    pub(crate) fn evidence_mut(&mut self) -> &mut Evidence {
         self.evidence.get_or_insert_default()
     }
 
@@ -53,13 +53,13 @@ impl Partition {
 
 impl Replicas {
     /// Returns a partition for changes to its evidence.
-    pub fn partition_mut(&mut self, at: &TopicPartition) -> &mut Partition {
+    pub(crate) fn partition_mut(&mut self, at: &TopicPartition) -> &mut Partition {
         self.topics.partition(at)
     }
 
     /// Returns a partition's drops, if it has any evidence.
     #[inline]
-    pub fn drops_mut(&mut self, at: &TopicPartition) -> Option<&mut Drops> {
+    pub(crate) fn drops_mut(&mut self, at: &TopicPartition) -> Option<&mut Drops> {
         if !self.any_drop || self.topics.partitions_of(&at.topic).len() <= at.partition as usize {
             return None;
         }
@@ -67,7 +67,7 @@ impl Replicas {
     }
 
     /// Returns the partitions in which a takeover has dropped records since the last call.
-    pub fn take_new_drops(&mut self) -> Vec<TopicPartition> {
+    pub(crate) fn take_new_drops(&mut self) -> Vec<TopicPartition> {
         std::mem::take(&mut self.new_drops)
     }
 }

@@ -17,15 +17,15 @@ pub(crate) mod consistent_read;
 pub(crate) mod contiguous_sequences;
 pub(crate) mod eligible_isr;
 #[cfg(test)]
-pub mod fixtures;
+pub(crate) mod fixtures;
 pub(crate) mod leader_candidate_completeness;
 pub(crate) mod leader_completeness;
 pub(crate) mod leader_in_isr;
 pub(crate) mod log_matching;
-pub mod losses;
+pub(crate) mod losses;
 pub(crate) mod monotonic_epoch;
 pub(crate) mod no_committed_record_lost;
-pub mod replication_quorum_superset;
+pub(crate) mod replication_quorum_superset;
 mod restarts;
 pub(crate) mod single_leader_per_epoch;
 pub mod state;
@@ -68,7 +68,7 @@ pub struct Nodes(SortedMap<i32, Node>);
 impl Nodes {
     /// Returns true if the controller's state applies to a broker, which is not the case between a data loss
     /// on its disk and its next registration.
-    pub fn is_trusted(&self, id: i32) -> bool {
+    pub(crate) fn is_trusted(&self, id: i32) -> bool {
         self.0.get(&id).is_none_or(|node| !node.awaiting_registration)
     }
 
@@ -208,20 +208,20 @@ impl Replicas {
     }
 
     /// Sets whether eligible leader replicas are enabled.
-    pub fn set_elr_enabled(&mut self, enabled: bool) {
+    pub(crate) fn set_elr_enabled(&mut self, enabled: bool) {
         self.without_elr = !enabled;
     }
 
     /// Records that the controller has registered the broker's running process, as opposed to an earlier
     /// process whose request was delayed.
-    pub fn on_current_process_registered(&mut self, broker: i32) {
+    pub(crate) fn on_current_process_registered(&mut self, broker: i32) {
         if self.shutdowns.registered(broker) {
             self.unclean.push(broker);
         }
     }
 
     /// Records that a previous controller registered a broker's process without emitting an event.
-    pub fn on_registered_without_event(&mut self, broker: i32) {
+    pub(crate) fn on_registered_without_event(&mut self, broker: i32) {
         self.shutdowns.registered(broker);
     }
 
@@ -241,13 +241,13 @@ impl Replicas {
     }
 
     /// Returns the leader of a partition's newest epoch, and the committed end offset.
-    pub fn leader_and_committed_end(&self, topic: &str, partition: i32) -> Option<(i32, i64)> {
+    pub(crate) fn leader_and_committed_end(&self, topic: &str, partition: i32) -> Option<(i32, i64)> {
         let known = self.topics.partitions_of(topic).get(partition as usize)?;
         known.newest().map(|(_, leader)| (leader, known.committed.end))
     }
 
     /// Returns true if another broker coordinates the group in the newest epoch.
-    pub fn is_deposed_coordinator(&self, node: i32, group: &str) -> bool {
+    pub(crate) fn is_deposed_coordinator(&self, node: i32, group: &str) -> bool {
         let all = self.topics.partitions_of(GROUP_TOPIC);
         if all.is_empty() {
             return false;
@@ -292,7 +292,7 @@ impl Replicas {
     }
 
     /// Returns true if [`Replicas::compare`] has work to do.
-    pub fn has_pending_comparisons(&self) -> bool {
+    pub(crate) fn has_pending_comparisons(&self) -> bool {
         !self.isr_changed.is_empty() || !self.reregistered.is_empty() || !self.unclean.is_empty()
     }
 
@@ -462,7 +462,7 @@ impl Replicas {
 /// Returns true if the new leader was in neither the ISR nor the ELR. A reassignment that removes the leader
 /// is an exception: the last new replica may join the ISR and become leader in one change, which the old
 /// leader has approved.
-pub fn was_unclean(before: &PartitionState, after: &PartitionState) -> bool {
+pub(crate) fn was_unclean(before: &PartitionState, after: &PartitionState) -> bool {
     let elected = after.leader >= 0 && after.leader_epoch > before.leader_epoch;
     let candidate = before.isr.contains(&after.leader) || before.elr.contains(&after.leader);
     let handed_over = before.isr.contains(&before.leader)

@@ -13,7 +13,7 @@ use crate::{Detail, Subject};
 
 impl Replicas {
     /// Records that a broker's process has ended, so it no longer leads any partition.
-    pub fn on_process_exit(&mut self, node: i32) {
+    pub(crate) fn on_process_exit(&mut self, node: i32) {
         let known = self.nodes.get_mut(node);
         known.awaiting_registration |= known.corrupted;
         known.down = true;
@@ -87,7 +87,7 @@ impl Replicas {
     }
 
     /// Records that a broker has opened all logs on its disk. A log that it should have and did not open is empty.
-    pub fn logs_loaded(&mut self, node: i32) {
+    pub(crate) fn logs_loaded(&mut self, node: i32) {
         let replaced = std::mem::take(&mut self.nodes.get_mut(node).replaced);
         for at in self.topics.all() {
             let partition = self.partition(&at);

@@ -63,12 +63,12 @@ impl Replica {
 
     /// Returns whether the log ends where it was truncated, and compaction may have removed the records before that end.
     /// Recovery then finds the end after the last record that is left.
-    pub fn may_end_in_gap(&self, cleaned: i64) -> bool {
+    pub(crate) fn may_end_in_gap(&self, cleaned: i64) -> bool {
         self.log_end == self.truncated_to && (1..=cleaned).contains(&self.log_end)
     }
 
     /// Returns the epochs of the records below `offset`.
-    pub fn epochs_below(&self, offset: i64) -> &[(i32, i64)] {
+    pub(crate) fn epochs_below(&self, offset: i64) -> &[(i32, i64)] {
         &self.epochs[..self.epochs.partition_point(|(_, start)| *start < offset)]
     }
 }
@@ -104,7 +104,7 @@ impl Prefix {
     }
 
     /// Returns the offset up to which a replica has the same records. Records below `start` are not compared.
-    pub fn common_end(&self, replica: &Replica, start: i64) -> i64 {
+    pub(crate) fn common_end(&self, replica: &Replica, start: i64) -> i64 {
         let end = self.end.min(replica.log_end);
         let epoch_at =
             |epochs: &[(i32, i64)], offset: i64| above(epochs, offset).first().map(|(epoch, _)| *epoch);
@@ -117,7 +117,7 @@ impl Prefix {
 
     /// Returns true if a replica has all records of the prefix from `start` on. By `LogMatching`, equal
     /// epochs up to an offset imply equal records.
-    pub fn is_contained_in(&self, replica: &Replica, start: i64) -> bool {
+    pub(crate) fn is_contained_in(&self, replica: &Replica, start: i64) -> bool {
         if self.end <= start {
             return true;
         }
@@ -183,7 +183,7 @@ impl Partition {
     }
 
     /// Returns an offset above all records that the partition has had.
-    pub fn highest_offset(&self) -> i64 {
+    pub(crate) fn highest_offset(&self) -> i64 {
         let dropped = self.evidence.iter().flat_map(|evidence| evidence.drops.newest_first());
         let ends =
             self.replicas.values().map(|replica| replica.log_end).chain(dropped.map(|drop| drop.offsets.end));
@@ -202,7 +202,7 @@ impl Partition {
     }
 
     /// Returns true if a replica holds all committed records, with the same leader epochs.
-    pub fn has_committed(&self, node: i32) -> bool {
+    pub(crate) fn has_committed(&self, node: i32) -> bool {
         self.committed.end <= self.log_start
             || self.replicas.get(&node).is_some_and(|r| self.committed.is_contained_in(r, self.start()))
     }
@@ -277,14 +277,14 @@ impl Batches {
     }
 
     /// Drops the oldest batch if there are more than `count`.
-    pub fn limit_to(&mut self, count: usize) {
+    pub(crate) fn limit_to(&mut self, count: usize) {
         if self.0.len() > count {
             self.0.pop_front();
         }
     }
 
     /// Forgets the batches below an offset.
-    pub fn forget_below(&mut self, offset: i64) {
+    pub(crate) fn forget_below(&mut self, offset: i64) {
         while self.0.front().is_some_and(|known| known.base_offset < offset) {
             self.0.pop_front();
         }

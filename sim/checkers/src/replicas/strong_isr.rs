@@ -9,7 +9,7 @@ use super::state::Partition;
 use crate::{Checker, Detail, Observation};
 
 /// Checks a leader's new high watermark.
-pub fn advanced(
+pub(crate) fn advanced(
     partition: &Partition,
     nodes: &Nodes,
     leader: i32,

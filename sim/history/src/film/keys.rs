@@ -34,7 +34,7 @@ impl Film {
 
 impl Keys<'_> {
     /// Returns `3` for the key `k3`; -1 if the message has no key or it is unknown.
-    pub fn key_of(&self, proc: u32, number: u64) -> i64 {
+    pub(crate) fn key_of(&self, proc: u32, number: u64) -> i64 {
         let copied = || self.copies.get(&(proc, number)).map(|id| (id.client as usize, u64::from(id.number)));
         let original = self.producer_indexes.get(&proc).map(|index| (*index, number)).or_else(copied);
         let keys = original.and_then(|(index, number)| Some((number, *self.producers.get(index)?)));

@@ -19,7 +19,7 @@ pub(super) struct BlockingCall {
 
 impl BlockingCall {
     /// Returns true if the application has been waiting since the previous sample.
-    pub fn is_overdue(&mut self, process: Option<&Process>, now: SimTime) -> bool {
+    pub(crate) fn is_overdue(&mut self, process: Option<&Process>, now: SimTime) -> bool {
         let is_waiting = match process {
             Some(Process::Transactional(process)) => process.blocking_call().is_some(),
             Some(Process::Consumer(process)) => process.consumer().is_committing(),

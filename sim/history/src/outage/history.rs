@@ -228,7 +228,7 @@ pub(super) struct LinkFault {
 }
 
 impl LinkFault {
-    pub fn is_between(&self, a: u32, b: u32) -> bool {
+    pub(crate) fn is_between(&self, a: u32, b: u32) -> bool {
         let [one, other] = &self.sides;
         (one.contains(&a) && other.contains(&b)) || (one.contains(&b) && other.contains(&a))
     }

@@ -76,7 +76,7 @@ impl Interval {
         }
     }
 
-    pub fn add_partition(&mut self, partition: &TopicPartition) {
+    pub(crate) fn add_partition(&mut self, partition: &TopicPartition) {
         if self.partitions.len() < MAX_PARTITIONS && !self.partitions.contains(partition) {
             self.partitions.push(partition.clone());
         }
@@ -90,13 +90,13 @@ impl Interval {
     }
 
     /// Keeps a broker's refusal rather than the timeout that follows from it.
-    pub fn on_error(&mut self, error: ErrorCode) {
+    pub(crate) fn on_error(&mut self, error: ErrorCode) {
         if !self.has_specific_error() || !is_vague(error) {
             self.error = Some(ReportedError::Code(error));
         }
     }
 
-    pub fn has_specific_error(&self) -> bool {
+    pub(crate) fn has_specific_error(&self) -> bool {
         self.error.is_some_and(|error| !matches!(error, ReportedError::Code(code) if is_vague(code)))
     }
 
@@ -111,12 +111,12 @@ impl Interval {
     }
 
     /// Like [`Interval::needs_cause`], if something has failed since the cause was last looked up.
-    pub fn has_new_failure(&self, now: SimTime, pace: Pace) -> bool {
+    pub(crate) fn has_new_failure(&self, now: SimTime, pace: Pace) -> bool {
         self.last_failure > self.current.map(|(at, _)| at) && self.needs_cause(now, pace)
     }
 
     /// Records the cause that holds from `now` on. The first one also covers the time before.
-    pub fn add_cause(&mut self, now: SimTime, chain: Chain) {
+    pub(crate) fn add_cause(&mut self, now: SimTime, chain: Chain) {
         let since = if self.current.is_some() { now } else { self.from };
         self.extend_phase(now);
         let known = self.phases.iter().position(|phase| phase.chain.is_like(&chain));
@@ -139,7 +139,7 @@ impl Interval {
     }
 
     /// Returns the causes of the longest phase.
-    pub fn main_cause(&self) -> Option<&Chain> {
+    pub(crate) fn main_cause(&self) -> Option<&Chain> {
         let explained = self.phases.iter().filter(|phase| phase.chain.is_explained());
         explained.max_by_key(|phase| phase.total).map(|phase| &phase.chain)
     }
@@ -152,7 +152,7 @@ impl Interval {
         Some(Backlog { until: phase.to, chain: phase.chain.clone() })
     }
 
-    pub fn has_only_causes(&self, accepts: impl Fn(&Chain) -> bool) -> bool {
+    pub(crate) fn has_only_causes(&self, accepts: impl Fn(&Chain) -> bool) -> bool {
         self.phases.iter().all(|phase| accepts(&phase.chain))
     }
 

@@ -141,11 +141,11 @@ impl Readers {
         Some(index)
     }
 
-    pub fn group_name(&self, reader: usize) -> Option<String> {
+    pub(crate) fn group_name(&self, reader: usize) -> Option<String> {
         self.readers[reader].subject.1.clone()
     }
 
-    pub fn has_open(&self) -> bool {
+    pub(crate) fn has_open(&self) -> bool {
         self.readers.iter().any(|reader| reader.stalled.is_some() || reader.behind.is_some())
     }
 
@@ -200,7 +200,7 @@ impl Readers {
         }
     }
 
-    pub fn open_outages(&self, now: SimTime) -> Vec<OutageReport> {
+    pub(crate) fn open_outages(&self, now: SimTime) -> Vec<OutageReport> {
         let mut outages = Vec::new();
         for reader in &self.readers {
             for mut open in [&reader.stalled, &reader.behind].into_iter().flatten().cloned() {

@@ -40,7 +40,7 @@ fn oldest_wait(producer: &Producer, now: SimTime) -> Option<(SimTime, Option<&To
 }
 
 impl Writer {
-    pub fn is_open(&self) -> bool {
+    pub(crate) fn is_open(&self) -> bool {
         self.open.is_some()
     }
 
@@ -133,7 +133,7 @@ impl Writer {
             .map(|open| (open.interval, true))
     }
 
-    pub fn open_outage(&self, subject: &Subject, now: SimTime) -> Option<OutageReport> {
+    pub(crate) fn open_outage(&self, subject: &Subject, now: SimTime) -> Option<OutageReport> {
         let mut open = self.open.clone()?;
         if open.is_overdue && open.pending > 0 {
             open.interval.to = now;

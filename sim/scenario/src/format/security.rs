@@ -103,7 +103,7 @@ impl Security {
         Ok(Some(Security { mechanism, authorization: Authorization::parse(tree)?, users: Arc::new(users) }))
     }
 
-    pub fn user_names(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn user_names(&self) -> impl Iterator<Item = &str> {
         self.users.keys().map(String::as_str)
     }
 

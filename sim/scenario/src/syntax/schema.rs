@@ -271,7 +271,7 @@ impl Schema {
     }
 
     /// Returns this schema as JSON Schema (draft-07). Objects are added to `definitions`.
-    pub fn json_schema(&self, definitions: &mut Map<String, Value>) -> Value {
+    pub(crate) fn json_schema(&self, definitions: &mut Map<String, Value>) -> Value {
         match self {
             Schema::Text => json!({ "type": "string" }),
             Schema::Bool => json!({ "type": "boolean" }),

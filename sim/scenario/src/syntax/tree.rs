@@ -205,7 +205,7 @@ impl Tree {
     }
 
     /// Resets all spans to the start of the file, for a value that did not come from the file.
-    pub fn clear_spans(&mut self) {
+    pub(crate) fn clear_spans(&mut self) {
         self.span = 0..0;
         match &mut self.kind {
             Kind::List(items) => items.iter_mut().for_each(Tree::clear_spans),
@@ -220,7 +220,7 @@ impl Tree {
     }
 
     /// Removes `key` from the child object `object`, if both exist.
-    pub fn remove_entry(&mut self, object: &str, key: &str) {
+    pub(crate) fn remove_entry(&mut self, object: &str, key: &str) {
         let Kind::Map(entries) = &mut self.kind else { return };
         let found = entries.iter_mut().find(|e| e.key == object);
         if let Some(Kind::Map(inner)) = found.map(|e| &mut e.value.kind) {

@@ -50,7 +50,7 @@ pub struct Impact {
 
 impl Impact {
     /// Returns true if the impact fails the audit.
-    pub fn exceeds(&self, max_outage_seconds: f64) -> bool {
+    pub(crate) fn exceeds(&self, max_outage_seconds: f64) -> bool {
         self.failure.is_some() || self.lost > 0 || self.rejected > 0 || self.down_seconds > max_outage_seconds
     }
 

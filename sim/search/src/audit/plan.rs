@@ -57,7 +57,7 @@ impl Audit {
     }
 
     /// Returns how long a node stays away when it dies. An outage that lasts until it returns is then clearly too long.
-    pub fn away(&self) -> Duration {
+    pub(crate) fn away(&self) -> Duration {
         Duration(2 * self.max_outage.0)
     }
 

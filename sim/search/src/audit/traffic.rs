@@ -38,7 +38,7 @@ impl Traffic {
     }
 
     /// Returns the time from the start of the clients to the fault.
-    pub fn warm_up(self) -> String {
+    pub(crate) fn warm_up(self) -> String {
         match self {
             Traffic::Full => format!("{WARM_UP_S}s"),
             // Every producer sends at the multiples of the interval. A fault just before one is measured in full.

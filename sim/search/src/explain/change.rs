@@ -63,7 +63,7 @@ impl<'a> Change<'a> {
     }
 
     /// Makes every `group.instance.id` unique, or removes it from a client that has several processes.
-    pub fn unique_instance_ids(&mut self) {
+    pub(crate) fn unique_instance_ids(&mut self) {
         let mut known: Vec<String> = Vec::new();
         for client in &mut self.scenario.clients {
             let Some(instance) = client.config.get("group.instance.id").cloned() else { continue };
@@ -104,7 +104,7 @@ impl<'a> Change<'a> {
     }
 
     /// Disables unclean leader elections where they are enabled.
-    pub fn no_unclean_election(&mut self) {
+    pub(crate) fn no_unclean_election(&mut self) {
         const SETTING: &str = "unclean.leader.election.enable";
         let allows =
             |config: &SortedMap<String, String>| config.get(SETTING).is_some_and(|known| known == "true");
@@ -124,7 +124,7 @@ impl<'a> Change<'a> {
     }
 
     /// Raises `min.insync.replicas` to 2 if it is lower.
-    pub fn raise_min_isr(&mut self) {
+    pub(crate) fn raise_min_isr(&mut self) {
         const SETTING: &str = "min.insync.replicas";
         let topic = self.scenario.topics.iter().find(|topic| Some(topic.name.as_str()) == self.topic);
         let own = topic.and_then(|topic| topic.config.get(SETTING));

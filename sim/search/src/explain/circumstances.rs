@@ -28,7 +28,7 @@ pub enum ExplanationKind {
 
 /// Returns the kind of explanation for a checker. The match is exhaustive, so a new checker must be added
 /// here.
-pub fn explanation_kind(checker: Checker) -> ExplanationKind {
+pub(crate) fn explanation_kind(checker: Checker) -> ExplanationKind {
     use Checker::*;
     match checker {
         LostWrite => ExplanationKind::RecordOnly,

@@ -7,7 +7,7 @@
 //! the finding, and `trial` runs the same seed with each change in turn until one does.
 
 pub mod change;
-pub mod circumstances;
+pub(crate) mod circumstances;
 mod effect;
 pub mod explanation;
 pub mod remedy;

@@ -17,7 +17,7 @@ const TOPIC_OPERATIONS: [&str; 8] =
     ["Read", "Write", "Create", "Delete", "Alter", "Describe", "DescribeConfigs", "AlterConfigs"];
 
 /// Adds `security` to a scenario with one cluster, for some seeds. Returns true if it did.
-pub fn secure(seed: u64, generator: &mut ScenarioGenerator, file: &mut Value) -> bool {
+pub(crate) fn secure(seed: u64, generator: &mut ScenarioGenerator, file: &mut Value) -> bool {
     let rng = &mut GeneratorRng::for_purpose(seed, "acls");
     if file.get("cluster").is_none() || !rng.one_in(ODDS) {
         return false;

@@ -28,13 +28,13 @@ impl<'a> LivenessBounds<'a> {
 
     /// Returns the deadline for a producer's next acknowledgement. Earlier messages may have to time out
     /// first.
-    pub fn for_producer(&self, client: &Client) -> Duration {
+    pub(crate) fn for_producer(&self, client: &Client) -> Duration {
         let settings = ["delivery.timeout.ms", "max.block.ms", "request.timeout.ms", "linger.ms"];
         from_millis(RECOVERY_MS + settings.iter().map(|name| client_setting(client, name)).sum::<u64>())
     }
 
     /// Returns the deadline for a consumer with manual assignment to commit for its group.
-    pub fn for_committer(&self, client: &Client) -> Duration {
+    pub(crate) fn for_committer(&self, client: &Client) -> Duration {
         let settings = ["auto.commit.interval.ms", "default.api.timeout.ms", "request.timeout.ms"];
         from_millis(RECOVERY_MS + settings.iter().map(|name| client_setting(client, name)).sum::<u64>())
     }
@@ -42,13 +42,13 @@ impl<'a> LivenessBounds<'a> {
     /// Returns the deadline for a group to become stable. A dead member is removed after its session timeout,
     /// a busy one rejoins within `max.poll.interval.ms`, and a commit before that may be retried for
     /// `default.api.timeout.ms`.
-    pub fn for_stable_group(&self, group: &str) -> Duration {
+    pub(crate) fn for_stable_group(&self, group: &str) -> Duration {
         from_millis(self.stabilization_ms(group))
     }
 
     /// Returns the time after which no past event can cause a rebalance. Members learn of new partitions only
     /// with a metadata refresh.
-    pub fn until_quiet(&self, group: &str) -> Duration {
+    pub(crate) fn until_quiet(&self, group: &str) -> Duration {
         let metadata = self.longest(|client| is_member(client, group), "metadata.max.age.ms");
         let leaders = 1_000 * self.node_setting("leader.imbalance.check.interval.seconds");
         from_millis(
@@ -58,13 +58,13 @@ impl<'a> LivenessBounds<'a> {
     }
 
     /// Returns the time after which the longest rebalance timer has expired.
-    pub fn for_rebalance(&self, group: &str) -> Duration {
+    pub(crate) fn for_rebalance(&self, group: &str) -> Duration {
         from_millis(RECOVERY_MS + self.longest(|client| is_member(client, group), "max.poll.interval.ms"))
     }
 
     /// Returns the deadline for a group to read and commit `lag` records. Abandoned transactions hide the
     /// records after them until they time out.
-    pub fn for_lag(&self, group: &str, lag: i64) -> Duration {
+    pub(crate) fn for_lag(&self, group: &str, lag: i64) -> Duration {
         let lag = u64::try_from(lag).unwrap_or(0);
         let open = self.longest(|_| true, "transaction.timeout.ms")
             + self.node_setting("transaction.abort.timed.out.transaction.cleanup.interval.ms")
@@ -113,7 +113,7 @@ impl<'a> LivenessBounds<'a> {
 }
 
 /// Returns a numeric node setting or its default; 0 if it has neither.
-pub fn node_setting(scenario: &Scenario, name: &str) -> u64 {
+pub(crate) fn node_setting(scenario: &Scenario, name: &str) -> u64 {
     let default = || NODE_KEYS.iter().find(|key| key.name == name)?.default;
     let given = scenario.cluster.config.get(name).map(String::as_str);
     given.or_else(default).and_then(|text| text.parse().ok()).unwrap_or(0)
@@ -131,7 +131,7 @@ pub fn is_member(client: &Client, group: &str) -> bool {
 }
 
 /// Returns a numeric setting of a client, or its default.
-pub fn client_setting(client: &Client, name: &str) -> u64 {
+pub(crate) fn client_setting(client: &Client, name: &str) -> u64 {
     let default = || SETTINGS.iter().find(|setting| setting.name == name)?.default;
     let given = client.config.get(name).map(String::as_str);
     given.or_else(default).and_then(|text| text.parse().ok()).unwrap_or(0)

@@ -12,7 +12,7 @@ use super::schema_values::ValueSource;
 use super::settings;
 
 /// The topic that commands create and delete, in addition to the initial topics.
-pub const SCRATCH_TOPIC: &str = "x";
+pub(crate) const SCRATCH_TOPIC: &str = "x";
 
 /// The templates. Some that change state are listed twice to make them more likely.
 const TEMPLATES: &[&str] = &[
@@ -107,7 +107,7 @@ pub(super) fn line(generator: &mut ScenarioGenerator, template: &str) -> String 
 }
 
 /// Returns a command line that needs no input file, for an admin client.
-pub fn without_files(generator: &mut ScenarioGenerator) -> String {
+pub(crate) fn without_files(generator: &mut ScenarioGenerator) -> String {
     let plain: Vec<&str> = TEMPLATES.iter().copied().filter(|line| !line.contains("-file")).collect();
     let template = *generator.rng().pick(&plain);
     line(generator, template)
@@ -158,7 +158,7 @@ fn reassignment(generator: &mut ScenarioGenerator, name: &str) -> Value {
 }
 
 /// Returns two command steps: a change, and the one that reverts it.
-pub fn change_and_revert(generator: &mut ScenarioGenerator, name: &str) -> [Value; 2] {
+pub(crate) fn change_and_revert(generator: &mut ScenarioGenerator, name: &str) -> [Value; 2] {
     let has_transactions = generator.clients.iter().any(|client| client.kind == "transactional");
     let lines = if generator.rng().one_in(if has_transactions { 3 } else { 12 }) {
         toggle_transaction_version(generator)

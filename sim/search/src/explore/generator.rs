@@ -112,17 +112,17 @@ impl ScenarioGenerator {
     }
 
     /// Switches to the random stream for another purpose.
-    pub fn switch_stream(&mut self, seed: u64, purpose: &str) {
+    pub(crate) fn switch_stream(&mut self, seed: u64, purpose: &str) {
         self.rng = GeneratorRng::for_purpose(seed, purpose);
     }
 
     /// Returns true if every broker is also a controller.
-    pub fn is_combined(&self) -> bool {
+    pub(crate) fn is_combined(&self) -> bool {
         self.brokers == self.controllers
     }
 
     /// Returns the names of the brokers.
-    pub fn broker_names(&self) -> Vec<String> {
+    pub(crate) fn broker_names(&self) -> Vec<String> {
         self.brokers.iter().map(|id| format!("broker-{id}")).collect()
     }
 
@@ -133,7 +133,7 @@ impl ScenarioGenerator {
     }
 
     /// Returns the names of the clients, for use as targets of steps.
-    pub fn client_names(&self) -> Vec<String> {
+    pub(crate) fn client_names(&self) -> Vec<String> {
         self.clients.iter().map(|client| client.name.clone()).collect()
     }
 
@@ -226,7 +226,7 @@ impl ScenarioGenerator {
     }
 
     /// Generates a few small topics, and further ones that bring the cluster to its size.
-    pub fn draw_topics(&mut self) -> Option<Value> {
+    pub(crate) fn draw_topics(&mut self) -> Option<Value> {
         let mut all = Vec::new();
         for name in ["a", "b", "c", "d"].into_iter().take(1 + self.rng.below(4)) {
             let partitions = self.rng.log_uniform(1, 6);
@@ -261,7 +261,7 @@ impl ScenarioGenerator {
     }
 
     /// Generates the clients, with at least one producer and one consumer.
-    pub fn draw_clients(&mut self) -> Option<Value> {
+    pub(crate) fn draw_clients(&mut self) -> Option<Value> {
         let table = schema_values::object_schema(schema_values::scenario(), "clients");
         let (mut all, count) = (Map::new(), 2 + self.rng.below(5));
         // A transactional client needs two topics, programs and functions the user's code, and a mirror two clusters.

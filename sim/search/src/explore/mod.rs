@@ -10,11 +10,11 @@
 //! A generated scenario expects only that the guarantees of its configuration hold, that clients make
 //! progress after healing ([`liveness`]), and that the cluster settles at the end.
 
-pub mod acls;
-pub mod bounds;
+pub(crate) mod acls;
+pub(crate) mod bounds;
 pub mod commands;
 pub mod excuse;
-pub mod feasibility;
+pub(crate) mod feasibility;
 pub mod findings;
 pub mod generator;
 pub mod liveness;

@@ -13,7 +13,7 @@ use crate::shrink::write;
 const MAX_REMOVALS: usize = 200;
 
 /// Returns the pruned document and its scenario; `None` if it cannot be made valid.
-pub fn prune(mut document: Value) -> Option<(Value, Scenario)> {
+pub(crate) fn prune(mut document: Value) -> Option<(Value, Scenario)> {
     for _ in 0..MAX_REMOVALS {
         let text = write::text(&document);
         let file = scenario::parse("drawn.json".as_ref(), text.clone());

@@ -8,7 +8,7 @@ pub struct GeneratorRng(SimRng);
 
 impl GeneratorRng {
     /// Returns a seed's stream for one purpose. Draws from one stream do not affect the others.
-    pub fn for_purpose(seed: u64, purpose: &str) -> GeneratorRng {
+    pub(crate) fn for_purpose(seed: u64, purpose: &str) -> GeneratorRng {
         GeneratorRng(derive(seed, &format!("explore/{purpose}")))
     }
 
@@ -18,17 +18,17 @@ impl GeneratorRng {
     }
 
     /// Returns true with probability `1 / cases`.
-    pub fn one_in(&mut self, cases: usize) -> bool {
+    pub(crate) fn one_in(&mut self, cases: usize) -> bool {
         self.below(cases) == 0
     }
 
     /// Returns a random element of a non-empty slice.
-    pub fn pick<'a, T>(&mut self, all: &'a [T]) -> &'a T {
+    pub(crate) fn pick<'a, T>(&mut self, all: &'a [T]) -> &'a T {
         &all[self.below(all.len())]
     }
 
     /// Returns a random element by weight. At least one weight must be non-zero.
-    pub fn weighted<'a, T>(&mut self, all: &'a [(usize, T)]) -> &'a T {
+    pub(crate) fn weighted<'a, T>(&mut self, all: &'a [(usize, T)]) -> &'a T {
         let mut left = self.below(all.iter().map(|(weight, _)| weight).sum());
         for (weight, item) in all {
             if left < *weight {
@@ -45,7 +45,7 @@ impl GeneratorRng {
     }
 
     /// Returns a number in `low..=high`, with each order of magnitude equally likely.
-    pub fn log_uniform(&mut self, low: i64, high: i64) -> i64 {
+    pub(crate) fn log_uniform(&mut self, low: i64, high: i64) -> i64 {
         if low <= 0 {
             return if high <= 0 || self.one_in(4) { low } else { self.log_uniform(1, high) };
         }
@@ -55,7 +55,7 @@ impl GeneratorRng {
     }
 
     /// Returns a shuffled copy of a slice.
-    pub fn shuffled<T: Clone>(&mut self, all: &[T]) -> Vec<T> {
+    pub(crate) fn shuffled<T: Clone>(&mut self, all: &[T]) -> Vec<T> {
         let mut all = all.to_vec();
         for end in (1..all.len()).rev() {
             all.swap(end, self.below(end + 1));

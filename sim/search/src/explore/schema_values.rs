@@ -87,13 +87,13 @@ pub fn duration(rng: &mut GeneratorRng, low: i64, high: i64) -> String {
 }
 
 /// Generates a range of durations within `low` to `high` milliseconds.
-pub fn duration_range(rng: &mut GeneratorRng, low: i64, high: i64) -> String {
+pub(crate) fn duration_range(rng: &mut GeneratorRng, low: i64, high: i64) -> String {
     let (one, two) = (rng.log_uniform(low, high), rng.log_uniform(low, high));
     format!("{}ms..{}ms", one.min(two), one.max(two))
 }
 
 /// Returns the object schema inside a schema, looking through lists, maps and alternatives.
-pub fn inner_object(shape: &'static Schema) -> Option<&'static Object> {
+pub(crate) fn inner_object(shape: &'static Schema) -> Option<&'static Object> {
     match shape {
         Schema::Object(object) => Some(object),
         Schema::List(inner) | Schema::Pair(inner) | Schema::Map(inner) => inner_object(inner),
@@ -103,7 +103,7 @@ pub fn inner_object(shape: &'static Schema) -> Option<&'static Object> {
 }
 
 /// Returns the object schema of a key. Panics if the format has no such key.
-pub fn object_schema(parent: &'static Object, key: &str) -> &'static Object {
+pub(crate) fn object_schema(parent: &'static Object, key: &str) -> &'static Object {
     let field = parent.fields.iter().find(|field| field.name == key);
     field
         .and_then(|field| inner_object(&field.schema))

@@ -247,7 +247,7 @@ pub fn random(rng: &mut GeneratorRng, scope: Scope, count: usize, speedup: i64) 
 }
 
 /// Returns the interdependent timeouts of a scope, each at Kafka's default divided by `speedup`.
-pub fn scaled_timeouts(scope: Scope, speedup: i64) -> Map<String, Value> {
+pub(crate) fn scaled_timeouts(scope: Scope, speedup: i64) -> Map<String, Value> {
     let spec = all(scope).into_iter().filter(SettingSpec::is_scaled_timeout);
     let value = |spec: &SettingSpec| {
         (spec.default.expect("a scaled timeout has a numeric default") / speedup).max(spec.bounds.0).max(1)
@@ -256,7 +256,7 @@ pub fn scaled_timeouts(scope: Scope, speedup: i64) -> Map<String, Value> {
 }
 
 /// Returns the name and value of a setting that `kafka-configs` can change at run time.
-pub fn dynamic(rng: &mut GeneratorRng, topic: bool) -> Option<(String, String)> {
+pub(crate) fn dynamic(rng: &mut GeneratorRng, topic: bool) -> Option<(String, String)> {
     let keys: Vec<&ConfigKey> = match topic {
         true => TOPIC_KEYS.iter().collect(),
         false => NODE_KEYS.iter().filter(|key| key.update == Update::ClusterWide).collect(),

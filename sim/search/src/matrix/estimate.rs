@@ -18,7 +18,7 @@ pub struct Estimate {
 /// many messages at once), so a thousand messages do not count as a thousand observations: the effective
 /// sample size is that of a simple random sample with the same variance. If the proportion is 0 or 1, each
 /// run counts as one observation.
-pub fn proportion(runs: impl Iterator<Item = (f64, f64)>) -> Option<Estimate> {
+pub(crate) fn proportion(runs: impl Iterator<Item = (f64, f64)>) -> Option<Estimate> {
     let runs: Vec<(f64, f64)> = runs.filter(|(_, total)| *total > 0.0).collect();
     let (part, total) = runs.iter().fold((0.0, 0.0), |sum, run| (sum.0 + run.0, sum.1 + run.1));
     if runs.is_empty() {
@@ -46,7 +46,7 @@ fn wilson(value: f64, observations: f64) -> Estimate {
 
 /// Returns the median with a distribution-free confidence interval, whose ranks follow from the binomial
 /// distribution.
-pub fn median(mut values: Vec<f64>) -> Option<Estimate> {
+pub(crate) fn median(mut values: Vec<f64>) -> Option<Estimate> {
     values.sort_by(f64::total_cmp);
     let count = values.len();
     let value = *values.get(count.checked_sub(1)? / 2)?;

@@ -45,17 +45,17 @@ impl Cell {
     }
 
     /// The share of runs that lost at least one message.
-    pub fn losing_runs(&self) -> Option<Estimate> {
+    pub(crate) fn losing_runs(&self) -> Option<Estimate> {
         proportion(self.runs.iter().map(|run| (f64::from(u8::from(run.lost > 0)), 1.0)))
     }
 
     /// The share of time in which nothing was acknowledged.
-    pub fn unwritable(&self) -> Option<Estimate> {
+    pub(crate) fn unwritable(&self) -> Option<Estimate> {
         proportion(self.runs.iter().map(|run| (run.unwritable_seconds, run.seconds)))
     }
 
     /// The median over all runs of the p99 latency, in milliseconds.
-    pub fn p99_ms(&self) -> Option<Estimate> {
+    pub(crate) fn p99_ms(&self) -> Option<Estimate> {
         median(self.runs.iter().filter_map(|run| run.p99_ms).collect())
     }
 

@@ -91,7 +91,7 @@ impl FixedSteps {
 
     /// Returns a copy of the same duration without faults: only expectations and the first starts of clients
     /// remain.
-    pub fn without_faults(&self) -> FixedSteps {
+    pub(crate) fn without_faults(&self) -> FixedSteps {
         let mut schedule = FixedSteps { events: Vec::new(), trailing_gap: 0, file: self.file.clone() };
         let mut started = Vec::new();
         for event in &self.events {
@@ -111,7 +111,7 @@ impl FixedSteps {
     }
 
     /// Returns the delay before a step, or the trailing delay if `at` is past the last step.
-    pub fn gap_mut(&mut self, at: usize) -> &mut u64 {
+    pub(crate) fn gap_mut(&mut self, at: usize) -> &mut u64 {
         match self.events.get_mut(at) {
             Some(event) => &mut event.gap,
             None => &mut self.trailing_gap,
@@ -125,7 +125,7 @@ impl FixedSteps {
 }
 
 /// Formats a duration exactly, in the largest unit that divides it.
-pub fn format_duration(ns: u64) -> String {
+pub(crate) fn format_duration(ns: u64) -> String {
     let units = [(60_000_000_000, "m"), (1_000_000_000, "s"), (1_000_000, "ms"), (1_000, "us")];
     let (size, unit) = units.into_iter().find(|(size, _)| ns.is_multiple_of(*size)).unwrap_or((1, "ns"));
     format!("{}{unit}", ns / size)

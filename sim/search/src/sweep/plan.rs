@@ -194,7 +194,7 @@ impl Plan {
     }
 
     /// Returns the index of a run among those of all shards.
-    pub fn global_index(&self, seed: u64, case: usize) -> u64 {
+    pub(crate) fn global_index(&self, seed: u64, case: usize) -> u64 {
         (seed - self.seeds.0) * self.cases.len() as u64 + case as u64
     }
 

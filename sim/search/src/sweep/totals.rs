@@ -11,7 +11,7 @@ use super::plan::Plan;
 use super::summary::RunSummary;
 
 /// The number of failed runs that are kept for display: those with the lowest seeds.
-pub const MAX_FAILURES_SHOWN: usize = 10;
+pub(crate) const MAX_FAILURES_SHOWN: usize = 10;
 /// The number of different warnings that are counted: the first in alphabetical order, so that the order of runs does not
 /// matter.
 const MAX_WARNINGS: usize = 50;

@@ -11,7 +11,7 @@ use super::{Entry, Export, Mop, Payload, Process, Role, Value};
 impl Export {
     /// Renders the history with times relative to `origin`. Operations that are still open are completed
     /// first. `programs` is required if the scenario has any.
-    pub fn into_edn(mut self, origin: u64, programs: Option<&Operations>) -> String {
+    pub(crate) fn into_edn(mut self, origin: u64, programs: Option<&Operations>) -> String {
         let now = self.entries.last().map_or(origin, |entry| entry.at);
         for client_index in self.clients.keys().copied().collect::<Vec<_>>() {
             self.close(now, client_index);

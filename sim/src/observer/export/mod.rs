@@ -319,7 +319,7 @@ impl Export {
 
     // --- client events
 
-    pub fn on_client_event(&mut self, at: u64, client_index: usize, event: &ClientEvent) {
+    pub(crate) fn on_client_event(&mut self, at: u64, client_index: usize, event: &ClientEvent) {
         // Take the client out of the map, so that both it and the history can be mutated.
         let Some(mut state) = self.clients.remove(&client_index) else { return };
         match &mut state.role {
@@ -426,7 +426,7 @@ impl Export {
         (key, recognized)
     }
 
-    pub fn on_reader_event(&mut self, at: u64, event: &ClientEvent) {
+    pub(crate) fn on_reader_event(&mut self, at: u64, event: &ClientEvent) {
         let process = match self.readers.get(&self.selected) {
             Some(process) => *process,
             None => {

@@ -40,7 +40,7 @@ impl SimView<'_> {
     }
 
     /// Returns a group's state, if its coordinator is running.
-    pub fn group_state(&self, group: &str) -> Option<String> {
+    pub(crate) fn group_state(&self, group: &str) -> Option<String> {
         self.group_view(group).map(|view| view.state.to_owned())
     }
 
@@ -60,7 +60,7 @@ impl SimView<'_> {
 
     /// Returns the first offset and producer id of each open transaction in a partition. Empty without a
     /// running leader.
-    pub fn open_transaction_starts(&self, topic: &str, partition: i32) -> Vec<(i64, i64)> {
+    pub(crate) fn open_transaction_starts(&self, topic: &str, partition: i32) -> Vec<(i64, i64)> {
         let state = self.runner.observer.cluster.partitions.get(&(topic.to_owned(), partition));
         let log = state.and_then(|state| self.replica(state.leader, topic, partition)?.1.log);
         log.map_or_else(Vec::new, |log| log.open_transactions().collect())

@@ -19,7 +19,7 @@ const FIRST_WAIT: Nanos = Nanos::from_millis(250);
 
 impl ScenarioRunner {
     /// Returns the figures of each topic that a mirror copies. Before the end of the run, this reads the logs.
-    pub fn mirror_reports(&self, probe: &impl ClusterProbe) -> Vec<MirrorReport> {
+    pub(crate) fn mirror_reports(&self, probe: &impl ClusterProbe) -> Vec<MirrorReport> {
         let Some(mirrors) = &self.observer.mirrors else { return Vec::new() };
         mirrors.final_reports.clone().unwrap_or_else(|| routes::reports(self, mirrors, probe, |_, _| {}))
     }

@@ -96,7 +96,7 @@ impl Log {
     }
 
     /// Returns the first time in `from..to` at which the record at `offset` is missing from the log.
-    pub fn first_missing(&self, offset: i64, from: Micros, to: Micros) -> Option<Micros> {
+    pub(crate) fn first_missing(&self, offset: i64, from: Micros, to: Micros) -> Option<Micros> {
         if self.end.at(from) <= offset {
             return Some(from);
         }

@@ -153,7 +153,7 @@ impl Run {
     }
 
     /// Returns true if the film tells what a process owns and has processed. It does not for programs and tools.
-    pub fn is_simulated_consumer(&self, process: &str) -> bool {
+    pub(crate) fn is_simulated_consumer(&self, process: &str) -> bool {
         self.client(process).is_some_and(|client| matches!(&*client.kind, "consumer" | "transactional"))
     }
 
@@ -172,7 +172,7 @@ impl Run {
     }
 
     /// Returns a setting that the scenario gives to the client with this process.
-    pub fn client_setting(&self, process: &str, setting: &str) -> Option<&str> {
+    pub(crate) fn client_setting(&self, process: &str, setting: &str) -> Option<&str> {
         self.results.setting(&self.client(process)?.name, setting)
     }
 }

@@ -125,7 +125,7 @@ impl Partition {
     }
 
     /// Returns the change that a fact made, unless it only changed the ELR or created the partition.
-    pub fn commit_of(&self, fact: usize) -> Option<&Commit> {
+    pub(crate) fn commit_of(&self, fact: usize) -> Option<&Commit> {
         self.commits.iter().find(|commit| commit.fact == fact)
     }
 

@@ -72,11 +72,11 @@ impl Process {
     }
 
     /// Returns the first time from `from` on at which the process ended.
-    pub fn next_exit(&self, from: Micros) -> Option<Micros> {
+    pub(crate) fn next_exit(&self, from: Micros) -> Option<Micros> {
         self.exits.get(self.exits.partition_point(|at| *at < from)).copied()
     }
 
-    pub fn last_disk_loss(&self, at: Micros) -> Option<Micros> {
+    pub(crate) fn last_disk_loss(&self, at: Micros) -> Option<Micros> {
         self.disk_losses.iter().copied().rfind(|loss| *loss <= at)
     }
 }

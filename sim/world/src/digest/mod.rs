@@ -20,7 +20,7 @@ use crate::digest::running_hash::RunningHash;
 use crate::time::SimTime;
 
 /// Number of sent frames between two checkpoints.
-pub const FRAMES_PER_CHECKPOINT: u64 = 4_096;
+pub(crate) const FRAMES_PER_CHECKPOINT: u64 = 4_096;
 
 /// The kind of a digested item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -231,7 +231,7 @@ impl Digest {
 
     /// Like [`Digest::bytes`], for callers that already know the total length.
     #[inline(always)]
-    pub fn bytes_with_len(
+    pub(crate) fn bytes_with_len(
         &mut self,
         kind: ItemKind,
         at: SimTime,

@@ -177,23 +177,23 @@ impl SimDisk {
 
     /// Starts a delayed fault whose time or byte count has been reached. Returns `None` if it has been
     /// removed.
-    pub fn start_fault(&mut self, id: u32) -> Option<DiskFault> {
+    pub(crate) fn start_fault(&mut self, id: u32) -> Option<DiskFault> {
         let active = self.faults.iter_mut().find(|f| f.id == id)?;
         active.started = true;
         Some(DiskFault { after: After::Now, ..active.fault.clone() })
     }
 
     /// Returns the fault with this id, if it has started.
-    pub fn started_fault(&self, id: u32) -> Option<DiskFault> {
+    pub(crate) fn started_fault(&self, id: u32) -> Option<DiskFault> {
         self.faults.iter().find(|f| f.id == id && f.started).map(|f| f.fault.clone())
     }
 
-    pub fn remove_fault(&mut self, id: u32) {
+    pub(crate) fn remove_fault(&mut self, id: u32) {
         self.faults.retain(|f| f.id != id);
     }
 
     /// Removes the faults that are confined to the paths `under`, or all faults if `under` is empty.
-    pub fn remove_faults(&mut self, under: &[String]) {
+    pub(crate) fn remove_faults(&mut self, under: &[String]) {
         let ends = |path: &String| is_under(path, under);
         self.faults.retain(|f| {
             let is_confined = !f.fault.under.is_empty() && f.fault.under.iter().all(ends);
@@ -289,7 +289,11 @@ impl SimDisk {
 
     /// Picks a file, byte offset and bit below `under`, uniformly over all bytes. Returns `None` if there are
     /// no bytes.
-    pub fn draw_bit(&mut self, under: &[String], target: CorruptionTarget) -> Option<(String, u64, u8)> {
+    pub(crate) fn draw_bit(
+        &mut self,
+        under: &[String],
+        target: CorruptionTarget,
+    ) -> Option<(String, u64, u8)> {
         let mut files: Vec<(String, u64)> = Vec::new();
         self.walk(ROOT, "", &mut |path, body| {
             if let Body::File(file) = body
@@ -316,7 +320,7 @@ impl SimDisk {
     }
 
     /// Flips one bit of a file. Other replicas that share the chunk are not affected.
-    pub fn flip_bit(
+    pub(crate) fn flip_bit(
         &mut self,
         chunks: &mut ChunkStore,
         path: &str,

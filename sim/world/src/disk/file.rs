@@ -8,7 +8,7 @@ use crate::chunks::{CHUNK, ChunkId, ChunkStore, Extent};
 use crate::time::SimTime;
 
 /// The medium writes sectors of this size atomically.
-pub const SECTOR: u64 = 512;
+pub(crate) const SECTOR: u64 = 512;
 
 /// A file of at least this size is likely to fill its next chunk too.
 const LARGE_FILE_BYTES: u64 = 2 * CHUNK as u64;
@@ -163,7 +163,7 @@ impl File {
     }
 
     /// Returns true if any change is not durable yet.
-    pub fn is_dirty(&self) -> bool {
+    pub(crate) fn is_dirty(&self) -> bool {
         self.durable < self.len() || self.pre_truncation.is_some()
     }
 
@@ -253,12 +253,12 @@ impl File {
     }
 
     /// Starts a sync. The current content will be durable when it completes.
-    pub fn start_flush(&mut self, ticket: u32) {
+    pub(crate) fn start_flush(&mut self, ticket: u32) {
         self.pending_flushes.push(PendingFlush { ticket, covers: self.len(), writes: SyncContent::Prefix });
     }
 
     /// Completes a sync. Its content becomes durable only if `done` is true.
-    pub fn finish_flush(&mut self, chunks: &mut ChunkStore, ticket: u32, done: bool) {
+    pub(crate) fn finish_flush(&mut self, chunks: &mut ChunkStore, ticket: u32, done: bool) {
         let Some(index) = self.pending_flushes.iter().position(|f| f.ticket == ticket) else { return };
         let PendingFlush { covers, writes, .. } = self.pending_flushes.remove(index);
         match writes {
@@ -288,7 +288,7 @@ impl File {
     }
 
     /// Makes all dirty data durable, as the kernel's write-back does.
-    pub fn write_back(&mut self, chunks: &mut ChunkStore) {
+    pub(crate) fn write_back(&mut self, chunks: &mut ChunkStore) {
         self.writeback_at = None;
         self.supersede(chunks, self.pending_flushes.len());
         self.drop_pre_truncation(chunks);
@@ -317,7 +317,7 @@ impl File {
     }
 
     /// Reduces the file to the content that reached the medium.
-    pub fn after_power_loss(&mut self, chunks: &mut ChunkStore, survives: Survives) {
+    pub(crate) fn after_power_loss(&mut self, chunks: &mut ChunkStore, survives: Survives) {
         match (survives, self.pre_truncation.take()) {
             (Survives::Durable, Some(old)) => {
                 self.content.clear(chunks);
@@ -343,7 +343,7 @@ impl File {
     }
 
     /// Returns the number of leading bytes that are also on the medium.
-    pub fn durable_len(&self) -> u64 {
+    pub(crate) fn durable_len(&self) -> u64 {
         self.durable
     }
 
@@ -353,7 +353,7 @@ impl File {
     }
 
     /// Returns true if the medium still holds bytes that were truncated.
-    pub fn has_unsynced_truncation(&self) -> bool {
+    pub(crate) fn has_unsynced_truncation(&self) -> bool {
         self.pre_truncation.is_some()
     }
 

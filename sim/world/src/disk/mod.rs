@@ -237,7 +237,7 @@ impl SimDisk {
     }
 
     /// Closes the open files of a process that has exited. Syncs in progress still complete.
-    pub fn close_all_files(&mut self, chunks: &mut ChunkStore) {
+    pub(crate) fn close_all_files(&mut self, chunks: &mut ChunkStore) {
         for at in 0..self.handles.len() {
             if let Some(inode) = self.handles[at].inode.take() {
                 self.handles[at].generation += 1;
@@ -253,7 +253,7 @@ impl SimDisk {
     }
 
     /// Completes a sync. Returns `None` if a power loss has discarded it.
-    pub fn sync_done(&mut self, chunks: &mut ChunkStore, now: SimTime, ticket: u32) -> Option<Synced> {
+    pub(crate) fn sync_done(&mut self, chunks: &mut ChunkStore, now: SimTime, ticket: u32) -> Option<Synced> {
         self.poll_writeback(chunks, now);
         let PendingSync { proc, incarnation, target, result, faked } = self.syncing.remove(&ticket)?;
         let durable = result.is_ok() && !faked;
@@ -480,7 +480,7 @@ impl SimDisk {
     }
 
     /// Returns the paths of the outermost directories that contain a file of this name.
-    pub fn dirs_containing(&self, file: &str) -> Vec<String> {
+    pub(crate) fn dirs_containing(&self, file: &str) -> Vec<String> {
         let (mut found, mut open) = (Vec::new(), vec![(ROOT, String::new())]);
         while let Some((inode, path)) = open.pop() {
             let Body::Dir(dir) = &self.inodes[inode as usize].body else { continue };

@@ -18,7 +18,7 @@ pub(super) struct Volume {
 
 impl SimDisk {
     /// Sets the size of the volume at `path`, in bytes. If it is below what is stored, further writes fail.
-    pub fn set_size(&mut self, path: &str, size: u64) {
+    pub(crate) fn set_size(&mut self, path: &str, size: u64) {
         let path = path.trim_matches('/');
         self.volumes.retain(|volume| volume.path != path);
         self.volumes.push(Volume { path: path.to_owned(), size, room: 0 });

@@ -19,7 +19,7 @@ pub fn hide_in_request(frame: &Rope) -> Rope {
 }
 
 /// Returns true if [`hide_in_request`] may change the requests of an API.
-pub fn carries_secrets(api: i16) -> bool {
+pub(crate) fn carries_secrets(api: i16) -> bool {
     use ApiKey::{AlterUserScramCredentials, Envelope, SaslAuthenticate};
     matches!(ApiKey::from_i16(api), Some(SaslAuthenticate | AlterUserScramCredentials | Envelope))
 }

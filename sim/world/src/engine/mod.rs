@@ -3,7 +3,7 @@
 //! Each file adds one group of methods: `step` is the event loop, `verbs` has the faults, and `process` and `program`
 //! have the kinds of process. [`runtime`] drives the loop.
 
-pub mod capture;
+pub(crate) mod capture;
 mod frame_secrets;
 pub mod inspection;
 mod interception;
@@ -397,7 +397,8 @@ impl World {
     }
 
     /// Enables or disables events. While they are disabled, emitting one costs only a branch.
-    pub fn set_events_wanted(&mut self, wanted: bool) {
+    #[cfg(test)]
+    pub(crate) fn set_events_wanted(&mut self, wanted: bool) {
         self.events_wanted = wanted;
         for proc in &mut self.procs {
             proc.out.events_wanted = wanted;

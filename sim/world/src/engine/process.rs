@@ -450,7 +450,7 @@ impl Proc {
     /// Returns true if the open ports differ from those registered with the network. A node closes no port
     /// before it is asked to stop, so the comparison is skipped while a running node has all its ports open.
     #[inline]
-    pub fn ports_changed(&self) -> bool {
+    pub(crate) fn ports_changed(&self) -> bool {
         let stays_open = self.ports_open && self.state == ProcState::Running;
         !stays_open && self.slot.ports_fingerprint() != self.ports_fingerprint
     }
@@ -462,13 +462,13 @@ impl Proc {
 
     /// Returns the total size of the frames in the pending outputs.
     #[inline]
-    pub fn bytes_to_send(&self) -> usize {
+    pub(crate) fn bytes_to_send(&self) -> usize {
         let len = |output: &Output| if let Output::Send { frame, .. } = output { frame.len() } else { 0 };
         self.out.items.iter().map(len).sum()
     }
 
     /// Returns true if this is the process that uses its host's disk.
-    pub fn owns_disk(&self) -> bool {
+    pub(crate) fn owns_disk(&self) -> bool {
         match self.spec.factory {
             ProcessFactory::Node(_) | ProcessFactory::Machine(_) => true,
             ProcessFactory::Client(_) | ProcessFactory::Program(_) => false,

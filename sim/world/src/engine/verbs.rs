@@ -446,7 +446,7 @@ impl World {
     }
 
     /// Flips one bit of a file.
-    pub fn flip_bit(
+    pub(crate) fn flip_bit(
         &mut self,
         host: u32,
         path: &str,

@@ -128,7 +128,7 @@ impl Connection {
         };
     }
 
-    pub fn on_client_closed(&mut self, cx: &mut Context<'_>) {
+    pub(crate) fn on_client_closed(&mut self, cx: &mut Context<'_>) {
         let has_requests = self.held_request.is_some() || !self.queue.is_empty();
         self.client_side = if has_requests { ClientSide::Draining } else { ClientSide::Closed };
         self.refund_claims(cx);
@@ -140,7 +140,7 @@ impl Connection {
         self.owed.retain(|owed| !matches!(owed, Owed::Held(_)));
     }
 
-    pub fn on_broker_closed(&mut self, _: &mut Context<'_>) {
+    pub(crate) fn on_broker_closed(&mut self, _: &mut Context<'_>) {
         self.is_broker_open = false;
     }
 
@@ -195,7 +195,7 @@ impl Connection {
     }
 
     /// Returns true if no rule has a frame of this connection, or waits for one.
-    pub fn is_unaffected(&self) -> bool {
+    pub(crate) fn is_unaffected(&self) -> bool {
         let is_plain = |owed: &Owed| matches!(owed, Owed::Awaited { claim: None, .. });
         self.held_request.is_none() && self.queue.is_empty() && self.owed.iter().all(is_plain)
     }

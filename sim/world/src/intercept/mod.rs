@@ -163,7 +163,7 @@ struct Context<'a> {
 
 impl Interceptor {
     /// Sets the process that has accepted an open connection, for [`Filter::broker_processes`].
-    pub fn set_broker_process(&mut self, conn: ConnKey, process: ProcId) {
+    pub(crate) fn set_broker_process(&mut self, conn: ConnKey, process: ProcId) {
         if let Some(connection) = self.connections.get_mut(&conn) {
             connection.broker_process = Some(process);
         }

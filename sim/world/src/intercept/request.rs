@@ -77,7 +77,7 @@ pub(super) struct Header {
 }
 
 impl Header {
-    pub fn is_answered_by(&self, response: &Rope) -> bool {
+    pub(crate) fn is_answered_by(&self, response: &Rope) -> bool {
         Reader::new(response).i32().is_ok_and(|id| id == self.correlation_id)
     }
 }
@@ -134,7 +134,7 @@ impl<'a> Request<'a> {
         }
     }
 
-    pub fn has_group(&self, group: &str) -> bool {
+    pub(crate) fn has_group(&self, group: &str) -> bool {
         let among = |ids: &[Cow<'_, str>]| ids.iter().any(|id| id == group);
         let Some(body) = &self.body else { return false };
         match body {
@@ -213,7 +213,7 @@ impl Topics {
         self.clusters.insert(client, cluster);
     }
 
-    pub fn learn_for_all(&mut self, response: &MetadataResponse<'_>) {
+    pub(crate) fn learn_for_all(&mut self, response: &MetadataResponse<'_>) {
         self.default_cluster = Some(self.learn_names(response));
     }
 
@@ -238,7 +238,7 @@ impl Topics {
         }
     }
 
-    pub fn cluster_seen_by(&self, client: ProcId) -> Option<&MetadataResponse<'static>> {
+    pub(crate) fn cluster_seen_by(&self, client: ProcId) -> Option<&MetadataResponse<'static>> {
         self.clusters.get(&client).or(self.default_cluster.as_ref())
     }
 }

@@ -191,7 +191,7 @@ impl Rules {
     }
 
     /// Returns true if a rule that has hits left satisfies `test`.
-    pub fn any_active(&self, test: impl Fn(&Rule) -> bool) -> bool {
+    pub(crate) fn any_active(&self, test: impl Fn(&Rule) -> bool) -> bool {
         self.0.iter().any(|rule| rule.times != Some(0) && test(rule))
     }
 

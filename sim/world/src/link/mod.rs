@@ -50,7 +50,7 @@ impl std::fmt::Debug for LinkSpec {
 
 impl LinkSpec {
     /// Creates a lossless link with unlimited bandwidth.
-    pub const fn with_latency(latency: Between) -> LinkSpec {
+    pub(crate) const fn with_latency(latency: Between) -> LinkSpec {
         LinkSpec { latency, bandwidth: None, loss_ppm: 0, tail: None, connect: None, idle_timeout: None }
     }
 }
@@ -67,9 +67,9 @@ const LOOPBACK: LinkSpec = LinkSpec::with_latency(Between::micros(10, 30));
 /// Initial retransmission timeout of Linux's TCP.
 pub const RTO_MIN: Nanos = Nanos::from_millis(200);
 /// Maximum retransmission timeout.
-pub const RTO_MAX: Nanos = Nanos::from_secs(120);
+pub(crate) const RTO_MAX: Nanos = Nanos::from_secs(120);
 /// Time without an acknowledgement after which Linux drops a connection (`tcp_retries2` = 15).
-pub const RETRANSMIT_TIMEOUT: Nanos = Nanos::from_millis(924_600);
+pub(crate) const RETRANSMIT_TIMEOUT: Nanos = Nanos::from_millis(924_600);
 
 pub const SEGMENT_BYTES: u64 = 1_448;
 
@@ -135,7 +135,7 @@ impl Links {
 
     /// Returns the link from one host to another, for modification.
     #[inline]
-    pub fn link_mut(&mut self, from: u32, to: u32) -> &mut Link {
+    pub(crate) fn link_mut(&mut self, from: u32, to: u32) -> &mut Link {
         self.all_open = false;
         self.link(from, to)
     }
@@ -222,7 +222,7 @@ impl Links {
 
     /// Returns the arrival time of `len` bytes that are sent now.
     #[inline(always)]
-    pub fn transit(&mut self, now: SimTime, from: u32, to: u32, len: usize) -> SimTime {
+    pub(crate) fn transit(&mut self, now: SimTime, from: u32, to: u32, len: usize) -> SimTime {
         match self.link(from, to) {
             Link {
                 spec: LinkSpec { bandwidth: None, loss_ppm: 0, tail: None, latency, .. },
@@ -259,7 +259,7 @@ impl Links {
     }
 
     /// Draws the extra time to establish a connection.
-    pub fn connect_delay(&mut self, from: u32, to: u32) -> Nanos {
+    pub(crate) fn connect_delay(&mut self, from: u32, to: u32) -> Nanos {
         let Some(extra) = self.link(from, to).spec.connect else { return Nanos::ZERO };
         self.stream(from, to, "connect", |link| &mut link.connect).between(extra)
     }
@@ -314,7 +314,7 @@ impl Links {
     }
 
     /// Ends all cuts and jams, and restores the initial behaviour of every link.
-    pub fn heal_all(&mut self) {
+    pub(crate) fn heal_all(&mut self) {
         self.end_cuts();
         for (from, indexes) in (0..).zip(&self.indexes) {
             for (to, index) in (0..).zip(indexes).filter(|(_, index)| **index != 0) {
@@ -324,7 +324,7 @@ impl Links {
     }
 
     /// Ends all cuts and jams.
-    pub fn end_cuts(&mut self) {
+    pub(crate) fn end_cuts(&mut self) {
         self.all_open = true;
         for link in &mut self.links {
             link.cut = false;

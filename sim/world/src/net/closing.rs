@@ -17,7 +17,13 @@ impl Net {
     }
 
     /// Removes the listeners and connection ends of a process that has exited.
-    pub fn process_exited(&mut self, queue: &mut EventQueue, now: SimTime, proc: u32, exit_kind: ExitKind) {
+    pub(crate) fn process_exited(
+        &mut self,
+        queue: &mut EventQueue,
+        now: SimTime,
+        proc: u32,
+        exit_kind: ExitKind,
+    ) {
         self.stop_listening(proc);
         for (_, packed) in std::mem::take(&mut self.by_proc[proc as usize]) {
             let generation = self.conns[(packed >> 1) as usize].generation;
@@ -111,7 +117,7 @@ impl Net {
     }
 
     /// Resets all connections between two hosts. Both ends are notified immediately.
-    pub fn reset_between(&mut self, a: u32, b: u32, mut notify: impl FnMut(u32, u32, Arrival)) {
+    pub(crate) fn reset_between(&mut self, a: u32, b: u32, mut notify: impl FnMut(u32, u32, Arrival)) {
         for at in 0..self.conns.len() as u32 {
             let generation = self.conns[at as usize].generation;
             let hosts = [0, 1].map(|side| self.conns[at as usize].ends[side].host);

@@ -294,7 +294,7 @@ impl Net {
 
     /// Powers a host on or off. The connections of its processes are handled separately, by
     /// `Net::process_exited`.
-    pub fn set_host_on(&mut self, host: u32, on: bool) {
+    pub(crate) fn set_host_on(&mut self, host: u32, on: bool) {
         self.host_on[host as usize] = on;
     }
 
@@ -327,7 +327,7 @@ impl Net {
     }
 
     /// Returns a counter. While it is unchanged, so are the results of [`Net::resolve`].
-    pub fn names_generation(&self) -> u64 {
+    pub(crate) fn names_generation(&self) -> u64 {
         self.names_generation
     }
 
@@ -342,22 +342,22 @@ impl Net {
     }
 
     /// Removes a process's listening sockets. Its connections stay open.
-    pub fn stop_listening(&mut self, proc: u32) {
+    pub(crate) fn stop_listening(&mut self, proc: u32) {
         self.listening.retain(|l| l.proc != proc);
     }
 
     /// Removes one listening socket of a process.
-    pub fn close_port(&mut self, proc: u32, port: u16) {
+    pub(crate) fn close_port(&mut self, proc: u32, port: u16) {
         self.listening.retain(|l| (l.proc, l.port) != (proc, port));
     }
 
     /// Returns the hosts that listen on a port, in the order in which they opened it.
-    pub fn listeners_on(&self, port: u16) -> impl Iterator<Item = u32> {
+    pub(crate) fn listeners_on(&self, port: u16) -> impl Iterator<Item = u32> {
         self.listening.iter().filter(move |l| l.port == port).map(|l| l.host)
     }
 
     /// Returns the destination of a port that some host forwards.
-    pub fn published_port(&self, port: u16) -> Option<Port> {
+    pub(crate) fn published_port(&self, port: u16) -> Option<Port> {
         self.published.iter().find(|((_, outside), _)| *outside == port).map(|(_, to)| *to)
     }
 
@@ -480,7 +480,13 @@ impl Net {
     /// Fast path of [`Net::due`] for a [`Kind::Arrive`] of a frame that can be delivered. Returns `None`,
     /// without any effect, if it does not apply.
     #[inline(always)]
-    pub fn frame_due(&mut self, queue: &mut EventQueue, now: SimTime, a: u32, b: u32) -> Option<Delivery> {
+    pub(crate) fn frame_due(
+        &mut self,
+        queue: &mut EventQueue,
+        now: SimTime,
+        a: u32,
+        b: u32,
+    ) -> Option<Delivery> {
         let sender = EndRef { packed: a, generation: b };
         let Conn { generation, ends, pipes, .. } = &mut self.conns[sender.conn()];
         let (from, to, pipe) = (&ends[sender.side()], &ends[sender.peer().side()], &mut pipes[sender.side()]);

@@ -35,7 +35,7 @@ impl Net {
     }
 
     /// Like [`Net::connect`], for a destination that is already resolved. `None` is a host that does not exist.
-    pub fn connect_to_host(
+    pub(crate) fn connect_to_host(
         &mut self,
         queue: &mut EventQueue,
         now: SimTime,

@@ -167,7 +167,7 @@ pub struct EventQueue {
 impl EventQueue {
     /// Reserves the next sequence number for an event that is pushed later.
     #[inline]
-    pub fn take_seq(&mut self) -> Seq {
+    pub(crate) fn take_seq(&mut self) -> Seq {
         self.next_seq += 1;
         assert!(self.next_seq < 1 << (64 - KIND_BITS), "the event queue ran out of sequence numbers");
         Seq(self.next_seq)
@@ -182,7 +182,7 @@ impl EventQueue {
 
     /// Schedules an event with a sequence number that was reserved earlier.
     #[inline(always)]
-    pub fn push_with(&mut self, at: SimTime, seq: Seq, kind: Kind, a: u32, b: u32) {
+    pub(crate) fn push_with(&mut self, at: SimTime, seq: Seq, kind: Kind, a: u32, b: u32) {
         let key = Key { at: at.0, seq_and_kind: (seq.0 << KIND_BITS) | kind as u64, a, b };
         if self.near.len() < NEAR_CAPACITY
             && self.near.last().is_some_and(|soonest| key.order() < soonest.order())

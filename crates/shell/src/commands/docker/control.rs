@@ -210,7 +210,7 @@ fn set_frozen(docker: &mut Docker<'_>, args: &Args<'_>, frozen: bool) -> Result<
     let check = |lab: &Lab, container: &Container| {
         check_running(lab, container)?;
         match lab.is_frozen(container) == frozen {
-            true => Err(format!("Error response from daemon: Container {} {problem}", container.name).into()),
+            true => Err(format!("Error response from daemon: Container {} {problem}", container.name)),
             false => Ok(()),
         }
     };
@@ -237,8 +237,7 @@ pub(super) fn remove(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome
             false => Err(format!(
                 "cannot remove container {}: it is running; stop it first, or add {option}",
                 container.name
-            )
-            .into()),
+            )),
         }
     };
     let mut selection = select(docker, args, &check)?;

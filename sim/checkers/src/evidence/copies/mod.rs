@@ -126,7 +126,7 @@ pub struct CopyHistory {
 
 impl CopyHistory {
     /// Records a fault, in place of the replica's previous one of that kind.
-    pub fn add_fault(&mut self, new: ReplicaFault) {
+    pub(crate) fn add_fault(&mut self, new: ReplicaFault) {
         let is_replaced = |old: &ReplicaFault| {
             old.broker == new.broker
                 && (old.fault.kind == new.fault.kind || new.fault.kind == FaultKind::Wiped)
@@ -142,7 +142,7 @@ impl CopyHistory {
 
     /// Records that a replica's log became shorter. It held the records below `offsets.end`, so it had repaired its
     /// earlier losses up to there.
-    pub fn add_loss(&mut self, loss: LostCopy) {
+    pub(crate) fn add_loss(&mut self, loss: LostCopy) {
         for earlier in self.lost.iter_mut().filter(|earlier| earlier.broker == loss.broker) {
             earlier.offsets.start = earlier.offsets.start.max(loss.offsets.end);
         }
@@ -151,7 +151,7 @@ impl CopyHistory {
     }
 
     /// Records that a leader took over, whose log differs from the previous leader's from `common_end` on.
-    pub fn leader_changed(&mut self, leader: i32, epoch: i32, common_end: i64) {
+    pub(crate) fn leader_changed(&mut self, leader: i32, epoch: i32, common_end: i64) {
         self.elections.retain(|election| election.epoch > epoch);
         for lost in &mut self.lost {
             lost.offsets.end = lost.offsets.end.min(common_end);
@@ -185,7 +185,7 @@ pub struct Copies {
 
 impl Copies {
     /// Returns why a leader or candidate may lack the committed record at `offset`.
-    pub fn missing_record_exemption(
+    pub(crate) fn missing_record_exemption(
         &self,
         broker: i32,
         offset: i64,
@@ -217,7 +217,12 @@ impl Copies {
     }
 
     /// Returns why no replica has the committed record at `offset`: a disk fault destroyed each copy.
-    pub fn total_loss_exemption(&self, offset: i64, rules: Durability, clock: &Clock) -> Option<Exemption> {
+    pub(crate) fn total_loss_exemption(
+        &self,
+        offset: i64,
+        rules: Durability,
+        clock: &Clock,
+    ) -> Option<Exemption> {
         let lost: Option<Vec<(i32, DiskFault)>> =
             self.lost_at(offset).map(|lost| Some((lost.broker, lost.valid_fault(rules)?))).collect();
         let by_faults = lost.and_then(|lost| {

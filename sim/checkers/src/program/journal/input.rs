@@ -137,12 +137,12 @@ impl InputPartition {
     }
 
     /// Returns the lowest offset that was neither fetched nor deleted.
-    pub fn first_unfetched(&self) -> i64 {
+    pub(crate) fn first_unfetched(&self) -> i64 {
         self.covered.get(&0).copied().unwrap_or(0)
     }
 
     /// Returns the run that the partition was last assigned to before `at`.
-    pub fn owner_at(&self, at: Stamp) -> Option<Act> {
+    pub(crate) fn owner_at(&self, at: Stamp) -> Option<Act> {
         self.owners.iter().rfind(|owner| owner.at < at).copied()
     }
 

@@ -77,7 +77,7 @@ pub enum Answer {
 }
 
 impl Answer {
-    pub fn is_acked(self) -> bool {
+    pub(crate) fn is_acked(self) -> bool {
         matches!(self, Answer::Acked { .. })
     }
 }
@@ -232,18 +232,18 @@ impl Journal {
     }
 
     /// Returns the topic of the results, unless they are printed.
-    pub fn result_topic(&self) -> Option<&str> {
+    pub(crate) fn result_topic(&self) -> Option<&str> {
         match &self.delivery.as_ref()?.to {
             Sink::Topic(topic) => Some(topic),
             Sink::Stdout => None,
         }
     }
 
-    pub fn forbids_loss(&self) -> bool {
+    pub(crate) fn forbids_loss(&self) -> bool {
         self.delivery.as_ref().is_some_and(|delivery| delivery.guarantee != Guarantee::AtMostOnce)
     }
 
-    pub fn forbids_duplicates(&self) -> bool {
+    pub(crate) fn forbids_duplicates(&self) -> bool {
         self.delivery.as_ref().is_some_and(|delivery| delivery.guarantee != Guarantee::AtLeastOnce)
     }
 
@@ -252,19 +252,22 @@ impl Journal {
     }
 
     /// Returns the API and the time of each request that waits for its response.
-    pub fn open_requests(&self) -> impl Iterator<Item = (ApiKey, SimTime)> {
+    pub(crate) fn open_requests(&self) -> impl Iterator<Item = (ApiKey, SimTime)> {
         let open = self.latest.values().flat_map(|run| self.runs[*run].open.values());
         open.map(|request| (request.header.api, request.sent.time))
     }
 
     /// Returns whether a commit has taken effect.
-    pub fn is_effective(&self, commit: &Commit) -> bool {
+    pub(crate) fn is_effective(&self, commit: &Commit) -> bool {
         let committed = |transaction: usize| self.output.transactions[transaction].is_committed();
         commit.confirmed || commit.answer.is_acked() && commit.transaction.is_none_or(committed)
     }
 
     /// Returns the commits in an input partition that have taken effect, in the order of their requests.
-    pub fn effective_commits(&self, partition: i32) -> impl DoubleEndedIterator<Item = &Commit> + Clone {
+    pub(crate) fn effective_commits(
+        &self,
+        partition: i32,
+    ) -> impl DoubleEndedIterator<Item = &Commit> + Clone {
         self.input.partition(partition).commits.iter().filter(|commit| self.is_effective(commit))
     }
 
@@ -276,13 +279,13 @@ impl Journal {
     }
 
     /// Returns the commits in all input partitions that have taken effect.
-    pub fn all_effective_commits(&self) -> impl Iterator<Item = (i32, &Commit)> + Clone {
+    pub(crate) fn all_effective_commits(&self) -> impl Iterator<Item = (i32, &Commit)> + Clone {
         let of = |partition: i32| self.effective_commits(partition).map(move |commit| (partition, commit));
         self.input.partitions.keys().copied().flat_map(of)
     }
 
     /// Returns whether the program habitually commits the offset of its last record, and never that of the next.
-    pub fn commits_one_short(&self) -> bool {
+    pub(crate) fn commits_one_short(&self) -> bool {
         let mut commits =
             self.all_effective_commits().filter_map(|(_, c)| Some(c.offset.cmp(&c.last_fetched?)));
         commits.clone().filter(|order| order.is_eq()).count() >= 3 && !commits.any(std::cmp::Ordering::is_gt)
@@ -525,7 +528,7 @@ fn millis(millis: i32) -> Nanos {
 }
 
 /// Returns the beginning of a program's bytes as text for a message.
-pub fn quotation(bytes: &[u8]) -> String {
+pub(crate) fn quotation(bytes: &[u8]) -> String {
     let text = String::from_utf8_lossy(&bytes[..bytes.len().min(4 * MAX_QUOTED_CHARS + 1)]);
     let mut quoted = String::new();
     for (index, c) in text.trim_end().chars().enumerate() {

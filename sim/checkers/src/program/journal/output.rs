@@ -73,7 +73,7 @@ pub struct Attempt {
 impl Attempt {
     /// Returns whether the client can have known that this attempt had failed when it sent `later`. Of two requests
     /// that are merely in flight together, neither is a retry.
-    pub fn had_failed_before(&self, later: &Attempt) -> bool {
+    pub(crate) fn had_failed_before(&self, later: &Attempt) -> bool {
         if self.acks == 0 || self.answer.is_acked() || later.act.at <= self.act.at {
             return false;
         }
@@ -156,7 +156,7 @@ impl Output {
 
     /// Returns whether an attempt was acknowledged and its transaction, if any, committed. With `acks=0`, sending counts
     /// as the acknowledgement.
-    pub fn is_confirmed(&self, attempt: &Attempt) -> bool {
+    pub(crate) fn is_confirmed(&self, attempt: &Attempt) -> bool {
         (attempt.answer.is_acked() || attempt.acks == 0)
             && attempt.transaction.is_none_or(|transaction| self.transactions[transaction].is_committed())
     }
@@ -392,7 +392,7 @@ impl Output {
 
     /// Returns an earlier transaction with the same epoch whose EndTxn got no response. That request can arrive late
     /// and end this transaction (KAFKA-17754).
-    pub fn unanswered_end_before(&self, index: usize) -> Option<&Transaction> {
+    pub(crate) fn unanswered_end_before(&self, index: usize) -> Option<&Transaction> {
         let own = &self.transactions[index];
         let shares_epoch = |other: &&Transaction| other.id == own.id && other.producer == own.producer;
         self.transactions[..index].iter().filter(shares_epoch).rfind(|other| other.unanswered_ends > 0)

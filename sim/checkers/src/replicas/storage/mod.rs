@@ -4,10 +4,10 @@
 //! - `SyncedSurvivesPowerLoss` (in `synced.rs`): synced records survive a power loss.
 //! - `CleanMarkHoldsOnce` (in `clean_mark.rs`): a broker skips recovery only after a clean shutdown.
 
-pub mod clean_mark;
-pub mod recovery;
+pub(crate) mod clean_mark;
+pub(crate) mod recovery;
 pub mod shutdowns;
-pub mod synced;
+pub(crate) mod synced;
 
 /// The state of a log when its broker opened it.
 #[derive(Clone, Copy, Debug)]

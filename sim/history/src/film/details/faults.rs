@@ -59,7 +59,7 @@ pub(in crate::film) struct Faults {
 impl Faults {
     /// Reads the links that have one of the hosts `nodes` at an end. A run may have thousands of clients, and
     /// the links between them would be millions.
-    pub fn update_links(&mut self, world: &World, at: SimTime, nodes: &BTreeSet<u32>) {
+    pub(crate) fn update_links(&mut self, world: &World, at: SimTime, nodes: &BTreeSet<u32>) {
         let links = world.links();
         let pairs = nodes.iter().flat_map(|&node| world.hosts().flat_map(move |b| [(node, b), (b, node)]));
         let faulty = pairs.filter_map(|(from, to)| {
@@ -70,7 +70,7 @@ impl Faults {
         self.links.update(at, faulty.collect());
     }
 
-    pub fn update_hosts(&mut self, world: &World, at: SimTime) {
+    pub(crate) fn update_hosts(&mut self, world: &World, at: SimTime) {
         let faulty = world.hosts().flat_map(|host| {
             let disk = world.disk(host).started_faults().map(|fault| ("disk", disk_fault(&fault.kind)));
             let clock = world.has_clock_fault(host).then_some(("clock", Fault::WrongClock));
@@ -100,7 +100,7 @@ impl Faults {
     }
 
     /// Returns the faults of disks and clocks in the order of their starts.
-    pub fn of_hosts(&self, micros: impl Fn(SimTime) -> i64) -> Vec<HostFault> {
+    pub(crate) fn of_hosts(&self, micros: impl Fn(SimTime) -> i64) -> Vec<HostFault> {
         let faults = self.hosts.all().map(|((process, kind, fault), (since, until))| HostFault {
             process: process.to_string(),
             kind,

@@ -26,7 +26,7 @@ pub(super) struct Coordinators {
 
 impl Coordinators {
     /// Returns the partitions in which a transaction has committed offsets, each with its coordinator.
-    pub fn of_transactional_offsets(&self) -> Vec<(i32, ProcId)> {
+    pub(crate) fn of_transactional_offsets(&self) -> Vec<(i32, ProcId)> {
         let coordinator = |number: &i32| Some((*number, ProcId(self.loaded.get(number)?.1)));
         self.transactional.iter().filter_map(coordinator).collect()
     }

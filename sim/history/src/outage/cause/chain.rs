@@ -18,7 +18,7 @@ impl Chain {
         Chain(vec![OutageCause { kind, text, ..OutageCause::default() }])
     }
 
-    pub fn of_step(step: &StepRecord) -> Chain {
+    pub(crate) fn of_step(step: &StepRecord) -> Chain {
         let cause = CausingStep {
             index: step.index,
             label: step.label.clone(),
@@ -61,12 +61,12 @@ impl Chain {
     }
 
     /// Appends a reason that the chain needs. Without it, the chain counts as unexplained.
-    pub fn because_of(self, reason: Option<Chain>) -> Chain {
+    pub(crate) fn because_of(self, reason: Option<Chain>) -> Chain {
         self.because(reason.unwrap_or_else(Chain::unknown))
     }
 
     /// Appends a reason to a chain that its setting explains already.
-    pub fn perhaps_because(self, reason: Option<Chain>) -> Chain {
+    pub(crate) fn perhaps_because(self, reason: Option<Chain>) -> Chain {
         match reason.filter(Chain::is_explained) {
             Some(reason) => self.because(reason),
             None => self,
@@ -78,7 +78,7 @@ impl Chain {
     }
 
     /// Returns true if the chain describes the first rebalances of a group that has just started.
-    pub fn is_startup(&self) -> bool {
+    pub(crate) fn is_startup(&self) -> bool {
         let is_usual = |cause: &OutageCause| {
             let is_rebalance = matches!(
                 cause.kind,
@@ -98,14 +98,14 @@ impl Chain {
     }
 
     /// Returns true if the chain describes a client that gets its work done, only not fast enough.
-    pub fn is_progress(&self) -> bool {
+    pub(crate) fn is_progress(&self) -> bool {
         let is_pace =
             |cause: &OutageCause| matches!(cause.kind, "transaction_pace" | "commit_pace" | "request_pace");
         matches!(self.0[0].kind, "backlog" | "busy" | "too_slow") || self.0.iter().any(is_pace)
     }
 
     /// Returns true if two chains differ only in their figures and partitions.
-    pub fn is_like(&self, other: &Chain) -> bool {
+    pub(crate) fn is_like(&self, other: &Chain) -> bool {
         self.0.len() == other.0.len() && self.0.iter().zip(&other.0).all(|(a, b)| a.is_like(b))
     }
 
@@ -114,12 +114,12 @@ impl Chain {
         chains.into_iter().max_by_key(|chain| (chain.is_explained(), chain.step_order()))
     }
 
-    pub fn step_time(&self) -> Option<SimTime> {
+    pub(crate) fn step_time(&self) -> Option<SimTime> {
         Some(SimTime((self.0.last()?.step.as_ref()?.at_seconds * 1e9) as u64))
     }
 
     /// Returns a key that orders chains by the step at which they end.
-    pub fn step_order(&self) -> Option<(u64, usize)> {
+    pub(crate) fn step_order(&self) -> Option<(u64, usize)> {
         let step = self.0.last()?.step.as_ref()?;
         Some((step.at_seconds.to_bits(), step.index))
     }
@@ -137,13 +137,13 @@ impl Chain {
     }
 
     /// Returns the first link with the name of the chain's step, for a cause beside the main one.
-    pub fn brief(&self) -> String {
+    pub(crate) fn brief(&self) -> String {
         let step = self.0.last().and_then(|cause| cause.step.as_ref());
         let step = step.map_or(String::new(), |step| format!(" ({})", step.label));
         format!("{}{step}", self.0[0].text)
     }
 
-    pub fn into_causes(self) -> Vec<OutageCause> {
+    pub(crate) fn into_causes(self) -> Vec<OutageCause> {
         self.0
     }
 }

@@ -52,7 +52,7 @@ pub(in crate::outage) struct LostPosition {
 
 impl Diagnosis<'_> {
     /// Returns true if a process that has no consumer now is starting, or waits for its restart.
-    pub fn will_run(&self, proc: ProcId) -> bool {
+    pub(crate) fn will_run(&self, proc: ProcId) -> bool {
         self.world.state(proc) == ProcState::Starting || self.sources.run.restart_is_pending(self.name(proc))
     }
 
@@ -62,7 +62,7 @@ impl Diagnosis<'_> {
     }
 
     /// Returns true if a consumer's application is processing records.
-    pub fn is_working(&self, proc: ProcId) -> bool {
+    pub(crate) fn is_working(&self, proc: ProcId) -> bool {
         self.world.state(proc) != ProcState::Paused
             && (self.past(proc).work.is_some_and(|work| self.now <= work.until + BETWEEN_POLLS)
                 || self.transaction_in_work(proc).is_some()
@@ -70,7 +70,7 @@ impl Diagnosis<'_> {
     }
 
     /// Returns true if a consumer is processing a poll that takes as long as an outage.
-    pub fn has_long_work(&self, proc: ProcId) -> bool {
+    pub(crate) fn has_long_work(&self, proc: ProcId) -> bool {
         let is_long = |work: Work| work.duration() >= MIN_OUTAGE && self.now <= work.until + BETWEEN_POLLS;
         self.world.client(proc).is_some() && self.past(proc).work.is_some_and(is_long)
     }
@@ -126,7 +126,7 @@ impl Diagnosis<'_> {
     }
 
     /// Explains an application that does not poll, for whatever reason.
-    pub fn not_polling(&self, proc: ProcId, since: SimTime) -> Option<Chain> {
+    pub(crate) fn not_polling(&self, proc: ProcId, since: SimTime) -> Option<Chain> {
         self.not_running(proc).or_else(|| self.blocked_in_transaction(proc, since)).or_else(|| {
             let (name, consumer) = (self.name(proc), self.world.client(proc)?.consumer()?);
             let coordinator = || self.no_coordinator_for(proc, consumer.config().group.as_deref()?, since);
@@ -149,7 +149,7 @@ impl Diagnosis<'_> {
         })
     }
 
-    pub fn consumer_wait(&self, unread: &Unread<'_>) -> Chain {
+    pub(crate) fn consumer_wait(&self, unread: &Unread<'_>) -> Chain {
         let at = &unread.partition;
         if self.partition_state(at).is_none() {
             return self.missing(&at.topic, Some(at.partition));
@@ -331,7 +331,12 @@ impl Diagnosis<'_> {
     }
 
     /// Explains a position that `auto.offset.reset` has replaced. `why_late` is the reason why the reader was behind.
-    pub fn lost_position(&self, lost: &LostPosition, group: Option<&str>, why_late: Option<&Chain>) -> Chain {
+    pub(crate) fn lost_position(
+        &self,
+        lost: &LostPosition,
+        group: Option<&str>,
+        why_late: Option<&Chain>,
+    ) -> Chain {
         let (name, partition) = (self.name(lost.proc), self.partition_name(&lost.partition));
         let text = format!("{name} moves from offset {} to {} of {partition}", lost.from, lost.to);
         let chain = Chain::new("offset_reset", text)

@@ -8,13 +8,13 @@ use super::{Chain, Diagnosis, LostPosition};
 
 impl Diagnosis<'_> {
     /// Returns true if a step has started a process, as opposed to the start of the scenario.
-    pub fn is_started_by_step(&self, proc: ProcId) -> bool {
+    pub(crate) fn is_started_by_step(&self, proc: ProcId) -> bool {
         self.last_start(proc).is_some()
     }
 
     /// Returns the number of records that a first position leaves unread: those that `auto.offset.reset` has passed
     /// over, or else those that retention has deleted.
-    pub fn records_before(&self, first: &LostPosition) -> u64 {
+    pub(crate) fn records_before(&self, first: &LostPosition) -> u64 {
         let key = (self.scenario.cluster.id, first.partition.clone());
         match self.records_passed_over(first) {
             Some(0) if self.history.deletions.get(&key) == Some(&true) => first.to as u64,

@@ -390,7 +390,7 @@ impl<'a> Diagnosis<'a> {
     }
 
     /// Explains why a consumer's commits have been failing since `since`.
-    pub fn commit_failure(&self, proc: ProcId, since: SimTime) -> Chain {
+    pub(crate) fn commit_failure(&self, proc: ProcId, since: SimTime) -> Chain {
         let group = self.world.client(proc).and_then(Process::group);
         let group = group.or(self.past(proc).commit_group.as_deref());
         // A commit that has timed out was sent long before it failed.

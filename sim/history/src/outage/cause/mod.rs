@@ -99,7 +99,7 @@ impl<'a> Diagnosis<'a> {
     }
 
     /// Returns the last error that a client got since a time, and prefers a refusal to a lost connection.
-    pub fn error_since(&self, proc: ProcId, since: SimTime) -> Option<ErrorCode> {
+    pub(crate) fn error_since(&self, proc: ProcId, since: SimTime) -> Option<ErrorCode> {
         let past = self.past(proc);
         [past.last_refusal, past.last_error]
             .into_iter()

@@ -34,7 +34,7 @@ impl Diagnosis<'_> {
     }
 
     /// Explains messages that wait while their producer gets acknowledgements for those before them.
-    pub fn sending_backlog(&self, proc: ProcId, backlog: Option<&Backlog>) -> Option<Chain> {
+    pub(crate) fn sending_backlog(&self, proc: ProcId, backlog: Option<&Backlog>) -> Option<Chain> {
         backlog.map(|backlog| self.working_off(proc, backlog)).or_else(|| {
             let (name, producer) = (self.name(proc), self.world.client(proc)?.producer()?);
             let limit = format!("max.in.flight.requests.per.connection={}", producer.config().max_in_flight);

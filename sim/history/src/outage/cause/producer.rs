@@ -15,7 +15,7 @@ use crate::outage::history::FailedBatch;
 impl Diagnosis<'_> {
     /// Explains a producer that has been waiting since a time, for a partition if it has chosen one. `producer` is `None`
     /// if the process has exited.
-    pub fn producer_wait(
+    pub(crate) fn producer_wait(
         &self,
         proc: ProcId,
         producer: Option<&Producer>,

@@ -112,13 +112,13 @@ impl LivenessExemption {
     }
 
     /// Returns true if this applies only after the expectation has failed, as every real exemption does.
-    pub fn applies_after_failure(self) -> bool {
+    pub(crate) fn applies_after_failure(self) -> bool {
         self.kind().is_some()
     }
 }
 
 /// Returns the reason why an expectation need not be attempted at all, if there is one.
-pub fn find_in_advance(subject: &Subject, view: &SimView<'_>) -> Option<LivenessExemption> {
+pub(crate) fn find_in_advance(subject: &Subject, view: &SimView<'_>) -> Option<LivenessExemption> {
     find(subject, view).filter(|exemption| !exemption.applies_after_failure())
 }
 
@@ -326,7 +326,7 @@ fn is_keyless(name: &str, view: &SimView<'_>) -> bool {
 
 /// Returns the maximum number of trailing markers in the topics that a group reads. A transactional client
 /// commits only the records that it has read, and not the markers after them.
-pub fn markers(group: &str, view: &SimView<'_>) -> usize {
+pub(crate) fn markers(group: &str, view: &SimView<'_>) -> usize {
     let clients = &view.runner.scenario.clients;
     let writers = |topic: &str| {
         let writes =

@@ -11,7 +11,7 @@ use super::keys;
 use crate::build::bootstrap;
 
 /// The topic that chaos creates, grows and deletes. It never does this to the clients' topics.
-pub const SCRATCH: &str = "chaos-scratch";
+pub(crate) const SCRATCH: &str = "chaos-scratch";
 
 const PREFERRED: &str = "kafka-leader-election --election-type preferred --all-topic-partitions";
 

@@ -87,7 +87,7 @@ pub struct ClusterHealth {
 
 impl ClusterHealth {
     /// Describes the property that a fault would break, or returns `None` if the fault is allowed.
-    pub fn broken_by(&self, keep: &Keep, impact: &FaultImpact) -> Option<String> {
+    pub(crate) fn broken_by(&self, keep: &Keep, impact: &FaultImpact) -> Option<String> {
         let mut after = self.clone();
         for id in &impact.down {
             after.brokers.entry(*id).and_modify(|healthy| *healthy = false);
@@ -189,24 +189,24 @@ fn millis(runner: &ScenarioRunner, name: &str, default: u64) -> u64 {
 }
 
 /// Returns half of `replica.lag.time.max.ms`, in nanoseconds.
-pub fn lag_limit(runner: &ScenarioRunner) -> u64 {
+pub(crate) fn lag_limit(runner: &ScenarioRunner) -> u64 {
     millis(runner, "replica.lag.time.max.ms", 30_000) / 2
 }
 
 /// Returns the time after which a broker that reaches no controller is certain to be fenced, in nanoseconds.
-pub fn fenced_after(runner: &ScenarioRunner) -> u64 {
+pub(crate) fn fenced_after(runner: &ScenarioRunner) -> u64 {
     millis(runner, "broker.session.timeout.ms", 9_000) / 2 * 3
 }
 
 /// Returns the newest metadata image of any running node.
-pub fn newest_image<'a>(runner: &ScenarioRunner, world: &'a World) -> Option<&'a MetadataImage> {
+pub(crate) fn newest_image<'a>(runner: &ScenarioRunner, world: &'a World) -> Option<&'a MetadataImage> {
     let nodes = runner.scenario.cluster.nodes.iter();
     let images = nodes.filter_map(|n| Some(world.node(world.proc(&n.name)?)?.image()));
     images.max_by_key(|image| image.offset)
 }
 
 /// Returns the most advanced Raft state of any node. The voter set can change, and this node has the latest.
-pub fn latest_raft<'a>(runner: &ScenarioRunner, world: &'a World) -> Option<&'a Raft> {
+pub(crate) fn latest_raft<'a>(runner: &ScenarioRunner, world: &'a World) -> Option<&'a Raft> {
     let nodes = runner.scenario.cluster.nodes.iter();
     let rafts = nodes.filter_map(|n| Some(world.node(world.proc(&n.name)?)?.raft()));
     rafts.max_by_key(|raft| (raft.epoch(), raft.log_end_offset()))
@@ -253,7 +253,7 @@ impl MergedView {
 
 /// Captures the cluster's current state. `separated` holds the pairs that chaos has separated, with the
 /// remaining time.
-pub fn cluster_health(
+pub(crate) fn cluster_health(
     runner: &ScenarioRunner,
     world: &World,
     separated: &SortedMap<Pair, u64>,

@@ -34,7 +34,7 @@ const RETRY_INTERVAL: Nanos = Nanos::from_secs(1);
 
 /// Names of the resources that a fault can occupy.
 mod keys {
-    pub const ROLLING: &str = "rolling";
+    pub(crate) const ROLLING: &str = "rolling";
     pub const VOTERS: &str = "voters";
 
     pub fn process(name: &str) -> String {
@@ -522,7 +522,7 @@ impl MinIsrMonitor {
 }
 
 /// Returns true if any step, including nested ones, is `chaos`.
-pub fn contains_chaos(steps: &[Step]) -> bool {
+pub(crate) fn contains_chaos(steps: &[Step]) -> bool {
     steps.iter().any(|step| match &step.verb {
         Verb::Chaos(_) => true,
         Verb::Repeat(repeat) => contains_chaos(&repeat.steps),

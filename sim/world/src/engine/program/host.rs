@@ -95,7 +95,7 @@ impl ProgramHost {
     }
 
     /// Returns the directory in which a program starts. `dir` is relative to the scenario's folder.
-    pub fn working_dir_of(&self, dir: Option<&str>) -> PathBuf {
+    pub(crate) fn working_dir_of(&self, dir: Option<&str>) -> PathBuf {
         real_path(&self.working_dir.join(dir.unwrap_or(".")))
     }
 
