@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
 /// The crates whose manifests and `src` directories are hashed.
-const CRATES: [&str; 21] = [
+const CRATES: [&str; 22] = [
+    "crates/allocator",
     "broker-core",
     "crates/client",
     "crates/codecs",

@@ -19,8 +19,7 @@ use std::time::{Duration, Instant};
 use scenario::load;
 use sim::runner::{RunOptions, run};
 
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+use allocator as _;
 
 const SEED: u64 = 7;
 const REPETITIONS: usize = 5;

@@ -1,7 +1,6 @@
 //! The `highwater` binary.
 
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+use allocator as _;
 
 fn main() -> std::process::ExitCode {
     highwater::cli::main()

@@ -1,0 +1,7 @@
+//! Makes mimalloc the global allocator of a binary that has `use allocator as _`.
+//!
+//! The entry points of the allocator are compiled into the crate that names it. A crate of their own keeps them
+//! optimised in builds that do not optimise the command line.
+
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
