@@ -8,7 +8,7 @@ use supervisor::protocol::*;
 use tempfile::TempDir;
 
 pub const SECOND: u64 = 1_000_000_000;
-const SUPERVISOR: &str = env!("CARGO_BIN_EXE_highwater-supervisor");
+const SUPERVISOR: &str = env!("CARGO_BIN_EXE_test_supervisor");
 const WALL_AT_START: i64 = 1_700_000_000 * SECOND as i64;
 const SERVER: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 1);
 /// The host `server` echoes at this port, resets a connection to the next at its first byte, and refuses all others.
