@@ -28,12 +28,12 @@ fn the_report_and_the_picture_name_the_cluster() {
 
 #[test]
 fn real_nodes_refuse_several_clusters() {
-    for args in [&["run", SCENARIO, "--live"][..], &["up", SCENARIO, "--port", "0"]] {
+    for (args, expected) in [
+        (&["run", SCENARIO, "--live"][..], "real nodes run one cluster"),
+        (&["up", SCENARIO, "--port", "0"], "it has the clusters dc1, dc2: choose one with --cluster NAME"),
+    ] {
         let output = highwater(args);
         let error = String::from_utf8_lossy(&output.stderr);
-        assert!(
-            !output.status.success() && error.contains("real nodes run one cluster"),
-            "{args:?}: {error}"
-        );
+        assert!(!output.status.success() && error.contains(expected), "{args:?}: {error}");
     }
 }
