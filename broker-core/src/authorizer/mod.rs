@@ -2,7 +2,7 @@
 //!
 //! Requests are checked before their handlers run, by the row of their API in the table of `rules`. A check
 //! refuses the whole request, or removes the denied topics and groups from it. In the second case it leaves an
-//! [`Amendment`] with the connection, which adds their errors to the handler's response and hides what the
+//! `Amendment` with the connection, which adds their errors to the handler's response and hides what the
 //! principal may not see. Handlers therefore know nothing of ACLs, with two exceptions:
 //!
 //! - Produce and Fetch of partitions bypass the general path. `replica::authorize` checks them, and caches its

@@ -13,7 +13,7 @@
 //!    and 3 and 4 are repeated. Only this exercises Kafka's slow timers: those for rebalances, idle
 //!    connections, metadata age, retention and producer ids.
 //!
-//! [`LivenessBounds`] sets the deadlines and [`excuse`] the exemptions. These are ordinary steps, so the
+//! `LivenessBounds` sets the deadlines and [`excuse`] the exemptions. These are ordinary steps, so the
 //! saved scenario file expects the same of any other build.
 
 use std::collections::VecDeque;

@@ -9,7 +9,7 @@
 //!   prefix of a directory's changes, and a prefix of a file's new bytes that is torn at a sector boundary
 //!   and may contain unwritten sectors. A truncation may be undone.
 //!
-//! The bytes are stored in the world's [`ChunkStore`].
+//! The bytes are stored in the world's `ChunkStore`.
 
 mod fault;
 mod file;
