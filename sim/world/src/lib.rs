@@ -1,6 +1,6 @@
 //! The simulated world: hosts, processes, links, disks and clocks in virtual time.
 //!
-//! - One [`EventQueue`](queue::EventQueue) holds all future events. [`World::step`] pops the next one and passes it to the
+//! - One `EventQueue` holds all future events. [`World::step`] pops the next one and passes it to the
 //!   process that it concerns. A run is a pure function of the initial setup, the seed and the verbs, which
 //!   its [digest] verifies.
 //! - The world is a value: a clone can run independently, and produces the digest that the original would.

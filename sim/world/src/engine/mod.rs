@@ -429,7 +429,8 @@ impl World {
         std::mem::swap(&mut self.events, buffer);
     }
 
-    /// Schedules a [`Step::Alarm`](step::Step::Alarm) at `at`, after all events already scheduled for that time. Returns its
+    /// Schedules a [`Step::Alarm`](step::Step::Alarm) at `at`, after all events already scheduled for that time.
+    /// Returns its
     /// token.
     pub fn alarm(&mut self, at: SimTime) -> u32 {
         assert!(at >= self.now, "an alarm cannot be set in the past");
