@@ -32,6 +32,12 @@ const MIN_SEARCHED_LEN: usize = 5;
 
 static SECRET_VARIABLE: LazyLock<Regex> = LazyLock::new(|| compile(&format!("{SECRET_NAME}$")));
 
+/// Matches the English words that end in "pass". A word boundary in [`SECRET_NAME`] would miss `PGPASS` and `-storepass`.
+static ORDINARY_WORD: LazyLock<Regex> = LazyLock::new(|| {
+    let starts = "By|Com|Encom|Sur|Tres|Over|Under|Low|High|Band|Multi";
+    compile(&format!("((?:^|[^A-Za-z])(?i-u:{starts})|[a-z](?:{starts}))(?:pass|PASS)([^A-Za-z]|$)"))
+});
+
 static URL_CREDENTIALS: LazyLock<Regex> =
     LazyLock::new(|| compile(r#"://(?:[^/@:"'\\\x00-\x20]*:)?([^/"\\\x00-\x20]+)@"#));
 
@@ -53,6 +59,11 @@ static SECRET_OPTION: LazyLock<Regex> = LazyLock::new(|| {
 
 fn compile(pattern: &str) -> Regex {
     Regex::new(pattern).expect("the pattern is valid")
+}
+
+/// Overwrites the "pass" of words such as "bypass". Everything else keeps its position.
+fn without_ordinary_words(text: &str) -> Cow<'_, str> {
+    ORDINARY_WORD.replace_all(text, "${1}____${2}")
 }
 
 /// Replaces each secret that its place gives away with `[hidden]`. Valid JSON stays valid.
@@ -216,6 +227,7 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
     }
     if has_programs(text) {
         let variables = variables(text);
+        let text = &*without_ordinary_words(text);
         let name_before = |value: &Range<usize>| text[..value.start].trim_end_matches(['"', ':', '=', ' ']);
         found.extend(variables.iter().filter(|value| SECRET_VARIABLE.is_match(name_before(value))).cloned());
         // A variable such as JAVA_OPTS has options too. All else becomes NUL, which keeps the positions.
@@ -364,6 +376,18 @@ mod tests {
                 r#""command": ["sh", "-c", "A_SECRET='x y' a --token \"z\" -u b:c d"]"#,
                 r#""command": ["sh", "-c", "A_SECRET='*' a --token \"*\" -u b:* d"]"#,
             ),
+            (
+                r#""command": ["a", "--bypass", "b", "--compass=c", "--cacheBypass", "d", "NO_BYPASS=e"]"#,
+                r#""command": ["a", "--bypass", "b", "--compass=c", "--cacheBypass", "d", "NO_BYPASS=e"]"#,
+            ),
+            (
+                r#""command": ["a", "PGPASS=b DB_PASS=c", "--dbPass=d", "-storepass", "e", "--derbypass=f"]"#,
+                r#""command": ["a", "PGPASS=* DB_PASS=*", "--dbPass=*", "-storepass", "*", "--derbypass=*"]"#,
+            ),
+            (
+                r#""command": ["a", "--bypass-token", "bypass", "--compassword=b", "--comPass=c"]"#,
+                r#""command": ["a", "--bypass-token", "*", "--compassword=*", "--comPass=*"]"#,
+            ),
             (r#""command": ["/opt/env/a --b=c", "d"]"#, r#""command": ["/opt/env/a --b=c", "d"]"#),
         ] {
             assert_eq!(hide(&program(text)), program(expected).replace('*', HIDDEN));
@@ -379,7 +403,7 @@ mod tests {
     fn known_passwords_are_hidden_anywhere_unless_they_could_be_other_text() {
         let scenario = serde_json::json!({
             "security": { "users": { "alice": "alice", "b": 1, "c": "kafka", "d": "long \"one\"", "e": 60000 } },
-            "program": { "env": { "MODE": "fastest", "API_TOKEN": "t0ken-4711", "DB": "pg://app:tiger@db", "USE_TOKEN": false } },
+            "program": { "env": { "BYPASS": "fastest", "API_TOKEN": "t0ken-4711", "DB": "pg://app:tiger@db", "USE_TOKEN": false } },
         });
         let secrets = Secrets::of(&[&scenario.to_string(), "/clients/a/program/env/A_PWD=other"]);
         for (text, expected) in [

@@ -8,6 +8,7 @@ mod error;
 mod generate;
 mod names;
 mod node;
+mod policy;
 mod principal;
 mod session;
 mod store;

@@ -94,12 +94,13 @@ fn client_certificate_is_verified_in_both_versions() {
 const RECORDED: &str = include_str!("../../tests/data/certificates.txt");
 
 /// The cases that Kafka accepts and Highwater refuses, as docs/tls.md says.
-const UNSUPPORTED: [&str; 5] = [
-    "a required policy that the leaf has",
-    "a signature with RSA and SHA-1",
-    "a signature with RSA of 1024 bits",
+const UNSUPPORTED: [&str; 6] = [
+    "a signature with RSA of 1024 bits and SHA-384",
+    "a signature with RSA-PSS of 1024 bits",
+    "a signature with P-256 and SHA-1",
     "a signature with P-256 and SHA-512",
     "a signature with P-521",
+    "a signature with Ed448",
 ];
 
 #[test]
@@ -129,6 +130,9 @@ fn chains_are_accepted_and_refused_as_by_apache_kafka() {
             let is_accepted = answers.contains(&format!("{side} accepted"));
             let is_unsupported = UNSUPPORTED.contains(&name);
             assert!(is_accepted || !is_unsupported, "Kafka refuses {name} too");
+            let names_algorithm =
+                result.as_ref().is_err_and(|error| error.contains("is not supported: use RSA"));
+            assert!(names_algorithm || !is_unsupported, "{name}: {result:?}");
             if result.is_ok() != (is_accepted && !is_unsupported) {
                 differences.push(format!("{name}, from a {side}: {result:?}"));
             }

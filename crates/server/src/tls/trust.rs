@@ -5,20 +5,17 @@
 //! store can sign others, and it refuses what the usual commands of `keytool` and `openssl` produce.
 //! `tests/data/certificates.txt` has Apache Kafka's answer for each rule here.
 
-use std::sync::Arc;
+use std::sync::LazyLock;
 
+use rustls::CertificateError;
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
 use rustls::pki_types::{CertificateDer, UnixTime};
-use rustls::{CertificateError, OtherError};
 use x509_cert::der::asn1::ObjectIdentifier;
 use x509_cert::der::oid::db::rfc5280 as oid;
-use x509_cert::ext::pkix::{
-    AuthorityKeyIdentifier, CertificatePolicies, ExtendedKeyUsage, KeyUsage, PolicyConstraints,
-    SubjectKeyIdentifier,
-};
+use x509_cert::ext::pkix::{AuthorityKeyIdentifier, ExtendedKeyUsage, KeyUsage, SubjectKeyIdentifier};
 
-use super::certificate::Certificate;
-use super::{TlsError, names, principal};
+use super::certificate::{Certificate, Refusal};
+use super::{TlsError, names, policy, store};
 
 /// `jdk.tls.maxCertificateChainLength`.
 const MAX_CHAIN_LEN: usize = 10;
@@ -40,16 +37,25 @@ const KNOWN_EXTENSIONS: [ObjectIdentifier; 9] = [
     oid::ID_CE_INHIBIT_ANY_POLICY,
 ];
 
+/// The machine's bundle, in place of the authorities that come with Java. Only a server's chain with SHA-1 needs it.
+static PUBLIC_AUTHORITIES: LazyLock<Vec<CertificateDer<'static>>> =
+    LazyLock::new(|| store::system_trust_store().unwrap_or_default());
+
 /// What the certificate of a client or of a server must allow, if it restricts its use.
 pub(super) struct Purpose {
     /// One of these extended key usages is enough.
     usages: &'static [ObjectIdentifier],
     netscape_bit: usize,
+    /// `jdk.certpath.disabledAlgorithms` has `SHA1 jdkCA & usage TLSServer`.
+    refuses_public_sha1: bool,
 }
 
 impl Purpose {
-    pub const CLIENT: Purpose =
-        Purpose { usages: &[oid::ID_KP_CLIENT_AUTH, oid::ANY_EXTENDED_KEY_USAGE], netscape_bit: 0 };
+    pub const CLIENT: Purpose = Purpose {
+        usages: &[oid::ID_KP_CLIENT_AUTH, oid::ANY_EXTENDED_KEY_USAGE],
+        netscape_bit: 0,
+        refuses_public_sha1: false,
+    };
     pub const SERVER: Purpose = Purpose {
         usages: &[
             oid::ID_KP_SERVER_AUTH,
@@ -59,27 +65,8 @@ impl Purpose {
             ObjectIdentifier::new_unwrap("2.16.840.1.113730.4.1"),
         ],
         netscape_bit: 1,
+        refuses_public_sha1: true,
     };
-}
-
-/// The reasons for a refusal that rustls has no name for. Each has the subject of an issuer.
-#[derive(Debug, thiserror::Error)]
-enum Refusal {
-    #[error(
-        "{0} has signed a certificate of the peer, but is no authority: it needs CA:TRUE and keyCertSign"
-    )]
-    NoAuthority(String),
-    #[error("more authorities follow {0} than its path length allows")]
-    PathLength(String),
-    #[error("the peer's certificate has a name outside of the name constraints of {0}")]
-    NameConstraints(String),
-    #[error("{0} has requireExplicitPolicy, which is not supported: put it into the trust store")]
-    ExplicitPolicy(String),
-}
-
-fn refuse(reason: fn(String) -> Refusal, issuer: &Certificate) -> CertificateError {
-    let subject = principal::distinguished_name(issuer.content().subject());
-    CertificateError::Other(OtherError(Arc::new(reason(subject))))
 }
 
 /// A trust store. A path is a peer's certificate with its issuers, up to the last one before an anchor.
@@ -118,7 +105,7 @@ impl Trust {
         for path in &paths {
             let top = path[path.len() - 1];
             for anchor in self.anchors.iter().filter(|anchor| is_named_as_issuer(anchor, top)) {
-                result = result.or_else(|_| self.verify_path(path, anchor, now));
+                result = result.or_else(|_| self.verify_path(path, anchor, purpose, now));
             }
         }
         result?;
@@ -155,6 +142,7 @@ impl Trust {
         &self,
         path: &[&Certificate],
         anchor: &Certificate,
+        purpose: &Purpose,
         now: UnixTime,
     ) -> Result<(), CertificateError> {
         let mut issuer = anchor;
@@ -169,10 +157,15 @@ impl Trust {
             }
             issuer = certificate;
         }
+        policy::verify(path)?;
+        let has_sha1 = path.iter().any(|certificate| certificate.is_signed_with_sha1());
+        if has_sha1 && purpose.refuses_public_sha1 && PUBLIC_AUTHORITIES.contains(&anchor.der) {
+            return Err(anchor.refuse(Refusal::PublicSha1));
+        }
         // This is all that Java asks of an anchor: its dates and its constraints do not count.
         match anchor.predates_extensions() || anchor.path_length()?.is_some() {
             true => Ok(()),
-            false => Err(refuse(Refusal::NoAuthority, anchor)),
+            false => Err(anchor.refuse(Refusal::NoAuthority)),
         }
     }
 }
@@ -216,23 +209,10 @@ fn verify_content(certificate: &Certificate, now: UnixTime) -> Result<(), Certif
     if now.as_secs() > validity.not_after.to_unix_duration().as_secs() {
         return Err(CertificateError::Expired);
     }
-    for critical in certificate.extensions().filter(|extension| extension.critical) {
-        let is_understood = match critical.extn_id {
-            // A qualifier is a text for people to read.
-            oid::ID_CE_CERTIFICATE_POLICIES => certificate
-                .extension::<CertificatePolicies>()?
-                .is_some_and(|all| all.0.iter().all(|policy| policy.policy_qualifiers.is_none())),
-            id => KNOWN_EXTENSIONS.contains(&id),
-        };
-        if !is_understood {
-            return Err(CertificateError::UnhandledCriticalExtension);
-        }
+    if certificate.extensions().any(|it| it.critical && !KNOWN_EXTENSIONS.contains(&it.extn_id)) {
+        return Err(CertificateError::UnhandledCriticalExtension);
     }
-    // Without this constraint no policy can refuse a path, so policies need not be evaluated.
-    match certificate.extension::<PolicyConstraints>()?.and_then(|it| it.require_explicit_policy) {
-        Some(_) => Err(refuse(Refusal::ExplicitPolicy, certificate)),
-        None => Ok(()),
-    }
+    Ok(())
 }
 
 /// Verifies that `issuer` may vouch for the certificates `below` it, of which the first is the peer's.
@@ -246,15 +226,15 @@ fn verify_intermediate(
     if issuer.predates_extensions() && is_new_key_of_anchor {
         return Ok(());
     }
-    let path_length = issuer.path_length()?.ok_or_else(|| refuse(Refusal::NoAuthority, issuer))?;
+    let path_length = issuer.path_length()?.ok_or_else(|| issuer.refuse(Refusal::NoAuthority))?;
     let authorities = below[1..].iter().filter(|certificate| !certificate.is_self_issued());
     if authorities.clone().count() > path_length as usize {
-        return Err(refuse(Refusal::PathLength, issuer));
+        return Err(issuer.refuse(Refusal::PathLength));
     }
     let Some(constraints) = issuer.extension()? else { return Ok(()) };
     for certificate in authorities.chain(&below[..1]) {
         if !names::are_within(certificate, &constraints)? {
-            return Err(refuse(Refusal::NameConstraints, issuer));
+            return Err(issuer.refuse(Refusal::NameConstraints));
         }
     }
     Ok(())

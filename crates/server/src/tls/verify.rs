@@ -21,7 +21,9 @@ impl Trust {
     ) -> Result<HandshakeSignatureValid, Error> {
         let of_scheme = self.algorithms.mapping.iter().find(|(scheme, _)| *scheme == signed.scheme);
         let algorithms = of_scheme.map(|(_, algorithms)| *algorithms).unwrap_or_default();
-        Certificate::parse(der)?.verify_signature(algorithms, message, signed.signature())?;
+        let own = Certificate::parse(der)?;
+        own.verify_key(self.algorithms.all)?;
+        own.verify_signature(algorithms, message, signed.signature())?;
         Ok(HandshakeSignatureValid::assertion())
     }
 
@@ -31,7 +33,9 @@ impl Trust {
         der: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        let key = Certificate::parse(der)?.public_key();
+        let own = Certificate::parse(der)?;
+        own.verify_key(self.algorithms.all)?;
+        let key = own.public_key();
         crypto::verify_tls13_signature_with_raw_key(message, &key.into(), signed, &self.algorithms)
     }
 }
