@@ -69,6 +69,8 @@ fn program_that_is_killed_before_its_commit_repeats_results() {
         { "intercept": { "api": "OffsetCommit", "from": "app", "times": "always", "do": "drop_request" }, "as": "lost" },
         { "start": "app" },
         expect(json!({ "client": "app", "printed": "shop-4" })),
+        // On a fast machine, both incarnations could otherwise be done before the first automatic commit.
+        expect(json!({ "intercept": "lost", "hits": { "at_least": 1 } })),
         { "intercept": { "api": "Fetch", "from": "app", "do": { "kill": "sender" } }, "as": "crash" },
         expect(json!({ "intercept": "crash", "hits": 1 })),
         expect(json!({ "client": "app", "received": { "at_least": 10 } })),
