@@ -7,6 +7,7 @@
 //! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.
 
 mod answer;
+mod cause;
 pub mod chart;
 pub mod ci;
 pub mod condense;
@@ -15,6 +16,7 @@ pub mod fold;
 pub mod github;
 pub mod json;
 pub mod junit;
+pub mod ledger;
 mod mirror;
 pub mod outage;
 pub mod plain;
@@ -27,8 +29,9 @@ mod verb;
 use std::collections::BTreeMap;
 
 pub use answer::{Answer, ReplicaPhase, RibbonRow};
+pub use cause::{Cause, CausingStep, Proof};
 pub use mirror::{CopyCounts, FailoverReads, FailoverReport, GroupFailover, MirrorReport};
-pub use outage::{CausingStep, OutageCause, OutageKind, OutagePhase, OutageReport};
+pub use outage::{OutageKind, OutagePhase, OutageReport};
 pub use program::{DeliveryReport, ProgramReport, ProgramWarning};
 pub use verb::VerbKind;
 
@@ -117,6 +120,7 @@ pub struct RunReport {
     pub violations: Vec<ViolationReport>,
     /// In the order of their start. Empty with real nodes.
     pub outages: Vec<OutageReport>,
+    pub ledger: ledger::LedgerReport,
     /// By client name.
     pub clients: BTreeMap<String, ClientReport>,
     /// The programs that were started, by client name. Empty if the run did not reach its end.
@@ -213,6 +217,7 @@ pub struct ViolationReport {
     pub count: u64,
     /// The key events and a remedy, if the violation was analyzed.
     pub analysis: Option<ExplanationReport>,
+    pub proof: Option<Proof>,
 }
 
 /// The explanation of a violation.

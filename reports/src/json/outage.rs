@@ -3,7 +3,8 @@
 use serde::Serialize;
 
 use super::{Remedy, round};
-use crate::outage::{self, OutageCause, OutagePhase, OutageReport};
+use crate::Cause;
+use crate::outage::{self, OutagePhase, OutageReport};
 
 /// See [`OutageReport`].
 #[derive(Serialize)]
@@ -95,7 +96,7 @@ fn phase(phase: &OutagePhase) -> Phase<'_> {
     }
 }
 
-fn cause(cause: &OutageCause) -> Cause<'_> {
+fn cause(cause: &Cause) -> Cause<'_> {
     let step = cause.step.as_ref();
     Cause {
         kind: cause.kind,

@@ -4,7 +4,7 @@ mod text;
 
 pub use text::{because, clauses, describe, grouped, others, subject, summary};
 
-use crate::RemedyReport;
+use crate::{Cause, Proof, RemedyReport};
 
 /// An interval in which a producer, a group or a consumer without one did not get its work done.
 #[derive(Clone, Debug, PartialEq, Default)]
@@ -30,6 +30,7 @@ pub struct OutageReport {
     pub error: Option<String>,
     /// The different things that the client waited for, in the order in which they first appeared.
     pub phases: Vec<OutagePhase>,
+    pub proof: Option<Proof>,
     /// A change with which the same seed was run again, and the outage was much shorter.
     pub remedy: Option<RemedyReport>,
 }
@@ -46,7 +47,7 @@ impl OutageReport {
     }
 
     /// Returns the chain of causes of the main phase.
-    pub fn causes(&self) -> &[OutageCause] {
+    pub fn causes(&self) -> &[Cause] {
         self.main_phase().map_or(&[], |phase| &phase.causes)
     }
 
@@ -96,58 +97,12 @@ pub struct OutagePhase {
     /// Less than the time from `from_seconds` to `to_seconds` if other phases came in between.
     pub total_seconds: f64,
     /// The first is what the client waited for, and each further one is the reason for the one before it.
-    pub causes: Vec<OutageCause>,
+    pub causes: Vec<Cause>,
 }
 
 impl OutagePhase {
     /// Returns true if the chain ends at a step or a setting.
     pub fn is_explained(&self) -> bool {
-        self.causes.last().is_some_and(OutageCause::is_root)
+        self.causes.last().is_some_and(Cause::is_root)
     }
-}
-
-/// A link in the chain of causes.
-#[derive(Clone, Debug, PartialEq, Default)]
-pub struct OutageCause {
-    /// A stable name for the kind of cause, such as `below_min_isr`.
-    pub kind: &'static str,
-    /// A clause in the present tense, without a capital or a full stop.
-    pub text: String,
-    /// The node, client or topic that it is about.
-    pub actor: Option<String>,
-    /// The step that it is.
-    pub step: Option<CausingStep>,
-    /// The setting that decides it, as `name=value`.
-    pub setting: Option<String>,
-}
-
-impl OutageCause {
-    /// The kind of the link that ends a chain whose reason was not found.
-    pub const UNKNOWN: &str = "unknown";
-
-    pub fn is_unknown(&self) -> bool {
-        self.kind == OutageCause::UNKNOWN
-    }
-
-    /// Returns true if a chain may end with this cause.
-    pub fn is_root(&self) -> bool {
-        self.step.is_some() || self.setting.is_some()
-    }
-
-    /// Returns true if two causes differ only in their figures, partitions and processes.
-    pub fn is_like(&self, other: &OutageCause) -> bool {
-        (self.kind, &self.step, &self.setting) == (other.kind, &other.step, &other.setting)
-    }
-}
-
-/// The step at which a chain of causes ends.
-#[derive(Clone, Debug, PartialEq, Default)]
-pub struct CausingStep {
-    /// Index in the file's list of steps.
-    pub index: usize,
-    /// Its name in the timeline: `step 3`, or `chaos`.
-    pub label: String,
-    /// The indexes of the `repeat` steps around it, then its own. Empty for a fault of chaos. It is in no output.
-    pub path: Vec<usize>,
-    pub at_seconds: f64,
 }

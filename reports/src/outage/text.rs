@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use super::{OutageCause, OutageKind, OutageReport};
-use crate::condense;
+use super::{OutageKind, OutageReport};
+use crate::{Cause, condense};
 
 /// Groups the outages that have the same root, and no setting of their own on the way to it. The worst group comes first, and in each group
 /// the worst outage.
@@ -101,7 +101,7 @@ fn messages(count: u64) -> String {
 }
 
 /// Describes a cause, with its step or its setting.
-pub fn describe(cause: &OutageCause) -> String {
+pub fn describe(cause: &Cause) -> String {
     match (&cause.step, &cause.setting) {
         (Some(step), _) => format!("{} at {:.1} s: {}", step.label, step.at_seconds, cause.text),
         (None, Some(setting)) => format!("{} ({setting})", cause.text),
@@ -110,7 +110,7 @@ pub fn describe(cause: &OutageCause) -> String {
 }
 
 /// Returns one clause for each cause. All but the first begin with "because".
-pub fn clauses(causes: &[OutageCause]) -> impl Iterator<Item = String> {
+pub fn clauses(causes: &[Cause]) -> impl Iterator<Item = String> {
     causes.iter().enumerate().map(|(index, cause)| match (index, &cause.step) {
         (0, _) => describe(cause),
         _ if cause.is_unknown() => format!("and {}", cause.text),
@@ -120,7 +120,7 @@ pub fn clauses(causes: &[OutageCause]) -> impl Iterator<Item = String> {
 }
 
 /// Describes a chain of causes in one sentence, without a full stop.
-pub fn because(causes: &[OutageCause]) -> String {
+pub fn because(causes: &[Cause]) -> String {
     clauses(causes).collect::<Vec<_>>().join(", ")
 }
 

@@ -160,6 +160,7 @@ mod tests {
             cluster: None,
             explanation: explanation.into(),
             count: 1,
+            proof: None,
             analysis: Some(ExplanationReport {
                 rows: events.iter().map(row).chain([by]).collect(),
                 remedy: Some(remedy),

@@ -461,6 +461,7 @@ mod tests {
                 cluster: None,
                 explanation: long.into(),
                 count: 2,
+                proof: None,
                 analysis: Some(ExplanationReport {
                     rows: vec![KeyEventRow {
                         at_seconds: 1234.5678,
@@ -486,6 +487,7 @@ mod tests {
             )]
             .into(),
             outages: Vec::new(),
+            ledger: Default::default(),
             programs: Default::default(),
             mirrors: Vec::new(),
             groups: [(

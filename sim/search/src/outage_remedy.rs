@@ -3,7 +3,7 @@
 //! A change is reported only if the outage is at most half as bad with it, the same faults have occurred, and no checker
 //! finds anything new.
 
-use reports::{OutageCause, OutageKind, OutageReport, RemedyReport, RunReport, Verdict};
+use reports::{Cause, OutageKind, OutageReport, RemedyReport, RunReport, Verdict};
 use scenario::{Client, ClientKind, RollUntil, Scenario, Step, Verb};
 use sim::runner::{self, RunError, RunOptions};
 
@@ -104,7 +104,7 @@ fn candidates(scenario: &Scenario, outage: &OutageReport) -> Vec<Remedy> {
     all
 }
 
-fn for_cause(scenario: &Scenario, cause: &OutageCause) -> Option<Remedy> {
+fn for_cause(scenario: &Scenario, cause: &Cause) -> Option<Remedy> {
     let (name, value) =
         cause.setting.as_deref().map(|it| it.split_once('=').unwrap_or((it, ""))).unwrap_or_default();
     let (actor, number) = (cause.actor.as_deref().unwrap_or_default(), value.parse::<u64>().ok());
@@ -237,7 +237,7 @@ fn with_more_replicas(scenario: &Scenario, topic: &str) -> Option<Remedy> {
 }
 
 /// Removes the setting of a cause from wherever the scenario sets it.
-fn with_default(scenario: &Scenario, cause: &OutageCause) -> Option<Remedy> {
+fn with_default(scenario: &Scenario, cause: &Cause) -> Option<Remedy> {
     let (name, value) = cause.setting.as_ref()?.split_once('=')?;
     // The defaults of these would trade the outage for a risk of losing messages.
     if matches!(name, "min.insync.replicas" | "auto.offset.reset" | "flush.messages") {
@@ -257,7 +257,7 @@ fn with_default(scenario: &Scenario, cause: &OutageCause) -> Option<Remedy> {
 }
 
 /// Returns the list that has the step of a cause, and its position there.
-fn find_step<'a>(scenario: &'a mut Scenario, cause: &OutageCause) -> Option<(&'a mut Vec<Step>, usize)> {
+fn find_step<'a>(scenario: &'a mut Scenario, cause: &Cause) -> Option<(&'a mut Vec<Step>, usize)> {
     let mut indexes = cause.step.as_ref()?.path.iter().copied();
     let (mut steps, mut index) = (&mut scenario.steps, indexes.next()?);
     loop {
@@ -268,7 +268,7 @@ fn find_step<'a>(scenario: &'a mut Scenario, cause: &OutageCause) -> Option<(&'a
     }
 }
 
-fn with_stop(scenario: &Scenario, root: &OutageCause) -> Option<Remedy> {
+fn with_stop(scenario: &Scenario, root: &Cause) -> Option<Remedy> {
     let mut scenario = scenario.clone();
     let (steps, position) = find_step(&mut scenario, root)?;
     let verb = &mut steps[position].verb;
@@ -280,7 +280,7 @@ fn with_stop(scenario: &Scenario, root: &OutageCause) -> Option<Remedy> {
     Some(remedy(format!("with stop instead of kill in {}", root.step.as_ref()?.label), scenario))
 }
 
-fn with_patient_roll(scenario: &Scenario, root: &OutageCause) -> Option<Remedy> {
+fn with_patient_roll(scenario: &Scenario, root: &Cause) -> Option<Remedy> {
     let mut scenario = scenario.clone();
     let (steps, position) = find_step(&mut scenario, root)?;
     let Verb::Roll(roll) = &mut steps[position].verb else { return None };
@@ -318,7 +318,7 @@ fn with_size_retention(scenario: &Scenario) -> Option<Remedy> {
 }
 
 /// Removes a step that is an operator's decision, as opposed to a fault.
-fn without_step(scenario: &Scenario, root: &OutageCause) -> Option<Remedy> {
+fn without_step(scenario: &Scenario, root: &Cause) -> Option<Remedy> {
     let mut scenario = scenario.clone();
     let (steps, position) = find_step(&mut scenario, root)?;
     let text = match &mut steps[position] {

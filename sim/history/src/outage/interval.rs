@@ -1,7 +1,7 @@
 //! An outage while it is open, and the list of those that have ended.
 
 use client::{ReportedError, TopicPartition};
-use reports::{OutageCause, OutageKind, OutagePhase, OutageReport};
+use reports::{Cause, OutageKind, OutagePhase, OutageReport};
 use wire::ErrorCode;
 use wire::sans_io::Nanos;
 use wire::sorted::ColdSort;
@@ -194,6 +194,7 @@ impl Interval {
             longest_wait_seconds: seconds(SimTime(self.longest_wait.0)),
             error: self.error.map(|error| error.name().to_owned()),
             phases: phases.collect(),
+            proof: None,
             remedy: None,
         })
     }
@@ -239,7 +240,7 @@ impl Log {
             for phase in &mut outage.phases {
                 shift(&mut phase.from_seconds);
                 shift(&mut phase.to_seconds);
-                let steps = phase.causes.iter_mut().filter_map(|OutageCause { step, .. }| step.as_mut());
+                let steps = phase.causes.iter_mut().filter_map(|Cause { step, .. }| step.as_mut());
                 steps.for_each(|step| shift(&mut step.at_seconds));
             }
         }

@@ -62,6 +62,7 @@ impl ScenarioRunner {
             steps: self.reports.iter().cloned().chain(self.skipped_steps()).collect(),
             violations: self.violation_reports(),
             outages: self.observer.outages.reports(self.observer.origin, probe.now()),
+            ledger: Default::default(),
             clients: self.client_reports(),
             programs,
             groups,
@@ -149,6 +150,7 @@ impl ScenarioRunner {
             cluster: Some(cluster.name.clone()).filter(|name| !name.is_empty()),
             explanation: finding.violation.text.clone(),
             count: finding.count,
+            proof: None,
             analysis: None,
         };
         self.observer

@@ -57,6 +57,7 @@ pub(super) fn write(check: &Check<'_>, mut round: Round) -> CheckOutcome {
         steps: Vec::new(),
         violations: findings.iter().map(|found| violation(found, now, &causes)).collect(),
         outages: Vec::new(),
+        ledger: Default::default(),
         clients: clients(&round),
         programs: deliveries(check, &round),
         mirrors: Vec::new(),
@@ -154,6 +155,7 @@ fn violation(
         subject: violation.subject.to_string(),
         explanation: violation.text.clone(),
         count: *count,
+        proof: None,
         analysis: (!rows.is_empty()).then_some(ExplanationReport { rows, remedy: None }),
     }
 }

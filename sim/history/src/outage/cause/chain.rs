@@ -1,21 +1,21 @@
 //! A chain of causes.
 
-use reports::{CausingStep, OutageCause};
+use reports::{Cause, CausingStep};
 use world::SimTime;
 
 use crate::outage::history::StepRecord;
 use crate::outage::interval::seconds;
 
 const MAX_LINKS: usize = 14;
-const UNKNOWN: &str = OutageCause::UNKNOWN;
+const UNKNOWN: &str = Cause::UNKNOWN;
 
 /// The first link is what something waits for, and each further one is the reason for the one before it.
 #[derive(Clone, Debug)]
-pub(in crate::outage) struct Chain(Vec<OutageCause>);
+pub(in crate::outage) struct Chain(Vec<Cause>);
 
 impl Chain {
     pub fn new(kind: &'static str, text: String) -> Chain {
-        Chain(vec![OutageCause { kind, text, ..OutageCause::default() }])
+        Chain(vec![Cause { kind, text, ..Cause::default() }])
     }
 
     pub(crate) fn of_step(step: &StepRecord) -> Chain {
@@ -25,19 +25,14 @@ impl Chain {
             path: step.path.clone(),
             at_seconds: seconds(step.at),
         };
-        Chain(vec![OutageCause {
-            kind: "step",
-            text: step.text.clone(),
-            step: Some(cause),
-            ..OutageCause::default()
-        }])
+        Chain(vec![Cause { kind: "step", text: step.text.clone(), step: Some(cause), ..Cause::default() }])
     }
 
     pub fn unknown() -> Chain {
         Chain::new(UNKNOWN, "Highwater has found no reason in the state of the clients and nodes".to_owned())
     }
 
-    fn last_mut(&mut self) -> &mut OutageCause {
+    fn last_mut(&mut self) -> &mut Cause {
         self.0.last_mut().expect("a chain has a link")
     }
 
@@ -74,12 +69,12 @@ impl Chain {
     }
 
     pub fn is_explained(&self) -> bool {
-        self.0.last().is_some_and(OutageCause::is_root)
+        self.0.last().is_some_and(Cause::is_root)
     }
 
     /// Returns true if the chain describes the first rebalances of a group that has just started.
     pub(crate) fn is_startup(&self) -> bool {
-        let is_usual = |cause: &OutageCause| {
+        let is_usual = |cause: &Cause| {
             let is_rebalance = matches!(
                 cause.kind,
                 "initial_rebalance_delay"
@@ -100,7 +95,7 @@ impl Chain {
     /// Returns true if the chain describes a client that gets its work done, only not fast enough.
     pub(crate) fn is_progress(&self) -> bool {
         let is_pace =
-            |cause: &OutageCause| matches!(cause.kind, "transaction_pace" | "commit_pace" | "request_pace");
+            |cause: &Cause| matches!(cause.kind, "transaction_pace" | "commit_pace" | "request_pace");
         matches!(self.0[0].kind, "backlog" | "busy" | "too_slow") || self.0.iter().any(is_pace)
     }
 
@@ -143,7 +138,7 @@ impl Chain {
         format!("{}{step}", self.0[0].text)
     }
 
-    pub(crate) fn into_causes(self) -> Vec<OutageCause> {
+    pub(crate) fn into_causes(self) -> Vec<Cause> {
         self.0
     }
 }

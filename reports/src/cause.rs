@@ -1,0 +1,55 @@
+//! Why something happened: the chain that rules have found, and the faults that experiments have proved.
+
+/// A link in the chain of causes.
+#[derive(Clone, Debug, PartialEq, Default)]
+pub struct Cause {
+    /// A stable name for the kind of cause, such as `below_min_isr`.
+    pub kind: &'static str,
+    /// A clause in the present tense, without a capital or a full stop.
+    pub text: String,
+    /// The node, client or topic that it is about.
+    pub actor: Option<String>,
+    /// The step that it is.
+    pub step: Option<CausingStep>,
+    /// The setting that decides it, as `name=value`.
+    pub setting: Option<String>,
+}
+
+impl Cause {
+    /// The kind of the link that ends a chain whose reason was not found.
+    pub const UNKNOWN: &str = "unknown";
+
+    pub fn is_unknown(&self) -> bool {
+        self.kind == Cause::UNKNOWN
+    }
+
+    /// Returns true if a chain may end with this cause.
+    pub fn is_root(&self) -> bool {
+        self.step.is_some() || self.setting.is_some()
+    }
+
+    /// Returns true if two causes differ only in their figures, partitions and processes.
+    pub fn is_like(&self, other: &Cause) -> bool {
+        (self.kind, &self.step, &self.setting) == (other.kind, &other.step, &other.setting)
+    }
+}
+
+/// The step at which a chain of causes ends.
+#[derive(Clone, Debug, PartialEq, Default)]
+pub struct CausingStep {
+    /// Index in the file's list of steps.
+    pub index: usize,
+    /// Its name in the timeline: `step 3`, or `chaos`.
+    pub label: String,
+    /// The indexes of the `repeat` steps around it, then its own. Empty for a fault of chaos. It is in no output.
+    pub path: Vec<usize>,
+    pub at_seconds: f64,
+}
+
+/// What running the same seed without some of its faults has shown about a symptom. Without one, a cause is only likely.
+#[derive(Clone, Debug, PartialEq, Default)]
+pub struct Proof {
+    /// A smallest set of steps without which the symptom did not occur, in the order of their times. Empty if it also
+    /// occurred without any fault.
+    pub faults: Vec<Cause>,
+}

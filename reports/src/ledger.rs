@@ -1,0 +1,94 @@
+//! What has become of every acknowledged message. All outputs take their counts of messages from here.
+
+use std::collections::BTreeMap;
+
+#[derive(Clone, Debug, PartialEq, Default)]
+pub struct LedgerReport {
+    /// Ordered by producer and topic.
+    pub accounts: Vec<Account>,
+    pub missed: Vec<Missed>,
+}
+
+/// The acknowledged messages of one producer in one topic.
+#[derive(Clone, Debug, PartialEq, Default)]
+pub struct Account {
+    /// The name of a client, a program, a mirror or a command.
+    pub producer: String,
+    /// With the name of its cluster, if the scenario has `clusters`.
+    pub topic: String,
+    pub balance: Balance,
+}
+
+/// Counts of messages. Each acknowledged one is in exactly one of the other fields.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct Balance {
+    pub acknowledged: u64,
+    pub present: u64,
+    pub removed: BTreeMap<Removal, u64>,
+    /// The evidence is in the run's findings.
+    pub lost: u64,
+    pub unchecked: BTreeMap<Unchecked, u64>,
+}
+
+/// The ways in which Kafka removes records on purpose.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
+pub enum Removal {
+    Retention,
+    Compaction,
+    /// Of the topic, or by DeleteRecords.
+    Deletion,
+}
+
+/// The reasons why it is not known whether a message is present.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
+pub enum Unchecked {
+    NoLeader,
+}
+
+impl Unchecked {
+    /// Returns a clause that can follow "not checked, because".
+    pub fn reason(self) -> &'static str {
+        match self {
+            Unchecked::NoLeader => "their partition has no leader",
+        }
+    }
+}
+
+/// Records that were removed before a mirror or a group had read them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Missed {
+    pub reader: Reader,
+    pub topic: String,
+    pub records: u64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Reader {
+    Mirror(String),
+    Group(String),
+}
+
+impl LedgerReport {
+    /// Returns the sum of all accounts.
+    pub fn total(&self) -> Balance {
+        let mut total = Balance::default();
+        self.accounts.iter().for_each(|account| total.add(&account.balance));
+        total
+    }
+}
+
+impl Balance {
+    pub fn add(&mut self, other: &Balance) {
+        self.acknowledged += other.acknowledged;
+        self.present += other.present;
+        self.lost += other.lost;
+        for (removal, count) in &other.removed {
+            *self.removed.entry(*removal).or_default() += count;
+        }
+        for (reason, count) in &other.unchecked {
+            *self.unchecked.entry(*reason).or_default() += count;
+        }
+    }
+}
