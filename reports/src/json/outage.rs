@@ -3,7 +3,6 @@
 use serde::Serialize;
 
 use super::{Remedy, round};
-use crate::Cause;
 use crate::outage::{self, OutagePhase, OutageReport};
 
 /// See [`OutageReport`].
@@ -96,7 +95,7 @@ fn phase(phase: &OutagePhase) -> Phase<'_> {
     }
 }
 
-fn cause(cause: &Cause) -> Cause<'_> {
+fn cause(cause: &crate::Cause) -> Cause<'_> {
     let step = cause.step.as_ref();
     Cause {
         kind: cause.kind,
