@@ -41,7 +41,7 @@ mod process;
 mod testing;
 
 pub use event::{
-    ClientEvent, FailureOutcome, MessageId, Polled, PolledRecord, ReportedError, ResetReason,
+    ClientEvent, FailureOutcome, MessageId, Polled, PolledRecord, Receipt, ReportedError, ResetReason,
     SubmittedMessage, TopicPartition, WholeRecord,
 };
 pub use io::{Input, Output, Outputs};

@@ -108,7 +108,7 @@ impl Mirrors {
 
     fn on_traffic(&mut self, at: SimTime, cluster: ClusterId, member: Member, event: &ClientEvent) {
         match event {
-            ClientEvent::BatchAcked { partition, base_offset, records } => {
+            ClientEvent::BatchAcked { partition, base_offset, records, .. } => {
                 self.write_moves.entry(partition.topic.clone()).or_default().active(cluster.index(), at);
                 if *base_offset >= 0 {
                     let writes = self.writes.entry((cluster, partition.clone())).or_default();
@@ -181,7 +181,7 @@ impl Mirrors {
                 let journal = self.journals.entry(route(source, target)).or_default();
                 journal.started(process, at, *from, flow.config().exactly_once);
             }
-            MirrorEventKind::Copied { source, target, base_offset, records } => {
+            MirrorEventKind::Copied { source, target, base_offset, records, .. } => {
                 if let Some(journal) = self.journals.get_mut(&route(source, target)) {
                     journal.copied(process, at, *base_offset, origins(records));
                 }

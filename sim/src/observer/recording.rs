@@ -203,7 +203,7 @@ fn node_fact(watch: &Watch, event: &Event) -> Option<FactKind> {
 fn client_fact(watch: &Watch, event: &ClientEvent) -> Option<FactKind> {
     let at = |p: &broker_core::event::TopicPartition| watch.is_partition(&p.topic, p.partition);
     match event {
-        ClientEvent::BatchAcked { partition, base_offset, records }
+        ClientEvent::BatchAcked { partition, base_offset, records, .. }
             if watch.is_partition(&partition.topic, partition.partition)
                 && watch.offset_in(*base_offset, base_offset + records.len() as i64) =>
         {

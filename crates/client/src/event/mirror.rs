@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 
 use wire::ErrorCode;
 
-use super::{ClientEvent, ResetReason, SubmittedMessage, TopicPartition};
+use super::{ClientEvent, Receipt, ResetReason, SubmittedMessage, TopicPartition};
 use crate::config::mirror::{Flow, MirrorConfig};
 
 /// Severity of a log line.
@@ -43,6 +43,7 @@ pub enum MirrorEventKind {
         target: TopicPartition,
         /// Target offset of the first record; -1 if the target did not report it (acks=0).
         base_offset: i64,
+        receipt: Receipt,
         /// The source offset of each record, and the time at which it was polled.
         records: Arc<[SubmittedMessage]>,
     },

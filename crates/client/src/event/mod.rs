@@ -62,6 +62,19 @@ pub struct SubmittedMessage {
     pub at: Instant,
 }
 
+/// The attempt with which a batch was acknowledged. After a change of the leader, an offset alone does not identify
+/// a record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Receipt {
+    pub broker: i32,
+    pub sent: Instant,
+    /// As in the request: 0, 1 or -1.
+    pub acks: i16,
+    /// True if an earlier attempt may have been appended too.
+    pub is_retry: bool,
+    pub is_transactional: bool,
+}
+
 /// Identity of a message, parsed from its value by a consumer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct MessageId {
@@ -192,6 +205,7 @@ pub enum ClientEvent {
         partition: TopicPartition,
         /// Offset of the first record; -1 if unknown (acks=0).
         base_offset: i64,
+        receipt: Receipt,
         records: Arc<[SubmittedMessage]>,
     },
     /// An idempotent producer got its id, or bumped its epoch because a partition's sequence numbers could

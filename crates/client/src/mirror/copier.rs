@@ -261,12 +261,13 @@ impl Copier {
         {
             self.writer.set_position(PositionKey::Source(partition.source.clone()), position);
         }
-        let Ok(base_offset) = sent.result else { return };
+        let (Ok(base_offset), Some(receipt)) = (sent.result, sent.receipt) else { return };
         let source = &partition.source;
         cx.event(|| MirrorEventKind::Copied {
             source: source.clone(),
             target,
             base_offset,
+            receipt,
             records: sent.records.clone(),
         });
         if let Some(syncs) = self.syncs.as_mut().filter(|_| base_offset >= 0) {

@@ -98,6 +98,8 @@ pub(super) struct ProducerBatch {
     pub retry_at: Instant,
     /// The leader epoch known when it was last sent, -1 if never.
     pub leader_epoch: i32,
+    /// The broker to which it was last sent, -1 if none.
+    pub broker: i32,
     /// True if some attempt may have appended the batch to a log.
     pub maybe_appended: bool,
     /// True for one of several parts of a split batch that may be in a log. A leader recognizes only the
@@ -131,6 +133,7 @@ impl ProducerBatch {
             attempts: 0,
             retry_at: now,
             leader_epoch: -1,
+            broker: -1,
             maybe_appended: false,
             original_maybe_appended: false,
             memory: limit,

@@ -44,7 +44,7 @@ use crate::Rng;
 use crate::backoff::fork;
 use crate::config::ProducerConfig;
 use crate::error::ClientError;
-use crate::event::{ClientEvent, FailureOutcome, SubmittedMessage};
+use crate::event::{ClientEvent, FailureOutcome, Receipt, SubmittedMessage};
 use crate::io::{Input, Outputs};
 use crate::metadata::{Topic, TopicIndex};
 use crate::net::NetworkClient;
@@ -95,6 +95,8 @@ pub struct SendResult {
     pub records: Arc<[SubmittedMessage]>,
     /// Offset of the first record, or the error.
     pub result: Result<i64, (ClientError, FailureOutcome)>,
+    /// Present if the records were acknowledged.
+    pub receipt: Option<Receipt>,
 }
 
 /// Batches of a Produce request in flight.
@@ -461,7 +463,13 @@ impl Producer {
             records: records.clone(),
         });
         if let Some(results) = &mut self.results {
-            results.push(SendResult { topic, partition, records, result: Err((error.clone(), outcome)) });
+            results.push(SendResult {
+                topic,
+                partition,
+                records,
+                result: Err((error.clone(), outcome)),
+                receipt: None,
+            });
         }
     }
 }

@@ -261,7 +261,7 @@ impl Producer {
         self.send_call(now, node, version, &request, TransactionCall::End, out);
     }
 
-    pub(super) fn transactional_id(&self) -> Arc<str> {
+    pub(crate) fn transactional_id(&self) -> Arc<str> {
         self.transactions
             .as_ref()
             .map(|t| t.id().clone())

@@ -17,7 +17,7 @@ use super::batch::ProducerBatch;
 use super::{ProduceCall, Producer, SendResult, SenderCall};
 use crate::config::Acks;
 use crate::error::ClientError;
-use crate::event::{ClientEvent, FailureOutcome};
+use crate::event::{ClientEvent, FailureOutcome, Receipt};
 use crate::io::Outputs;
 use crate::metadata::Broker;
 use crate::net::{Completion, Outcome, SendOptions};
@@ -383,14 +383,28 @@ impl Producer {
         self.accumulator.deallocate(batch);
         let partition = &self.accumulator.slot(slot).partition;
         let records = batch.messages();
+        let receipt = Receipt {
+            broker: batch.broker,
+            sent: batch.last_attempt,
+            acks: self.config.acks.code(),
+            is_retry: batch.attempts > 0,
+            is_transactional: self.transactions.is_some(),
+        };
         out.event(|| ClientEvent::BatchAcked {
             partition: partition.clone(),
             base_offset,
+            receipt,
             records: records.clone(),
         });
         if let Some(results) = &mut self.results {
             let (topic, partition) = (partition.topic.clone(), Some(partition.partition));
-            results.push(SendResult { topic, partition, records, result: Ok(base_offset) });
+            results.push(SendResult {
+                topic,
+                partition,
+                records,
+                result: Ok(base_offset),
+                receipt: Some(receipt),
+            });
         }
     }
 

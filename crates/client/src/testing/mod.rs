@@ -265,7 +265,7 @@ impl FakeCluster {
     pub fn acked(&self) -> Vec<(u64, i64, i32)> {
         let mut acked = Vec::new();
         for (_, event) in &self.events {
-            if let ClientEvent::BatchAcked { partition, base_offset, records } = event {
+            if let ClientEvent::BatchAcked { partition, base_offset, records, .. } = event {
                 for (i, made) in records.iter().enumerate() {
                     let offset = if *base_offset < 0 { -1 } else { base_offset + i as i64 };
                     acked.push((made.number, offset, partition.partition));

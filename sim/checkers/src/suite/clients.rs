@@ -38,7 +38,7 @@ impl Checkers {
     #[inline(always)]
     pub fn on_client_event(&mut self, client: ClientInfo, event: &ClientEvent) {
         match event {
-            ClientEvent::BatchAcked { partition, base_offset, records } => {
+            ClientEvent::BatchAcked { partition, base_offset, records, .. } => {
                 let at = self.history.partition(&partition.topic, partition.partition);
                 if client.transactional {
                     self.transactions.written(client.index, at, *base_offset, records.len());

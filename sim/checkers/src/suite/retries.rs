@@ -75,7 +75,7 @@ impl Checkers {
     /// Records the offsets that a command's producer wrote.
     pub fn on_command_event(&mut self, event: &ClientEvent) {
         match event {
-            ClientEvent::BatchAcked { partition, base_offset, records } if *base_offset >= 0 => {
+            ClientEvent::BatchAcked { partition, base_offset, records, .. } if *base_offset >= 0 => {
                 let at = self.history.partition(&partition.topic, partition.partition);
                 self.resends.acked_to_command(at, *base_offset..base_offset + records.len() as i64);
             }

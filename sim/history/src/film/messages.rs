@@ -97,7 +97,7 @@ impl FilmBuilder {
                 let partition_index = self.partition_index(partition);
                 self.messages.update_each(proc, records, |_, message| message.partition = partition_index);
             }
-            ClientEvent::BatchAcked { partition, base_offset, records } => {
+            ClientEvent::BatchAcked { partition, base_offset, records, .. } => {
                 let partition_index = self.partition_index(partition);
                 self.messages.update_each(proc, records, |index, message| {
                     message.offset = (*base_offset >= 0).then(|| base_offset + index as i64);

@@ -7,6 +7,7 @@ mod stats;
 
 use alloc::format;
 use alloc::string::String;
+use alloc::vec::Vec;
 
 use wire::Codecs;
 use wire::sans_io::{Instant, Nanos, Now};
@@ -18,7 +19,7 @@ use super::session::{Console, Exception, Terminal, construction_error};
 use crate::Rng;
 use crate::backoff::fork;
 use crate::config::ProducerConfig;
-use crate::event::SubmittedMessage;
+use crate::event::{ClientEvent, SubmittedMessage, TransactionEnd};
 use crate::io::{Input, Outputs};
 use crate::metadata::TopicIndex;
 use crate::net::min_deadline;
@@ -62,6 +63,7 @@ pub(super) struct ProducerPerf {
     blocked: Option<(SubmittedMessage, i64)>,
     /// Wall-clock start time of the open transaction.
     transaction: Option<i64>,
+    committed_count: u64,
     /// Time at which the next records are due.
     next_send_at: Option<Instant>,
     stats: Stats,
@@ -158,6 +160,7 @@ impl ProducerPerf {
             created_count: 0,
             blocked: None,
             transaction: None,
+            committed_count: 0,
             next_send_at: None,
             stats: Stats::new(now.mono, plan.count, plan.interval),
             steady: None,
@@ -214,7 +217,7 @@ impl ProducerPerf {
             State::Committing => match self.producer.take_transaction_result() {
                 None => return,
                 Some(Err(error)) => return self.throw(now, &error.into(), out),
-                Some(Ok(())) => self.state = State::Sending,
+                Some(Ok(())) => self.on_committed(out),
             },
             State::Sending => {}
             State::Closing { .. } => return,
@@ -307,6 +310,18 @@ impl ProducerPerf {
     fn commit(&mut self, now: Now) {
         self.producer.end_transaction(now.mono, true);
         self.state = State::Committing;
+    }
+
+    fn on_committed(&mut self, out: &mut Outputs) {
+        out.event(|| ClientEvent::TransactionEnded {
+            transactional_id: self.producer.transactional_id(),
+            number: self.committed_count,
+            end: TransactionEnd::Committed,
+            messages: Vec::new(),
+            offsets: Vec::new(),
+        });
+        self.committed_count += 1;
+        self.state = State::Sending;
     }
 
     fn record_results(&mut self, now: Now, out: &mut Outputs) {

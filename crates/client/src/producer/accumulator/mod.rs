@@ -372,6 +372,7 @@ impl Accumulator {
             size += records.len();
             batch.last_attempt = now;
             batch.leader_epoch = slot.leader_epoch;
+            batch.broker = node;
             (slot.last_size, slot.last_count) = (records.len(), batch.count());
             slot.muted = self.keeps_order;
             let (plain, compressed) = batch.plain_and_compressed();
