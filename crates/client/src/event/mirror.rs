@@ -54,6 +54,10 @@ pub enum MirrorEventKind {
         error: ErrorCode,
         records: Arc<[SubmittedMessage]>,
     },
+    /// The producer has given up on records. `records` is as in `Copied`.
+    SendFailed { target: TopicPartition, error: ErrorCode, records: Arc<[SubmittedMessage]> },
+    /// The target has refused to create a topic that the mirror needs for its start. The mirror will try again.
+    StorageRefused { topic: String, message: String },
     /// The position on the source was set, rather than advanced by reading.
     SourceReset { source: TopicPartition, from: Option<i64>, to: i64, reason: ResetReason },
     /// The offsets of one record on both clusters were handed to the producer of offset syncs.

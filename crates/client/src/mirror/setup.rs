@@ -6,9 +6,9 @@ use alloc::format;
 use wire::error::ErrorCode;
 use wire::sans_io::Instant;
 
-use super::Level;
 use super::jobs::{Interrupt, JobResult, Jobs, new_topic, only};
 use super::task::{Context, Driven, Task};
+use super::{Level, MirrorEventKind};
 use crate::admin::{ConfigResource, result_of};
 use crate::config::mirror::{HEARTBEATS, Side, Storage};
 use crate::error::ClientError;
@@ -131,6 +131,10 @@ impl Setup {
                         ClientError::timeout("Timeout expired while trying to create topic(s)").into()
                     );
                 }
+                cx.event(|| MirrorEventKind::StorageRefused {
+                    topic: name.clone(),
+                    message: error.message.clone(),
+                });
                 let remaining = until.since(now.mono).as_millis();
                 let text = format!(
                     "'{name}' topic creation failed due to '{error}', retrying, {remaining}ms remaining"

@@ -17,6 +17,7 @@ use super::sender::{Sender, internal_record};
 use super::task::{Context, Driven};
 use super::{Level, MirrorEventKind};
 use crate::error::ClientError;
+use crate::event::TopicPartition;
 use crate::metadata::TopicIndex;
 use crate::mutant::Mutant;
 use crate::producer::{NewRecord, SendResult, TransactionState};
@@ -170,6 +171,14 @@ impl Writer {
         results.retain(|sent| match &sent.result {
             Ok(_) => true,
             Err((error, _)) => {
+                cx.event(|| MirrorEventKind::SendFailed {
+                    target: TopicPartition {
+                        topic: sent.topic.clone(),
+                        partition: sent.partition.unwrap_or(-1),
+                    },
+                    error: error.origin(),
+                    records: sent.records.clone(),
+                });
                 let text = format!("{} failed to send record to {}:", self.name, sent.topic);
                 if !self.has_failed {
                     cx.log_error(Level::Error, LOGGER, &text, error);
