@@ -502,6 +502,14 @@ pub enum Event {
         /// The reason in Kafka's wording, for example `retention time 60000ms breach`.
         reason: Arc<str>,
     },
+    /// A replica removed the state of an idle producer, and so accepts any sequence number from it.
+    ProducerExpired {
+        partition: TopicPartition,
+        producer_id: i64,
+        log_end_offset: i64,
+        /// `producer.id.expiration.ms`
+        expiration_ms: i64,
+    },
     /// A cleaner pass started. From now on, segments below `up_to` may be replaced by cleaned ones, one at a
     /// time.
     LogCleaningBegan {
@@ -553,6 +561,7 @@ impl Event {
             | Event::ProduceRefused { partition, .. }
             | Event::TransactionMarkerAppended { partition, .. }
             | Event::SegmentsDeleted { partition, .. }
+            | Event::ProducerExpired { partition, .. }
             | Event::LogCleaningBegan { partition, .. }
             | Event::LogCleaned { partition, .. } => Some(partition),
             _ => None,

@@ -12,9 +12,9 @@ use crate::disk::Disk;
 use wire::records::AbortedTxn;
 
 impl Log {
-    /// Removes producers that have been idle for `producer.id.expiration.ms`.
-    pub fn expire_producers(&mut self, now_ms: i64, expiration_ms: i64) {
-        self.producers.expire(now_ms, expiration_ms);
+    /// Removes producers that have been idle for `producer.id.expiration.ms`, and returns their ids.
+    pub fn expire_producers(&mut self, now_ms: i64, expiration_ms: i64) -> Vec<i64> {
+        self.producers.expire(now_ms, expiration_ms)
     }
 
     /// Starts verifying a producer's transaction with its coordinator. Returns `None` if it is already open

@@ -409,6 +409,7 @@ pub fn event_name(event: &Event) -> Option<(&'static str, Option<&TopicPartition
         Event::TransactionStateChanged { .. } => ("TransactionStateChanged", None),
         Event::TransactionMarkerAppended { partition, .. } => ("TransactionMarkerAppended", Some(partition)),
         Event::SegmentsDeleted { partition, .. } => ("SegmentsDeleted", Some(partition)),
+        Event::ProducerExpired { partition, .. } => ("ProducerExpired", Some(partition)),
         Event::LogCleaningBegan { partition, .. } => ("LogCleaningBegan", Some(partition)),
         Event::LogCleaned { partition, .. } => ("LogCleaned", Some(partition)),
         Event::MetadataAppended { .. }

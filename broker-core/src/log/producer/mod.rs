@@ -525,11 +525,19 @@ impl ProducerStateManager {
     }
 
     /// Removes producers that have been idle for `producer.id.expiration.ms` and have no open transaction.
-    pub fn expire(&mut self, now_ms: i64, expiration_ms: i64) {
-        self.by_id.retain(|_, p| {
-            p.transaction_first_offset.is_some() || now_ms.saturating_sub(p.last_timestamp) < expiration_ms
+    /// Returns their ids.
+    pub fn expire(&mut self, now_ms: i64, expiration_ms: i64) -> alloc::vec::Vec<i64> {
+        let mut expired = alloc::vec::Vec::new();
+        self.by_id.retain(|id, p| {
+            let stays = p.transaction_first_offset.is_some()
+                || now_ms.saturating_sub(p.last_timestamp) < expiration_ms;
+            if !stays {
+                expired.push(*id);
+            }
+            stays
         });
         self.verifications.retain(|_, u| now_ms.saturating_sub(u.since_ms) < expiration_ms);
+        expired
     }
 
     /// Resets to an empty state that ends at offset `start`.

@@ -64,12 +64,20 @@ impl ReplicaManager {
     }
 
     /// Removes the state of idle producers. Runs every `producer.id.expiration.check.interval.ms`.
-    pub(in crate::replica) fn expire_producers(&mut self, ctx: &Ctx<'_>, image: &MetadataImage) {
+    pub(in crate::replica) fn expire_producers(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
         let dynamic = Dynamic::for_broker(&image.configs, self.node_id);
         let expiration_ms = ctx.config.node_number(dynamic, "producer.id.expiration.ms");
         for ix in self.table.indexes() {
-            if let Some(log) = &mut self.table.get_mut(ix).log {
-                log.expire_producers(ctx.now.wall_ms, expiration_ms);
+            let partition = self.table.get_mut(ix);
+            let Some(log) = &mut partition.log else { continue };
+            let log_end_offset = log.log_end_offset();
+            for producer_id in log.expire_producers(ctx.now.wall_ms, expiration_ms) {
+                ctx.out.event(|| Event::ProducerExpired {
+                    partition: partition.name(),
+                    producer_id,
+                    log_end_offset,
+                    expiration_ms,
+                });
             }
         }
     }
