@@ -104,6 +104,7 @@ impl<C> NetworkClient<C> {
         }
         let InFlight { correlation, key, version, kind, .. } =
             node.pop_in_flight().expect("the oldest request in flight was checked above");
+        node.last_request = Some(super::EndedRequest { api: key, at: now, is_answered: true });
         if let Some(time) = throttle_time(&received, key, version) {
             node.throttle(now, time);
             self.throttled = true;
@@ -229,6 +230,7 @@ impl<C> NetworkClient<C> {
         node.on_disconnected(now, &mut self.rng);
         let mut metadata_lost = false;
         for InFlight { correlation, key, version, kind, .. } in core::mem::take(&mut node.in_flight) {
+            node.last_request = Some(super::EndedRequest { api: key, at: now, is_answered: false });
             match kind {
                 RequestKind::Call(call) => {
                     let outcome = if timed_out { Outcome::TimedOut } else { Outcome::Disconnected };

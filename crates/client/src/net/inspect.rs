@@ -24,6 +24,16 @@ pub struct ConnectionView<'a> {
     pub is_full: bool,
     /// End of the pause that the broker has requested because of a quota.
     pub throttled_until: Option<Instant>,
+    pub last_request: Option<EndedRequest>,
+}
+
+/// The last request to a broker that is no longer in flight.
+#[derive(Clone, Copy, Debug)]
+pub struct EndedRequest {
+    pub api: ApiKey,
+    /// The time of its response, or else of the end of its connection.
+    pub at: Instant,
+    pub is_answered: bool,
 }
 
 impl<C> NetworkClient<C> {
@@ -39,6 +49,7 @@ impl<C> NetworkClient<C> {
                 opened_at: node.conn.and(node.last_attempt),
                 is_full: node.in_flight.len() >= self.settings.max_in_flight,
                 throttled_until: node.throttled_until,
+                last_request: node.last_request,
             }
         })
     }

@@ -38,7 +38,7 @@ use crate::config::NetSettings;
 use crate::io::{Input, Output, Outputs};
 use crate::metadata::{Metadata, MetadataSettings};
 pub use authentication::AuthenticationFailure;
-pub use inspect::ConnectionView;
+pub use inspect::{ConnectionView, EndedRequest};
 pub use node::Features;
 use node::{InFlight, Node, RequestKind};
 

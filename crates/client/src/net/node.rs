@@ -114,6 +114,7 @@ pub(super) struct Node<C> {
     response_deadline: Instant,
     pub last_attempt: Option<Instant>,
     pub last_used: Instant,
+    pub last_request: Option<super::EndedRequest>,
     pub setup_timeout: Nanos,
     /// True if the owner is waiting for the reconnect backoff to end.
     pub connect_requested: bool,
@@ -141,6 +142,7 @@ impl<C> Node<C> {
             response_deadline: Instant::NEVER,
             last_attempt: None,
             last_used: Instant(0),
+            last_request: None,
             setup_timeout: setup.after(0, rng),
             connect_requested: false,
             throttled_until: None,

@@ -24,6 +24,11 @@ impl Producer {
         self.accumulator.pending_messages() + u64::from(self.blocked_since.is_some())
     }
 
+    /// Returns the partitions of the messages without an outcome.
+    pub fn pending_partitions(&self) -> impl Iterator<Item = &TopicPartition> {
+        self.accumulator.pending_partitions()
+    }
+
     /// Returns true if the producer is idempotent, and sends nothing until a broker has given it an id.
     pub fn lacks_producer_id(&self) -> bool {
         self.config.idempotence && self.idempotence.identity().is_none()

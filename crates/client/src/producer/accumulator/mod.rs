@@ -191,6 +191,12 @@ impl Accumulator {
         batches.map(|batch| batch.count() as u64).sum()
     }
 
+    /// Returns the partitions that have a batch without an outcome.
+    pub fn pending_partitions(&self) -> impl Iterator<Item = &TopicPartition> {
+        let pending = self.slots.iter().filter(|slot| !slot.queue.is_empty() || !slot.in_flight.is_empty());
+        pending.map(|slot| &slot.partition)
+    }
+
     /// Returns true if any batch is waiting for an unknown leader.
     pub fn has_leaderless(&self) -> bool {
         !self.leaderless.is_empty()
