@@ -8,14 +8,18 @@ use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
 
 fn load(steps: Value) -> Result<Scenario, LoadError> {
+    load_with(json!({}), json!({}), steps)
+}
+
+fn load_with(producer: Value, consumer: Value, steps: Value) -> Result<Scenario, LoadError> {
     let file = json!({
         "title": "Intercepts",
         "cluster": { "brokers": 2, "config": { "offsets.topic.num.partitions": 1, "offsets.topic.replication.factor": 1,
                                                "group.initial.rebalance.delay.ms": 0 } },
         "topics": [{ "name": "orders", "assignment": [[1, 2]] }],
         "clients": {
-            "shop": { "producer": { "topic": "orders", "rate": "20/s", "instances": 2 } },
-            "billing": { "consumer": { "topics": ["orders"], "group": "billing", "commit": "after" } },
+            "shop": { "producer": { "topic": "orders", "rate": "20/s", "instances": 2, "config": producer } },
+            "billing": { "consumer": { "topics": ["orders"], "group": "billing", "commit": "after", "config": consumer } },
         },
         "steps": steps,
     });
@@ -105,6 +109,10 @@ fn impossible_intercepts_are_refused_at_load() {
     for (intercept, expected) in [
         (json!({ "api": "produce", "do": "hold" }), "did you mean \"Produce\"?"),
         (json!({ "api": "Vote", "do": "hold" }), "not an API that a broker serves"),
+        (
+            json!({ "api": "Produce", "do": { "error": "DUPLICATE_SEQUENCE_NUMBER" } }),
+            "never answers Produce with DUPLICATE_SEQUENCE_NUMBER",
+        ),
         (json!({ "api": [], "do": "hold" }), "empty list"),
         (
             json!({ "api": ["Produce", "EndTxn"], "topic": "orders", "do": "hold" }),
@@ -138,4 +146,41 @@ fn impossible_intercepts_are_refused_at_load() {
     }
     let message = load(json!([{ "release": "lost-ack" }])).unwrap_err().to_string();
     assert!(message.contains("no earlier step has an intercept \"lost-ack\""), "{message}");
+}
+
+/// Injects one error. `config` is for the client that sends requests of this API.
+fn inject(api: &str, error: &str, config: Value) -> RunReport {
+    let steps = json!([{ "wait": "1s" }, { "intercept": { "api": api, "do": { "error": error } } }, { "wait": "7s" }]);
+    let (producer, consumer) = if api == "Produce" { (config, json!({})) } else { (json!({}), config) };
+    runner::run(&load_with(producer, consumer, steps).unwrap(), &RunOptions::of_seed(1)).unwrap().report
+}
+
+#[test]
+fn error_after_an_append_doubles_a_message_without_idempotence() {
+    for (error, idempotent, doubles) in [
+        ("NOT_ENOUGH_REPLICAS_AFTER_APPEND", false, true),
+        ("REQUEST_TIMED_OUT", false, true),
+        ("REQUEST_TIMED_OUT", true, false),
+        ("NOT_ENOUGH_REPLICAS", false, false),
+    ] {
+        let report = inject("Produce", error, json!({ "enable.idempotence": idempotent }));
+        assert_passes(&report);
+        assert_eq!(report.violations.iter().any(|it| it.name == "duplicate"), doubles, "{error}");
+    }
+}
+
+#[test]
+fn error_is_injected_only_for_a_sender_that_can_get_it() {
+    for (api, error, setting, possible, impossible) in [
+        ("Produce", "NOT_ENOUGH_REPLICAS", "acks", "all", "1"),
+        ("Produce", "OUT_OF_ORDER_SEQUENCE_NUMBER", "enable.idempotence", "true", "false"),
+        ("OffsetCommit", "ILLEGAL_GENERATION", "group.protocol", "classic", "consumer"),
+        ("OffsetCommit", "STALE_MEMBER_EPOCH", "group.protocol", "consumer", "classic"),
+    ] {
+        assert_passes(&inject(api, error, json!({ setting: possible })));
+        let report = inject(api, error, json!({ setting: impossible }));
+        let why = format!("Kafka answers {api} with {error} only ");
+        assert_eq!(report.verdict, Verdict::Expectation, "{error}");
+        assert!(report.reason.unwrap().contains(&why) && report.warnings.concat().contains(&why), "{error}");
+    }
 }

@@ -84,6 +84,9 @@ impl<W: Watcher> InterceptFilter<W> {
                 CloseBroker { conn } => out.push(Output::CloseBroker { conn: ConnId(conn.0) }),
                 CloseClient { conn } => out.push(Output::CloseClient { conn: ConnId(conn.0) }),
                 Hit(hit) => self.events.send(hit.client, SimEventKind::Intercept(Box::new(hit))),
+                NotInjected { rule, client, reason } => {
+                    self.events.send(client, SimEventKind::NotInjected(rule, reason))
+                }
                 intercept::Output::Signal { proc, signal } => self.watcher.signal(proc, signal),
             }
         }

@@ -156,6 +156,9 @@ impl Observer {
             (SimEventKind::Client(client::ClientEvent::Mirror(event)), ..) => {
                 self.on_mirror_event(at, proc, &process.name, event);
             }
+            (SimEventKind::NotInjected(rule, reason), ..) => {
+                self.intercepts.on_not_injected(*rule, &process.name, *reason)
+            }
             (SimEventKind::Unauthorized(text), Role::Node(id), _) => {
                 let first_new = self.checkers.findings.len();
                 self.checkers.on_unauthorized(at, id, text);

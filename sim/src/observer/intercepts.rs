@@ -1,11 +1,11 @@
 //! Counts and describes the hits of intercepts.
 
-use world::intercept::Hit;
+use world::intercept::{Action, Hit, Impossible, RuleId};
 
 /// The number of hits of one intercept that appear in the timeline.
 const MAX_HIT_ENTRIES: u64 = 20;
 
-/// The intercepts of a run. The index of each is its [`RuleId`](world::intercept::RuleId).
+/// The intercepts of a run. The index of each is its [`RuleId`].
 #[derive(Clone, Debug, Default)]
 pub struct Intercepts(pub(crate) Vec<Entry>);
 
@@ -17,6 +17,8 @@ pub(crate) struct Entry {
     pub action: String,
     pub optional: bool,
     pub hits: u64,
+    /// The first client whose request could not get the intercept's error, and why.
+    pub not_injected: Option<(String, Impossible)>,
 }
 
 impl Intercepts {
@@ -38,6 +40,20 @@ impl Intercepts {
         (entry.hits <= MAX_HIT_ENTRIES).then(|| entry.describe(hit) + last)
     }
 
+    pub fn on_not_injected(&mut self, rule: RuleId, client: &str, reason: Impossible) {
+        if let Some(entry) = self.0.get_mut(rule.0 as usize) {
+            entry.not_injected = Some((client.to_owned(), reason));
+        }
+    }
+
+    /// Returns a warning for each different error that was not injected.
+    pub fn warnings(&self) -> impl Iterator<Item = String> + use<> {
+        let all = self.0.iter().filter_map(|entry| entry.not_injected.as_ref());
+        let texts =
+            all.map(|(client, reason)| format!("an intercept has let a request of {client} pass: {reason}"));
+        texts.collect::<wire::sorted::SortedSet<_>>().into_iter()
+    }
+
     /// Returns the name of a hit's intercept, and the text of the hit.
     pub fn describe(&self, hit: &Hit) -> Option<(Option<&str>, String)> {
         self.0.get(hit.rule.0 as usize).map(|entry| (entry.name.as_deref(), entry.describe(hit)))
@@ -47,6 +63,12 @@ impl Intercepts {
 impl Entry {
     fn describe(&self, hit: &Hit) -> String {
         let name = self.name.as_ref().map_or(String::new(), |name| format!(" by {name}"));
-        format!("{} to broker {} intercepted{name}: {}", hit.api, hit.broker, self.action)
+        // Only the step has the names of processes, and only the hit has the error that was chosen.
+        let action = match &hit.action {
+            Action::Error(codes) => Action::<&str>::Error(codes.clone()).to_string(),
+            Action::ErrorAfterApplying(code) => Action::<&str>::ErrorAfterApplying(*code).to_string(),
+            _ => self.action.clone(),
+        };
+        format!("{} to broker {} intercepted{name}: {action}", hit.api, hit.broker)
     }
 }

@@ -53,6 +53,8 @@ pub enum SimEventKind {
     Unauthorized(String),
     /// An intercept has acted on a request of this client, or on its response.
     Intercept(Box<crate::intercept::Hit>),
+    /// An intercept has let a request of this client pass, because Kafka cannot give it the intercept's error.
+    NotInjected(crate::intercept::RuleId, crate::intercept::Impossible),
 }
 
 /// An event of a user's program. Its printed lines are `Stdout` and `Stderr` events, one for each line,

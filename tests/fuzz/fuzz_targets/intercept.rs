@@ -19,7 +19,7 @@ fuzz_target!(|data: &[u8]| {
     let failing = client_apis().iter().copied().filter(|api| can_fail(*api)).collect();
     handle(rule(0, Filter { topic: Some("t".to_owned()), ..all.clone() }, Action::Hold(Stage::Response)));
     handle(rule(1, Filter { group: Some("g".to_owned()), ..all }, Action::Hold(Stage::Request)));
-    let error = Action::Error(ErrorCode::UNKNOWN_SERVER_ERROR);
+    let error = Action::Error(vec![ErrorCode::UNKNOWN_SERVER_ERROR]);
     handle(rule(2, Filter { apis: failing, ..Filter::default() }, error));
     handle(Input::Opened { conn, client: ProcId(0), broker: 1 });
     // Each frame is a byte for its direction, a byte for its length, and its content.

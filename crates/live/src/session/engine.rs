@@ -196,6 +196,9 @@ impl Journal {
             (SimEventKind::Stderr(text), Some(proc), _) => {
                 append(&mut observer.consoles.entry(proc).or_default().stderr, &text)
             }
+            (SimEventKind::NotInjected(rule, reason), Some(proc), _) => {
+                observer.intercepts.on_not_injected(rule, &outside::client_id(&self.cluster, proc.0), reason)
+            }
             (SimEventKind::Intercept(hit), ..) => {
                 let client = outside::client_id(&self.cluster, hit.client.0);
                 if let Some(text) = observer.intercepts.count(&hit) {

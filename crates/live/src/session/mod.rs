@@ -177,6 +177,7 @@ impl Session {
             self.engine.is_shut_down()
         })?;
         outcome.report.warnings.extend(self.absent_clients());
+        outcome.report.warnings.extend(self.engine.real.current_core().runner.observer.intercepts.warnings());
         Ok(outcome)
     }
 

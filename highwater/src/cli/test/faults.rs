@@ -5,7 +5,8 @@
 //! - Nothing depends on a group id or on timing. A fault waits for a request of the program, and the run goes on
 //!   if that request never comes.
 //! - No fault destroys what the cluster has committed, and each one ends.
-//! - Errors are those that a broker can return at any time, and never blame a record.
+//! - Errors are those that a broker can return at any time, and never blame a record. Where the error depends on the
+//!   program's settings, a fault lists several, and the interceptor takes the first that is possible.
 
 use clap::ValueEnum;
 use serde_json::{Value, json};
@@ -250,9 +251,11 @@ impl<'a> FaultWriter<'a> {
     }
 
     fn failed_commit(&mut self) {
+        // For a classic member, a member of the consumer protocol, and a consumer that assigns its partitions itself.
+        let outdated = ["ILLEGAL_GENERATION", "STALE_MEMBER_EPOCH", "COORDINATOR_NOT_AVAILABLE"];
         let (apis, action) = self.choose([
             (json!(["OffsetCommit", "EndTxn"]), json!("drop_response")),
-            (json!(["OffsetCommit", "TxnOffsetCommit"]), json!({ "error": "ILLEGAL_GENERATION" })),
+            (json!(["OffsetCommit", "TxnOffsetCommit"]), json!({ "error": outdated })),
             (json!(["OffsetCommit", "TxnOffsetCommit", "EndTxn"]), json!({ "error": "NOT_COORDINATOR" })),
         ]);
         self.once("commit", apis, action, COMMIT_WAIT);
@@ -317,7 +320,8 @@ impl<'a> FaultWriter<'a> {
 
     /// Fails all writes with a retriable error, so that records stay in the producer's queue.
     fn refuse_writes(&mut self) {
-        let refusal = json!({ "times": "always", "do": { "error": "NOT_ENOUGH_REPLICAS" } });
+        let errors = ["NOT_ENOUGH_REPLICAS", "NOT_LEADER_OR_FOLLOWER"];
+        let refusal = json!({ "times": "always", "do": { "error": errors } });
         self.intercept("outage", self.writes(refusal));
         self.await_hit("outage", self.write_wait());
     }

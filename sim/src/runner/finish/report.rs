@@ -77,6 +77,7 @@ impl ScenarioRunner {
                 .chain(&self.chaos_warnings)
                 .cloned()
                 .chain(self.observer.programs.warnings())
+                .chain(self.observer.intercepts.warnings())
                 .collect(),
             reproduce: reproduce.to_owned(),
             schedule: self.schedule.iter().map(Scheduled::report).collect(),

@@ -60,8 +60,14 @@ impl ScenarioRunner {
         let (requests, action) = (describe_requests(intercept), intercept.action.to_string());
         let name = step.alias.as_ref().map_or(String::new(), |name| format!(" as {name}"));
         self.log_step(env.now(), step, format!("intercept {requests}{name}: {action}"));
-        let entry =
-            Entry { name: step.alias.clone(), requests, action, optional: intercept.optional, hits: 0 };
+        let entry = Entry {
+            name: step.alias.clone(),
+            requests,
+            action,
+            optional: intercept.optional,
+            hits: 0,
+            not_injected: None,
+        };
         self.observer.intercepts.0.push(entry);
         control(env, Control::Add(Box::new(rule)))
     }
@@ -96,9 +102,14 @@ impl ScenarioRunner {
         let mut entries = self.observer.intercepts.0.iter();
         let Some(entry) = entries.find(|entry| entry.hits == 0 && !entry.optional) else { return Ok(()) };
         let name = entry.name.as_ref().map_or(String::new(), |name| format!(" {name}"));
+        let advice = match &entry.not_injected {
+            Some((client, reason)) => format!("{reason}, so choose another error for {client}"),
+            None => {
+                "correct its conditions, wait for it with \"expect\", or add \"optional\": true".to_owned()
+            }
+        };
         Err(RunFailure::expectation(format!(
-            "the intercept{name} of {} never fired; correct its conditions, wait for it with \"expect\", or add \
-             \"optional\": true",
+            "the intercept{name} of {} never fired; {advice}",
             entry.requests
         )))
     }

@@ -213,6 +213,10 @@ impl World {
                 state.signals.push((proc, signal));
                 self.exited.push(proc);
             }
+            Output::NotInjected { rule, client, reason } => {
+                let kind = SimEventKind::NotInjected(rule, reason);
+                self.events.push(SimEvent { at: self.now, proc: Some(client), frame: None, kind });
+            }
             Output::Hit(hit) => {
                 self.digest.item(
                     ItemKind::Verb,

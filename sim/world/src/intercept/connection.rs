@@ -6,10 +6,11 @@ use std::collections::VecDeque;
 use wire::sans_io::Nanos;
 use wire::{ApiKey, ErrorCode, Rope};
 
-use super::error_response::error_frame;
+use super::error_response::{error_frame, fail_applied};
+use super::possible::{Impossible, stage_of};
 use super::request::{FetchSession, Header, Request};
 use super::rule::{Action, Hit, ProcessFault, Rule, RuleId, Stage};
-use super::{ConnKey, Context, Expiry, Output, Pause, Signal};
+use super::{ConnKey, Context, Expiry, Output, Pause, Shared, Signal};
 use crate::{ProcId, SimTime};
 
 /// The size of the requests behind a held frame at which the client is disconnected, in bytes. TCP would block the
@@ -32,6 +33,8 @@ pub(super) struct Connection {
     client_side: ClientSide,
     is_broker_open: bool,
     session: FetchSession,
+    /// The member id in the last Heartbeat or SyncGroup.
+    classic_member: String,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -88,6 +91,7 @@ impl Connection {
             is_broker_open: true,
             broker_process: None,
             session: FetchSession::default(),
+            classic_member: String::new(),
         }
     }
 
@@ -118,6 +122,15 @@ impl Connection {
             cx.shared.topics.learn(self.client, header.version, &frame);
         }
         let fate = match claim {
+            Some((rule, action @ Action::ErrorAfterApplying(code))) => {
+                match fail_applied(header, &frame, code) {
+                    Some(failed) => self.apply(rule, action, header, failed, cx),
+                    None => {
+                        cx.shared.rules.refund(rule);
+                        Fate::Passes(frame)
+                    }
+                }
+            }
             Some((rule, action)) => self.apply(rule, action, header, frame, cx),
             None => Fate::Passes(frame),
         };
@@ -237,6 +250,9 @@ impl Connection {
             return cx.out.push(Output::ToBroker { conn: self.key, frame });
         };
         self.session.update(&request);
+        if let Some(member) = request.classic_member() {
+            member.clone_into(&mut self.classic_member);
+        }
         if let Some(response) = self.evict_unknown_session(&request, cx) {
             return self.owed.push_back(Owed::Ready(response));
         }
@@ -274,10 +290,12 @@ impl Connection {
 
     /// Returns the rule that acts on a request, and the response if its action is an error.
     fn claim(&self, request: &Request<'_>, cx: &mut Context<'_>) -> (Option<(RuleId, Action)>, Option<Rope>) {
-        let (topics, mut error) = (&cx.shared.topics, None);
-        let claim = cx.shared.rules.claim(|rule| {
+        let Shared { rules, topics, not_injected, .. } = &mut *cx.shared;
+        let response = |code| error_frame(request, code, &self.session, topics.cluster_seen_by(self.client));
+        let has_place = |code: &ErrorCode| response(*code).is_some();
+        let matches = |rule: &Rule| {
             let filter = &rule.filter;
-            let matches = filter.apis.contains(&request.header.api)
+            filter.apis.contains(&request.header.api)
                 && filter.clients.as_ref().is_none_or(|clients| clients.contains(&self.client))
                 && filter.brokers.as_ref().is_none_or(|brokers| brokers.contains(&self.broker))
                 && filter
@@ -286,22 +304,45 @@ impl Connection {
                     .is_none_or(|all| self.broker_process.is_some_and(|p| all.contains(&p)))
                 && filter.topic.as_ref().is_none_or(|topic| request.has_topic(topic, topics, &self.session))
                 && filter.group.as_ref().is_none_or(|group| request.has_group(group))
-                && self.can_apply(rule, request);
-            match rule.action {
-                Action::Error(code) if matches => {
-                    error = error_frame(request, code, &self.session, topics.cluster_seen_by(self.client));
-                    error.is_some()
+                && match &rule.action {
+                    Action::Error(codes) => codes.iter().any(has_place),
+                    action => self.can_apply(action, request),
                 }
-                _ => matches,
+        };
+        let claim = rules.claim(matches, |rule| {
+            let Action::Error(codes) = &rule.action else { return Some(rule.action.clone()) };
+            let action = self.first_possible(codes.iter().copied().filter(has_place), request)?;
+            if let Err(reason) = action
+                && !not_injected.contains(&rule.id)
+            {
+                not_injected.push(rule.id);
+                cx.out.push(Output::NotInjected { rule: rule.id, client: self.client, reason });
             }
+            action.ok().filter(|action| self.can_apply(action, request))
         });
-        let is_error = matches!(claim, Some((_, Action::Error(_))));
-        (claim, error.filter(|_| is_error))
+        let error = match &claim {
+            Some((_, Action::Error(codes))) => response(codes[0]),
+            _ => None,
+        };
+        (claim, error)
     }
 
-    fn can_apply(&self, rule: &Rule, request: &Request<'_>) -> bool {
+    /// Returns the action for the first error that Kafka can return to a request, or why it cannot return the first one.
+    fn first_possible(
+        &self,
+        codes: impl Iterator<Item = ErrorCode>,
+        request: &Request<'_>,
+    ) -> Option<Result<Action, Impossible>> {
+        let actions = codes.map(|code| match stage_of(code, request, &self.classic_member)? {
+            Stage::Request => Ok(Action::Error(vec![code])),
+            Stage::Response => Ok(Action::ErrorAfterApplying(code)),
+        });
+        actions.min_by_key(Result::is_err)
+    }
+
+    fn can_apply(&self, action: &Action, request: &Request<'_>) -> bool {
         let is_open = self.client_side == ClientSide::Open;
-        match (&rule.action, rule.action.stage()) {
+        match (action, action.stage()) {
             // The sender of a late request may have been replaced by another incarnation.
             (Action::Process { .. }, _) => is_open,
             (_, Stage::Request) => true,
@@ -325,6 +366,7 @@ impl Connection {
                 Fate::Lost(Owed::Silence(rule))
             }
             Action::Drop { .. } | Action::Error(_) => Fate::Lost(Owed::Close),
+            Action::ErrorAfterApplying(_) => Fate::Passes(frame),
             Action::Hold(_) => Fate::Held(Held { frame, rule, until: None }),
             Action::Delay { by, .. } => delay(frame, by, cx),
             Action::Process { stage, fault, victim } => {

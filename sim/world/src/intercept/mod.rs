@@ -13,6 +13,7 @@
 
 mod connection;
 mod error_response;
+mod possible;
 mod request;
 mod rule;
 #[cfg(test)]
@@ -24,7 +25,8 @@ use wire::sorted::SortedMap;
 
 use crate::{ProcId, SimTime};
 use connection::Connection;
-pub use error_response::{can_fail, error_named};
+pub use error_response::{all_errors, can_fail};
+pub use possible::{Impossible, can_return};
 use request::Topics;
 pub use request::{client_apis, names_group, names_topic};
 use rule::Rules;
@@ -95,6 +97,12 @@ pub enum Output {
         signal: Signal,
     },
     Hit(Hit),
+    /// A rule has let a request pass, because Kafka cannot give it the rule's error. Comes once for each rule.
+    NotInjected {
+        rule: RuleId,
+        client: ProcId,
+        reason: Impossible,
+    },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -124,6 +132,8 @@ struct Shared {
     /// The times at which a delay ends, unordered. One may remain after its frame is gone.
     wakeups: Vec<SimTime>,
     pauses: Vec<Pause>,
+    /// The rules that have had their [`Output::NotInjected`].
+    not_injected: Vec<RuleId>,
     /// Whether connections may have had frames that did not pass.
     has_missed_frames: bool,
 }
@@ -225,6 +235,7 @@ impl Interceptor {
     fn expire(&mut self, now: SimTime, expiry: Expiry, out: &mut Vec<Output>) {
         let shared = &mut self.shared;
         shared.rules.remove(|rule| expiry.selects(rule, None));
+        shared.not_injected.retain(|rule| !expiry.selects(*rule, None));
         shared.wakeups.retain(|at| *at > now && !matches!(expiry, Expiry::All));
         let over = shared.pauses.extract_if(.., |pause| expiry.selects(pause.rule, Some(pause.until)));
         out.extend(over.map(|pause| Output::Signal { proc: pause.proc, signal: Signal::Resume }));

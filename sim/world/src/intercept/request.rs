@@ -15,7 +15,7 @@ use wire::{ApiKey, Reader, Rope, Uuid};
 use crate::ProcId;
 
 /// FindCoordinator's `key_type` of a group.
-const GROUP_KEY: i8 = 0;
+pub(super) const GROUP_KEY: i8 = 0;
 
 /// Returns the APIs that a client can send to a broker.
 pub fn client_apis() -> &'static [ApiKey] {
@@ -97,6 +97,15 @@ impl<'a> Request<'a> {
         let body = AnyRequest::decode(api, version, &mut reader).ok();
         let has_response = !matches!(&body, Some(AnyRequest::Produce(produce)) if produce.acks == 0);
         Some(Request { header: Header { api, version, correlation_id, has_response }, body })
+    }
+
+    /// Returns the member id of a request that only the classic group protocol has.
+    pub fn classic_member(&self) -> Option<&str> {
+        match self.body.as_ref()? {
+            AnyRequest::SyncGroup(r) => Some(&r.member_id),
+            AnyRequest::Heartbeat(r) => Some(&r.member_id),
+            _ => None,
+        }
     }
 
     pub fn has_topic(&self, topic: &str, topics: &Topics, session: &FetchSession) -> bool {

@@ -53,8 +53,11 @@ pub enum Action<P = ProcId> {
         stage: Stage,
         close: bool,
     },
-    /// Responds with this error. The broker never gets the request.
-    Error(ErrorCode),
+    /// Responds with the first of these errors that Kafka can return to the request, which the broker never gets. A
+    /// [`Hit`] has only that error.
+    Error(Vec<ErrorCode>),
+    /// What `Error` becomes for an error that Kafka returns only after it has applied the request.
+    ErrorAfterApplying(ErrorCode),
     Delay {
         stage: Stage,
         by: Nanos,
@@ -89,6 +92,7 @@ impl<P> Action<P> {
     pub fn stage(&self) -> Stage {
         match self {
             Action::Error(_) => Stage::Request,
+            Action::ErrorAfterApplying(_) => Stage::Response,
             Action::Drop { stage, .. }
             | Action::Delay { stage, .. }
             | Action::Hold(stage)
@@ -100,7 +104,8 @@ impl<P> Action<P> {
     pub fn try_map<Q, E>(&self, convert: impl FnOnce(&[P]) -> Result<Vec<Q>, E>) -> Result<Action<Q>, E> {
         Ok(match *self {
             Action::Drop { stage, close } => Action::Drop { stage, close },
-            Action::Error(code) => Action::Error(code),
+            Action::Error(ref codes) => Action::Error(codes.clone()),
+            Action::ErrorAfterApplying(code) => Action::ErrorAfterApplying(code),
             Action::Delay { stage, by } => Action::Delay { stage, by },
             Action::Hold(stage) => Action::Hold(stage),
             Action::Process { stage, fault, ref victim } => {
@@ -146,7 +151,13 @@ impl<P: fmt::Display> fmt::Display for Action<P> {
         match self {
             Action::Drop { close: true, .. } => write!(f, "drop the {frame} and close the connection"),
             Action::Drop { close: false, .. } => write!(f, "drop the {frame} and all that follows it"),
-            Action::Error(code) => write!(f, "respond with {code}"),
+            Action::Error(codes) => {
+                let names: Vec<&str> = codes.iter().map(|code| code.name()).collect();
+                write!(f, "respond with {}", names.join(" or "))
+            }
+            Action::ErrorAfterApplying(code) => {
+                write!(f, "respond with {code} after the broker has applied the request")
+            }
             Action::Delay { by, .. } => write!(f, "delay the {frame} by {}", Duration(by.0)),
             Action::Hold(_) => write!(f, "hold the {frame}"),
             Action::Process { fault, victim, .. } => {
@@ -196,20 +207,25 @@ impl Rules {
     }
 
     /// Returns the first rule that acts on a request, and uses up one of its hits. Earlier rules that match count the
-    /// request as skipped; later ones do not see it.
-    pub fn claim(&mut self, mut matches: impl FnMut(&Rule) -> bool) -> Option<(RuleId, Action)> {
+    /// request as skipped; later ones do not see it. `resolve` returns what a rule does to this request, if anything.
+    pub fn claim(
+        &mut self,
+        matches: impl Fn(&Rule) -> bool,
+        mut resolve: impl FnMut(&Rule) -> Option<Action>,
+    ) -> Option<(RuleId, Action)> {
         for rule in self.0.iter_mut().filter(|rule| rule.times != Some(0) && matches(rule)) {
             if rule.skip > 0 {
                 rule.skip -= 1;
                 continue;
             }
+            let Some(action) = resolve(rule) else { continue };
             rule.times = rule.times.map(|times| times - 1);
-            return Some((rule.id, rule.action.clone()));
+            return Some((rule.id, action));
         }
         None
     }
 
-    /// Returns the hit that [`claim`](Self::claim) used up for a response that never came.
+    /// Returns the hit that [`claim`](Self::claim) used up for a response that never came, or that it cannot act on.
     pub fn refund(&mut self, id: RuleId) {
         if let Some(rule) = self.0.iter_mut().find(|rule| rule.id == id) {
             rule.times = rule.times.map(|times| times + 1);

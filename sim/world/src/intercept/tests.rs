@@ -46,6 +46,7 @@ impl Proxy {
             Output::CloseClient { .. } => "close-client".to_owned(),
             Output::Signal { proc, signal } => format!("{signal:?}-{}", proc.0),
             Output::Hit(_) => "hit".to_owned(),
+            Output::NotInjected { reason, .. } => format!("({reason})"),
         });
         words.collect::<Vec<_>>().join(" ")
     }
@@ -107,7 +108,7 @@ fn on_sender(stage: Stage, fault: ProcessFault) -> Action {
 
 #[test]
 fn error_waits_for_earlier_responses_and_is_not_applied() {
-    let action = Action::Error(ErrorCode::NOT_ENOUGH_REPLICAS);
+    let action = Action::Error(vec![ErrorCode::NOT_ENOUGH_REPLICAS]);
     let mut proxy = Proxy::with_rule(Rule { skip: 1, ..rule(ApiKey::Produce, action) });
     assert_eq!([1, 2, 3].map(|id| proxy.produce(id)), [">1", "hit", ">3"]);
     assert_eq!([1, 3].map(|id| proxy.respond(id)), ["<1 <2", "<3"]);
@@ -179,7 +180,7 @@ fn acks_0_has_no_response_to_act_on() {
     for (action, expected) in [
         (Action::Drop { stage: Stage::Response, close: true }, ">1"),
         (Action::Hold(Stage::Response), ">1"),
-        (Action::Error(ErrorCode::NOT_LEADER_OR_FOLLOWER), "hit close-client close-broker"),
+        (Action::Error(vec![ErrorCode::NOT_LEADER_OR_FOLLOWER]), "hit close-client close-broker"),
         (on_sender(Stage::Response, ProcessFault::Kill), "hit Kill-7 >1"),
     ] {
         assert_eq!(Proxy::with(action.clone()).send(produce(1, 0)), expected, "{action:?}");
@@ -199,7 +200,7 @@ fn response_that_never_comes_uses_up_no_hit() {
 
 #[test]
 fn topic_is_found_by_its_id_and_in_a_fetch_session() {
-    let mut rule = rule(ApiKey::Fetch, Action::Error(ErrorCode::OFFSET_OUT_OF_RANGE));
+    let mut rule = rule(ApiKey::Fetch, Action::Error(vec![ErrorCode::OFFSET_OUT_OF_RANGE]));
     (rule.filter.topic, rule.skip) = (Some("orders".to_owned()), 1);
     let mut proxy = Proxy::with_rule(rule);
     proxy.send(unprefixed(encode_request(12, 1, None, &MetadataRequest::default()).unwrap()));
@@ -258,11 +259,11 @@ fn sample(api: ApiKey, version: i16) -> Rope {
 
 #[test]
 fn every_version_of_every_api_has_an_error_response() {
-    let code = ErrorCode::THROTTLING_QUOTA_EXCEEDED;
+    let code = ErrorCode::INVALID_REQUEST;
     for api in client_apis().iter().copied().filter(|api| can_fail(*api)) {
         let versions = api.info().stable().unwrap();
         for version in versions.min..=versions.max {
-            let mut proxy = Proxy::with_rule(rule(api, Action::Error(code)));
+            let mut proxy = Proxy::with_rule(rule(api, Action::Error(vec![code])));
             let has_no_place =
                 matches!((api, version), (ApiKey::ElectLeaders, 0) | (ApiKey::DescribeLogDirs, ..3));
             let expected = if has_no_place { ">1" } else { "hit <1" };
@@ -283,10 +284,85 @@ fn every_version_of_every_api_has_an_error_response() {
 }
 
 #[test]
-fn errors_are_found_by_name() {
-    assert_eq!(error_named("NOT_ENOUGH_REPLICAS"), Ok(ErrorCode::NOT_ENOUGH_REPLICAS));
-    assert_eq!(error_named("UNKNOWN_SERVER_ERROR"), Ok(ErrorCode::UNKNOWN_SERVER_ERROR));
-    assert!(error_named("NONE").is_err_and(|known| known.contains(&"REBOOTSTRAP_REQUIRED")));
+fn request_gets_an_error_only_if_its_api_can() {
+    assert!(
+        all_errors().all(ErrorCode::is_error)
+            && all_errors().any(|code| code == ErrorCode::REBOOTSTRAP_REQUIRED)
+    );
+    for api in client_apis().iter().copied().filter(|api| can_fail(*api)) {
+        let request = sample(api, api.info().stable().unwrap().max);
+        assert!(!can_return(api, ErrorCode::DUPLICATE_SEQUENCE_NUMBER));
+        for code in all_errors() {
+            let outputs = Proxy::with_rule(rule(api, Action::Error(vec![code]))).send(request.clone());
+            assert!(can_return(api, code) || outputs.ends_with(">1"), "{api} {code}: {outputs}");
+        }
+    }
+}
+
+#[test]
+fn error_after_an_append_replaces_only_successes() {
+    let response = |id, errors: [ErrorCode; 2]| {
+        use produce_response::*;
+        let partitions =
+            errors.map(|code| PartitionProduceResponse { error_code: code.0, ..Default::default() });
+        let topic = TopicProduceResponse { partition_responses: partitions.into(), ..Default::default() };
+        let response = ProduceResponse { responses: vec![topic], ..Default::default() };
+        unprefixed(encode_response(ApiKey::Produce, 13, id, &response).unwrap())
+    };
+    let refused = ErrorCode::NOT_LEADER_OR_FOLLOWER;
+    for code in [ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND, ErrorCode::REQUEST_TIMED_OUT] {
+        let mut proxy = Proxy::with(Action::Error(vec![code]));
+        for (id, own, outputs, seen) in [(1, refused, "<1", refused), (2, ErrorCode::NONE, "hit <2", code)] {
+            assert_eq!(proxy.produce(id), format!(">{id}"));
+            assert_eq!(
+                proxy.handle(Input::Response { conn: CONN, frame: response(id, [refused, own]) }),
+                outputs
+            );
+            assert_eq!(proxy.last_response, response(id, [refused, seen]));
+        }
+    }
+}
+
+#[test]
+fn impossible_error_is_reported_once_and_uses_up_no_hit() {
+    let mut proxy = Proxy::with(Action::Error(vec![ErrorCode::NOT_ENOUGH_REPLICAS]));
+    assert_eq!(
+        [(1, 1), (2, 0), (3, -1)].map(|(id, acks)| proxy.send(produce(id, acks))),
+        ["(Kafka answers Produce with NOT_ENOUGH_REPLICAS only with acks=all) >1", ">2", "hit"]
+    );
+}
+
+#[test]
+fn commit_gets_the_error_of_its_group_protocol() {
+    let codes = [ErrorCode::ILLEGAL_GENERATION, ErrorCode::STALE_MEMBER_EPOCH, ErrorCode::NOT_COORDINATOR];
+    let [classic, consumer, no_member] = codes;
+    for (version, member, epoch, expected) in [
+        (9, "billing-3f2504e0-4f89-41d3-9a0c-0305e82c3301", 1, classic),
+        (9, "3f2504e0-4f89-41d3-9a0c-0305e82c3301", 1, consumer),
+        (9, "PyUE4E-JQdOaDAMF6CwzAQ", 1, consumer),
+        (8, "PyUE4E-JQdOaDAMF6CwzAQ", 1, classic),
+        (9, "has-sent-a-heartbeat", 1, classic),
+        (9, "", -1, no_member),
+    ] {
+        let mut proxy = Proxy::with_rule(rule(ApiKey::OffsetCommit, Action::Error(codes.into())));
+        let heartbeat = HeartbeatRequest { member_id: "has-sent-a-heartbeat".into(), ..Default::default() };
+        proxy.send(unprefixed(encode_request(4, 1, None, &heartbeat).unwrap()));
+        proxy.respond(1);
+        let topic = offset_commit_request::OffsetCommitRequestTopic {
+            partitions: vec![Default::default()],
+            ..Default::default()
+        };
+        let commit = OffsetCommitRequest {
+            member_id: member.into(),
+            generation_id_or_member_epoch: epoch,
+            topics: vec![topic],
+            ..Default::default()
+        };
+        assert_eq!(proxy.send(unprefixed(encode_request(version, 2, None, &commit).unwrap())), "hit <2");
+        let (_, response) =
+            wire::frame::decode_response::<OffsetCommitRequest<'_>>(&proxy.last_response, version).unwrap();
+        assert_eq!(ErrorCode(response.topics[0].partitions[0].error_code), expected, "{version} {member}");
+    }
 }
 
 /// Under any rules, the broker gets requests in order, the client gets a gapless prefix of its responses, each side is
@@ -310,7 +386,7 @@ fn random_rules_keep_the_order_of_a_connection() {
                         1 => on_sender(stage, ProcessFault::Pause(Nanos(3))),
                         2 | 3 => Action::Hold(stage),
                         4 | 5 => Action::Delay { stage, by: Nanos(rng.below(9)) },
-                        _ => Action::Error(ErrorCode::REQUEST_TIMED_OUT),
+                        _ => Action::Error(vec![ErrorCode::NOT_ENOUGH_REPLICAS]),
                     };
                     let rule =
                         Rule { id, skip: rng.below(2), times: Some(2), ..rule(ApiKey::Produce, action) };

@@ -1,7 +1,7 @@
 //! Syntax of the verbs `intercept` and `release`.
 
-use wire::ApiKey;
 use wire::sans_io::Nanos;
+use wire::{ApiKey, ErrorCode};
 use world::intercept::{self, Action, ProcessFault, Stage, Victim};
 
 use super::{VerbInput, VerbSpec};
@@ -99,7 +99,11 @@ const ACTION_OBJECT: Object = Object {
     name: "an action of an intercept",
     doc: "An action has exactly one of the keys from error to pause.",
     fields: &[
-        opt("error", Schema::Text, "Respond with this error of Kafka. The broker does not get the request."),
+        opt(
+            "error",
+            NAMES,
+            "Respond with this error, or with the first of these that Kafka can return to the request.",
+        ),
         opt("delay", Schema::Duration, "Delay the request."),
         opt("delay_response", Schema::Duration, "Delay the response."),
         opt("kill", NAMES, "kill -9 of these clients, or of the \"sender\" of the request."),
@@ -143,7 +147,7 @@ fn intercept(verb: &VerbInput<'_>, names: &mut Names<'_>) -> Result<Intercept, D
         Some(always) if always.text().is_some() => None,
         times => Some(times.map(read::integer).transpose()?.unwrap_or(1)),
     };
-    Ok(Intercept {
+    let intercept = Intercept {
         from: tree.optional("from", |from| clients(from, names))?.unwrap_or_default(),
         to: tree.optional("to", |to| brokers(to, names))?.unwrap_or_default(),
         topic: tree.optional("topic", read::string)?,
@@ -153,7 +157,25 @@ fn intercept(verb: &VerbInput<'_>, names: &mut Names<'_>) -> Result<Intercept, D
         optional: tree.field("optional").and_then(Tree::boolean).unwrap_or(false),
         action: action(tree, &apis, names)?,
         apis,
-    })
+    };
+    check_possible(&intercept, tree.required("do")?)?;
+    Ok(intercept)
+}
+
+/// Rejects an intercept that must fire, but whose errors Kafka never returns for its APIs.
+fn check_possible(intercept: &Intercept, action: &Tree) -> Result<(), Diagnostic> {
+    let Intercept { action: Action::Error(codes), optional: false, apis, .. } = intercept else {
+        return Ok(());
+    };
+    let is_possible = |code: &ErrorCode| apis.iter().any(|api| intercept::can_return(*api, *code));
+    if codes.iter().any(is_possible) {
+        return Ok(());
+    }
+    let possible: Vec<&str> = intercept::all_errors().filter(is_possible).map(ErrorCode::name).collect();
+    Err(action
+        .required("error")?
+        .error(format!("Kafka 4.3 never answers {} with {}", apis[0], codes[0]))
+        .help(format!("use one of {}", possible.join(", "))))
 }
 
 fn non_empty(tree: &Tree) -> Result<&[Tree], Diagnostic> {
@@ -273,13 +295,18 @@ fn action_object(tree: &Tree, apis: &[ApiKey], names: &Names<'_>) -> Result<Acti
 }
 
 fn error(tree: &Tree, apis: &[ApiKey]) -> Result<Action<Target>, Diagnostic> {
-    let name = read::text(tree)?;
     if let Some(api) = apis.iter().find(|api| !intercept::can_fail(**api)) {
         return Err(tree
             .error(format!("{api} requests cannot be answered with an error"))
             .help("use drop_request"));
     }
-    intercept::error_named(name).map(Action::Error).map_err(|known| {
+    non_empty(tree)?.iter().map(error_code).collect::<Result<_, _>>().map(Action::Error)
+}
+
+fn error_code(tree: &Tree) -> Result<ErrorCode, Diagnostic> {
+    let name = read::text(tree)?;
+    intercept::all_errors().find(|code| code.name() == name).ok_or_else(|| {
+        let known: Vec<&str> = intercept::all_errors().map(ErrorCode::name).collect();
         let help = suggestion(&name.to_uppercase(), &known)
             .unwrap_or_else(|| "expected a name such as \"NOT_ENOUGH_REPLICAS\"".to_owned());
         tree.error(format!("\"{name}\" is not an error of Kafka")).help(help)

@@ -41,8 +41,8 @@ fn apis_of(kind: &ClientKind) -> Vec<Apis> {
     }
 }
 
-/// Returns errors that Kafka gives to a correct client for this API while leaders and coordinators move, without having
-/// applied the request. A client is expected to recover from each.
+/// Returns errors that Kafka gives to a correct client for this API while leaders and coordinators move. A client is
+/// expected to recover from each. The interceptor decides whether a request can get one, and whether it is applied.
 fn transient_errors(api: ApiKey) -> Vec<ErrorCode> {
     use ErrorCode as E;
     let leader = [E::NOT_LEADER_OR_FOLLOWER, E::UNKNOWN_TOPIC_OR_PARTITION, E::KAFKA_STORAGE_ERROR];
@@ -56,7 +56,7 @@ fn transient_errors(api: ApiKey) -> Vec<ErrorCode> {
         ApiKey::OffsetForLeaderEpoch => [&leader[..], &epoch].concat(),
         ApiKey::Metadata => vec![E::UNKNOWN_TOPIC_OR_PARTITION],
         ApiKey::FindCoordinator => vec![E::COORDINATOR_NOT_AVAILABLE],
-        // While a coordinator loads, Kafka reports a rebalance to SyncGroup and no error to Heartbeat.
+        // While a coordinator loads, Kafka reports no error to Heartbeat.
         ApiKey::Heartbeat | ApiKey::SyncGroup => [&moved[..], &[E::REBALANCE_IN_PROGRESS]].concat(),
         ApiKey::AddPartitionsToTxn | ApiKey::AddOffsetsToTxn | ApiKey::EndTxn => {
             [&moved[..], &loading, &[E::CONCURRENT_TRANSACTIONS]].concat()
@@ -132,6 +132,7 @@ fn intercept(kind: ChaosKind, apis: Apis, numbers: &Numbers) -> Value {
             let api = apis[variant % apis.len()];
             let errors = transient_errors(api);
             let error = errors[variant / apis.len() % errors.len()];
+            assert!(world::intercept::can_return(api, error), "chaos draws only errors of the API");
             json!({ "api": api.name(), "skip": skip, "times": times, "do": { "error": error.name() } })
         }
     }

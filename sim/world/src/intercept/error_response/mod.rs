@@ -6,9 +6,9 @@ mod partitions;
 use broker_core::authorizer::refusal;
 use broker_core::error::ApiError;
 use broker_core::error::response::error_response as controller_error;
-use wire::frame::encode_any_response;
+use wire::frame::{ResponseHeader, encode_any_response};
 use wire::messages::*;
-use wire::{ApiKey, ErrorCode, Rope};
+use wire::{ApiKey, ErrorCode, Reader, Rope};
 
 use super::request::{FetchSession, Header, Request, client_apis};
 
@@ -18,12 +18,34 @@ pub fn can_fail(api: ApiKey) -> bool {
     client_apis().contains(&api) && api != ApiKey::WriteTxnMarkers
 }
 
-/// Returns the error with this name in Kafka, such as `NOT_ENOUGH_REPLICAS`, or else the names of all errors.
-pub fn error_named(name: &str) -> Result<ErrorCode, Vec<&'static str>> {
+/// Returns all errors of Kafka.
+pub fn all_errors() -> impl Iterator<Item = ErrorCode> {
     let unknown = ErrorCode::UNKNOWN_SERVER_ERROR;
-    let known = (1..).map(ErrorCode).take_while(|code| code.name() != unknown.name());
-    let all = || std::iter::once(unknown).chain(known.clone());
-    all().find(|code| code.name() == name).ok_or_else(|| all().map(ErrorCode::name).collect())
+    std::iter::once(unknown).chain((1..).map(ErrorCode).take_while(move |code| code.name() != unknown.name()))
+}
+
+/// Puts an error into the partitions of a broker's response that have succeeded. Returns `None` if there are none.
+pub(super) fn fail_applied(header: Header, frame: &Rope, code: ErrorCode) -> Option<Rope> {
+    let mut reader = Reader::new(frame);
+    ResponseHeader::decode(&mut reader, header.api, header.version).ok()?;
+    let mut response = AnyResponse::decode(header.api, header.version, &mut reader).ok()?;
+    let mut applied: Vec<&mut i16> = match &mut response {
+        AnyResponse::Produce(r) => {
+            let partitions = r.responses.iter_mut().flat_map(|topic| &mut topic.partition_responses);
+            partitions.map(|partition| &mut partition.error_code).collect()
+        }
+        AnyResponse::DeleteRecords(r) => {
+            let partitions = r.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
+            partitions.map(|partition| &mut partition.error_code).collect()
+        }
+        _ => return None,
+    };
+    applied.retain(|error| **error == ErrorCode::NONE.0);
+    if applied.is_empty() {
+        return None;
+    }
+    applied.into_iter().for_each(|error| *error = code.0);
+    encode(header, &response)
 }
 
 /// Returns the response without its size prefix, or `None` if this request has no place for the error.
@@ -35,7 +57,7 @@ pub(super) fn error_frame(
     session: &FetchSession,
     cluster: Option<&MetadataResponse<'static>>,
 ) -> Option<Rope> {
-    let (Header { version, correlation_id, .. }, body) = (request.header, request.body.as_ref()?);
+    let (version, body) = (request.header.version, request.body.as_ref()?);
     let error = ApiError::without_message(code);
     let response = match body {
         AnyRequest::Fetch(_) => AnyResponse::Fetch(partitions::fetch(session, version, code)?),
@@ -47,7 +69,11 @@ pub(super) fn error_frame(
             .or_else(|| refusal::of_client(body, version, &error).filter(|_| can_fail(body.key())))
             .or_else(|| controller_error(body, version, &error))?,
     };
-    let mut frame = encode_any_response(version, correlation_id, &response).ok()?;
+    encode(request.header, &response)
+}
+
+fn encode(header: Header, response: &AnyResponse<'_>) -> Option<Rope> {
+    let mut frame = encode_any_response(header.version, header.correlation_id, response).ok()?;
     frame.advance(4);
     Some(frame)
 }
