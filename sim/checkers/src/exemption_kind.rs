@@ -38,6 +38,9 @@ pub enum ExemptionKind {
     VerificationDisabled,
     /// A delayed copy of a batch may be appended again once the producer's state has expired.
     ProducerIdExpired,
+    /// The same with a `delivery.timeout.ms` that is not known to be too long. State expires by the timestamp of the
+    /// producer's last batch, and a batch can arrive after its producer has given up on it.
+    IdleProducerExpired,
     /// After the leader has restarted, a batch other than the producer's last one may be appended again.
     LastBatchOnly,
     /// A command sent the same message, so it is there twice although each producer sent it once.
@@ -101,6 +104,9 @@ impl ExemptionKind {
             ExemptionKind::SharedTransactionEpoch => "transaction.version below 2",
             ExemptionKind::VerificationDisabled => "transaction.partition.verification.enable=false",
             ExemptionKind::ProducerIdExpired => "producer.id.expiration.ms below delivery.timeout.ms",
+            ExemptionKind::IdleProducerExpired => {
+                "producer.id.expiration.ms: the producer's state had expired"
+            }
             ExemptionKind::LastBatchOnly => "a restarted broker knows only the last batch of each producer",
             ExemptionKind::SentByCommand => "a command sent it as well",
             ExemptionKind::SentByProgram => "a program sent it as well",
@@ -128,6 +134,10 @@ impl ExemptionKind {
 }
 
 impl ExemptionKind {
+    pub const fn is_producer_expiry(self) -> bool {
+        matches!(self, ExemptionKind::ProducerIdExpired | ExemptionKind::IdleProducerExpired)
+    }
+
     /// Returns true if acknowledged data may have been lost, in which case more durable settings may help.
     pub const fn is_data_loss(self) -> bool {
         match self {
@@ -150,6 +160,7 @@ impl ExemptionKind {
             | ExemptionKind::SharedTransactionEpoch
             | ExemptionKind::VerificationDisabled
             | ExemptionKind::ProducerIdExpired
+            | ExemptionKind::IdleProducerExpired
             | ExemptionKind::LastBatchOnly
             | ExemptionKind::SentByCommand
             | ExemptionKind::SentByProgram

@@ -14,7 +14,6 @@
 use std::collections::BTreeMap;
 
 use client::{PolledRecord, SubmittedMessage};
-use wire::sans_io::Instant;
 
 use crate::history::{History, Message, PartitionIndex};
 use crate::{Cause, Checker, Detail, Observation, Violation};
@@ -168,11 +167,6 @@ impl Positions {
         // were appended first.
         let cause = if base > offset { Cause::Reordered } else { Cause::Unknown };
         self.violations.push(Violation { cause, ..violation });
-    }
-
-    /// Returns the creation time of the last message that was acknowledged to a producer in a partition.
-    pub(crate) fn last_acked(&self, producer: u32, at: PartitionIndex) -> Option<Instant> {
-        self.sent.get(&(producer as usize, at)).map(|(made, _)| made.at)
     }
 
     /// Forgets the positions in a deleted topic.

@@ -74,6 +74,8 @@ pub enum Detail {
     LastRead(i64),
     /// A batch that does not continue its producer's previous one.
     Batch {
+        /// The leader that appended it.
+        broker: i32,
         producer_id: i64,
         /// The last offset of the previous batch.
         previous: i64,

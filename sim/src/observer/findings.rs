@@ -22,7 +22,6 @@ impl Subscriber for Checkers {
             (SimEventKind::Client(client_event), Role::Other) => self.on_command_event(client_event),
             (SimEventKind::Proc(proc_event), _) => check_process_event(self, event, proc_event),
             (SimEventKind::BitFlipped { path, .. }, Role::Node(id)) => self.bit_flipped(id, path),
-            (SimEventKind::Clock(_), _) => self.settings.clock_changed = true,
             _ => {}
         }
     }

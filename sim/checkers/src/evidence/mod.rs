@@ -12,6 +12,7 @@ pub mod clock;
 pub(crate) mod copies;
 pub(crate) mod deletions;
 pub(crate) mod drops;
+pub(crate) mod expiries;
 pub(crate) mod min_isr_changes;
 pub(crate) mod out_of_isr;
 pub(crate) mod readded;

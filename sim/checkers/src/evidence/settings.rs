@@ -71,8 +71,6 @@ pub struct Settings {
     without_elr_until: Option<SimTime>,
     /// `transaction.version` has been below 2, so transactions of one producer may share an epoch (KIP-890).
     pub shared_transaction_epochs: bool,
-    /// A wall clock was set, so the age of a record on a broker is unknown.
-    pub clock_changed: bool,
 }
 
 impl Settings {
@@ -230,11 +228,6 @@ impl Settings {
     /// Returns the longest `replica.lag.time.max.ms` of any broker.
     pub(crate) fn replica_lag_ms(&self) -> u64 {
         self.numbers("", ("", "replica.lag.time.max.ms"), 30_000).max().unwrap_or(30_000)
-    }
-
-    /// Returns the shortest `producer.id.expiration.ms` of any broker.
-    pub(crate) fn producer_expiration_ms(&self) -> u64 {
-        self.lowest("", ("", "producer.id.expiration.ms"), 86_400_000)
     }
 
     /// Returns whether every broker has `transaction.partition.verification.enable`.

@@ -92,7 +92,7 @@ fn check_batch(
     mark: &BatchMark,
 ) -> Option<Observation> {
     let (id, epoch, offset) = (mark.producer_id, mark.producer_epoch, mark.base_offset);
-    let detail = || Detail::Batch { producer_id: id, previous: last.last_offset };
+    let detail = || Detail::Batch { broker: node, producer_id: id, previous: last.last_offset };
     if epoch < last.epoch {
         let text = format!(
             "broker-{node} appended offset {offset} of producer {id} with epoch {epoch}. The producer had been fenced: offset {} has its epoch {}.",

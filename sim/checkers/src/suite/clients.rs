@@ -42,6 +42,7 @@ impl Checkers {
                 let at = self.history.partition(&partition.topic, partition.partition);
                 if client.transactional {
                     self.transactions.written(client.index, at, *base_offset, records.len());
+                    self.transactions.identify(client.index, at, *base_offset, records);
                 } else if let Some(producer) = client.producer {
                     self.acked(partition, at, *base_offset, producer, records);
                     self.positions.acked(producer, at, *base_offset, records, &self.history);
@@ -50,6 +51,8 @@ impl Checkers {
             ClientEvent::MessagesMade { first, count, .. } => {
                 if let Some(producer) = client.producer {
                     self.replicas.clock.created(producer, first + u64::from(*count));
+                } else if !self.deletions.is_empty() {
+                    self.transactions.copying(client.index, *first);
                 }
             }
             ClientEvent::BatchSent { partition, node, records, .. } => {
@@ -188,9 +191,18 @@ impl Checkers {
         }
         let reader = if client.reads_committed { Reader::Committed } else { Reader::Uncommitted };
         let program = client.transactional.then_some(client.index);
+        if client.transactional {
+            self.transactions.copied(client.index, &polled.records);
+        }
         if self.transactions.has_records() {
+            let deletion = self.deletions.get(topic);
             for record in &polled.records {
-                self.transactions.read(at, record.offset, reader, program);
+                let is_of_deleted_topic = deletion
+                    .is_some_and(|it| it.may_have_held(partition, record.offset, None))
+                    && self.transactions.has_other_message(at, record);
+                if !is_of_deleted_topic {
+                    self.transactions.read(at, record.offset, reader, program);
+                }
             }
         }
         if self.unchecked {

@@ -22,6 +22,7 @@ use world::SimTime;
 
 use crate::evidence::Exemption;
 use crate::evidence::deletions::Deletions;
+use crate::evidence::expiries::Expiries;
 use crate::evidence::min_isr_changes::MinIsrChanges;
 use crate::evidence::out_of_isr::OutOfIsrIntervals;
 use crate::evidence::readded::ReaddedReplicas;
@@ -91,6 +92,7 @@ pub struct Checkers {
     topology: Topology,
     resends: Resends,
     deletions: Deletions,
+    expiries: Expiries,
     voters: Voters,
     out_of_isr: OutOfIsrIntervals,
     min_isr_changes: MinIsrChanges,
@@ -138,6 +140,7 @@ impl Checkers {
             topology: Topology::from_scenario(scenario),
             resends: Resends::default(),
             deletions: Deletions::default(),
+            expiries: Expiries::default(),
             voters: Voters::default(),
             out_of_isr: OutOfIsrIntervals::default(),
             min_isr_changes: MinIsrChanges::default(),
@@ -158,6 +161,11 @@ impl Checkers {
     /// Sets the time that reports call 0.0 s.
     pub fn set_origin(&mut self, origin: SimTime) {
         self.replicas.clock.origin = origin;
+    }
+
+    /// Formats a time as reports do.
+    pub fn format_time(&self, at: SimTime) -> String {
+        self.replicas.clock.format(at)
     }
 
     /// Sets the time of the events that follow.
@@ -248,9 +256,7 @@ impl Checkers {
 
     fn add_violation(&mut self, at: SimTime, violation: Violation) {
         let exemption = self.committed_too_early(&violation).or_else(|| self.exemption(&violation));
-        if let Some(expired) =
-            exemption.as_ref().filter(|exemption| exemption.kind == ExemptionKind::ProducerIdExpired)
-        {
+        if let Some(expired) = exemption.as_ref().filter(|exemption| exemption.kind.is_producer_expiry()) {
             self.accepted_after_expiry(&violation, expired);
         }
         self.add_finding(at, violation, exemption);

@@ -66,6 +66,7 @@ impl Checkers {
         self.deletions.deleted(topic, ends, self.replicas.clock.moment());
         self.replicas.topic_deleted(topic);
         self.groups.topic_deleted(topic);
+        self.expiries.topic_deleted(topic);
         self.positions.topic_deleted(topic, &self.history);
         self.transactions.topic_deleted(topic, &self.history);
         self.history.topic_deleted(topic);
@@ -137,6 +138,7 @@ impl Checkers {
         self.replicas.on_event(id, event);
         self.voters.on_event(id, event, self.replicas.clock.now);
         self.quorum.on_event(id, event);
+        self.expiries.on_event(id, event, &self.replicas.clock);
         match event {
             Event::Started { .. } => _ = self.loading.insert(id),
             Event::BecameLeader { .. } => self.list_dropped_messages(),

@@ -45,7 +45,15 @@ impl Checkers {
             ));
             self.resends.add_unrecognized(Unrecognized { partition: at, first, until, exemption });
         }
-        if let Some(exemption) = self.view(&partition.topic, partition.partition).producer_expired(producer) {
+        let leader =
+            self.replicas.leader_and_committed_end(&partition.topic, partition.partition).map(|(id, _)| id);
+        let expiry = self.expiries.of_partition(partition).find(|expiry| {
+            Some(expiry.broker) == leader
+                && self.producer_ids.get(&expiry.producer_id) == Some(&producer)
+                && expiry.moment.follows(first)
+        });
+        if let Some(expiry) = expiry {
+            let exemption = self.view(&partition.topic, partition.partition).producer_expired(expiry);
             self.resends.add_unrecognized(Unrecognized {
                 partition: at,
                 first,

@@ -97,7 +97,7 @@ impl RemedyKind {
             ),
             RemedyKind::ReadCommitted => exemption == ExemptionKind::ReadsUncommitted,
             RemedyKind::Verification => exemption == ExemptionKind::VerificationDisabled,
-            RemedyKind::Expiration => exemption == ExemptionKind::ProducerIdExpired,
+            RemedyKind::Expiration => exemption.is_producer_expiry(),
             RemedyKind::OwnInstance => exemption == ExemptionKind::SharedInstance,
             RemedyKind::OffsetRetention => exemption == ExemptionKind::OffsetsExpired,
             RemedyKind::MarkerRetention => exemption == ExemptionKind::MarkersDeleted,

@@ -64,7 +64,10 @@ impl<'a> PartitionView<'a> {
                 ))
             })
         };
-        self.record_gone(offset, Some(older)).or_else(overtaken)
+        // A drop that removed an earlier record at this offset has not removed this message.
+        let was_dropped = self.drops().any(|dropped| dropped.messages.contains(&(offset, older)));
+        let gone = || self.record_gone(offset, Some(older));
+        if was_dropped { gone().or_else(overtaken) } else { overtaken().or_else(gone) }
     }
 
     /// Exempts a consumer that received `next` after `last`, and so skipped or repeated `offset`. `client` is the

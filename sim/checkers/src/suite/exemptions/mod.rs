@@ -112,8 +112,8 @@ impl<'a> PartitionView<'a> {
                 let between_polls = matches!(violation.checker, PollSkip | NonmonotonicPoll);
                 self.jump(between_polls.then_some(*client), *last, *next, offset)
             }
-            (_, Detail::Batch { producer_id, previous }, Some(offset)) => {
-                self.sequence(violation.checker, *producer_id, *previous, offset)
+            (_, Detail::Batch { broker, producer_id, previous }, Some(offset)) => {
+                self.sequence(*broker, *producer_id, *previous, offset)
             }
             (_, Detail::Group { group, since, previous }, offset) => match violation.checker {
                 ExactlyOnce => self.consumed_twice(group, offset?),

@@ -1,8 +1,11 @@
 //! Exemptions for the invariants of replicas and their logs.
 
+use wire::TopicPartition;
+
 use super::PartitionView;
 use crate::evidence::Exemption;
 use crate::evidence::copies::FaultKind;
+use crate::evidence::expiries::Expiry;
 use crate::{Checker, Detail, ExemptionKind, Violation};
 
 impl PartitionView<'_> {
@@ -72,7 +75,7 @@ impl PartitionView<'_> {
     /// Exempts a batch at `offset` that does not continue its producer's batch at `previous`.
     pub(super) fn sequence(
         self,
-        checker: Checker,
+        broker: i32,
         producer_id: i64,
         previous: i64,
         offset: i64,
@@ -80,31 +83,31 @@ impl PartitionView<'_> {
         let state_lost = self
             .committed_loss(|dropped| previous < dropped.committed().end && dropped.offsets.start <= offset);
         let expired = || {
-            let producer = *self.checkers.producer_ids.get(&producer_id)?;
-            self.producer_expired(producer).filter(|_| checker == Checker::ContiguousSequences)
+            let at = TopicPartition::new(self.topic, self.partition);
+            Some(self.producer_expired(self.checkers.expiries.of_batch(
+                &at,
+                broker,
+                producer_id,
+                previous,
+            )?))
         };
-        state_lost.or_else(expired).or_else(|| self.corrupt_on_leader(previous))
+        expired().or(state_lost).or_else(|| self.corrupt_on_leader(previous))
     }
 
-    /// Returns the exemption for a producer whose state in this partition can have expired by now.
-    ///
-    /// A leader compares its clock with the timestamp of the producer's last batch
-    /// (`ProducerStateManager.removeExpiredProducers`). Kafka documents that an expiration of at least
-    /// `delivery.timeout.ms` prevents duplicates.
-    pub(in crate::suite) fn producer_expired(self, producer: u32) -> Option<Exemption> {
-        let (checkers, clock) = (self.checkers, self.clock());
-        let (settings, expiration) =
-            (&checkers.settings.producers[producer as usize], checkers.settings.producer_expiration_ms());
-        let last_acked = self.index().and_then(|at| checkers.positions.last_acked(producer, at));
-        let age_ms =
-            clock.now.0.saturating_sub(last_acked.map_or(clock.origin.0, |created| created.0)) / 1_000_000;
-        let can_have_expired = age_ms >= expiration || checkers.settings.clock_changed;
-        (expiration < settings.delivery_timeout_ms && can_have_expired).then(|| {
-            ExemptionKind::ProducerIdExpired.because(format!(
-                "At {}, the last acknowledged message of {} in this partition was {age_ms} ms old, and producer.id.expiration.ms is {expiration}.",
-                clock.format(clock.now),
-                settings.name
-            ))
-        })
+    pub(in crate::suite) fn producer_expired(self, expiry: &Expiry) -> Exemption {
+        let Expiry { broker, producer_id, moment, expiration_ms, .. } = expiry;
+        let index = self.checkers.producer_ids.get(producer_id);
+        let producer = index.map(|index| &self.checkers.settings.producers[*index as usize]);
+        let kind = match producer {
+            Some(producer) if *expiration_ms < producer.delivery_timeout_ms => {
+                ExemptionKind::ProducerIdExpired
+            }
+            _ => ExemptionKind::IdleProducerExpired,
+        };
+        let name = producer.map_or(String::new(), |producer| format!(" ({})", producer.name));
+        kind.because(format!(
+            "At {}, broker-{broker} removed the state of producer {producer_id}{name} from this partition, because its last batch was older than producer.id.expiration.ms={expiration_ms}.",
+            self.clock().format(moment.at)
+        ))
     }
 }
