@@ -424,3 +424,67 @@ fn a_sweep_has_the_quantiles_of_the_longest_outage() {
     assert_eq!((found.runs_with_outage, found.min, found.p50, found.p90), (90, 0.0, 50.0, 90.0));
     assert_eq!((found.max, found.max_seed), (99.0, 99));
 }
+
+#[test]
+fn failed_messages_get_the_cause_of_their_own_error() {
+    let report = run(json!({ "steps": [
+        { "wait": "1s" },
+        { "intercept": { "api": "Produce", "do": { "delay": "10s" } } },
+        { "command": "kafka-configs --bootstrap-server broker-1:9092 --alter --topic orders --add-config cleanup.policy=compact" },
+        { "wait": "12s" },
+    ] }));
+    let found = outage(&report, OutageKind::Refused, &["no_key", "step"], "cleanup.policy=compact");
+    assert_eq!(found.failed_of_main_phase(), report.clients["shop"].failed);
+    assert_eq!((found.phases[0].causes[0].kind, found.phases[0].refused), ("intercepted", 0));
+}
+
+#[test]
+fn messages_are_counted_by_outcome_and_error() {
+    let inject =
+        |times, error| json!({ "intercept": { "api": "Produce", "times": times, "do": { "error": error } } });
+    let report = run(json!({
+        "clients": { "shop": { "producer": { "config": { "retries": 0, "enable.idempotence": false } } } },
+        "steps": [{ "wait": "1s" }, inject(4, "REQUEST_TIMED_OUT"), inject(3, "NOT_ENOUGH_REPLICAS"), inject(2, "INVALID_RECORD"), { "wait": "5s" }],
+    }));
+    let (found, shop) = (&report.outages[0], &report.clients["shop"]);
+    assert_eq!((found.failed, found.indefinite), (shop.failed, shop.indefinite));
+    let summary = reports::outage::summary(found);
+    let counts =
+        "failed (3 with NOT_ENOUGH_REPLICAS, 2 with INVALID_RECORD), and 4 more had an unknown outcome";
+    assert!(summary.ends_with(counts), "{summary}");
+}
+
+#[test]
+fn a_restarted_producer_has_recovered_once_it_gets_an_acknowledgement() {
+    for (repair, ended) in [(json!({ "heal": "all" }), true), (json!({ "kill": "shop" }), false)] {
+        let report = run(json!({
+            "topics": [{ "name": "orders", "assignment": [[1], [2]] }],
+            "clients": { "shop": { "producer": { "keys": 20 } } },
+            "steps": [
+                { "wait": "1s" }, { "cut": { "between": ["shop", "brokers"] } }, { "wait": "4s" },
+                { "kill": "shop" }, { "wait": "1s" }, { "start": "shop" }, repair, { "wait": "3s" },
+            ],
+        }));
+        assert_eq!((report.outages[0].ended, report.outages[0].partitions.len()), (ended, 2));
+    }
+}
+
+#[test]
+fn a_long_stall_is_worse_than_a_short_crash_and_names_all_its_partitions() {
+    let report = run(json!({
+        "topics": [{ "name": "in", "assignment": [[1], [1]] }, { "name": "out", "assignment": [[1]] }],
+        "clients": {
+            "shop": { "producer": { "topic": "in", "keys": 20 } },
+            "copier": { "transactional": { "from": "in", "to": "out", "group": "copy", "restart": "1s", "config": { "max.block.ms": 5000 } } },
+        },
+        "cluster": { "config": { "transaction.state.log.replication.factor": 2, "transaction.state.log.min.isr": 2 } },
+        "steps": [{ "wait": "8s" }, { "stop": "broker-2" }, { "wait": "30s" }],
+        "finally": { "restore": true },
+    }));
+    assert!(report.outages.iter().any(|outage| outage.kind == OutageKind::Crashed));
+    let waits: Vec<OutageReport> =
+        report.outages.iter().filter(|it| it.unsuccessful() == 0).cloned().collect();
+    let worst = reports::outage::grouped(&waits)[0][0];
+    assert_eq!((worst.kind, worst.partitions.len()), (OutageKind::Stalled, 2));
+    assert!(worst.seconds() > 25.0 && worst.messages <= report.clients["shop"].acked, "{worst:?}");
+}

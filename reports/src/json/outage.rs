@@ -18,6 +18,7 @@ pub struct Outage<'a> {
     ended: bool,
     messages: u64,
     failed: u64,
+    indefinite: u64,
     longest_wait_seconds: f64,
     error: Option<&'a str>,
     summary: String,
@@ -33,6 +34,7 @@ struct Phase<'a> {
     from_seconds: f64,
     to_seconds: f64,
     seconds: f64,
+    refused: u64,
     causes: Vec<Cause<'a>>,
 }
 
@@ -72,6 +74,7 @@ fn one(outage: &OutageReport) -> Outage<'_> {
         ended: outage.ended,
         messages: outage.messages,
         failed: outage.failed,
+        indefinite: outage.indefinite,
         longest_wait_seconds: round(outage.longest_wait_seconds, 3),
         error: outage.error.as_deref(),
         summary: outage::summary(outage),
@@ -91,6 +94,7 @@ fn phase(phase: &OutagePhase) -> Phase<'_> {
         from_seconds: round(phase.from_seconds, 3),
         to_seconds: round(phase.to_seconds, 3),
         seconds: round(phase.total_seconds, 3),
+        refused: phase.refused,
         causes: phase.causes.iter().map(cause).collect(),
     }
 }

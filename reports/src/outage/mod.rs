@@ -24,6 +24,10 @@ pub struct OutageReport {
     pub messages: u64,
     /// Those of `messages` that failed, or that a consumer will never read.
     pub failed: u64,
+    /// `failed` of a producer, by Kafka's name of the error.
+    pub failed_by_error: Vec<(&'static str, u64)>,
+    /// Those of `messages` that the producer gave up on, and that may be in the log all the same.
+    pub indefinite: u64,
     /// The longest time for which one message waited.
     pub longest_wait_seconds: f64,
     /// Kafka's name for the error that explains the outage best.
@@ -40,8 +44,25 @@ impl OutageReport {
         self.to_seconds - self.from_seconds
     }
 
-    /// Returns the longest phase that has a cause.
+    /// The number of `partitions` that are kept.
+    pub const MAX_PARTITIONS: usize = 64;
+
+    /// Returns the number of messages that failed, or whose outcome is unknown.
+    pub fn unsuccessful(&self) -> u64 {
+        self.failed + self.indefinite
+    }
+
+    /// Returns `failed` without the messages whose errors belong to another phase than the main one.
+    pub fn failed_of_main_phase(&self) -> u64 {
+        let refused: u64 = self.phases.iter().map(|phase| phase.refused).sum();
+        self.failed - refused + self.main_phase().map_or(0, |phase| phase.refused)
+    }
+
+    /// Returns the phase that explains the errors of most messages, or else the longest one that has a cause.
     pub fn main_phase(&self) -> Option<&OutagePhase> {
+        if let Some(phase) = self.phases.iter().find(|phase| 2 * phase.refused > self.unsuccessful()) {
+            return Some(phase);
+        }
         let key = |phase: &&OutagePhase| (phase.is_explained(), phase.total_seconds);
         self.phases.iter().rev().max_by(|a, b| key(a).0.cmp(&key(b).0).then(key(a).1.total_cmp(&key(b).1)))
     }
@@ -96,6 +117,8 @@ pub struct OutagePhase {
     pub to_seconds: f64,
     /// Less than the time from `from_seconds` to `to_seconds` if other phases came in between.
     pub total_seconds: f64,
+    /// The failed messages whose own error has these causes.
+    pub refused: u64,
     /// The first is what the client waited for, and each further one is the reason for the one before it.
     pub causes: Vec<Cause>,
 }

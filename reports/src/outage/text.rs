@@ -9,12 +9,14 @@ use crate::{Cause, condense};
 /// the worst outage.
 pub fn grouped(outages: &[OutageReport]) -> Vec<Vec<&OutageReport>> {
     let mut worst_first: Vec<&OutageReport> = outages.iter().collect();
-    // A consumer that is behind still gets its work done.
-    let weight =
-        |outage: &OutageReport| outage.seconds() * if outage.kind == OutageKind::Behind { 0.5 } else { 1.0 };
-    let has_damage = |outage: &OutageReport| {
-        outage.failed > 0 || matches!(outage.kind, OutageKind::Crashed | OutageKind::Reset)
+    let weight = |outage: &OutageReport| match outage.kind {
+        // A consumer that is behind still gets its work done.
+        OutageKind::Behind => 0.5 * outage.seconds(),
+        // A crash says more than the stall of about the same length that follows from it.
+        OutageKind::Crashed => 2.0 * outage.seconds(),
+        _ => outage.seconds(),
     };
+    let has_damage = |outage: &OutageReport| outage.unsuccessful() > 0 || outage.kind == OutageKind::Reset;
     worst_first.sort_by(|a, b| has_damage(b).cmp(&has_damage(a)).then(weight(b).total_cmp(&weight(a))));
     let mut groups: Vec<Vec<&OutageReport>> = Vec::new();
     for outage in worst_first {
@@ -64,22 +66,17 @@ pub fn summary(outage: &OutageReport) -> String {
         false => format!("for {seconds:.1} s, from {from:.1} s on, and has not recovered"),
     };
     let error = outage.error.as_ref().map_or(String::new(), |error| format!(" ({error})"));
-    let (all, failed, late) =
-        (messages(outage.messages), messages(outage.failed), outage.messages - outage.failed);
+    let (all, failed) = (messages(outage.messages), messages(outage.failed));
     let place = match outage.partitions.as_slice() {
         [] => String::new(),
         [one] => format!(" for {one}"),
         [one, two] => format!(" for {one} and {two}"),
+        all if all.len() == OutageReport::MAX_PARTITIONS => format!(" for {} or more partitions", all.len()),
         [one, others @ ..] => format!(" for {one} and {} more partitions", others.len()),
     };
     let wait = outage.longest_wait_seconds;
     match outage.kind {
-        OutageKind::Refused if late == 0 => {
-            format!("{who} was refused {time}: {failed}{place} failed{error}")
-        }
-        OutageKind::Refused => {
-            format!("{who} was refused {time}: {failed}{place} failed{error}, and {late} more waited")
-        }
+        OutageKind::Refused => format!("{who} was refused {time}: {}", outcomes(outage, &place, &error)),
         OutageKind::Stalled => format!("{who} was stalled {time}: {all}{place} waited{error}"),
         OutageKind::Behind => {
             format!("{who} was behind {time}: {all}{place} waited up to {wait:.1} s{error}")
@@ -94,6 +91,25 @@ pub fn summary(outage: &OutageReport) -> String {
         }
         OutageKind::Reset => format!("{who} lost its position {time}, and went back by {all}{error}"),
     }
+}
+
+/// Counts the messages of a refused producer by their outcome.
+fn outcomes(outage: &OutageReport, place: &str, error: &str) -> String {
+    let errors = outage.failed_by_error.iter().map(|(name, count)| format!("{count} with {name}"));
+    let mut clauses = vec![match (outage.failed, errors.len()) {
+        (0, _) => format!("{}{place} had an unknown outcome{error}", messages(outage.indefinite)),
+        (failed, ..2) => format!("{}{place} failed{error}", messages(failed)),
+        (failed, _) => {
+            format!("{}{place} failed ({})", messages(failed), errors.collect::<Vec<_>>().join(", "))
+        }
+    }];
+    if outage.failed > 0 && outage.indefinite > 0 {
+        clauses.push(format!("{} more had an unknown outcome", outage.indefinite));
+    }
+    if outage.messages > outage.unsuccessful() {
+        clauses.push(format!("{} more waited", outage.messages - outage.unsuccessful()));
+    }
+    clauses.join(", and ")
 }
 
 fn messages(count: u64) -> String {

@@ -35,14 +35,16 @@ fn block(page: &mut Page, group: &[&OutageReport]) {
         "",
         "  ",
         &format!("Outage: {}.", outage::summary(worst)),
-        if worst.failed > 0 { CAUTION.bold() } else { BOLD },
+        if worst.unsuccessful() > 0 { CAUTION.bold() } else { BOLD },
     );
     for (index, clause) in outage::clauses(worst.causes()).enumerate() {
         wrapped(page, if index == 0 { "  Why: " } else { "       " }, "         ", &clause, Style::new());
     }
     for phase in other_phases(worst) {
+        let refused =
+            if phase.refused > 0 { format!(", in which {} failed", phase.refused) } else { String::new() };
         let text = format!(
-            "For {:.1} s of it, from {:.1} s: {}.",
+            "For {:.1} s of it, from {:.1} s{refused}: {}.",
             phase.total_seconds,
             phase.from_seconds,
             outage::because(&phase.causes)
@@ -61,9 +63,12 @@ fn block(page: &mut Page, group: &[&OutageReport]) {
 fn other_phases(outage: &OutageReport) -> Vec<&OutagePhase> {
     let is_main = |phase: &OutagePhase| outage.main_phase().is_some_and(|main| std::ptr::eq(main, phase));
     let is_long = |phase: &OutagePhase| phase.total_seconds >= (MIN_PHASE_SHARE * outage.seconds()).max(2.0);
-    let mut phases: Vec<&OutagePhase> =
-        outage.phases.iter().filter(|phase| !is_main(phase) && is_long(phase)).collect();
-    phases.sort_by(|a, b| b.total_seconds.total_cmp(&a.total_seconds));
+    let mut phases: Vec<&OutagePhase> = outage
+        .phases
+        .iter()
+        .filter(|phase| !is_main(phase) && (is_long(phase) || phase.refused > 0))
+        .collect();
+    phases.sort_by(|a, b| b.refused.cmp(&a.refused).then(b.total_seconds.total_cmp(&a.total_seconds)));
     phases.truncate(MAX_OTHER_PHASES);
     phases.sort_by(|a, b| a.from_seconds.total_cmp(&b.from_seconds));
     phases
@@ -83,7 +88,7 @@ pub(super) fn conclusion(outages: &[OutageReport]) -> Option<String> {
         Some(cause) => format!(", with {}", cause.setting.as_deref().unwrap_or_default()),
         None => String::new(),
     };
-    let extent = match (worst.failed, worst.kind) {
+    let extent = match (worst.failed_of_main_phase(), worst.kind) {
         (_, outage::OutageKind::Reset) => format!("{} messages", worst.messages),
         (0, _) => format!("{:.1} s", worst.seconds()),
         (failed, _) => format!("{:.1} s and {failed} failed", worst.seconds()),

@@ -66,15 +66,15 @@ fn improvement(outage: &OutageReport, after: &RunReport) -> Option<String> {
     };
     let remaining: Vec<&OutageReport> = after.outages.iter().filter(is_same).collect();
     let seconds = remaining.iter().map(|other| other.seconds()).fold(0.0, f64::max);
-    let failed: u64 = remaining.iter().map(|other| other.failed).sum();
+    let failed: u64 = remaining.iter().map(|other| other.unsuccessful()).sum();
     let is_gone = remaining.is_empty() || (seconds < 0.05 && failed == 0 && outage.kind != OutageKind::Reset);
-    match (is_gone, outage.failed) {
+    match (is_gone, outage.unsuccessful()) {
         (true, 0) if outage.seconds() >= 1.0 => {
             Some(format!("there is no outage, instead of one of {:.1} s", outage.seconds()))
         }
         (true, _) => Some("there is no outage".to_owned()),
         _ if 2.0 * seconds > outage.seconds()
-            || 2 * failed > outage.failed
+            || 2 * failed > outage.unsuccessful()
             || outage.kind == OutageKind::Reset =>
         {
             None

@@ -13,6 +13,7 @@ use scenario::{ClusterId, Step, Verb};
 use wire::sans_io::Nanos;
 use wire::sorted::SortedMap;
 use wire::{ApiKey, ErrorCode};
+use world::intercept::Action;
 use world::{FaultKind, ProcEvent, ProcId, SimEventKind, SimTime, World};
 
 use super::cause::Chain;
@@ -194,6 +195,8 @@ pub(super) struct Hit {
     pub api: ApiKey,
     pub broker: i32,
     pub step: StepId,
+    /// The error that it has injected.
+    pub error: Option<ErrorCode>,
 }
 
 /// The processing of the records of one poll.
@@ -404,8 +407,13 @@ impl History {
             SimEventKind::Intercept(hit) => {
                 if let Some(&step) = self.intercepts.get(hit.rule.0 as usize) {
                     self.last_hit = Some((at, step));
+                    let error = match &hit.action {
+                        Action::Error(codes) => codes.first().copied(),
+                        Action::ErrorAfterApplying(code) => Some(*code),
+                        _ => None,
+                    };
                     self.process_mut(hit.client).hit =
-                        Some(Hit { at, api: hit.api, broker: hit.broker, step });
+                        Some(Hit { at, api: hit.api, broker: hit.broker, step, error });
                 }
             }
             _ => {}

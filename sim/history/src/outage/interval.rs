@@ -1,6 +1,6 @@
 //! An outage while it is open, and the list of those that have ended.
 
-use client::{ReportedError, TopicPartition};
+use client::{FailureOutcome, ReportedError, TopicPartition};
 use reports::{Cause, OutageKind, OutagePhase, OutageReport};
 use wire::ErrorCode;
 use wire::sans_io::Nanos;
@@ -13,7 +13,6 @@ use super::cause::{Backlog, Chain};
 /// Limits for runs of any length. Beyond them, the shortest phase or outage is dropped.
 const MAX_PHASES: usize = 16;
 const MAX_OUTAGES: usize = 2_000;
-const MAX_PARTITIONS: usize = 64;
 /// Commits fail for a moment whenever a coordinator moves or a group rebalances, and the next one makes up for it.
 const MIN_COMMIT_FAILURES: Nanos = Nanos::from_secs(4);
 
@@ -39,6 +38,8 @@ pub(super) struct Interval {
     pub to: SimTime,
     pub messages: u64,
     pub failed: u64,
+    failed_by_error: Vec<(ErrorCode, u64)>,
+    indefinite: u64,
     pub longest_wait: Nanos,
     pub error: Option<ReportedError>,
     pub last_failure: Option<SimTime>,
@@ -55,6 +56,7 @@ struct Phase {
     from: SimTime,
     to: SimTime,
     total: Nanos,
+    refused: u64,
     chain: Chain,
 }
 
@@ -66,6 +68,8 @@ impl Interval {
             to: from,
             messages: 0,
             failed: 0,
+            failed_by_error: Vec::new(),
+            indefinite: 0,
             longest_wait: Nanos::ZERO,
             error: None,
             last_failure: None,
@@ -77,16 +81,37 @@ impl Interval {
     }
 
     pub(crate) fn add_partition(&mut self, partition: &TopicPartition) {
-        if self.partitions.len() < MAX_PARTITIONS && !self.partitions.contains(partition) {
+        if self.partitions.len() < OutageReport::MAX_PARTITIONS && !self.partitions.contains(partition) {
             self.partitions.push(partition.clone());
         }
     }
 
-    pub fn on_failure(&mut self, at: SimTime, error: ErrorCode, messages: u64) {
+    pub fn on_failure(&mut self, at: SimTime, error: ErrorCode) {
         (self.to, self.last_failure) = (at, Some(at));
-        self.messages += messages;
-        self.failed += messages;
         self.on_error(error);
+    }
+
+    /// Counts messages that their producer has given up on.
+    pub fn count_failures(&mut self, error: ErrorCode, fate: FailureOutcome, count: u64) {
+        self.messages += count;
+        if fate == FailureOutcome::Indefinite {
+            self.indefinite += count;
+            return;
+        }
+        self.failed += count;
+        // The abort that follows a refusal fails the other batches of the transaction with a mere `KafkaException`.
+        let is_consequence = error == ErrorCode::UNKNOWN_SERVER_ERROR;
+        match self.failed_by_error.iter_mut().rfind(|(known, _)| *known == error || is_consequence) {
+            Some((_, total)) => *total += count,
+            None => self.failed_by_error.push((error, count)),
+        }
+    }
+
+    /// Records the cause of the error with which `count` of the failed messages were refused.
+    pub fn add_refusal(&mut self, now: SimTime, chain: Chain, count: u64) {
+        self.add_cause(now, chain);
+        let (_, index) = self.current.expect("a cause has a phase");
+        self.phases[index].refused += count;
     }
 
     /// Keeps a broker's refusal rather than the timeout that follows from it.
@@ -125,7 +150,7 @@ impl Interval {
                 let shortest = (0..MAX_PHASES).min_by_key(|index| self.phases[*index].total);
                 self.phases.remove(shortest.unwrap_or(0));
             }
-            self.phases.push(Phase { from: since, to: now, total: now.since(since), chain });
+            self.phases.push(Phase { from: since, to: now, total: now.since(since), refused: 0, chain });
             self.phases.len() - 1
         });
         self.current = Some((now, index));
@@ -160,7 +185,7 @@ impl Interval {
     pub fn finish(mut self, subject: &Subject, ended: bool) -> Option<OutageReport> {
         let shortest = match self.kind {
             OutageKind::Uncommitted => MIN_COMMIT_FAILURES,
-            OutageKind::Stalled | OutageKind::Behind if self.failed == 0 => MIN_OUTAGE,
+            OutageKind::Stalled | OutageKind::Behind if self.last_failure.is_none() => MIN_OUTAGE,
             _ => Nanos::ZERO,
         };
         if self.to.since(self.from) < shortest {
@@ -171,14 +196,18 @@ impl Interval {
         if self.main_cause().is_some() {
             self.phases.retain(|phase| phase.chain.is_explained() || phase.total >= MIN_OUTAGE);
         }
+        if let [(only, _)] = self.failed_by_error[..] {
+            self.on_error(only);
+        }
         let phases = self.phases.into_iter().map(|phase| OutagePhase {
             from_seconds: seconds(phase.from.min(self.to)),
             to_seconds: seconds(phase.to.min(self.to)),
             total_seconds: seconds(SimTime(phase.total.0)),
+            refused: phase.refused,
             causes: phase.chain.into_causes(),
         });
         Some(OutageReport {
-            kind: if self.kind == OutageKind::Stalled && self.failed > 0 {
+            kind: if self.kind == OutageKind::Stalled && self.last_failure.is_some() {
                 OutageKind::Refused
             } else {
                 self.kind
@@ -191,6 +220,12 @@ impl Interval {
             ended,
             messages: self.messages,
             failed: self.failed,
+            failed_by_error: self
+                .failed_by_error
+                .iter()
+                .map(|(error, count)| (error.name(), *count))
+                .collect(),
+            indefinite: self.indefinite,
             longest_wait_seconds: seconds(SimTime(self.longest_wait.0)),
             error: self.error.map(|error| error.name().to_owned()),
             phases: phases.collect(),
@@ -222,6 +257,17 @@ impl Log {
         if self.0.len() > MAX_OUTAGES {
             self.0.cold_sort_by(|a, b| b.seconds().total_cmp(&a.seconds()));
             self.0.truncate(MAX_OUTAGES * 3 / 4);
+        }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Takes over the outages of a client that has recovered after all.
+    pub fn add_recovered(&mut self, outages: Log) {
+        for outage in outages.0 {
+            self.add(Some(OutageReport { ended: true, ..outage }));
         }
     }
 

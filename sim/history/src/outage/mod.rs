@@ -64,6 +64,8 @@ struct Watched {
     name: Arc<str>,
     cluster: ClusterId,
     writer: Writer,
+    /// The producer's outages that lasted until its process ended. It has recovered if a later one gets an acknowledgement.
+    interrupted: Log,
     call: BlockingCall,
     /// Index in [`Readers`], once the process is known to consume.
     reader: Option<usize>,
@@ -87,10 +89,13 @@ impl Outages {
 
     #[inline(never)]
     pub fn on_client_event(&mut self, at: SimTime, proc: ProcId, event: &ClientEvent) {
-        let Detector { clients, readers, .. } = &mut self.detector;
+        let Detector { clients, readers, log } = &mut self.detector;
         let Ok(index) = clients.binary_search_by_key(&proc, |client| client.proc) else { return };
         let client = &mut clients[index];
         self.history.on_client_event(at, proc, event);
+        if matches!(event, ClientEvent::BatchAcked { .. }) && !client.interrupted.is_empty() {
+            log.add_recovered(std::mem::take(&mut client.interrupted));
+        }
         let is_urgent = match event {
             ClientEvent::MessagesMade { .. }
             | ClientEvent::BatchAcked { .. }
@@ -101,7 +106,7 @@ impl Outages {
             ClientEvent::CommitFailed { error, .. }
             | ClientEvent::RequestFailed { api: ApiKey::OffsetCommit, error } => {
                 let open = || Box::new(Interval::new(OutageKind::Uncommitted, at));
-                client.commits.get_or_insert_with(open).on_failure(at, *error, 0);
+                client.commits.get_or_insert_with(open).on_failure(at, *error);
                 false
             }
             ClientEvent::OffsetsCommitted { .. } => {
@@ -156,8 +161,17 @@ impl Outages {
             }
             (ProcEvent::Started { .. }, Err(index)) => {
                 let (name, writer, call) = (name.clone(), Writer::default(), BlockingCall::default());
-                let client =
-                    Watched { proc, name, cluster, writer, call, reader: None, commits: None, crash: None };
+                let client = Watched {
+                    proc,
+                    name,
+                    cluster,
+                    writer,
+                    call,
+                    interrupted: Log::default(),
+                    reader: None,
+                    commits: None,
+                    crash: None,
+                };
                 detector.clients.insert(index, client);
                 self.next_sample = Some(at);
             }
@@ -178,6 +192,7 @@ impl Outages {
     fn open_outages(&self, now: SimTime) -> Vec<OutageReport> {
         let Detector { clients, readers, .. } = &self.detector;
         let mut open = readers.open_outages(now);
+        open.extend(clients.iter().flat_map(|client| client.interrupted.iter().cloned()));
         for client in
             clients.iter().filter(|it| it.writer.is_open() || it.commits.is_some() || it.crash.is_some())
         {
@@ -206,6 +221,10 @@ impl Outages {
 }
 
 impl Watched {
+    fn awaits_ack(&self) -> bool {
+        self.writer.is_open() || !self.interrupted.is_empty()
+    }
+
     fn subject(&self, readers: &Readers) -> interval::Subject {
         let group = self.reader.and_then(|reader| readers.group_name(reader));
         interval::Subject { client: self.name.to_string(), group }
@@ -214,7 +233,8 @@ impl Watched {
     fn sample_commits(&mut self, diagnosis: &Diagnosis<'_>, pace: interval::Pace) {
         if let Some(commits) = self.commits.as_mut().filter(|open| open.has_new_failure(diagnosis.now, pace))
         {
-            commits.add_cause(diagnosis.now, diagnosis.commit_failure(self.proc, commits.from));
+            let chain = diagnosis.commit_failure(self.proc, commits.from);
+            commits.add_cause(diagnosis.now, diagnosis.with_last_requests(self.proc, chain));
         }
     }
 }
@@ -247,7 +267,10 @@ impl Detector {
             }
             let diagnosis = Diagnosis::new(sources, client.cluster);
             if let Some((interval, ended)) = client.writer.sample(&diagnosis, client.proc, producer, pace) {
-                self.log.add(interval.finish(&client.subject(&self.readers), ended));
+                let outage = interval.finish(&client.subject(&self.readers), ended);
+                let may_recover = !ended && diagnosis.client_of(client.proc).is_some();
+                let log = if may_recover { &mut client.interrupted } else { &mut self.log };
+                log.add(outage);
             }
             client.sample_commits(&diagnosis, pace);
         }
@@ -255,7 +278,7 @@ impl Detector {
         // Commands come and go by the hundred.
         self.clients.retain(|client| {
             let is_alive = world.state(client.proc) != ProcState::Down;
-            is_alive || client.crash.is_some() || client.reader.is_some() || client.writer.is_open()
+            is_alive || client.crash.is_some() || client.reader.is_some() || client.awaits_ack()
         });
     }
 }
@@ -278,7 +301,7 @@ impl Outages {
                 self.history.set_blocked(client.proc, world.now(), cause.clone());
             }
         }
-        self.is_alert = detector.readers.has_open() || detector.clients.iter().any(|c| c.writer.is_open());
+        self.is_alert = detector.readers.has_open() || detector.clients.iter().any(Watched::awaits_ack);
         self.next_sample = (!detector.clients.is_empty()).then(|| world.now() + SAMPLE_INTERVAL);
     }
 
@@ -286,7 +309,7 @@ impl Outages {
     fn diagnose_failure(&mut self, run: &dyn RunView, world: &World, proc: ProcId) {
         let diagnosis = Diagnosis::new(Sources { run, world, history: &self.history }, run.cluster_of(proc));
         let Some(failure) = self.history.process(proc).failure.clone() else { return };
-        let chain = diagnosis.failure(proc, &failure);
+        let chain = diagnosis.with_last_requests(proc, diagnosis.failure(proc, &failure));
         let is_workload = diagnosis.client_of(proc).is_some_and(|client| {
             matches!(
                 client.kind,

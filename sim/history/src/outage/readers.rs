@@ -4,7 +4,8 @@
 //! of the leaders' logs, and notes when each end was first seen. That gives the age of the oldest unread record. A reader
 //! that has no process is not watched, unless one is waiting for its restart.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 use std::sync::Arc;
 
 use client::consumer::Consumer;
@@ -91,6 +92,8 @@ struct Open {
     unread: u64,
     /// The most that there were at once.
     most_unread: u64,
+    /// The offsets that were late in each partition. A record that is read twice is still one message.
+    late: BTreeMap<SlotKey, Range<i64>>,
     scans: u32,
     /// The number of scans after which late records were read, and the last of them.
     progress: (u32, u32),
@@ -98,6 +101,19 @@ struct Open {
 
 /// The oldest unread record of one kind: its time, the index of its topic, and its partition.
 type Oldest = Option<(SimTime, usize, usize)>;
+
+/// The index of a reader's topic, and a partition.
+type SlotKey = (usize, usize);
+
+/// The unread offsets of the partitions that have late records.
+type Late = Vec<(SlotKey, Range<i64>)>;
+
+impl Open {
+    fn add_late(&mut self, slot: SlotKey, offsets: Range<i64>) {
+        let known = self.late.entry(slot).or_insert(offsets.clone());
+        *known = known.start.min(offsets.start)..known.end.max(offsets.end);
+    }
+}
 
 impl Readers {
     /// Adds a process that consumes, and returns the index of its reader. A command has none until it has subscribed.
@@ -333,9 +349,9 @@ impl Reader {
         }
     }
 
-    /// Returns the oldest record of each kind of outage, and the number of late records of that kind.
-    fn oldest_unread(&mut self, logs: &Logs, now: SimTime) -> [(Oldest, u64); 2] {
-        let [mut stalled, mut behind]: [(Oldest, u64); 2] = [(None, 0); 2];
+    /// Returns the oldest record of each kind of outage, and the late records of that kind.
+    fn oldest_unread(&mut self, logs: &Logs, now: SimTime) -> [(Oldest, Late); 2] {
+        let [mut stalled, mut behind]: [(Oldest, Late); 2] = Default::default();
         for (index, topic) in self.topics.iter_mut().enumerate() {
             let Ok(log) = logs.find(self.cluster, &topic.name) else { continue };
             let ends = &logs.0[log].1;
@@ -350,7 +366,7 @@ impl Reader {
                 };
                 found.0 =
                     Some(found.0.map_or((since, index, number), |known| known.min((since, index, number))));
-                found.1 += (end - slot.position.unwrap_or(0)) as u64;
+                found.1.push(((index, number), slot.position.unwrap_or(0)..*end));
             }
         }
         [stalled, behind]
@@ -358,7 +374,7 @@ impl Reader {
 
     fn scan(&mut self, diagnosis: &Diagnosis<'_>, logs: &Logs, pace: Pace, log: &mut Log) {
         let now = diagnosis.now;
-        for (kind, (oldest, unread)) in
+        for (kind, (oldest, late)) in
             [OutageKind::Stalled, OutageKind::Behind].into_iter().zip(self.oldest_unread(logs, now))
         {
             let open = if kind == OutageKind::Stalled { self.stalled.take() } else { self.behind.take() };
@@ -379,6 +395,8 @@ impl Reader {
                 }
                 continue;
             };
+            let unread = late.iter().map(|(_, offsets)| offsets.end.abs_diff(offsets.start)).sum();
+            late.into_iter().for_each(|(slot, offsets)| open.add_late(slot, offsets));
             (open.unread, open.most_unread) = (unread, open.most_unread.max(unread));
             self.update(diagnosis, &mut open, oldest, pace);
             *(if kind == OutageKind::Stalled { &mut self.stalled } else { &mut self.behind }) = Some(open);
@@ -399,6 +417,7 @@ impl Reader {
             client: self.subject.0.clone(),
             unread: 0,
             most_unread: 0,
+            late: BTreeMap::new(),
             scans: 0,
             progress: (0, 0),
         })
@@ -435,7 +454,11 @@ impl Reader {
             open.client = diagnosis.name(owner).to_owned();
         }
         interval.add_partition(&unread.partition);
-        interval.add_cause(now, diagnosis.consumer_wait(&unread));
+        let mut chain = diagnosis.consumer_wait(&unread);
+        if let Some(proc) = unread.owner.or(members.first().copied()) {
+            chain = diagnosis.with_last_requests(proc, chain);
+        }
+        interval.add_cause(now, chain);
         for proc in unread.owner.as_ref().map_or(&members[..], std::slice::from_ref) {
             diagnosis
                 .error_since(*proc, interval.from)
@@ -459,7 +482,7 @@ impl Reader {
     }
 
     fn finish(&self, open: Open, ended: bool) -> Option<OutageReport> {
-        let Open { mut interval, client, unread, most_unread, scans, progress: (progress, _) } = open;
+        let Open { mut interval, client, unread, most_unread, late, scans, progress: (progress, _) } = open;
         let is_startup =
             interval.to.since(self.first_seen) < STARTUP && interval.has_only_causes(Chain::is_startup);
         if progress * 2 > scans && scans > 4 {
@@ -468,7 +491,14 @@ impl Reader {
         if is_startup || (interval.kind == OutageKind::Behind && interval.longest_wait < MIN_LAG) {
             return None;
         }
-        interval.messages = most_unread.max(interval.messages + unread);
+        for &(topic, number) in late.keys() {
+            interval.add_partition(&TopicPartition {
+                topic: self.topics[topic].name.clone(),
+                partition: number as i32,
+            });
+        }
+        let different = late.values().map(|offsets| offsets.end.abs_diff(offsets.start)).sum();
+        interval.messages = most_unread.max(interval.messages + unread).min(different);
         interval.finish(&Subject { client, group: self.subject.1.clone() }, ended)
     }
 
@@ -483,6 +513,9 @@ impl Reader {
             return;
         };
         open.interval.add_partition(&polled.partition);
+        if let Some(topic) = self.topics.iter().position(|topic| topic.name == polled.partition.topic) {
+            open.add_late((topic, polled.partition.partition as usize), polled.records[0].offset..*end);
+        }
         (open.interval.to, open.interval.messages) = (at, open.interval.messages + late as u64);
         open.unread = open.unread.saturating_sub(late as u64);
         open.progress = (open.progress.0 + u32::from(open.progress.1 != open.scans), open.scans);

@@ -1,12 +1,13 @@
 //! Finds the outages of a producer: messages that fail, or wait for their acknowledgement for a second or more.
 
 use client::producer::Producer;
-use client::{ClientEvent, SubmittedMessage, TopicPartition};
+use client::{ClientEvent, FailureOutcome, SubmittedMessage, TopicPartition};
 use reports::{OutageKind, OutageReport};
 use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
 use super::cause::Diagnosis;
+use super::history::FailedBatch;
 use super::interval::{Interval, Pace, Subject};
 use super::{MIN_OUTAGE, SAMPLE_INTERVAL};
 
@@ -25,6 +26,10 @@ struct Open {
     linger: Nanos,
     /// Messages without an outcome.
     pending: u64,
+    /// Their partitions, when the cause was last looked up.
+    pending_partitions: Vec<TopicPartition>,
+    /// For each error since the last sample: its first batch, and the number of messages that failed with it.
+    failures: Vec<(FailedBatch, u64)>,
     /// True if a batch was overdue in the last sample.
     is_overdue: bool,
     last_ack: Option<SimTime>,
@@ -56,15 +61,12 @@ impl Writer {
             (ClientEvent::BatchAcked { partition, records, .. }, Some(open)) => {
                 open.on_ack(at, partition, records)
             }
-            (ClientEvent::BatchFailed { topic, partition, error, records, .. }, _) => {
+            (ClientEvent::BatchFailed { topic, partition, error, fate, records, .. }, _) => {
                 let since = records.first().map_or(at, |first| SimTime(first.at.0));
                 let open = self.open.get_or_insert_with(|| Open::new(since));
-                open.pending = open.pending.saturating_sub(records.len() as u64);
-                open.interval.on_failure(at, *error, records.len() as u64);
+                let batch = FailedBatch { at, topic: topic.clone(), partition: *partition, error: *error };
+                open.on_failure(batch, *fate, records.len() as u64);
                 open.interval.longest_wait = open.interval.longest_wait.max(at.since(since));
-                if let Some(partition) = *partition {
-                    open.interval.add_partition(&TopicPartition { topic: topic.clone(), partition });
-                }
             }
             _ => {}
         }
@@ -103,21 +105,11 @@ impl Writer {
             partition.into_iter().for_each(|partition| interval.add_partition(partition));
         }
         if interval.has_new_failure(now, pace) || (overdue.is_some() && interval.needs_cause(now, pace)) {
-            // Tools do not report the messages that they create.
-            open.pending = producer.map_or(open.pending, Producer::pending_messages);
-            let wait = overdue.unwrap_or((interval.from, None));
-            interval.cluster_prefix = diagnosis.qualify("");
-            let mut chain = diagnosis.producer_wait(proc, producer, wait);
-            if !chain.is_explained() && open.last_ack.is_some_and(|at| now.since(at) < MIN_OUTAGE) {
-                let backlog = interval.backlog(wait.0);
-                chain = diagnosis.sending_backlog(proc, backlog.as_ref()).unwrap_or(chain);
-            }
-            interval.add_cause(now, chain);
-            if interval.failed == 0 || !interval.has_specific_error() {
-                diagnosis
-                    .error_since(proc, interval.from)
-                    .into_iter()
-                    .for_each(|error| interval.on_error(error));
+            open.find_cause(diagnosis, proc, producer, overdue);
+        }
+        for (batch, count) in std::mem::take(&mut open.failures) {
+            if let Some(chain) = diagnosis.own_error(proc, &batch) {
+                open.interval.add_refusal(now, chain, count);
             }
         }
         if producer.is_none() {
@@ -146,7 +138,59 @@ impl Writer {
 impl Open {
     fn new(since: SimTime) -> Box<Open> {
         let interval = Interval::new(OutageKind::Stalled, since);
-        Box::new(Open { interval, linger: Nanos::ZERO, pending: 0, is_overdue: false, last_ack: None })
+        Box::new(Open {
+            interval,
+            linger: Nanos::ZERO,
+            pending: 0,
+            pending_partitions: Vec::new(),
+            failures: Vec::new(),
+            is_overdue: false,
+            last_ack: None,
+        })
+    }
+
+    fn find_cause(
+        &mut self,
+        diagnosis: &Diagnosis<'_>,
+        proc: ProcId,
+        producer: Option<&Producer>,
+        overdue: Option<(SimTime, Option<&TopicPartition>)>,
+    ) {
+        if let Some(producer) = producer {
+            // Tools do not report the messages that they create.
+            self.pending = producer.pending_messages();
+            self.pending_partitions =
+                producer.pending_partitions().take(OutageReport::MAX_PARTITIONS).cloned().collect();
+        }
+        let (now, interval) = (diagnosis.now, &mut self.interval);
+        let wait = overdue.unwrap_or((interval.from, None));
+        interval.cluster_prefix = diagnosis.qualify("");
+        let mut chain = diagnosis.producer_wait(proc, producer, wait);
+        if !chain.is_explained() && self.last_ack.is_some_and(|at| now.since(at) < MIN_OUTAGE) {
+            let backlog = interval.backlog(wait.0);
+            chain = diagnosis.sending_backlog(proc, backlog.as_ref()).unwrap_or(chain);
+        }
+        interval.add_cause(now, diagnosis.with_last_requests(proc, chain));
+        if (interval.last_failure.is_none() || !interval.has_specific_error())
+            && let Some(error) = diagnosis.error_since(proc, interval.from)
+        {
+            interval.on_error(error);
+        }
+    }
+
+    fn on_failure(&mut self, batch: FailedBatch, fate: FailureOutcome, count: u64) {
+        self.pending = self.pending.saturating_sub(count);
+        self.interval.on_failure(batch.at, batch.error);
+        self.interval.count_failures(batch.error, fate, count);
+        if let Some(partition) = batch.partition {
+            self.interval.add_partition(&TopicPartition { topic: batch.topic.clone(), partition });
+        }
+        if fate == FailureOutcome::Failed {
+            match self.failures.iter_mut().find(|(known, _)| known.error == batch.error) {
+                Some((_, total)) => *total += count,
+                None => self.failures.push((batch, count)),
+            }
+        }
     }
 
     fn on_ack(&mut self, at: SimTime, partition: &TopicPartition, records: &[SubmittedMessage]) {
@@ -168,7 +212,10 @@ impl Open {
 
     /// Counts the messages that are still waiting.
     fn count_pending(mut self) -> Interval {
-        self.interval.messages += if self.is_overdue { self.pending } else { 0 };
+        if self.is_overdue && self.pending > 0 {
+            self.interval.messages += self.pending;
+            self.pending_partitions.iter().for_each(|partition| self.interval.add_partition(partition));
+        }
         self.interval
     }
 }

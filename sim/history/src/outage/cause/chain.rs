@@ -32,6 +32,16 @@ impl Chain {
         Chain::new(UNKNOWN, "Highwater has found no reason in the state of the clients and nodes".to_owned())
     }
 
+    /// Replaces the text of the last link, if that says only that no reason was found.
+    pub fn describe_unknown(mut self, describe: impl FnOnce() -> Option<String>) -> Chain {
+        if self.last_mut().is_unknown()
+            && let Some(text) = describe()
+        {
+            self.last_mut().text = text;
+        }
+        self
+    }
+
     fn last_mut(&mut self) -> &mut Cause {
         self.0.last_mut().expect("a chain has a link")
     }

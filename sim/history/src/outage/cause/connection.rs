@@ -55,6 +55,12 @@ impl Diagnosis<'_> {
         Some(Chain::new("intercepted", text).about(self.name(proc)).because(self.step(hit.step)))
     }
 
+    /// Explains an error that an intercept has just given to the client.
+    pub(super) fn injected(&self, proc: ProcId, error: ErrorCode) -> Option<Chain> {
+        self.past(proc).hit.filter(|hit| hit.error == Some(error))?;
+        self.intercepted(proc, self.now)
+    }
+
     /// Explains a client that pauses because it has exceeded a quota.
     pub(super) fn throttled(&self, client: &Connections<'_>) -> Option<Chain> {
         let is_throttled =
@@ -95,6 +101,12 @@ impl Diagnosis<'_> {
                     )
                 })
             })
+    }
+
+    /// Returns the name of that node, or else the address.
+    pub(super) fn peer(&self, client: ProcId, connection: &ConnectionView<'_>) -> String {
+        let node = self.node_behind(client, connection);
+        node.map_or_else(|| connection.endpoint.to_string(), |node| self.name(node).to_owned())
     }
 
     /// Explains a connection on which nothing can get through now.
@@ -192,7 +204,7 @@ impl Diagnosis<'_> {
                 false => connection.waiting_since.and(self.slow_network(client.proc, node?)),
             })
         })?;
-        let peer = node.map_or_else(|| connection.endpoint.to_string(), |node| self.name(node).to_owned());
+        let peer = self.peer(client.proc, connection);
         let chain = match (connection.oldest_request, connection.is_ready) {
             (Some(api), _) => {
                 Chain::new("no_response", format!("{name} waits for {peer} to respond to its {api} request"))

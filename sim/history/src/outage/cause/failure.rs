@@ -173,7 +173,9 @@ impl Diagnosis<'_> {
                 }))
             }
             ErrorCode::CORRUPT_MESSAGE => partitions().find_map(|at| self.broken_disk(self.leader_of(&at)?)),
-            _ => (self.just_intercepted(proc))
+            _ => (self.injected(proc, error))
+                .or_else(|| self.rejection(proc, error).filter(Chain::is_explained))
+                .or_else(|| self.just_intercepted(proc))
                 .or_else(|| self.rejection(proc, error))
                 .or_else(|| {
                     self.refusal(proc, past.failed_batch.as_ref().filter(|failed| failed.error == error)?)

@@ -13,6 +13,7 @@ mod coordinator;
 mod failure;
 mod first_position;
 mod group;
+mod last_requests;
 mod membership;
 mod network;
 mod node;

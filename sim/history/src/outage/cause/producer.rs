@@ -28,6 +28,7 @@ impl Diagnosis<'_> {
         let recent =
             failed.filter(|failed| self.now.since(failed.at) <= RECENT || partition == of_failure.as_ref());
         (producer.and(self.not_running(proc)))
+            .or_else(|| self.own_error(proc, failed.filter(|failed| self.now.since(failed.at) <= RECENT)?))
             .or_else(|| self.intercepted(proc, since))
             .or_else(|| self.refusal(proc, recent?))
             .or_else(|| match producer {
@@ -35,6 +36,11 @@ impl Diagnosis<'_> {
                 None => self.unseen_producer_wait(proc, failed?, since),
             })
             .unwrap_or_else(Chain::unknown)
+    }
+
+    /// Explains a batch that has just failed, if its error has a cause of its own. A timeout has that of the wait.
+    pub(in crate::outage) fn own_error(&self, proc: ProcId, failed: &FailedBatch) -> Option<Chain> {
+        self.injected(proc, failed.error).or_else(|| self.refusal(proc, failed)).filter(Chain::is_explained)
     }
 
     /// Explains the failed batch of a producer that has exited, or runs inside an admin client.
