@@ -22,6 +22,7 @@ pub mod outage;
 pub mod plain;
 mod program;
 pub mod sarif;
+pub mod scope;
 pub mod terminal;
 pub mod tool_tables;
 mod verb;
@@ -121,6 +122,7 @@ pub struct RunReport {
     /// In the order of their start. Empty with real nodes.
     pub outages: Vec<OutageReport>,
     pub ledger: ledger::LedgerReport,
+    pub scope: scope::Scope,
     /// By client name.
     pub clients: BTreeMap<String, ClientReport>,
     /// The programs that were started, by client name. Empty if the run did not reach its end.

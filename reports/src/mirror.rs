@@ -3,9 +3,13 @@
 use std::collections::BTreeMap;
 use std::ops::AddAssign;
 
+use crate::ledger::{Missed, Reader};
+
 /// A topic and its copy in another cluster.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct MirrorReport {
+    /// The name of the client or command that copies it.
+    pub mirror: String,
     /// The name of the cluster that has the topic.
     pub source: String,
     /// The name of the cluster that has the copy.
@@ -19,21 +23,32 @@ pub struct MirrorReport {
 }
 
 impl MirrorReport {
+    /// Returns the ledger's entry for the records that were removed before they had a copy, if there are any.
+    pub fn missed(&self) -> Option<Missed> {
+        (self.counts.missed > 0).then(|| Missed {
+            reader: Reader::Mirror(self.mirror.clone()),
+            topic: format!("{}/{}", self.source, self.topic),
+            records: self.counts.missed,
+        })
+    }
+
     /// Returns the direction as MirrorMaker writes it: `dc1->dc2`.
     pub fn flow(&self) -> String {
         format!("{}->{}", self.source, self.target)
     }
 }
 
-/// The records in the source's logs, by the state of their copies.
+/// The records of the source, by the state of their copies.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CopyCounts {
     /// Records that have a copy.
     pub copied: u64,
     /// Records that the mirror has yet to copy.
     pub behind: u64,
-    /// Those of `behind` that were acknowledged to a producer.
+    /// Those of `behind` that were acknowledged to a producer, and `missed`.
     pub missing: u64,
+    /// Records that retention or a deletion has removed from the source before they had a copy.
+    pub missed: u64,
     /// Copies beyond the first.
     pub duplicated: u64,
     /// Records of aborted transactions whose copy is an ordinary record.
@@ -47,6 +62,7 @@ impl AddAssign for CopyCounts {
         self.copied += other.copied;
         self.behind += other.behind;
         self.missing += other.missing;
+        self.missed += other.missed;
         self.duplicated += other.duplicated;
         self.aborted += other.aborted;
         self.shifted += other.shifted;

@@ -80,6 +80,14 @@ fn text_start(line: &str) -> usize {
     }
 }
 
+/// Writes a count with a comma between groups of three digits.
+pub fn thousands(count: u64) -> String {
+    match count {
+        0..1000 => count.to_string(),
+        _ => format!("{},{:03}", thousands(count / 1000), count % 1000),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -5,6 +5,7 @@
 
 mod mirror;
 mod outage;
+mod scope;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,6 +47,10 @@ struct Document<'a> {
     frame_bytes: Option<u64>,
     #[serde(skip_serializing_if = "<[String]>::is_empty")]
     clusters: &'a [String],
+    summary: String,
+    ledger: scope::Ledger<'a>,
+    faults: scope::Faults<'a>,
+    idle: Vec<scope::Idle<'a>>,
     steps: Vec<Step<'a>>,
     violations: Vec<Violation<'a>>,
     outages: Vec<Outage<'a>>,
@@ -232,6 +237,10 @@ impl<'a> Document<'a> {
             frames: simulated.then_some(report.frames),
             frame_bytes: simulated.then_some(report.frame_bytes),
             clusters: &report.clusters,
+            summary: report.summary(),
+            ledger: scope::ledger(&report.ledger),
+            faults: scope::faults(&report.scope),
+            idle: scope::idle(&report.scope),
             steps: report.steps.iter().map(step).collect(),
             violations: report.violations.iter().map(violation).collect(),
             outages: outages(&report.outages),

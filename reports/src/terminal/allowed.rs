@@ -6,7 +6,7 @@ use crate::{RunReport, ViolationReport};
 pub(super) fn sentences(report: &RunReport) -> Vec<String> {
     let named = |name: &'static str| report.violations.iter().filter(move |v| v.name == name);
     // A lost transaction is one finding, and no client counts it among its lost messages.
-    let lost_messages: u64 = report.clients.values().map(|client| client.lost).sum();
+    let lost_messages = report.ledger.total().lost;
     let lost_findings: u64 = named("lost-write").map(|v| v.count).sum();
     let (lost_one, lost_many) = match lost_findings > lost_messages {
         true => ("acknowledged write was lost", "acknowledged writes were lost"),

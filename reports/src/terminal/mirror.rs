@@ -14,7 +14,9 @@ pub(super) fn mirrors(page: &mut Page, reports: &[MirrorReport]) {
     }
     let mut shown: Vec<&MirrorReport> = reports.iter().collect();
     if shown.len() > MAX_TOPICS {
-        shown.sort_by_key(|r| (r.failover.is_none(), r.counts.behind + r.counts.duplicated == 0));
+        shown.sort_by_key(|r| {
+            (r.failover.is_none(), r.counts.behind + r.counts.missed + r.counts.duplicated == 0)
+        });
         shown.truncate(MAX_TOPICS);
     }
     let headings = ["mirror", "topic", "copied", "behind", "missing", "twice", "aborted", "shifted"];

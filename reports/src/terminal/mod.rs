@@ -18,6 +18,7 @@ use crate::{ClientReport, PartitionReport, RunReport, Tone, Verdict};
 mod allowed;
 mod answer;
 mod found;
+mod gaps;
 mod mirror;
 mod outages;
 mod tidy;
@@ -317,8 +318,9 @@ fn producer_row(name: &str, client: &ClientReport) -> [String; 9] {
 
 fn footer(page: &mut Page, report: &RunReport) {
     let _ = writeln!(page);
+    let gaps = gaps::sentences(report);
     let (style, word) = match report.verdict {
-        Verdict::Pass if report.violations.is_empty() => (GOOD.bold(), "PASS"),
+        Verdict::Pass if report.violations.is_empty() && gaps.is_empty() => (GOOD.bold(), "PASS"),
         Verdict::Pass => (CAUTION.bold(), "PASS"),
         Verdict::Expectation => (BAD.bold(), "EXPECTATION NOT MET"),
         Verdict::Violation => (BAD.bold(), "VIOLATION"),
@@ -327,27 +329,32 @@ fn footer(page: &mut Page, report: &RunReport) {
         Verdict::Crash => (BAD.bold(), "ASSERTION FAILED"),
         Verdict::Interrupted => (BAD.bold(), "INTERRUPTED"),
     };
-    let _ = match report.is_live() {
-        true => writeln!(page, "{style}{word}{style:#}  {:.1} seconds on real nodes", report.wall_seconds),
-        false => writeln!(
-            page,
-            "{style}{word}{style:#}  {:.1} virtual seconds in {:.0} ms ({:.0}x), {} frames",
-            report.virtual_seconds,
-            report.wall_seconds * 1e3,
-            report.virtual_seconds / report.wall_seconds.max(1e-9),
-            report.frames
-        ),
-    };
+    wrapped(
+        page,
+        &format!("{style}{word}{style:#}  "),
+        &" ".repeat(word.len() + 2),
+        &report.summary(),
+        Style::new(),
+    );
     if let Some(reason) = &report.reason {
         wrapped(page, "  ", "  ", reason, Style::new());
     }
     if report.verdict == Verdict::Pass {
         allowed::sentences(report).iter().for_each(|sentence| wrapped(page, "  ", "  ", sentence, CAUTION));
     }
+    gaps.iter().for_each(|sentence| wrapped(page, "  ", "    ", sentence, CAUTION));
     if let Some(conclusion) = outages::conclusion(&report.outages) {
         wrapped(page, "  ", "    ", &conclusion, CAUTION);
     }
-    if !report.is_live() {
+    if report.is_live() {
+        let _ = writeln!(page, "{DIM}{:.1} seconds on real nodes{DIM:#}", report.wall_seconds);
+    } else {
+        let RunReport { virtual_seconds, wall_seconds, frames, .. } = report;
+        let (ms, speed) = (wall_seconds * 1e3, virtual_seconds / wall_seconds.max(1e-9));
+        let _ = writeln!(
+            page,
+            "{DIM}{virtual_seconds:.1} virtual seconds in {ms:.0} ms ({speed:.0}x), {frames} frames{DIM:#}"
+        );
         let _ = writeln!(page, "{DIM}digest {}{DIM:#}", report.digest);
     }
     let _ = writeln!(page, "{}", plain::sanitize_line(&report.reproduce));
@@ -490,6 +497,7 @@ mod tests {
             ledger: Default::default(),
             programs: Default::default(),
             mirrors: Vec::new(),
+            scope: Default::default(),
             groups: [(
                 "billing".to_owned(),
                 GroupReport {
@@ -554,6 +562,56 @@ mod tests {
         report.partitions[0].partition = "main/mm2-offset-syncs.analytics.internal-7".into();
         let page = anstream::adapter::strip_str(&render(&report)).to_string();
         assert!(page.contains("high watermark\nmain/mm2-offs…rnal-7    none"), "{page}");
+    }
+
+    #[test]
+    fn the_verdict_says_what_it_covers() {
+        use crate::ledger::{Account, Balance, Missed, Reader, Removal, Unchecked};
+        use crate::scope::{IdleClient, Unapplied, UnappliedFault, Work};
+
+        let mut report =
+            RunReport { verdict: Verdict::Pass, reason: None, violations: Vec::new(), ..report() };
+        assert_eq!(report.summary(), "no message acknowledged; no faults");
+        let account = |balance| Account { balance, ..Account::default() };
+        report.ledger.accounts.push(account(Balance {
+            acknowledged: 2017,
+            present: 2017,
+            ..Balance::default()
+        }));
+        report.scope.applied_faults = 1;
+        assert_eq!(report.summary(), "2,017 acknowledged, all present; 1 of 1 faults applied");
+
+        let (removed, unchecked) = ([(Removal::Retention, 4)].into(), [(Unchecked::NoLeader, 2)].into());
+        report.ledger.accounts.push(account(Balance {
+            acknowledged: 7,
+            present: 0,
+            lost: 1,
+            removed,
+            unchecked,
+        }));
+        report.ledger.missed.push(Missed {
+            reader: Reader::Group("g".into()),
+            topic: "t".into(),
+            records: 3,
+        });
+        let fault =
+            UnappliedFault { step: "2".into(), verb: crate::VerbKind::Kill, reason: Unapplied::AlreadyDown };
+        report.scope.unapplied_faults.push(fault);
+        report.scope.idle.push(IdleClient {
+            name: "mm".into(),
+            work: Work::Copy,
+            reason: Some("it failed".into()),
+        });
+        let page = anstream::adapter::strip_str(&render(&report)).to_string();
+        let expected = "
+PASS  2,024 acknowledged, 1 lost, 2 not checked, 4 expired, 2,017 present; 3
+      missed; mm copied nothing; 1 of 2 faults applied
+  2 messages were not checked, because their partition has no leader.
+  3 records of t were never read: removed before group g got there.
+  mm copied nothing: it failed.
+  No effect, because the process was down: kill in step 2.
+";
+        assert!(page.contains(expected), "{page}");
     }
 
     #[test]

@@ -60,6 +60,9 @@ impl Observer {
 
     fn delete_topic(&mut self, topic: &str) {
         self.cluster.remove_topic(topic);
+        if let Some(mirrors) = &mut self.mirrors {
+            mirrors.topic_deleted(self.selected, topic);
+        }
         let change = ClusterChange::TopicDeleted(topic);
         for_each_subscriber!(self, |subscriber| subscriber.on_change(&change));
     }

@@ -1,18 +1,22 @@
 //! Collects what the checks of mirrors need: the events of mirrors, and the writes and reads of all other clients. Unlike
 //! the other checkers, this state spans all clusters.
 
+use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
+use broker_core::event::Event;
 use checkers::Violation;
 use checkers::evidence::Exemption;
-use checkers::mirror::traffic::{Moves, Reads, Writes};
-use checkers::mirror::{Checkpoint, Journal};
+use checkers::mirror::traffic::{Extent, Moves, Reads, Writes};
+use checkers::mirror::{Checkpoint, DefectKey, Journal};
+use client::event::TransactionEnd;
 use client::mirror::{Flow, FlowConfig, Level, MirrorConfig, MirrorEvent, MirrorEventKind, is_own_topic};
 use client::{ClientEvent, SubmittedMessage, TopicPartition};
 use reports::{MirrorReport, Tone};
 use scenario::{ClusterId, Scenario};
 use wire::sorted::{SortedMap, SortedSet};
-use world::{ProcId, SimEventKind, SimTime};
+use world::{ProcId, SimEventKind, SimTime, World};
 
 use super::subscriber::{Observed, Subscriber};
 use super::{ClientRole, Observer, Role};
@@ -24,17 +28,52 @@ pub type Place = (ClusterId, TopicPartition);
 #[derive(Clone, Debug)]
 pub struct StartedFlow {
     pub process: ProcId,
+    pub name: Arc<str>,
     pub source: ClusterId,
     pub target: ClusterId,
     mirror: Arc<MirrorConfig>,
     index: usize,
-    /// The error on which a task has failed, or has passed over a record.
-    pub task_failure: Option<Arc<str>>,
+    pub has_task: bool,
+    pub has_copied: bool,
+    /// The first error, or else the first warning, with its level.
+    pub problem: Option<(Level, Arc<str>)>,
+}
+
+/// The broken guarantees that were found in a mirrored partition during the run.
+#[derive(Clone, Default)]
+pub struct Established {
+    /// The journal's irregularities at the last comparison.
+    pub compared_at: u64,
+    pub violations: BTreeMap<DefectKey, Violation>,
 }
 
 impl StartedFlow {
     pub fn config(&self) -> &FlowConfig {
         &self.mirror.flows[self.index]
+    }
+
+    pub fn target_of(&self, source: &TopicPartition) -> Place {
+        (self.target, TopicPartition::new(self.config().remote_topic(&source.topic), source.partition))
+    }
+
+    /// Keeps the event if it is the best reason so far why nothing is copied.
+    fn note_problem(&mut self, event: &MirrorEventKind) {
+        let (level, text) = match event {
+            _ if self.has_copied => return,
+            MirrorEventKind::StorageRefused { topic, message } => {
+                (Level::Error, format!("it cannot create its topic {topic}: {message}"))
+            }
+            MirrorEventKind::Log { level: level @ (Level::Warn | Level::Error), text, .. } => {
+                (*level, text.clone())
+            }
+            MirrorEventKind::Client { cluster, event: ClientEvent::Warning { text, .. } } => {
+                (Level::Warn, format!("{cluster}: {text}"))
+            }
+            _ => return,
+        };
+        if self.problem.as_ref().is_none_or(|(known, _)| *known < level) {
+            self.problem = Some((level, text.lines().next().unwrap_or_default().into()));
+        }
     }
 
     /// Returns whether the flow copies a topic that is not the mirror's own.
@@ -54,12 +93,16 @@ enum Member {
 /// The mirrors of a scenario with several clusters.
 #[derive(Clone)]
 pub struct Mirrors {
-    scenario: Arc<Scenario>,
+    pub(super) scenario: Arc<Scenario>,
     /// In the order of their first start.
     pub flows: Vec<StartedFlow>,
     /// By source and target.
     pub journals: SortedMap<(Place, Place), Journal>,
+    pub established: SortedMap<(Place, Place), Established>,
     pub writes: SortedMap<Place, Writes>,
+    extents: SortedMap<Place, Extent>,
+    /// The writes of each open transaction.
+    transactions: SortedMap<Member, Vec<(Place, Range<i64>)>>,
     /// By group.
     pub reads: SortedMap<Arc<str>, SortedMap<Place, Reads>>,
     /// By topic.
@@ -82,7 +125,10 @@ impl Mirrors {
                 scenario: Arc::new(scenario.clone()),
                 flows: Vec::new(),
                 journals: SortedMap::new(),
+                established: SortedMap::new(),
                 writes: SortedMap::new(),
+                extents: SortedMap::new(),
+                transactions: SortedMap::new(),
                 reads: SortedMap::new(),
                 write_moves: SortedMap::new(),
                 read_moves: SortedMap::new(),
@@ -111,8 +157,14 @@ impl Mirrors {
             ClientEvent::BatchAcked { partition, base_offset, records, .. } => {
                 self.write_moves.entry(partition.topic.clone()).or_default().active(cluster.index(), at);
                 if *base_offset >= 0 {
-                    let writes = self.writes.entry((cluster, partition.clone())).or_default();
-                    writes.acknowledged(at, *base_offset..base_offset + records.len() as i64);
+                    let offsets = *base_offset..base_offset + records.len() as i64;
+                    self.written(at, member, (cluster, partition.clone()), offsets);
+                }
+            }
+            ClientEvent::TransactionBegan { .. } => _ = self.transactions.insert(member, Vec::new()),
+            ClientEvent::TransactionEnded { end: TransactionEnd::Committed, .. } => {
+                for (place, offsets) in self.transactions.remove(&member).unwrap_or_default() {
+                    self.extents.entry(place).or_default().void.remove(offsets);
                 }
             }
             ClientEvent::GroupJoined { group, .. } => _ = self.groups.insert(member, group.clone()),
@@ -133,6 +185,58 @@ impl Mirrors {
         }
     }
 
+    fn written(&mut self, at: SimTime, member: Member, place: Place, offsets: Range<i64>) {
+        let extent = self.extents.entry(place.clone()).or_default();
+        extent.end = offsets.end;
+        if let Some(open) = self.transactions.get_mut(&member) {
+            extent.void.insert(offsets.clone());
+            open.push((place.clone(), offsets.clone()));
+        }
+        self.writes.entry(place).or_default().acknowledged(at, offsets);
+    }
+
+    fn on_log_event(&mut self, cluster: ClusterId, event: &Event) {
+        match event {
+            Event::LogStartOffsetAdvanced { partition, to, .. } => {
+                self.removed(&(cluster, partition.clone()), *to)
+            }
+            Event::TransactionMarkerAppended { partition, offset, .. }
+                if !partition.topic.starts_with("__") =>
+            {
+                self.extents
+                    .entry((cluster, partition.clone()))
+                    .or_default()
+                    .void
+                    .insert(*offset..offset + 1);
+            }
+            _ => {}
+        }
+    }
+
+    /// Counts the records below `until` that the mirrors of a partition can no longer copy.
+    fn removed(&mut self, place: &Place, until: i64) {
+        let extent = self.extents.entry(place.clone()).or_default();
+        let offsets = extent.start..until;
+        extent.start = extent.start.max(until);
+        for flow in self.flows.iter().filter(|flow| flow.source == place.0 && flow.copies(&place.1.topic)) {
+            let journal = self.journals.entry((place.clone(), flow.target_of(&place.1))).or_default();
+            journal.backlog.removed(offsets.clone(), &extent.void);
+        }
+        extent.void.remove(offsets);
+    }
+
+    pub(super) fn topic_deleted(&mut self, cluster: ClusterId, topic: &str) {
+        let is_deleted = |place: &Place| place.0 == cluster && *place.1.topic == *topic;
+        let deleted = self.extents.iter().filter(|(place, _)| is_deleted(place));
+        let ends: Vec<(Place, i64)> = deleted.map(|(place, extent)| (place.clone(), extent.end)).collect();
+        for (place, end) in ends {
+            self.removed(&place, end);
+            self.extents.remove(&place);
+        }
+        let journals = self.journals.iter_mut().filter(|((source, _), _)| is_deleted(source));
+        journals.for_each(|(_, journal)| journal.backlog.topic_deleted());
+    }
+
     fn received(&mut self, at: SimTime, member: Member, place: Place, offsets: impl Iterator<Item = i64>) {
         let Some(group) = self.groups.get(&member) else { return };
         self.read_moves.entry(group.clone()).or_default().active(place.0.index(), at);
@@ -141,7 +245,7 @@ impl Mirrors {
     }
 
     /// Registers the enabled flows of a mirror between the scenario's clusters.
-    fn started(&mut self, process: ProcId, mirror: &Arc<MirrorConfig>) {
+    fn started(&mut self, process: ProcId, name: &str, mirror: &Arc<MirrorConfig>) {
         let cluster_of = |alias: &str| {
             let servers = &mirror.clusters.iter().find(|cluster| *cluster.alias == *alias)?.bootstrap;
             servers
@@ -160,7 +264,10 @@ impl Mirrors {
                     target,
                     mirror: mirror.clone(),
                     index,
-                    task_failure: None,
+                    name: name.into(),
+                    has_task: false,
+                    has_copied: false,
+                    problem: None,
                 });
             }
         }
@@ -170,7 +277,8 @@ impl Mirrors {
         self.flows.iter().position(|flow| flow.process == process && flow.config().name == *name)
     }
 
-    fn record(&mut self, at: SimTime, flow_index: usize, event: &MirrorEventKind) {
+    /// Returns true if the logs should be compared now.
+    fn record(&mut self, at: SimTime, flow_index: usize, event: &MirrorEventKind) -> bool {
         let flow = &self.flows[flow_index];
         let process = flow.process.0;
         let route = |source: &TopicPartition, target: &TopicPartition| {
@@ -180,10 +288,14 @@ impl Mirrors {
             MirrorEventKind::Assigned { source, target, from } if flow.copies(&source.topic) => {
                 let journal = self.journals.entry(route(source, target)).or_default();
                 journal.started(process, at, *from, flow.config().exactly_once);
+                self.flows[flow_index].has_task = true;
             }
             MirrorEventKind::Copied { source, target, base_offset, records, .. } => {
                 if let Some(journal) = self.journals.get_mut(&route(source, target)) {
-                    journal.copied(process, at, *base_offset, origins(records));
+                    let extent = self.extents.entry((flow.target, target.clone())).or_default();
+                    extent.end = base_offset + records.len() as i64;
+                    self.flows[flow_index].has_copied = true;
+                    return journal.copied(process, at, *base_offset, origins(records));
                 }
             }
             MirrorEventKind::Retried { source, target, records, .. } => {
@@ -192,8 +304,7 @@ impl Mirrors {
                 }
             }
             MirrorEventKind::SourceReset { source, from, to, .. } => {
-                let target =
-                    TopicPartition::new(flow.config().remote_topic(&source.topic).as_str(), source.partition);
+                let (_, target) = flow.target_of(source);
                 if let Some(journal) = self.journals.get_mut(&route(source, &target)) {
                     journal.reset(process, at, *from, *to);
                 }
@@ -208,15 +319,18 @@ impl Mirrors {
                     });
                 }
             }
-            MirrorEventKind::TaskFailed { error, .. } => {
-                self.flows[flow_index].task_failure = Some(error.name().into())
+            MirrorEventKind::SendFailed { target, error, records } => {
+                let target = (flow.target, target.clone());
+                let mut journals = self.journals.iter_mut();
+                if let Some((_, journal)) =
+                    journals.find(|((from, to), _)| from.0 == flow.source && *to == target)
+                {
+                    journal.failed(*error, origins(records));
+                }
             }
-            MirrorEventKind::Log { level: Level::Error, .. } if flow.config().skips_failed_records => {
-                self.flows[flow_index].task_failure =
-                    Some("an error that errors.tolerance=all ignores".into());
-            }
-            _ => {}
+            other => self.flows[flow_index].note_problem(other),
         }
+        false
     }
 
     /// Returns the timeline's line for an event, unless the timeline has it already.
@@ -251,14 +365,15 @@ fn origins(records: &[SubmittedMessage]) -> impl Iterator<Item = i64> + Clone {
 
 impl Subscriber for Mirrors {
     fn on_event(&mut self, event: &Observed<'_>) {
-        if let (SimEventKind::Client(client_event), Role::Other) = (&event.sim_event.kind, event.process.role)
-        {
-            self.on_traffic(
-                event.sim_event.at,
-                event.process.cluster,
-                Member::Command(event.proc),
-                client_event,
-            );
+        let (at, cluster) = (event.sim_event.at, event.process.cluster);
+        match (&event.sim_event.kind, event.process.role) {
+            (SimEventKind::Client(client_event), Role::Other) => {
+                self.on_traffic(at, cluster, Member::Command(event.proc), client_event);
+            }
+            (SimEventKind::Node(node_event), _) if event.is_checked() => {
+                self.on_log_event(cluster, node_event)
+            }
+            _ => {}
         }
     }
 
@@ -270,16 +385,26 @@ impl Subscriber for Mirrors {
 
 impl Observer {
     /// Handles an event of a mirror, which is a client or a command. It concerns the checkers of the target too.
-    pub(super) fn on_mirror_event(&mut self, at: SimTime, process: ProcId, name: &str, event: &MirrorEvent) {
+    pub(super) fn on_mirror_event(
+        &mut self,
+        world: Option<&World>,
+        at: SimTime,
+        process: ProcId,
+        name: &str,
+        event: &MirrorEvent,
+    ) {
         let Some(mirrors) = &mut self.mirrors else { return };
         if let MirrorEventKind::Started { config } = &event.kind {
-            mirrors.started(process, config);
+            mirrors.started(process, name, config);
         }
         let Some(index) = mirrors.flow_index(process, &event.flow) else { return };
-        mirrors.record(at, index, &event.kind);
+        let is_comparison_due = mirrors.record(at, index, &event.kind);
         let flow = mirrors.flows[index].clone();
         if let Some((text, tone)) = mirrors.narrate(&flow, &event.kind) {
             self.add_entry(at, name, text, tone);
+        }
+        if let Some(world) = world.filter(|_| is_comparison_due) {
+            self.establish_mirror_violations(world);
         }
         let checkers = self.checkers_of_mut(flow.target);
         match &event.kind {

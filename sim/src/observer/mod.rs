@@ -9,11 +9,13 @@ mod coverage;
 pub(crate) mod damage;
 mod dispatch;
 pub(crate) mod export;
+pub(crate) mod faults;
 mod findings;
 pub mod group_history;
 pub mod groups;
 pub mod intercepts;
 pub mod logs;
+pub(crate) mod mirror_routes;
 pub(crate) mod mirrors;
 pub mod narrator;
 mod node_events;
@@ -148,6 +150,7 @@ pub struct Observer {
     pub consoles: Consoles,
     pub restarts: Restarts,
     pub intercepts: Intercepts,
+    pub(crate) faults: faults::Faults,
     pub programs: ProgramHealth,
     pub(crate) verdicts: Option<Box<ProgramVerdicts>>,
     /// Present if the scenario has several clusters.
@@ -190,6 +193,7 @@ impl Observer {
             consoles: Consoles::new(),
             restarts: Restarts::new(scenario),
             intercepts: Intercepts::default(),
+            faults: Default::default(),
             programs: ProgramHealth::new(scenario),
             verdicts: ProgramVerdicts::new(scenario),
             mirrors: mirrors::Mirrors::new(scenario),

@@ -145,6 +145,11 @@ impl ProgramHealth {
         self.fatal = self.fatal.take().or(problem);
     }
 
+    /// Returns whether any instance of a program has sent a request to a broker.
+    pub(crate) fn uses_kafka(&self, client: &str) -> bool {
+        self.processes.values().any(|health| health.client == client && health.sent_request)
+    }
+
     /// Returns the problem because of which the run cannot go on.
     pub(crate) fn fatal_problem(&self) -> Option<&ProgramProblem> {
         self.fatal.as_ref()

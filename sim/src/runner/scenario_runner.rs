@@ -25,7 +25,7 @@ use crate::observer::export::Export;
 #[derive(Clone, Debug)]
 pub struct PlannedStep {
     /// `3` is step 3. `4.2 #3` is the third round of step 2 inside the `repeat` that is step 4.
-    label: String,
+    pub(super) label: String,
     /// The indexes of the label, such as 4 and 2.
     path: Vec<usize>,
     pub step: Step,
@@ -66,7 +66,7 @@ pub struct ScenarioRunner {
     plan: Arc<Vec<PlannedStep>>,
     next_step: usize,
     /// The label and the path of the current step.
-    label: String,
+    pub(super) label: String,
     path: Vec<usize>,
     handle: Option<Arc<Handle>>,
     ignore_failed_expectations: bool,
@@ -327,9 +327,13 @@ impl ScenarioRunner {
         self.reports.push(report);
     }
 
+    pub(super) fn remaining_steps(&self) -> &[PlannedStep] {
+        &self.plan[self.next_step..]
+    }
+
     /// Returns a report for each step that the run did not reach.
     pub(super) fn skipped_steps(&self) -> impl Iterator<Item = StepReport> {
-        self.plan[self.next_step..].iter().map(|planned| empty_report(&planned.step))
+        self.remaining_steps().iter().map(|planned| empty_report(&planned.step))
     }
 
     /// Adds the line of the current step to the timeline.

@@ -21,15 +21,8 @@ pub fn duration(time: Micros) -> String {
 
 /// `1,993`
 pub fn count(number: i64) -> String {
-    let digits = number.to_string();
-    let mut text = String::new();
-    for (at, digit) in digits.chars().enumerate() {
-        if at > 0 && (digits.len() - at).is_multiple_of(3) && text != "-" {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-    text
+    let sign = if number < 0 { "-" } else { "" };
+    format!("{sign}{}", reports::plain::thousands(number.unsigned_abs()))
 }
 
 /// `1, 2 and 3`

@@ -72,7 +72,7 @@ pub struct Comparison<'a> {
     /// For each source record, the index of its first committed copy.
     pub(super) first_copy: Vec<Option<usize>>,
     /// The copies of source offsets below this one may have been removed from the target on purpose.
-    pub(super) expired_until: i64,
+    expired_until: i64,
 }
 
 impl<'a> Comparison<'a> {
@@ -114,7 +114,12 @@ impl<'a> Comparison<'a> {
     pub(super) fn uncopied(&self) -> impl Iterator<Item = &LogRecord> {
         let all = self.source.records.iter().zip(&self.first_copy);
         let without_copy = all.filter(|(_, copy)| copy.is_none()).map(|(record, _)| record);
-        without_copy.filter(|record| record.offset >= self.expired_until && self.is_wanted(record))
+        without_copy.filter(|record| !self.has_expired_copy(record) && self.is_wanted(record))
+    }
+
+    /// Returns whether the target may have removed the copy of a source record on purpose.
+    pub(super) fn has_expired_copy(&self, record: &LogRecord) -> bool {
+        record.offset < self.expired_until && !self.journal.backlog.passed.contains(record.offset)
     }
 
     fn align(&mut self, foreign: &[Range<i64>]) {

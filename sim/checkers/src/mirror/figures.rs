@@ -16,10 +16,12 @@ impl Comparison<'_> {
         };
         let wanted = records.iter().filter(|record| self.is_wanted(record)).count() as u64;
         let behind = self.uncopied().count() as u64;
+        let missed = self.journal.backlog.missed();
         CopyCounts {
             copied: wanted - behind,
             behind,
-            missing: self.missing_at(SimTime::END, writes),
+            missing: self.missing_in_log(SimTime::END, writes) + missed,
+            missed,
             duplicated: self.duplicated().len() as u64,
             aborted: first_copies().filter(|(record, _)| !record.committed).count() as u64,
             shifted: first_copies().filter(|(record, copy)| record.offset != copy.record.offset).count()
@@ -29,6 +31,11 @@ impl Comparison<'_> {
 
     /// Returns the number of messages that the source had acknowledged by `time`, and that had no copy then.
     pub fn missing_at(&self, time: SimTime, writes: &Writes) -> u64 {
+        let missed = writes.until(time).flat_map(|offsets| self.journal.backlog.missed.within(offsets));
+        self.missing_in_log(time, writes) + missed.flatten().count() as u64
+    }
+
+    fn missing_in_log(&self, time: SimTime, writes: &Writes) -> u64 {
         let records = &self.source.records;
         let mut is_missing = vec![false; records.len()];
         for offsets in writes.until(time) {
@@ -41,7 +48,7 @@ impl Comparison<'_> {
             }
         }
         let had_copy = |index: usize| {
-            let exists = self.first_copy[index].is_some() || records[index].offset < self.expired_until;
+            let exists = self.first_copy[index].is_some() || self.has_expired_copy(&records[index]);
             exists && first_acknowledged[index].is_none_or(|at| at <= time)
         };
         (0..records.len()).filter(|i| is_missing[*i] && records[*i].committed && !had_copy(*i)).count() as u64

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use wire::ErrorCode;
+
 use super::comparison::{Comparison, Mirrored};
 use super::journal::{Checkpoint, Pass};
 
@@ -15,6 +17,8 @@ pub enum Defect {
         acknowledged: Option<i64>,
         /// True if `auto.offset.reset` moved the mirror past the record.
         jumped: bool,
+        /// The error with which the mirror's producer gave up this record, if it did.
+        failure: Option<ErrorCode>,
     },
     /// A copy is behind that of the later record `overtaken_by`.
     Reordered {
@@ -29,6 +33,20 @@ pub enum Defect {
     /// A group that continues at the translated offset never gets the record `passed`. It is `None` if the offset is
     /// beyond the end of the target's log.
     TooHigh { checkpoint: Checkpoint, passed: Option<i64> },
+}
+
+/// Identifies a defect of a partition across comparisons.
+pub type DefectKey = (u8, i64, i64);
+
+impl Defect {
+    pub fn key(&self) -> DefectKey {
+        match *self {
+            Defect::Skipped { origin, .. } => (0, origin, 0),
+            Defect::Reordered { origin, offset, .. } => (1, offset, origin),
+            Defect::Duplicated { origin, offset, .. } => (2, offset, origin),
+            Defect::TooHigh { ref checkpoint, .. } => (3, checkpoint.upstream, checkpoint.downstream),
+        }
+    }
 }
 
 /// The reason why a mirror sent a record twice.
@@ -67,8 +85,12 @@ impl Comparison<'_> {
             }
         }
         let jumped = |origin: i64| self.journal.jumps.iter().any(|jump| jump.contains(&origin));
-        let defect =
-            |(origin, acknowledged)| Defect::Skipped { origin, acknowledged, jumped: jumped(origin) };
+        let defect = |(origin, acknowledged)| Defect::Skipped {
+            origin,
+            acknowledged,
+            jumped: jumped(origin),
+            failure: self.journal.failures.get(&origin).copied(),
+        };
         acknowledged.into_iter().map(defect).collect()
     }
 

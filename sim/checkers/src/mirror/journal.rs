@@ -1,10 +1,15 @@
 //! What mirrors have reported about one partition and its copy.
 
+use std::collections::BTreeMap;
 use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
+use wire::ErrorCode;
 use wire::sorted::SortedMap;
 use world::SimTime;
+
+use super::backlog::Backlog;
+use super::invariants::Defect;
 
 /// The reason why a mirror reads from a new position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,6 +65,11 @@ pub struct Journal {
     /// Source offsets that `auto.offset.reset` has passed over.
     pub(super) jumps: Vec<Range<i64>>,
     pub(super) checkpoints: Vec<Checkpoint>,
+    /// The source offsets of the records that the producer has given up, with its error.
+    pub(super) failures: BTreeMap<i64, ErrorCode>,
+    pub backlog: Backlog,
+    /// The number of events that can be part of a defect. A mirror that copies offset after offset has none.
+    pub irregularities: u64,
 }
 
 impl Journal {
@@ -67,10 +77,14 @@ impl Journal {
     pub fn started(&mut self, process: u32, at: SimTime, from: Option<i64>, exactly_once: bool) {
         self.current.insert(process, self.passes.len());
         self.passes.push(Pass { start: PassStart::Task, at, from, exactly_once });
+        if let Some(from) = from.filter(|_| exactly_once) {
+            self.backlog.committed_until(from);
+        }
     }
 
     /// Records that the consumer of a process has moved. `from` is `None` if it had no position.
     pub fn reset(&mut self, process: u32, at: SimTime, from: Option<i64>, to: i64) {
+        self.backlog.moved(from.unwrap_or(0), to);
         match (from, self.current.get(&process)) {
             (Some(from), Some(&pass)) if to < from => {
                 let pass = Pass { start: PassStart::Reset, at, from: Some(to), ..self.passes[pass] };
@@ -82,17 +96,45 @@ impl Journal {
     }
 
     /// Records that the target has acknowledged copies of these source offsets. `base_offset` is -1 with `acks=0`.
+    ///
+    /// Returns true if the logs should be compared now, before retention removes a defect from them: after the first
+    /// copy from a new position, and after other irregular batches at doubling intervals, since markers cause those too.
     pub fn copied(
         &mut self,
         process: u32,
         at: SimTime,
         base_offset: i64,
-        origins: impl Iterator<Item = i64>,
-    ) {
-        let Some(&pass) = self.current.get(&process).filter(|_| base_offset >= 0) else { return };
+        origins: impl Iterator<Item = i64> + Clone,
+    ) -> bool {
+        let mut is_regular = true;
+        for origin in origins.clone() {
+            is_regular &= origin == self.backlog.reached;
+            self.backlog.copied(origin);
+        }
+        let Some(&pass) = self.current.get(&process).filter(|_| base_offset >= 0) else { return false };
+        let resumes = pass > 0 && !self.batches.iter().rev().any(|batch| batch.pass == pass);
         let first = self.origins.len();
         self.origins.extend(origins);
         self.batches.push(Batch { pass, at, base_offset, origins: first..self.origins.len() });
+        self.irregularities += u64::from(resumes || !is_regular);
+        resumes || !is_regular && self.irregularities.is_power_of_two()
+    }
+
+    /// Records that the producer has given up the copies of these source offsets.
+    pub fn failed(&mut self, error: ErrorCode, origins: impl Iterator<Item = i64>) {
+        for origin in origins {
+            self.failures.insert(origin, error);
+            if origin >= self.backlog.reached || !self.origins.iter().rev().any(|copied| *copied == origin) {
+                self.backlog.passed_over(origin);
+            }
+        }
+    }
+
+    /// Returns whether a defect of a running mirror will stay. A record that is being sent again may yet get its copy.
+    pub fn is_final(&self, defect: &Defect) -> bool {
+        let Defect::Skipped { origin, acknowledged: None, .. } = defect else { return true };
+        let since = self.passes.last().and_then(|pass| pass.from).unwrap_or(0);
+        *origin < since || !self.retries.iter().any(|batch| batch.contains(origin))
     }
 
     /// Records that a batch with copies of these source offsets is sent again.
@@ -104,11 +146,12 @@ impl Journal {
     }
 
     pub fn checkpointed(&mut self, checkpoint: Checkpoint) {
+        self.irregularities += 1;
         self.checkpoints.push(checkpoint);
     }
 
     /// Returns whether a mirror has ever been assigned the partition.
-    pub(crate) fn has_started(&self) -> bool {
+    pub fn has_started(&self) -> bool {
         !self.passes.is_empty()
     }
 

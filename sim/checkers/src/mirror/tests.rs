@@ -2,6 +2,7 @@
 //! record in an aborted transaction, and a dot a marker or a hole.
 
 use reports::{CopyCounts, FailoverReads};
+use wire::ErrorCode;
 use world::SimTime;
 
 use super::traffic::{Moves, Pause, Reads, Writes};
@@ -18,6 +19,7 @@ fn log(text: &str) -> Log {
 }
 
 /// Builds a journal from words, the Nth of which happens at time N: `start`, `start:FROM`, `retry:ORIGINS`,
+/// `fail:ORIGINS`, `remove:FROM,TO,MARKERS`, `delete`,
 /// `reset:FROM,TO`, `checkpoint:UPSTREAM,DOWNSTREAM`, and `BASE_OFFSET:ORIGINS` for an acknowledged batch.
 fn journal(text: &str) -> Journal {
     let mut journal = Journal::default();
@@ -35,7 +37,14 @@ fn journal(text: &str) -> Journal {
                     downstream: numbers[1],
                 });
             }
-            base_offset => journal.copied(0, at, base_offset.parse().unwrap(), numbers.into_iter()),
+            "fail" => journal.failed(ErrorCode::MESSAGE_TOO_LARGE, numbers.into_iter()),
+            "remove" => {
+                let mut void = offsets::Offsets::default();
+                numbers[2..].iter().for_each(|marker| void.insert(*marker..marker + 1));
+                journal.backlog.removed(numbers[0]..numbers[1], &void);
+            }
+            "delete" => journal.backlog.topic_deleted(),
+            base_offset => _ = journal.copied(0, at, base_offset.parse().unwrap(), numbers.into_iter()),
         }
     }
     journal
@@ -45,6 +54,7 @@ fn describe(defect: &Defect) -> String {
     match defect {
         Defect::Skipped { origin, jumped: true, .. } => format!("jumped {origin}"),
         Defect::Skipped { origin, acknowledged: Some(at), .. } => format!("lost {origin} at {at}"),
+        Defect::Skipped { origin, failure: Some(_), .. } => format!("failed {origin}"),
         Defect::Skipped { origin, .. } => format!("skipped {origin}"),
         Defect::Reordered { origin, retried: true, .. } => format!("retried {origin} late"),
         Defect::Reordered { origin, .. } => format!("reordered {origin}"),
@@ -69,6 +79,7 @@ fn defects_are_found_with_their_causes() {
         ("abcd", "abd", "start 0:0,1 start:3 2:3", "skipped 2"),
         ("abcd", "abd", "start 0:0,1,2 2:3", "lost 2 at 2"),
         ("abcd", "ad", "start 0:0 reset:1,3 1:3", "jumped 1, jumped 2"),
+        ("abcd", "ad", "start 0:0 fail:2 1:3", "skipped 1, failed 2"),
         // The mirror's report does not make a record a copy.
         ("abcd", "abxd", "start 0:0,1,2,3", "lost 2 at 2"),
         ("abcd", "acbd", "start 0:0,2,1,3", "reordered 1"),
@@ -143,7 +154,8 @@ fn counts_say_how_the_copy_differs() {
     let (source, target) = (log("aB.c.def"), log("abccd"));
     let events = journal("start 0:0,1 2:3 start:3 3:3,5");
     let comparison = Comparison::new(&events, &source, &target, false, &[]);
-    let counts = CopyCounts { copied: 4, behind: 2, missing: 1, duplicated: 1, aborted: 1, shifted: 2 };
+    let counts =
+        CopyCounts { copied: 4, behind: 2, missing: 1, missed: 0, duplicated: 1, aborted: 1, shifted: 2 };
     assert_eq!(comparison.counts(&writes), counts);
     assert_eq!([0, 1, 2].map(|time| comparison.missing_at(SimTime(time), &writes)), [2, 1, 0]);
 
@@ -182,4 +194,25 @@ fn the_longest_pause_of_each_direction_is_kept() {
         [moves.pause(0, 1), moves.pause(1, 0), moves.pause(0, 2)],
         [pause(10, 15), pause(15, 16), None]
     );
+}
+
+#[test]
+fn records_that_are_removed_without_a_copy_are_missed() {
+    for (events, missed) in [
+        ("remove:0,4", 4),
+        ("start 0:0,1,3 remove:0,4", 0),
+        ("start 0:0,1 remove:0,3 remove:3,9,4,8", 5),
+        // The mirror had fetched them already.
+        ("start 0:0,1 remove:0,6 2:2,3", 2),
+        ("start 0:0,1,2 remove:0,5 start:1 reset:1,5 3:5,6 remove:5,7", 2),
+        ("start 0:0 reset:1,4 1:4 remove:0,3", 2),
+        ("start fail:1 0:0,2 remove:0,3", 1),
+        ("start fail:1 0:0,2 start:1 2:1,2 remove:0,3", 0),
+        ("start 0:0,1 start fail:0,1 remove:0,2", 0),
+        ("start 0:0 remove:0,4 delete 1:1 reset:2,0 2:0,1,2 remove:0,4", 3),
+    ] {
+        let (journal, empty) = (journal(events), Log::default());
+        let counts = Comparison::new(&journal, &empty, &empty, false, &[]).counts(&Writes::default());
+        assert_eq!((counts.missed, counts.missing), (missed, missed), "{events}");
+    }
 }

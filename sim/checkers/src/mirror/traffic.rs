@@ -5,6 +5,7 @@ use std::ops::Range;
 use wire::sorted::SortedMap;
 use world::SimTime;
 
+use super::offsets::Offsets;
 use crate::history::Bits;
 
 /// The offsets of a partition that were acknowledged to producers.
@@ -20,6 +21,17 @@ impl Writes {
     pub fn until(&self, time: SimTime) -> impl Iterator<Item = Range<i64>> {
         self.0.iter().take_while(move |(at, _)| *at <= time).map(|(_, offsets)| offsets.clone())
     }
+}
+
+/// The offsets of a partition that have not been removed.
+#[derive(Clone, Debug, Default)]
+pub struct Extent {
+    /// The highest log start offset of any replica.
+    pub start: i64,
+    /// The offset after the last acknowledged record.
+    pub end: i64,
+    /// The offsets of markers, and of records whose transaction is not known to be committed.
+    pub void: Offsets,
 }
 
 /// The offsets of a partition that the members of a group have received.

@@ -225,7 +225,10 @@ fn scenario_of(metadata: &FilmMetadata<'_>) -> format::Scenario {
 /// Takes the figures out of the document of `run --json`. That has `mirrors` only if there are any.
 fn take_results(report: &mut Value) -> Map<String, Value> {
     let entry = |key: &str| Some((key.to_owned(), report.get_mut(key)?.take()));
-    ["clients", "groups", "options", "mirrors"].into_iter().filter_map(entry).collect()
+    ["clients", "groups", "options", "mirrors", "summary", "ledger", "faults", "idle"]
+        .into_iter()
+        .filter_map(entry)
+        .collect()
 }
 
 fn take_list(report: &mut Value, key: &str) -> Vec<Value> {

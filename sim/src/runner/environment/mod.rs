@@ -186,7 +186,12 @@ pub trait ClusterProbe {
     fn log_content(&self, runner: &ScenarioRunner, topic: &str, partition: i32) -> Option<LogContent>;
 
     /// Returns a node's log of a partition from the offset `start` on, even if the node is down. Only the simulator has it.
-    fn stored_log(&self, _node: &str, _partition: &wire::TopicPartition, _start: i64) -> Option<LogContent> {
+    fn stored_log(&self, node: &str, partition: &wire::TopicPartition, start: i64) -> Option<LogContent> {
+        crate::observer::mirror_routes::stored_log(self.world()?, node, partition, start)
+    }
+
+    /// Returns `None` for real nodes.
+    fn world(&self) -> Option<&world::World> {
         None
     }
 

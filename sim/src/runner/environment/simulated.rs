@@ -339,11 +339,8 @@ impl ClusterProbe for World {
         sim_view(self, runner).content(topic, partition)
     }
 
-    fn stored_log(&self, node: &str, partition: &wire::TopicPartition, start: i64) -> Option<LogContent> {
-        let host = self.host(node)?;
-        let in_dir = |dir: &String| self.log_segments(host, &format!("{dir}/{partition}"));
-        let bytes = self.formatted_dirs(host).iter().flat_map(in_dir).collect();
-        Some(LogContent::parse(bytes, start, i64::MAX, None))
+    fn world(&self) -> Option<&World> {
+        Some(self)
     }
 
     fn has_open_transaction(&self, runner: &ScenarioRunner, topic: &str, partition: i32) -> bool {

@@ -67,6 +67,7 @@ impl ScenarioRunner {
             programs,
             groups,
             mirrors: self.mirror_reports(probe),
+            scope: Default::default(),
             options: effective_options(scenario),
             timeline: self.observer.timeline.entries.clone(),
             partitions,
@@ -82,6 +83,8 @@ impl ScenarioRunner {
             reproduce: reproduce.to_owned(),
             schedule: self.schedule.iter().map(Scheduled::report).collect(),
         };
+        report.ledger.missed.extend(report.mirrors.iter().filter_map(reports::MirrorReport::missed));
+        report.scope = self.scope(&report);
         scenario.secrets.hide_in_report(&mut report);
         report
     }

@@ -1,7 +1,6 @@
 //! Mirrors in a run: their figures, and their checks at the end.
 
 mod expectation;
-mod routes;
 
 use reports::MirrorReport;
 use scenario::ClientKind;
@@ -11,6 +10,7 @@ use world::ProcId;
 use super::environment::{ClusterProbe, Environment, ProcessAction};
 use super::finish::{control, resume_if_paused};
 use super::{RunFailure, ScenarioRunner};
+use crate::observer::mirror_routes;
 pub(super) use expectation::holds;
 
 /// The first wait for mirrors to catch up at the end of a run. Each further one is twice as long, since every check reads
@@ -20,8 +20,13 @@ const FIRST_WAIT: Nanos = Nanos::from_millis(250);
 impl ScenarioRunner {
     /// Returns the figures of each topic that a mirror copies. Before the end of the run, this reads the logs.
     pub(crate) fn mirror_reports(&self, probe: &impl ClusterProbe) -> Vec<MirrorReport> {
-        let Some(mirrors) = &self.observer.mirrors else { return Vec::new() };
-        mirrors.final_reports.clone().unwrap_or_else(|| routes::reports(self, mirrors, probe, |_, _| {}))
+        let Some((mirrors, world)) = self.observer.mirrors.as_ref().zip(probe.world()) else {
+            return Vec::new();
+        };
+        mirrors
+            .final_reports
+            .clone()
+            .unwrap_or_else(|| mirror_routes::reports(&self.observer, mirrors, world, |_, _| {}))
     }
 
     /// Lets the mirrors catch up for at most `finally.within`, and stops them.
@@ -30,7 +35,9 @@ impl ScenarioRunner {
             return Ok(());
         }
         let (mut left, mut wait) = (self.scenario.finally.within.0, FIRST_WAIT.0);
-        while left > 0 && routes::may_catch_up(self, env.probe()) {
+        while left > 0
+            && env.probe().world().is_some_and(|world| mirror_routes::may_catch_up(&self.observer, world))
+        {
             self.run_for(env, wait.min(left))?;
             (left, wait) = (left.saturating_sub(wait), wait.saturating_mul(2));
         }
@@ -57,10 +64,15 @@ impl ScenarioRunner {
         else {
             return;
         };
+        let Some(world) = probe.world() else { return };
         let mut results = Vec::new();
-        let reports = routes::reports(self, mirrors, probe, |route, comparison| {
+        let reports = mirror_routes::reports(&self.observer, mirrors, world, |route, comparison| {
             let copies: Vec<i64> = comparison.copy_offsets().collect();
-            results.push((route.target.clone(), copies, route.judge(self, &comparison.defects())));
+            results.push((
+                route.target.clone(),
+                copies,
+                route.judge(&self.observer, mirrors, &comparison.defects()),
+            ));
         });
         for ((cluster, partition), copies, found) in results {
             self.observer.checkers_of_mut(cluster).set_mirrored(&partition, copies.into_iter());

@@ -5,7 +5,7 @@ use std::slice;
 
 use reports::{StepReport, Tone};
 use scenario::{Clock, DiskFault, Restore, RestoreSource, Snapshot, Step, Target, same_dir};
-use world::{FaultKind, Simulation, World};
+use world::{After, FaultKind, Simulation, World};
 
 use crate::runner::target::process_named;
 use crate::runner::{RunFailure, ScenarioRunner, TargetError};
@@ -116,6 +116,10 @@ impl ScenarioRunner {
             let fault = world::DiskFault { kind, under, after: fault.after };
             if !matches!(kind, FaultKind::BitFlip(..)) {
                 self.observer.add_entry(stage.world().now(), &name, format!("its disk: {fault}"), Tone::Bad);
+            }
+            if matches!(kind, FaultKind::BitFlip(..)) || !matches!(fault.after, After::Now | After::Bytes(0))
+            {
+                self.observer.faults.await_disk(host, fault.clone());
             }
             stage.world_mut().disk_fault(host, fault);
         }

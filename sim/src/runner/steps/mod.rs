@@ -13,6 +13,7 @@ mod reconfigure;
 mod roll;
 
 use reports::StepReport;
+use reports::scope::Unapplied;
 use scenario::{Duration, Step, Target, Verb};
 use wire::sorted::SortedSet;
 use world::{ProcId, ProcState, Simulation};
@@ -22,6 +23,7 @@ use super::environment::{ClusterProbe, Environment, ProcessAction};
 use super::target::process_named;
 use super::{RunFailure, ScenarioRunner, startup};
 use crate::build;
+use crate::observer::faults::Effect;
 
 /// The time that a process gets to exit after SIGTERM, in nanoseconds. A controlled shutdown gives up after five minutes,
 /// and a producer's `close` after its delivery timeout.
@@ -30,7 +32,38 @@ const STOP_TIMEOUT: u64 = 600_000_000_000;
 const LAUNCH_TIMEOUT: u64 = 180_000_000_000;
 
 impl ScenarioRunner {
+    /// Executes a step of the scenario or of chaos, and counts its fault.
     pub(super) async fn execute<E: Environment>(
+        &mut self,
+        env: &mut E,
+        step: &Step,
+        report: &mut StepReport,
+    ) -> Result<(), RunFailure> {
+        // The step may remove the records that show a mirror's mistake.
+        if let Some(world) =
+            env.probe().world().filter(|_| !matches!(step.verb, Verb::Wait(_) | Verb::Expect(_)))
+        {
+            self.observer.establish_mirror_violations(world);
+        }
+        let fault = self.count_fault(env.probe(), step);
+        let scheduled = self.schedule.len();
+        let result = self.apply(env, step, report).await;
+        let faults = &mut self.observer.faults;
+        match (&step.verb, fault, &result) {
+            (Verb::Chaos(_), ..) if self.schedule.len() == scheduled => {
+                faults.add(&self.label, step.verb.kind(), Effect::None(Unapplied::NeverFired));
+            }
+            // A roll fails when a node that it has restarted does not recover.
+            (Verb::Roll(_), ..) => {}
+            (_, Some(fault), Err(RunFailure::Expectation(_))) => {
+                faults.set_effect(fault, Effect::None(Unapplied::Failed))
+            }
+            _ => {}
+        }
+        result
+    }
+
+    async fn apply<E: Environment>(
         &mut self,
         env: &mut E,
         step: &Step,

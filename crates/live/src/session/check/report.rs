@@ -61,6 +61,7 @@ pub(super) fn write(check: &Check<'_>, mut round: Round) -> CheckOutcome {
         clients: clients(&round),
         programs: deliveries(check, &round),
         mirrors: Vec::new(),
+        scope: Default::default(),
         groups: BTreeMap::new(),
         options: sim::runner::effective_options(check.scenario),
         timeline: timeline.entries,

@@ -4,7 +4,7 @@
 use std::ops::Range;
 
 use broker_core::coordinator::TRANSACTION_TOPIC;
-use wire::TopicPartition;
+use wire::{ErrorCode, TopicPartition};
 use world::SimTime;
 
 use super::PartitionView;
@@ -32,8 +32,6 @@ pub struct RouteEvidence<'a> {
     pub leader_acks: bool,
     /// The topic on the target in which the mirror stores its positions.
     pub positions_topic: &'a str,
-    /// The error on which the mirror's task has failed or has passed over a record, if any.
-    pub task_failure: Option<&'a str>,
 }
 
 impl<'a> RouteEnd<'a> {
@@ -121,7 +119,7 @@ impl RouteEvidence<'_> {
             Defect::Skipped { origin, acknowledged: Some(offset), .. } => {
                 self.copy_lost(offset).or_else(|| self.source.loss_at(origin))
             }
-            Defect::Skipped { origin, acknowledged: None, .. } => self.never_acknowledged(origin),
+            Defect::Skipped { origin, acknowledged: None, failure, .. } => self.never_acknowledged(origin, failure),
             Defect::Reordered { origin, retried, .. } => (retried && !self.exactly_once).then(|| {
                 ExemptionKind::NotIdempotent.because(format!(
                     "The mirror retried offset {origin} without idempotence, with more than one request in flight."
@@ -144,12 +142,12 @@ impl RouteEvidence<'_> {
         self.target.loss_at(offset).or_else(uncommitted).or_else(|| self.transaction_lost())
     }
 
-    fn never_acknowledged(&self, origin: i64) -> Option<Exemption> {
+    fn never_acknowledged(&self, origin: i64, failure: Option<ErrorCode>) -> Option<Exemption> {
         let failed = || {
-            let error = self.task_failure?;
+            let error = failure?.name();
             Some(
                 ExemptionKind::MirrorTaskFailed
-                    .because(format!("The mirror could not write it, after {error}.")),
+                    .because(format!("The mirror could not write offset {origin}: {error}.")),
             )
         };
         self.source.loss_at(origin).or_else(failed).or_else(|| self.transaction_lost())

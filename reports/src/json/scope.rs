@@ -1,0 +1,98 @@
+//! The keys `ledger`, `faults` and `idle` in the document of a run.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+
+use crate::VerbKind;
+use crate::ledger::{self, LedgerReport};
+use crate::scope::Scope;
+
+#[derive(Serialize)]
+pub(super) struct Ledger<'a> {
+    #[serde(flatten)]
+    total: Balance,
+    accounts: Vec<Account<'a>>,
+    missed: Vec<Missed<'a>>,
+}
+
+#[derive(Serialize)]
+struct Account<'a> {
+    producer: &'a str,
+    topic: &'a str,
+    #[serde(flatten)]
+    balance: Balance,
+}
+
+#[derive(Serialize)]
+struct Balance {
+    acknowledged: u64,
+    present: u64,
+    removed: BTreeMap<&'static str, u64>,
+    lost: u64,
+    unchecked: BTreeMap<&'static str, u64>,
+}
+
+#[derive(Serialize)]
+struct Missed<'a> {
+    kind: &'static str,
+    reader: &'a str,
+    topic: &'a str,
+    records: u64,
+}
+
+#[derive(Serialize)]
+pub(super) struct Faults<'a> {
+    total: u64,
+    applied: u64,
+    not_applied: Vec<Fault<'a>>,
+}
+
+#[derive(Serialize)]
+struct Fault<'a> {
+    step: &'a str,
+    verb: VerbKind,
+    reason: &'static str,
+}
+
+#[derive(Serialize)]
+pub(super) struct Idle<'a> {
+    name: &'a str,
+    work: &'static str,
+    reason: Option<&'a str>,
+}
+
+pub(super) fn ledger(report: &LedgerReport) -> Ledger<'_> {
+    let accounts = report.accounts.iter().map(|account| Account {
+        producer: &account.producer,
+        topic: &account.topic,
+        balance: balance(&account.balance),
+    });
+    let missed = report.missed.iter().map(|missed| {
+        let (kind, reader) = missed.reader.parts();
+        Missed { kind, reader, topic: &missed.topic, records: missed.records }
+    });
+    Ledger { total: balance(&report.total()), accounts: accounts.collect(), missed: missed.collect() }
+}
+
+fn balance(balance: &ledger::Balance) -> Balance {
+    Balance {
+        acknowledged: balance.acknowledged,
+        present: balance.present,
+        removed: balance.removed.iter().map(|(removal, count)| (removal.into(), *count)).collect(),
+        lost: balance.lost,
+        unchecked: balance.unchecked.iter().map(|(reason, count)| (reason.into(), *count)).collect(),
+    }
+}
+
+pub(super) fn faults(scope: &Scope) -> Faults<'_> {
+    let faults = scope.unapplied_faults.iter();
+    let faults =
+        faults.map(|fault| Fault { step: &fault.step, verb: fault.verb, reason: fault.reason.into() });
+    Faults { total: scope.faults(), applied: scope.applied_faults, not_applied: faults.collect() }
+}
+
+pub(super) fn idle(scope: &Scope) -> Vec<Idle<'_>> {
+    let clients = scope.idle.iter();
+    clients.map(|it| Idle { name: &it.name, work: it.work.into(), reason: it.reason.as_deref() }).collect()
+}

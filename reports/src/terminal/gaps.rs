@@ -1,0 +1,73 @@
+//! The lines below a verdict that say what it does not cover, and why.
+
+use std::collections::BTreeMap;
+
+use crate::ledger::{Missed, Reader};
+use crate::plain::thousands;
+use crate::scope::{IdleClient, Unapplied, UnappliedFault};
+use crate::{MirrorReport, RunReport, condense};
+
+/// The largest number of sentences of one kind.
+const MAX_SENTENCES: usize = 4;
+
+pub(super) fn sentences(report: &RunReport) -> Vec<String> {
+    let unchecked = report.ledger.total().unchecked.into_iter().map(|(why, count)| {
+        let subject = if count == 1 { "message was" } else { "messages were" };
+        format!("{} {subject} not checked, because {}.", thousands(count), why.reason())
+    });
+    let mut kinds: [Vec<String>; 5] = [
+        unchecked.collect(),
+        report.ledger.missed.iter().map(missed).collect(),
+        report.mirrors.iter().filter_map(behind).collect(),
+        report.scope.idle.iter().map(idle).collect(),
+        faults(&report.scope.unapplied_faults),
+    ];
+    for sentences in kinds.iter_mut().filter(|sentences| sentences.len() > MAX_SENTENCES) {
+        let omitted = sentences.split_off(MAX_SENTENCES - 1).len();
+        sentences.push(format!("... {omitted} more like this (--json lists them)"));
+    }
+    kinds.concat()
+}
+
+fn missed(Missed { reader, topic, records }: &Missed) -> String {
+    let (noun, verb) = if *records == 1 { ("record", "was") } else { ("records", "were") };
+    let action = if matches!(reader, Reader::Mirror(_)) { "copied" } else { "read" };
+    let (kind, name) = reader.parts();
+    format!(
+        "{} {noun} of {topic} {verb} never {action}: removed before {kind} {name} got there.",
+        thousands(*records)
+    )
+}
+
+fn behind(MirrorReport { source, target, topic, counts, .. }: &MirrorReport) -> Option<String> {
+    let count = counts.missing - counts.missed;
+    let (noun, verb) = if count == 1 { ("message", "has") } else { ("messages", "have") };
+    (count > 0)
+        .then(|| format!("{} {noun} of {source}/{topic} {verb} no copy on {target}.", thousands(count)))
+}
+
+fn idle(client: &IdleClient) -> String {
+    match &client.reason {
+        Some(reason) => format!("{}: {}.", client.summary(), reason.trim_end_matches('.')),
+        None => format!("{}.", client.summary()),
+    }
+}
+
+fn faults(unapplied: &[UnappliedFault]) -> Vec<String> {
+    let mut by_reason: BTreeMap<Unapplied, Vec<String>> = BTreeMap::new();
+    for fault in unapplied {
+        by_reason.entry(fault.reason).or_default().push(format!("{} in step {}", fault.verb, fault.step));
+    }
+    let sentence = |(reason, mut steps): (Unapplied, Vec<String>)| {
+        let reason = match reason {
+            Unapplied::NeverFired => "Never fired",
+            Unapplied::AlreadyDown => "No effect, because the process was down",
+            Unapplied::Failed => "Could not be applied",
+            Unapplied::NotReached => "Not reached",
+        };
+        // The faults of chaos share their step.
+        steps.dedup();
+        format!("{reason}: {}.", condense::list(steps.iter(), ", "))
+    };
+    by_reason.into_iter().map(sentence).collect()
+}

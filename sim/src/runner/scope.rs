@@ -1,0 +1,114 @@
+//! Finds what a run has not tested: faults without an effect, and clients that achieved nothing.
+
+use reports::RunReport;
+use reports::scope::{IdleClient, Scope, Unapplied, UnappliedFault, Work};
+use scenario::{Client, ClientKind, Step, Target, Verb};
+
+use super::ScenarioRunner;
+use super::environment::ClusterProbe;
+use crate::observer::faults::Effect;
+use crate::observer::mirrors::StartedFlow;
+
+impl ScenarioRunner {
+    /// Counts the fault of a step that is about to run, and returns its index.
+    pub(super) fn count_fault(&mut self, probe: &impl ClusterProbe, step: &Step) -> Option<usize> {
+        let is_alive = |name: &String| probe.process(name).is_some_and(|proc| probe.is_alive(proc));
+        let is_down =
+            |target: &Target| self.resolve(probe, target).is_ok_and(|names| !names.iter().any(is_alive));
+        let effect = match &step.verb {
+            verb if !injects_fault(verb) => return None,
+            Verb::Kill(targets) | Verb::Stop(targets, _) | Verb::Pause(targets)
+                if targets.iter().all(is_down) =>
+            {
+                Effect::None(Unapplied::AlreadyDown)
+            }
+            Verb::Intercept(_) => Effect::OnHit(self.observer.intercepts.0.len()),
+            _ => Effect::Applied,
+        };
+        Some(self.observer.faults.add(&self.label, step.verb.kind(), effect))
+    }
+
+    /// Returns the scope of a report whose other parts are complete.
+    pub(super) fn scope(&self, report: &RunReport) -> Scope {
+        let mut scope = self.observer.faults.scope(&self.observer.intercepts);
+        for planned in self.remaining_steps() {
+            let verb = &planned.step.verb;
+            if injects_fault(verb) || matches!(verb, Verb::Chaos(_)) {
+                let step = planned.label.clone();
+                scope.unapplied_faults.push(UnappliedFault {
+                    step,
+                    verb: verb.kind(),
+                    reason: Unapplied::NotReached,
+                });
+            }
+        }
+        scope.idle.extend(self.scenario.clients.iter().filter_map(|client| self.idle_client(client, report)));
+        let flows = self.observer.mirrors.as_ref().map_or(&[][..], |mirrors| &mirrors.flows);
+        let mirrors = flows.chunk_by(|one, next| one.process == next.process);
+        scope.idle.extend(mirrors.filter_map(|flows| idle_mirror(flows, report)));
+        for reason in scope.idle.iter_mut().filter_map(|client| client.reason.as_mut()) {
+            *reason = self.scenario.secrets.hide_known(reason).into_owned();
+        }
+        scope
+    }
+
+    fn idle_client(&self, client: &Client, report: &RunReport) -> Option<IdleClient> {
+        let stats = self.observer.stats(&client.name).cloned().unwrap_or_default();
+        let delivery = report.programs.get(&client.name).and_then(|program| program.delivery.as_ref());
+        let (work, done) = match (&client.kind, delivery) {
+            (ClientKind::Producer { .. }, _) => (Work::Write, stats.acked),
+            (ClientKind::Consumer { .. }, _) => (Work::Read, stats.received),
+            (ClientKind::Transactional { abort_every: 1, .. }, _) => (Work::Write, stats.aborted),
+            (ClientKind::Transactional { .. }, _) => (Work::Write, stats.acked),
+            (ClientKind::Program(_), Some(delivery)) => (Work::Process, delivery.processed),
+            // A database, or a caller of another program, has no records to show.
+            (ClientKind::Program(_), None)
+                if stats.started && !self.observer.programs.uses_kafka(&client.name) =>
+            {
+                return None;
+            }
+            (ClientKind::Program(_), None) => (Work::Process, stats.acked + stats.received),
+            (ClientKind::Mirror(_), _) if !stats.started => (Work::Copy, 0),
+            (ClientKind::Mirror(_) | ClientKind::Admin { .. } | ClientKind::Hostile { .. }, _) => {
+                return None;
+            }
+        };
+        let reason = match (&stats.fatal_error, stats.last_error) {
+            _ if !stats.started => Some("it was never started".to_owned()),
+            (Some(error), _) => Some(format!("it ended with an error: {error}")),
+            (None, Some(error)) => Some(format!("its last error was {}", error.name())),
+            (None, None) => stats.killed.then(|| "it was killed".to_owned()),
+        };
+        (done == 0).then(|| IdleClient { name: client.name.clone(), work, reason })
+    }
+}
+
+/// `flows` are those of one process.
+fn idle_mirror(flows: &[StartedFlow], report: &RunReport) -> Option<IdleClient> {
+    if flows.iter().any(|flow| flow.has_copied) {
+        return None;
+    }
+    let name = flows[0].name.to_string();
+    let topics = || report.mirrors.iter().filter(|topic| topic.mirror == name);
+    let reason = match flows.iter().filter_map(|flow| flow.problem.as_ref()).max_by_key(|(level, _)| *level) {
+        Some((_, problem)) => problem,
+        None if topics().next().is_none() => "its settings select no topic, or only those of another mirror",
+        None if topics().all(|topic| topic.counts.behind + topic.counts.missed == 0) => {
+            "there was no record to copy"
+        }
+        None if flows.iter().any(|flow| flow.has_task) => "the target had acknowledged no copy when it ended",
+        None => "it ended before it had found its topics",
+    };
+    Some(IdleClient { reason: Some(reason.to_owned()), name, work: Work::Copy })
+}
+
+/// Some verbs of faults also end them.
+fn injects_fault(verb: &Verb) -> bool {
+    match verb {
+        Verb::Link(link) => link.settings.is_some(),
+        Verb::Names(fault) => !fault.resolved,
+        Verb::Disk(fault) => fault.fault.is_some() || fault.size.is_some(),
+        Verb::Clock(clock) => clock.step.is_some() || clock.drift_ppm.is_some(),
+        other => other.kind().is_fault(),
+    }
+}
