@@ -56,7 +56,7 @@ mod test_cluster;
 
 pub use builder::ScenarioBuilder;
 pub use error::{Error, ErrorKind};
-pub use report::{ClientStats, Report, Verdict, Violation};
+pub use report::{ClientStats, Ledger, Report, Verdict, Violation};
 pub use scenario::Scenario;
 #[doc(no_inline)]
 pub use serde_json::{Value, json};

@@ -4,6 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use reports::RunReport;
+use reports::scope::Counts;
 use serde_json::Value;
 
 /// The result of [`Scenario::run`](crate::Scenario::run). `Display` prints it like `highwater run`, without colours.
@@ -72,6 +73,24 @@ pub struct ClientStats {
     pub received: u64,
 }
 
+/// The acknowledged messages of all producers. Each is either present, removed, lost or unchecked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Ledger {
+    /// Messages that a cluster acknowledged to a client, a command, a program or a mirror.
+    pub acknowledged: u64,
+    /// Messages that are in their partition at the end.
+    pub present: u64,
+    /// Messages that retention, compaction or a deletion removed.
+    pub removed: u64,
+    /// Messages that are gone for any other reason. [`Report::violations`] has the cause.
+    pub lost: u64,
+    /// Messages whose state is not known, for example because their partition has no leader.
+    pub unchecked: u64,
+    /// Records that were removed before a group or a mirror had read them, once for each such reader.
+    pub missed: u64,
+}
+
 impl Report {
     pub(crate) fn new(report: RunReport) -> Report {
         Report(Box::new(report))
@@ -100,6 +119,18 @@ impl Report {
     #[track_caller]
     pub fn assert_passed(&self) {
         assert!(self.passed(), "the run with seed {} did not pass\n\n{self}", self.seed());
+    }
+
+    /// Returns what the verdict covers, such as `2,817 acknowledged, all present; 1 of 1 faults applied`.
+    pub fn summary(&self) -> String {
+        self.0.summary()
+    }
+
+    /// Returns what has become of the acknowledged messages. [`Report::to_json`] has it by producer and topic.
+    pub fn ledger(&self) -> Ledger {
+        let Counts { acknowledged, present, lost, unchecked, missed, expired, compacted, deleted, .. } =
+            self.0.counts();
+        Ledger { acknowledged, present, removed: expired + compacted + deleted, lost, unchecked, missed }
     }
 
     /// Returns the seed of the run.

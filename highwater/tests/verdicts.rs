@@ -153,3 +153,19 @@ fn a_passing_run_reports_its_losses_and_a_sweep_counts_them() {
         "{sweep}"
     );
 }
+
+#[test]
+fn a_run_a_sweep_and_the_library_say_the_same_about_what_they_cover() {
+    let report = ::highwater::Scenario::builtin("acks-1-loses").unwrap().seed(7).run().unwrap();
+    let (summary, ledger) = (report.summary(), report.ledger());
+    assert!(ledger.lost > 0 && ledger.lost + ledger.present == ledger.acknowledged, "{ledger:?}");
+    let page = text(&highwater(&["run", "acks-1-loses", "--seed", "7"]));
+    assert!(page.contains(&format!("PASS {summary}")), "{page}");
+    let sweep: Value =
+        serde_json::from_slice(&highwater(&["sweep", "acks-1-loses", "--seeds", "7..7", "--json"]).stdout)
+            .unwrap();
+    let runs = sweep["runs"].as_array().unwrap();
+    let lost: Vec<u64> = runs.iter().map(|run| run["counts"]["lost"].as_u64().unwrap()).collect();
+    assert!(lost.contains(&ledger.lost), "{lost:?}");
+    assert_eq!(sweep["counts"]["lost"], lost.iter().sum::<u64>());
+}

@@ -9,14 +9,16 @@ import { blocksOf } from "../src/cluster/blocks.ts";
 import { cutOff, cutsOf, describeCut } from "../src/cluster/cuts.ts";
 import { clusterStateAt } from "../src/cluster/from-film.ts";
 import { gridOf } from "../src/cluster/grid.tsx";
+import { stretchTexts } from "../src/cluster/log-bar.tsx";
 import { placeLabels, scaleOf } from "../src/cluster/offset-scale.ts";
 import { planOf } from "../src/cluster/plan.ts";
 import type { Act } from "../src/cluster/state.ts";
 import { recordLabel, shorten, shortenNumbered } from "../src/cluster/text.ts";
 import type { Film } from "../src/film/format.ts";
 import { readFilm } from "../src/film/read.ts";
-import { describeResponses } from "../src/panels/curve.tsx";
+import { describeResponses, unreadPanels } from "../src/panels/curve.tsx";
 import { faultsOf } from "../src/picture/faults.ts";
+import type { Layout } from "../src/picture/layout.ts";
 import { countAt } from "../src/run/messages.ts";
 import { pendingOf } from "../src/run/subject.ts";
 import { disagreements } from "./cluster-results.ts";
@@ -88,7 +90,7 @@ test("an unclean election leaves other records at the same offsets, until the tr
   const run = readFilm(filmOf("unclean-election"));
   const logAt = (seconds: number) => clusterStateAt(run, seconds * SECOND).partitions[0].replicas[0].log;
   assert.deepEqual([logAt(25)?.epochs, logAt(25)?.truncated], [[{ first: 0, next: 628, epoch: 0 }], undefined]);
-  assert.deepEqual(logAt(27)?.truncated, { first: 250, next: 628, atRestart: false });
+  assert.deepEqual(logAt(27)?.truncated, { first: 250, next: 628, byDisk: false });
   assert.deepEqual(logAt(27)?.epochs?.at(-1)?.first, 250);
   assert.equal(clusterStateAt(run, 25 * SECOND).producers[0].lost, 378);
 });
@@ -306,4 +308,17 @@ test("the layout stays the same while a topic grows", () => {
   const box = { width: 58, height: 20 };
   assert.notEqual(planOf(few, [], box).font, planOf(many, [], box).font);
   assert.deepEqual(planOf(few, [many], box), planOf(many, [few], box));
+});
+
+test("a bare number on a log leaves out the cells beside it", () => {
+  const texts = stretchTexts({ first: 100, next: 247, kind: "cv-pending" }, 149, { start: 0, end: 249 });
+  assert.deepEqual(texts, ["149 above the high watermark", "149 above the HW", "+147"]);
+});
+
+test("a group whose reads are not in the film has no count of unread messages", () => {
+  const film = filmOf("consumer-group-of-two");
+  const unknown = JSON.parse(JSON.stringify(film, (key, value) => (key === "lag" ? undefined : value)));
+  const layout = { em: 16, narrow: false, compared: null } as Layout;
+  const panels = [readFilm(film), readFilm(unknown)].map((run) => unreadPanels(run, run.groups[0], layout).length);
+  assert.deepEqual(panels, [1, 0]);
 });

@@ -131,3 +131,28 @@ test("a lost server is shown, and the session goes on with a new one", { skip: I
   await page.getByRole("alert").waitFor({ state: "detached" });
   assert.doesNotMatch(page.url(), /token/);
 });
+
+test("an unclean election tells how many messages of console producers are lost", async () => {
+  const { page, problems } = await openSimulator(browser, "lab=free-play");
+  const marks = "--bootstrap-server broker-3:9092 --topic marks";
+  const sheet = [
+    `kafka-topics ${marks} --create --replica-assignment 1:2`,
+    `seq 3 | kafka-console-producer ${marks}`,
+    "docker stop broker-2",
+    `seq 5 | kafka-console-producer ${marks}`,
+    "docker stop broker-1",
+    "docker start broker-2",
+    "sleep 15",
+    `kafka-leader-election ${marks} --partition 0 --election-type unclean`,
+    "docker start broker-1",
+    "sleep 15",
+    "status",
+  ];
+  await enter(page, sheet.join("\n"));
+  await page.getByText("This session has lost 5 of 8 acknowledged messages.").waitFor();
+  await page.locator(".summary", { hasText: "5 acknowledged messages" }).waitFor();
+  await printed(page, "5 of 8 acknowledged messages are lost");
+  await assertFits(page);
+  await assertSavedRunRepeats(page);
+  assert.deepEqual(problems, []);
+});

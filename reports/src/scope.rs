@@ -1,7 +1,9 @@
 //! What a verdict covers: the messages that were checked, the faults that took effect, and what was not tested.
 
+use serde::{Deserialize, Serialize};
+
 use crate::RunReport;
-use crate::ledger::{Balance, Reader, Removal};
+use crate::ledger::{Reader, Removal};
 use crate::plain::thousands;
 
 /// The parts of a run that did not test what its scenario describes. Messages are in the ledger.
@@ -78,44 +80,107 @@ impl Reader {
     }
 }
 
-impl Balance {
-    /// Returns `2,817 acknowledged, all present`, or else the count of each state.
-    pub fn summary(&self) -> String {
-        let acknowledged = thousands(self.acknowledged);
-        match self.acknowledged {
-            0 => return "no message acknowledged".to_owned(),
-            all if all == self.present => return format!("{acknowledged} acknowledged, all present"),
-            _ => {}
+/// The figures beside a verdict, of one run or summed over a sweep. The names of the fields are those of a sweep's JSON.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Counts {
+    pub acknowledged: u64,
+    pub present: u64,
+    pub lost: u64,
+    pub unchecked: u64,
+    pub expired: u64,
+    pub compacted: u64,
+    pub deleted: u64,
+    pub missed: u64,
+    pub not_mirrored: u64,
+    pub idle_clients: u64,
+    pub faults: u64,
+    pub applied_faults: u64,
+}
+
+impl Counts {
+    /// Saturates, because the lines of a sweep may come from any file.
+    pub fn add(&mut self, other: &Counts) {
+        for (sum, count) in [
+            (&mut self.acknowledged, other.acknowledged),
+            (&mut self.present, other.present),
+            (&mut self.lost, other.lost),
+            (&mut self.unchecked, other.unchecked),
+            (&mut self.expired, other.expired),
+            (&mut self.compacted, other.compacted),
+            (&mut self.deleted, other.deleted),
+            (&mut self.missed, other.missed),
+            (&mut self.not_mirrored, other.not_mirrored),
+            (&mut self.idle_clients, other.idle_clients),
+            (&mut self.faults, other.faults),
+            (&mut self.applied_faults, other.applied_faults),
+        ] {
+            *sum = sum.saturating_add(count);
         }
-        let removed = self.removed.iter().map(|(removal, count)| match removal {
-            Removal::Retention => (*count, "expired"),
-            Removal::Compaction => (*count, "compacted"),
-            Removal::Deletion => (*count, "deleted"),
+    }
+
+    /// Returns `2,817 acknowledged, all present; 1 of 1 faults applied`. A single client in `idle` is named.
+    pub fn summary(&self, idle: &[IdleClient]) -> String {
+        let mut parts = vec![self.messages()];
+        parts.extend(
+            [(self.missed, "missed"), (self.not_mirrored, "not mirrored")].into_iter().filter_map(counted),
+        );
+        parts.extend(match (idle, self.idle_clients) {
+            ([only], _) => Some(only.summary()),
+            (_, 1) => counted((1, "client achieved nothing")),
+            (_, clients) => counted((clients, "clients achieved nothing")),
         });
-        let states = [(self.lost, "lost"), (self.unchecked.values().sum(), "not checked")];
-        let states = states.into_iter().chain(removed).chain([(self.present, "present")]);
-        let states: Vec<String> = states.filter_map(counted).collect();
-        format!("{acknowledged} acknowledged, {}", states.join(", "))
+        parts.push(match self.faults {
+            0 => "no faults".to_owned(),
+            all => format!("{} of {} faults applied", thousands(self.applied_faults), thousands(all)),
+        });
+        parts.join("; ")
+    }
+
+    fn messages(&self) -> String {
+        let states = [
+            (self.acknowledged, "acknowledged"),
+            (self.lost, "lost"),
+            (self.unchecked, "not checked"),
+            (self.expired, "expired"),
+            (self.compacted, "compacted"),
+            (self.deleted, "deleted"),
+            (self.present, "present"),
+        ];
+        match self.acknowledged {
+            0 => "no message acknowledged".to_owned(),
+            all if all == self.present => format!("{} acknowledged, all present", thousands(all)),
+            _ => Vec::from_iter(states.into_iter().filter_map(counted)).join(", "),
+        }
     }
 }
 
 impl RunReport {
-    /// Returns the text beside the verdict: `2,817 acknowledged, all present; 1 of 1 faults applied`.
-    pub fn summary(&self) -> String {
-        let mut parts = vec![self.ledger.total().summary()];
-        let missed = self.ledger.missed.iter().map(|missed| missed.records).sum();
-        let behind = self.mirrors.iter().map(|mirror| mirror.counts.missing - mirror.counts.missed).sum();
-        parts.extend([(missed, "missed"), (behind, "not mirrored")].into_iter().filter_map(counted));
-        match self.scope.idle.as_slice() {
-            [] => {}
-            [only] => parts.push(only.summary()),
-            several => parts.push(format!("{} clients achieved nothing", several.len())),
+    pub fn counts(&self) -> Counts {
+        let total = self.ledger.total();
+        let removed = |removal| total.removed.get(&removal).copied().unwrap_or(0);
+        Counts {
+            acknowledged: total.acknowledged,
+            present: total.present,
+            lost: total.lost,
+            unchecked: total.unchecked.values().sum(),
+            expired: removed(Removal::Retention),
+            compacted: removed(Removal::Compaction),
+            deleted: removed(Removal::Deletion),
+            missed: self.ledger.missed.iter().map(|missed| missed.records).sum(),
+            not_mirrored: self
+                .mirrors
+                .iter()
+                .map(|mirror| mirror.counts.missing - mirror.counts.missed)
+                .sum(),
+            idle_clients: self.scope.idle.len() as u64,
+            faults: self.scope.faults(),
+            applied_faults: self.scope.applied_faults,
         }
-        parts.push(match self.scope.faults() {
-            0 => "no faults".to_owned(),
-            all => format!("{} of {} faults applied", thousands(self.scope.applied_faults), thousands(all)),
-        });
-        parts.join("; ")
+    }
+
+    /// Returns the text beside the verdict.
+    pub fn summary(&self) -> String {
+        self.counts().summary(&self.scope.idle)
     }
 }
 

@@ -113,3 +113,30 @@ fn every_failed_message_has_its_error() {
     assert_eq!(failures.iter().map(|[count, ..]| *count as usize).sum::<usize>(), failed);
     assert!(failures.iter().any(|[_, error, _]| film["texts"][*error as usize] == "NOT_ENOUGH_REPLICAS"));
 }
+
+#[test]
+fn a_log_is_short_from_the_moment_at_which_its_disk_loses_records() {
+    let mut steps = vec![
+        json!({ "wait": "1s" }),
+        json!({ "stop": "shop" }),
+        json!({ "power_off": "broker-1" }),
+        json!({ "kill": "broker-2" }),
+        json!({ "wipe": "broker-2" }),
+        json!({ "wait": "1s" }),
+    ];
+    let last_ends = |film: &Value| {
+        ["broker-1", "broker-2"].map(|name| {
+            let mut ends = rows(film, "ends", ["at", "process", "partition", "offset"]);
+            ends.retain(|[at, process, ..]| *at > 0 && film["processes"][*process as usize] == name);
+            std::collections::BTreeMap::from_iter(
+                ends.into_iter().map(|[.., partition, end]| (partition, end)),
+            )
+        })
+    };
+    let while_down = last_ends(&film_of("keys-and-order", &json!(steps)));
+    assert_eq!(while_down[1].values().max(), Some(&0));
+    steps.extend([json!({ "start": "broker-1" }), json!({ "wait": "20s" })]);
+    let recovered = last_ends(&film_of("keys-and-order", &json!(steps)));
+    assert!(!while_down[0].is_empty());
+    assert_eq!(while_down[0], recovered[0]);
+}

@@ -32,10 +32,14 @@ fn parse(document: &Value) -> Result<scenario::ScenarioFile, scenario::LoadError
     scenario::parse(Path::new("test.json"), serde_json::to_string_pretty(document).unwrap())
 }
 
-fn passes(document: &Value) -> RunReport {
+fn run(document: &Value) -> RunReport {
     let scenario =
         parse(document).and_then(|file| file.variant(None)).unwrap_or_else(|error| panic!("{error}"));
-    let report = runner::run(&scenario, &RunOptions::of_seed(1)).unwrap().report;
+    runner::run(&scenario, &RunOptions::of_seed(1)).unwrap().report
+}
+
+fn passes(document: &Value) -> RunReport {
+    let report = run(document);
     assert_eq!(report.verdict, Verdict::Pass, "{}", reports::terminal::render(&report));
     report
 }
@@ -121,4 +125,89 @@ fn a_console_consumer_that_starts_at_the_end_skips_the_rest() {
     ]);
     let page = reports::terminal::render(&passes(&file));
     assert!(page.contains("Group g read 0 messages again and skipped 30."), "{page}");
+}
+
+/// Returns a scenario in which the mirror stops while `shop` sends its 400 messages, followed by `steps`.
+fn interrupted(properties: Value, steps: &[Value]) -> Value {
+    let mut file = document(properties);
+    file["clients"]["shop"] = shop(400);
+    for cluster in ["dc1", "dc2"] {
+        file["clusters"][cluster]["config"]["log.retention.check.interval.ms"] = json!(1000);
+        file["clusters"][cluster]["config"]["log.initial.task.delay.ms"] = json!(0);
+    }
+    file["steps"] =
+        json!([&[json!({ "wait": "3s" }), json!({ "stop": "mm" }), json!({ "wait": "2s" })], steps].concat());
+    file
+}
+
+fn delete_orders() -> Value {
+    json!({ "command": "kafka-topics --bootstrap-server dc1:9092 --delete --topic orders" })
+}
+
+#[test]
+fn records_that_are_removed_before_their_copy_are_missed() {
+    let wait = || json!({ "wait": "15s" });
+    for steps in [vec![wait()], vec![wait(), json!({ "start": "mm" }), wait()], vec![delete_orders(), wait()]]
+    {
+        let mut file = interrupted(json!({}), &steps);
+        file["clusters"]["dc1"]["topics"][0]["config"] = json!({ "retention.ms": 8000 });
+        let report = passes(&file);
+        let copy = report.partitions.iter().find(|it| it.partition == "dc2/dc1.orders-0").unwrap();
+        let missed = 400 - copy.log_end.unwrap() as u64;
+        assert!(missed > 0);
+        assert_eq!((report.mirrors[0].counts.missing, report.counts().missed), (missed, missed), "{steps:?}");
+    }
+}
+
+#[test]
+#[cfg(feature = "mutants")]
+fn nothing_that_follows_a_skip_hides_it() {
+    let large = json!({ "command": "kafka-console-producer --bootstrap-server dc1:9092 --topic orders", "stdin": ["x".repeat(60_000)] });
+    let wipe = vec![json!({ "kill": "dc2" }), json!({ "wipe": "dc2" })];
+    for later in [vec![json!({ "wait": "30s" })], vec![delete_orders()], vec![large], wipe] {
+        let steps =
+            [&[json!({ "start": "mm" }), json!({ "wait": "3s" })], &later[..], &[json!({ "wait": "1s" })]]
+                .concat();
+        let mut file = interrupted(json!({ "dc2.producer.max.request.size": 50_000 }), &steps);
+        file["clusters"]["dc1"]["topics"][0]["config"] = json!({ "retention.ms": 20_000 });
+        file["clusters"]["dc1"]["mutants"] = json!(["resume-skips-record"]);
+        file["clusters"]["dc2"]["mutants"] = json!(["resume-skips-record"]);
+        file["finally"] = json!({ "within": "1s" });
+        let report = run(&file);
+        let page = reports::terminal::render(&report);
+        assert_eq!(report.verdict, Verdict::Violation, "{page}");
+        assert!(findings(&report).contains(&("mirror-skip", "dc2/dc1.orders-0", 1)), "{page}");
+        assert!(report.mirrors[0].counts.missing > 0, "{page}");
+    }
+}
+
+#[test]
+fn a_tolerated_error_exempts_its_own_record() {
+    let mut file =
+        document(json!({ "dc2.producer.max.request.size": 50_000, "dc1->dc2.errors.tolerance": "all" }));
+    let command = "kafka-console-producer --bootstrap-server dc1:9092 --topic orders";
+    file["steps"] =
+        json!([{ "command": command, "stdin": ["a", "x".repeat(60_000), "b"] }, { "wait": "5s" }]);
+    let evidence = passes(&file).violations.remove(0).evidence;
+    assert_eq!(evidence.unwrap(), "The mirror could not write offset 1: MESSAGE_TOO_LARGE.");
+}
+
+#[test]
+fn a_mirror_that_copies_nothing_says_why() {
+    for (properties, reason) in [
+        (
+            json!({ "offset.storage.replication.factor": 3 }),
+            "cannot create its topic mm2-offsets.dc1.internal",
+        ),
+        (json!({ "replication.factor": 3 }), "replication factor"),
+        (json!({ "topics": "other" }), "select no topic"),
+    ] {
+        let mut file = document(properties);
+        file["clients"]["shop"] = shop(5);
+        file["clusters"]["dc2"]["config"]["auto.create.topics.enable"] = json!(false);
+        file["steps"] = json!([{ "wait": "3s" }]);
+        let report = passes(&file);
+        assert!(report.summary().contains("; mm copied nothing;"), "{}", report.summary());
+        assert!(report.scope.idle[0].reason.as_ref().unwrap().contains(reason), "{:?}", report.scope);
+    }
 }

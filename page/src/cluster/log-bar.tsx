@@ -32,7 +32,7 @@ export function ReplicaLog({ partition, scale, replica, brokers, compact }: Prop
   const roles = roleTexts(partition, replica, role);
   const end = log === undefined ? "" : `ends at ${formatCount(log.end)}`;
   const removed = log?.truncated && formatCount(log.truncated.next - log.truncated.first);
-  const removal = removed && (log.truncated?.atRestart ? `${removed} lost at restart` : `${removed} truncated`);
+  const removal = removed && (log.truncated?.byDisk ? `${removed} lost on disk` : `${removed} truncated`);
   const facts = [removal && `${removal} · ${end}`, removal, end, log && formatCount(log.end)].flatMap(
     (text) => text || [],
   );
@@ -173,8 +173,9 @@ function kindAt(partition: PartitionState, log: LogState, offset: number): strin
   return offset >= (partition.lastStableOffset ?? log.end) ? "cv-open" : "cv-kept";
 }
 
-function stretchTexts({ first, next, kind }: Stretch, length: number, log: LogState): string[] {
-  const count = formatCount(length);
+/** `length` includes the cells in which the stretch continues. A bare number stands beside them, and does not. */
+export function stretchTexts({ first, next, kind }: Stretch, length: number, log: LogState): string[] {
+  const [count, own] = [formatCount(length), formatCount(next - first)];
   const epoch = epochAt(log, first);
   if (kind === "cv-gone") return [`${count} deleted`, "deleted"];
   if (kind === "cv-compacted") {
@@ -183,10 +184,10 @@ function stretchTexts({ first, next, kind }: Stretch, length: number, log: LogSt
     return [`${removed} removed by compaction${left}`, `${removed} compacted away`, "compacted"];
   }
   if (kind === "cv-differs")
-    return [`${count} that the leader does not have`, `${count} not on the leader`, `${count} differ`, count];
-  if (kind === "cv-pending") return [`${count} above the high watermark`, `${count} above the HW`, `+${count}`];
+    return [`${count} that the leader does not have`, `${count} not on the leader`, `${count} differ`, own];
+  if (kind === "cv-pending") return [`${count} above the high watermark`, `${count} above the HW`, `+${own}`];
   if (kind === "cv-open")
-    return [`${count} after the last stable offset`, `${count} after the LSO`, `${count} unstable`, count];
+    return [`${count} after the last stable offset`, `${count} after the LSO`, `${count} unstable`, own];
   const offsets = next - first === 1 ? formatCount(first) : `${formatCount(first)}–${formatCount(next - 1)}`;
   if (epoch === undefined) return [`offsets ${offsets}`, offsets];
   const hasSeveral = (log.epochs?.length ?? 0) > 1;

@@ -76,8 +76,8 @@ export interface LogState {
   readonly end: number;
   /** The leader epochs in which the records were written, sorted. */
   readonly epochs?: readonly EpochRange[];
-  /** The last removal of records from the end: a truncation, or the loss of unsynced data at a restart. */
-  readonly truncated?: OffsetRange & { readonly atRestart?: boolean };
+  /** The last removal of records from the end: a truncation, or a power loss, or a wiped or restored disk. */
+  readonly truncated?: OffsetRange & { readonly byDisk?: boolean };
   /** Compaction has left `kept` records below the offset `next`. */
   readonly compacted?: { readonly next: number; readonly kept: number };
   /** Returns the record at an offset, if it is known. The view asks only for the last few. */

@@ -60,6 +60,7 @@ export interface Film extends FilmDetails {
   readonly digest: string;
   readonly verdict: string;
   readonly why?: string | null;
+  readonly results?: Results;
   readonly reproduce: string;
   readonly end: number;
   readonly processes: readonly string[];
@@ -146,4 +147,17 @@ export interface FilmViolation {
   readonly explanation: string;
   readonly count: number;
   readonly remedy?: { readonly text: string; readonly helps?: boolean } | null;
+}
+
+/** The part of a film's `results` that the page uses. `docs/output.md` describes it. */
+export interface Results {
+  readonly summary?: string;
+  readonly ledger?: Record<"acknowledged" | "lost", number>;
+  readonly clients?: Record<
+    string,
+    Record<"acked" | "lost" | "duplicated" | "failed" | "indefinite", number> & {
+      readonly latency_ms: Record<"p50" | "max", number> | null;
+    }
+  >;
+  readonly groups?: Record<string, Record<"reprocessed" | "missed", number | null>>;
 }

@@ -9,7 +9,7 @@ import { formatCount } from "../run/format.ts";
 import { type Curve, countAt, NEVER, pendingOutcomes } from "../run/messages.ts";
 import type { Group, Partition, Run } from "../run/run.ts";
 import { type Micros, upperBound } from "../run/spans.ts";
-import { exitsOf, lagOf, pendingOf } from "../run/subject.ts";
+import { exitsOf, lagOf, pendingOf, storyOf } from "../run/subject.ts";
 import { openCurve } from "../run/transactions.ts";
 import { time } from "../view/state.ts";
 import { Name, type Panel, State } from "./panel.tsx";
@@ -170,14 +170,17 @@ function countState(layout: Layout, curve: Curve, normal: number, detail: string
   };
 }
 
-export function unreadPanel(run: Run, group: Group, layout: Layout): Panel {
-  return curvePanel(run, layout, {
+/** Returns no panel if the film does not say what the group has read, as with programs and commands. */
+export function unreadPanels(run: Run, group: Group, layout: Layout): Panel[] {
+  if (!storyOf(run, { kind: "group", group: group.name })?.lag) return [];
+  const panel = curvePanel(run, layout, {
     key: "unread",
     name: "unread",
     short: "lag",
     curveOf: (run) => lagOf(run, group.name),
     State: countState(layout, lagOf(run, group.name), NORMAL_BACKLOG, "not read yet", "unread"),
   });
+  return [panel];
 }
 
 export function undecidedPanel(run: Run, partition: Partition, layout: Layout): Panel {

@@ -5,7 +5,7 @@ import { isAffected } from "../picture/under-replicated.ts";
 import { quorumFor } from "../run/quorum.ts";
 import type { Run } from "../run/run.ts";
 import type { Subject } from "../run/subject.ts";
-import { pendingPanels, undecidedPanel, underReplicatedPanels, unreadPanel } from "./curve.tsx";
+import { pendingPanels, undecidedPanel, underReplicatedPanels, unreadPanels } from "./curve.tsx";
 import { faultsPanel } from "./faults.tsx";
 import { isrPanel } from "./isr.tsx";
 import { logsPanel, transactionsPanel } from "./logs.tsx";
@@ -20,7 +20,9 @@ export function panelsOf(run: Run, subject: Subject, layout: Layout, title?: str
   const alone = layout.compared === null;
   if (subject.kind === "group") {
     const group = run.groups.find(({ name }) => name === subject.group);
-    return group === undefined ? faults : [...faults, ownersPanel(run, group, layout), unreadPanel(run, group, layout)];
+    return group === undefined
+      ? faults
+      : [...faults, ownersPanel(run, group, layout), ...unreadPanels(run, group, layout)];
   }
   if (subject.kind === "quorum") {
     // Show the ISR too: without an active controller, a dead broker stays in it.

@@ -41,20 +41,11 @@ function counted(of: Measure["of"], noun: string, [singular, plural]: readonly [
 const is = (rest: string) => [`is ${rest}`, `are ${rest}`] as const;
 const sum = (numbers: readonly number[]) => numbers.reduce((total, number) => total + number, 0);
 
-/** The part of a film's `results` that is compared. `docs/output.md` describes it. */
-interface Results {
-  readonly clients?: Record<
-    string,
-    Record<"acked" | "lost" | "duplicated" | "failed" | "indefinite", number> & {
-      readonly latency_ms: Record<"p50" | "max", number> | null;
-    }
-  >;
-  readonly groups?: Record<string, Record<"reprocessed" | "missed", number | null>>;
-}
-
-const resultsOf = (run: Run) => (run.film as { results?: Results }).results ?? {};
+const resultsOf = (run: Run) => run.film.results ?? {};
 const clients = (run: Run) => Object.values(resultsOf(run).clients ?? {});
 const groups = (run: Run) => Object.values(resultsOf(run).groups ?? {});
+/** Older films have no ledger. */
+const lostMessages = (run: Run) => resultsOf(run).ledger?.lost ?? sum(clients(run).map(({ lost }) => lost));
 const latency = (run: Run, quantile: "p50" | "max") =>
   Math.max(0, ...clients(run).map(({ latency_ms }) => (latency_ms?.[quantile] ?? 0) * 1000));
 
@@ -80,7 +71,7 @@ function leaderChanges({ partitions }: Run): number {
 
 /** In the order of their weight. */
 const MEASURES: readonly Measure[] = [
-  counted((run) => sum(clients(run).map(({ lost }) => lost)), "acknowledged message", is("lost")),
+  counted(lostMessages, "acknowledged message", is("lost")),
   counted((run) => sum(clients(run).map(({ duplicated }) => duplicated)), "message", is("written twice")),
   counted(abortedReads, "aborted message", is("read")),
   counted((run) => sum(groups(run).map(({ missed }) => missed ?? 0)), "message", is("never processed")),

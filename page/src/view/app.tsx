@@ -4,6 +4,7 @@ import { cardIndex, cards, toggleLesson } from "../lesson/lesson.tsx";
 import { FileButton } from "../lesson/marking.tsx";
 import { Share } from "../lesson/share.tsx";
 import { isSession, openFreePlay } from "../play/session.ts";
+import { formatCount } from "../run/format.ts";
 import type { Run } from "../run/run.ts";
 import { runner } from "./rerun.ts";
 import { RunList, runList } from "./run-list.tsx";
@@ -31,6 +32,7 @@ export function App() {
         <>
           <SharedRunStatus />
           <WhatIfBanner run={current} />
+          {isSession(current) && <Losses run={current} />}
         </>
       }
       sentence={(previousRun.value === null || subject === null) && <RunSentence run={current} subject={subject} />}
@@ -39,6 +41,17 @@ export function App() {
       timeline={subject !== null && <Timeline run={current} subject={subject} />}
       footer={<Footer run={current} />}
     />
+  );
+}
+
+/** The sentence below is about one partition or group, and a player may be looking at another. */
+function Losses({ run }: { run: Run }) {
+  const { lost = 0, acknowledged = 0 } = run.film.results?.ledger ?? {};
+  if (lost === 0) return null;
+  return (
+    <p class="sent strong bad">
+      This session has lost {formatCount(lost)} of {formatCount(acknowledged)} acknowledged messages.
+    </p>
   );
 }
 

@@ -17,6 +17,7 @@ export function Explanation({ run, subject }: { run: Run; subject: Subject }) {
   const chain = causeChain(run, subject, time.value);
   const outages = outagesAt(run, time.value);
   const text = note?.fact.text ?? run.lab.about;
+  const summary = run.film.results?.summary;
   // The pane has room for about one long section, so the others are folded.
   const isFolded = chain !== null && chain.links.length > 1;
   return (
@@ -41,6 +42,7 @@ export function Explanation({ run, subject }: { run: Run; subject: Subject }) {
           </section>
         )}
       </Kept>
+      <Kept>{summary !== undefined && time.value >= run.end && <p>In all: {summary}.</p>}</Kept>
       <Kept>
         {chain === null && outages.length === 0 && (
           <p class="soft">The arrow keys go from one decisive moment to the next.</p>

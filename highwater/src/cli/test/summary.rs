@@ -106,9 +106,10 @@ pub fn footer(setup: &Setup, seen: &Observations, totals: &SweepTotals, info: &S
         0 => String::new(),
         inputs => format!("{inputs} messages, {} missing, {} repeated\n", seen.missing, seen.duplicates),
     };
+    let scope = hanging("", &totals.counts.summary(&[]));
     let (name, promise, seconds) = (&setup.name, setup.promise(), totals.virtual_ms / 1000);
     format!(
-        "{word}  {name}: {promise}\n{counts}{seeds}, {seconds} s of cluster time in {:.1} s\n{note}",
+        "{word}  {name}: {promise}\n{counts}{scope}{seeds}, {seconds} s of cluster time in {:.1} s\n{note}",
         info.wall_seconds
     )
 }

@@ -102,10 +102,10 @@ function versionsOf(
     let { epochs, truncated } = last;
     if (first < last.end) {
       epochs = epochs.filter((range) => range.first < first);
-      const atRestart = !isTruncation(at);
+      const byDisk = !isTruncation(at);
       // A log that shrinks for neither reason belongs to a replica that was moved away and back.
-      const hasRestarted = (latest(ends, at)?.at ?? -1) >= last.at;
-      truncated = atRestart && !hasRestarted ? undefined : { first, next: last.end, atRestart };
+      const hasEnded = (latest(ends, at)?.at ?? -1) >= last.at;
+      truncated = byDisk && !hasEnded ? undefined : { first, next: last.end, byDisk };
     }
     if (next > first && epochs.at(-1)?.epoch !== epoch) epochs = [...epochs, { first, epoch }];
     last = { at, end: next, epochs, truncated };

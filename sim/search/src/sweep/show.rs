@@ -177,6 +177,12 @@ fn footer(page: &mut String, totals: &SweepTotals, info: &SweepInfo) {
     if let Some(reason) = info.stop_reason().filter(|_| totals.runs < info.planned) {
         let _ = writeln!(page, "{reason}: the digest covers only the runs that were made");
     }
+    let summary = totals.counts.summary(&[]);
+    match totals.counted_runs {
+        0 => {}
+        all if all == totals.runs => wrapped(page, "", &summary),
+        some => wrapped(page, "", &format!("in {some} of the runs: {summary}")),
+    }
     let passed = totals.count(Verdict::Pass);
     for (runs, outcome) in [
         (totals.passed_with_loss, "lost acknowledged messages"),

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use reports::coverage::Sketch;
+use reports::scope::Counts;
 use reports::{RunReport, Verdict};
 use serde::Serialize;
 use serde_json::{Map, Value};
@@ -24,6 +25,8 @@ pub struct RunSummary {
     pub virtual_seconds: f64,
     /// Frames delivered.
     pub frames: u64,
+    /// `None` if the run has no report, or if an earlier release wrote its line.
+    pub counts: Option<Counts>,
     pub violations: Vec<FindingSummary>,
     /// The duration of the longest outage in seconds, if there was one.
     pub longest_outage: Option<f64>,
@@ -77,6 +80,7 @@ struct LineJson<'a> {
     digest: &'a str,
     virtual_seconds: f64,
     frames: u64,
+    counts: Option<Counts>,
     violations: Vec<FoundJson<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     longest_outage_seconds: Option<f64>,
@@ -128,6 +132,7 @@ impl RunSummary {
             digest: report.digest.clone(),
             virtual_seconds: report.virtual_seconds,
             frames: report.frames,
+            counts: Some(report.counts()),
             violations: violations.collect(),
             longest_outage: report.outages.iter().map(|outage| round(outage.seconds())).reduce(f64::max),
             events: report.coverage.events.iter().map(|name| (*name).to_owned()).collect(),
@@ -147,6 +152,7 @@ impl RunSummary {
             digest: String::new(),
             virtual_seconds: 0.0,
             frames: 0,
+            counts: None,
             violations: Vec::new(),
             longest_outage: None,
             events: BTreeSet::new(),
@@ -170,6 +176,7 @@ impl RunSummary {
             digest: &self.digest,
             virtual_seconds: round(self.virtual_seconds),
             frames: self.frames,
+            counts: self.counts,
             violations: self.violations.iter().map(FindingSummary::to_json).collect(),
             longest_outage_seconds: self.longest_outage,
             events: &self.events,
@@ -222,6 +229,7 @@ impl RunSummary {
             digest: string("digest")?,
             virtual_seconds: value["virtual_seconds"].as_f64().ok_or_else(|| lacks("virtual_seconds"))?,
             frames: number("frames")?,
+            counts: serde_json::from_value(value["counts"].clone()).map_err(|_| lacks("counts"))?,
             violations: list("violations")?
                 .iter()
                 .map(FindingSummary::parse)

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use checkers::Checker;
 use reports::Verdict;
 use reports::coverage::Sketch;
+use reports::scope::Counts;
 
 use super::outages::OutageDistribution;
 use super::plan::Plan;
@@ -23,6 +24,9 @@ pub struct SweepTotals {
     pub runs: u64,
     /// The number of runs for each case and verdict.
     pub verdicts: BTreeMap<(usize, Verdict), u64>,
+    /// The sum over the runs that have counts, and the number of those.
+    pub counts: Counts,
+    pub counted_runs: u64,
     /// The findings by checker name.
     pub violations: BTreeMap<String, Tally>,
     /// The number of runs that passed although acknowledged messages were lost.
@@ -69,7 +73,10 @@ impl SweepTotals {
         let passed_with = |checker: Checker| {
             u64::from(summary.verdict == Verdict::Pass && names.contains_key(checker.name()))
         };
-        self.passed_with_loss += passed_with(Checker::LostWrite);
+        self.passed_with_loss += match summary.counts {
+            Some(counts) => u64::from(summary.verdict == Verdict::Pass && counts.lost > 0),
+            None => passed_with(Checker::LostWrite),
+        };
         self.passed_with_duplicates += passed_with(Checker::Duplicate);
         for (name, promised) in names {
             let tally = self.violations.entry(name.to_owned()).or_insert(Tally {
@@ -91,6 +98,10 @@ impl SweepTotals {
         self.add_warnings(summary);
         self.states.merge(&summary.states);
         self.virtual_ms += (summary.virtual_seconds * 1e3).round() as u64;
+        if let Some(counts) = &summary.counts {
+            self.counts.add(counts);
+            self.counted_runs += 1;
+        }
         self.frames += summary.frames;
         self.add_to_digest(plan, summary);
         if summary.verdict != Verdict::Pass {

@@ -258,6 +258,13 @@ impl Run {
             group.skipped = reasons.remove(0);
         }
         group.missed = self.as_reported(missed, reported);
+        // The film has no messages of programs and mirrors, so a count of those that wait would always be 0.
+        let is_unknown = |it: &super::Partition| {
+            self.curve(it.watermark).max() > 0 && self.curve(it.acknowledged).max() == 0
+        };
+        if group.rows.iter().any(|(index, _)| is_unknown(&self.partitions[*index])) {
+            return;
+        }
         group.lags = lags.into_iter().map(|curve| self.add(curve)).collect();
         group.lag = self.add(Curve::sum(all));
     }

@@ -3,6 +3,7 @@
 
 mod commits;
 mod faults;
+mod lost_tails;
 mod records;
 mod takeover;
 
@@ -39,6 +40,7 @@ pub struct Details {
     committed: BTreeMap<(i64, u32), i64>,
     /// The state of each compacted replica, by process and partition.
     cleaned: BTreeMap<(u32, u32), records::Cleaned>,
+    unconfirmed_ends: lost_tails::Unconfirmed,
 }
 
 /// Strings that tables refer to by index.
@@ -73,6 +75,12 @@ impl FilmBuilder {
     /// Records the details that need a look at the world. It is called for the events without a process too.
     pub fn inspect(&mut self, world: &World, sim_event: &SimEvent) {
         let at = sim_event.at;
+        if let SimEventKind::Proc(ProcEvent::PowerLost { .. } | ProcEvent::Wiped | ProcEvent::Restored { .. }) =
+            sim_event.kind
+            && let Some(proc) = sim_event.proc
+        {
+            self.record_surviving_logs(world, at, proc);
+        }
         match (&sim_event.kind, sim_event.proc) {
             (SimEventKind::Link(_), _) => {
                 let nodes = self.nodes.values().map(|proc| world.host_of(ProcId(*proc))).collect();
@@ -108,6 +116,9 @@ impl FilmBuilder {
                     if let Some(node) = world.node(proc) {
                         self.record_loaded_metadata(at, proc.0, node.image());
                     }
+                }
+                Event::LogOpened { partition, log_end_offset, .. } => {
+                    self.confirm_surviving_log(proc, partition, *log_end_offset)
                 }
                 Event::LogDirOffline { .. } => self.record_offline(world, at, proc),
                 _ => {}
