@@ -71,16 +71,6 @@ impl VerbKind {
         matches!(self, Self::Start | Self::Resume | Self::Heal | Self::Release)
     }
 
-    /// Returns true if the step can break links, name resolution or a disk.
-    pub fn can_break_io(self) -> bool {
-        matches!(self, Self::Cut | Self::Reset | Self::Link | Self::Names | Self::Disk)
-    }
-
-    /// Returns true if the step can repair links, name resolution or a disk.
-    pub fn can_repair_io(self) -> bool {
-        matches!(self, Self::Heal | Self::Link | Self::Names | Self::Disk)
-    }
-
     /// Returns true if the step's argument is a list of processes.
     pub fn takes_processes(self) -> bool {
         matches!(self, Self::Kill | Self::Stop | Self::PowerOff | Self::Pause | Self::Resume | Self::Start)

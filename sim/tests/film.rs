@@ -3,13 +3,12 @@
 use std::path::Path;
 
 use history::film::document::FilmMetadata;
-use history::film::fact::FactKind;
+use history::film::format::Kind;
 use history::film::{Fate, Film, Message};
 use reports::RunReport;
 use serde_json::Value;
 use sim::runner::{self, RunOptions};
 use wire::sorted::SortedSet;
-use world::SimTime;
 
 /// Runs a lab, and returns its report and its film with the delta-encoded columns decoded.
 fn filmed(lab: &str, seed: u64) -> (RunReport, Value) {
@@ -187,10 +186,10 @@ fn waits(responses: &[u64], change: impl Fn(&mut [Message])) -> Vec<(u64, u64, u
     let mut film = Film { messages: [(0, messages)].into(), ..Film::default() };
     film.add_stalls();
     let told = film.facts.iter().filter_map(|fact| match fact.kind {
-        FactKind::Acknowledged { count, since: SimTime(since), .. } => Some((count, since, fact.at.0)),
+        Kind::Acknowledged { count, since, .. } => Some((count, since as u64, fact.at.0)),
         _ => None,
     });
-    told.map(|(count, since, until)| (count, since / 1_000_000, until / 1_000_000)).collect()
+    told.map(|(count, since, until)| (count, since / 1_000, until / 1_000_000)).collect()
 }
 
 #[test]

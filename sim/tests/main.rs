@@ -2,6 +2,7 @@
 //! parallel with the others.
 
 mod anomalies;
+mod causes;
 mod chaos;
 mod claims;
 mod clusters;

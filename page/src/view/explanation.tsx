@@ -55,7 +55,7 @@ export function Explanation({ run, subject }: { run: Run; subject: Subject }) {
 function Causes({ run, chain }: { run: Run; chain: Chain }) {
   return (
     <section aria-label="Why">
-      <h2>{chain.title}</h2>
+      <h2>{chain.links.length > 1 ? `${chain.title} Likely:` : chain.title}</h2>
       <ol class="chain">
         {chain.links.map(({ at, word, when, fact }, index) => (
           <li key={index}>

@@ -1,10 +1,13 @@
-//! What happened in a run: the state of each cluster, the film, and the outages with their causes.
+//! What happened in a run: its history, the film, and the outages with their causes.
 //!
 //! The runner's observer passes events to all three. They only read the world, so a run has the same digest with and
-//! without them. Start reading at [`film`] for the recording, and at [`outage`] for who waited and why.
+//! without them. Start reading at [`run`] for faults and leaders, at [`film`] for the recording,
+//! and at [`outage`] for who waited and why.
 
 mod cluster;
 pub mod film;
 pub mod outage;
+pub mod run;
 
 pub use cluster::ClusterState;
+pub use run::RunHistory;

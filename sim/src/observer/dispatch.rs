@@ -204,7 +204,7 @@ impl Observer {
             };
             let entry = self.timeline.push(at, CHECKER, text, Tone::Bad);
             if let Some((reel, index)) = self.recorder.builder().zip(entry) {
-                reel.violation(at, index);
+                reel.violation(at, index, None);
             }
         }
     }

@@ -213,16 +213,16 @@ impl Observer {
     }
 
     pub(crate) fn take_recordings(&mut self) -> Vec<Recording> {
+        self.recordings.iter_mut().for_each(|it| it.history = self.outages.history.clone());
         std::mem::take(&mut self.recordings)
     }
 
     /// Finishes the film and returns it, if one was recorded.
     pub(crate) fn finish_film(&mut self, world: &mut World) -> Option<Film> {
         let builder = self.recorder.take()?;
-        let subjects =
-            self.findings().into_iter().map(|(cluster, finding)| (cluster, &finding.violation.subject));
+        let findings = self.findings().into_iter().map(|(cluster, finding)| (cluster, &finding.violation));
         let lost = self.cluster_ids().flat_map(|id| self.checkers_of(id).lost_messages());
-        Some(builder.finish(world, lost, subjects))
+        Some(builder.finish(world, lost, &self.outages.history, findings))
     }
 
     /// Starts recording the clients' history for export.

@@ -3,6 +3,7 @@
 use client::ClientEvent;
 use client::mirror::MirrorEventKind;
 use history::outage::Outages;
+use history::run::Timeouts;
 use world::{SimEventKind, SimTime};
 
 use super::subscriber::{Observed, Subscriber};
@@ -11,9 +12,17 @@ use super::{ClientRole, Role};
 impl Subscriber for Outages {
     fn on_event(&mut self, event: &Observed<'_>) {
         let (at, proc, process) = (event.sim_event.at, event.proc, event.process);
+        // Real nodes and their clients cannot be inspected.
+        let Some(world) = event.world else { return };
+        if let SimEventKind::Proc(_) = event.sim_event.kind {
+            let node = process.role.node_id().map(|id| (process.cluster, id));
+            self.history.add_process(proc, &process.name, world.host_of(proc), node);
+            if let Some(config) = world.node(proc).map(|node| node.config()) {
+                let (session, lag) = (config.controller.session_timeout, config.replica.lag_time_max);
+                self.history.set_timeouts(proc, Timeouts { session, lag });
+            }
+        }
         match (&event.sim_event.kind, process.role) {
-            // Real nodes and their clients cannot be inspected.
-            _ if event.world.is_none() => {}
             (SimEventKind::Client(client_event), Role::Other) if self.wants(client_event) => {
                 Outages::on_client_event(self, at, proc, client_event);
             }

@@ -40,7 +40,7 @@ impl Subscriber for Vec<Recording> {
     fn on_event(&mut self, event: &Observed<'_>) {
         let (sim_event, process) = (event.sim_event, event.process);
         for recording in self.iter_mut().filter(|recording| recording.cluster == process.cluster) {
-            recording.on_event(sim_event.at, &process.name, process.role.node_id(), &sim_event.kind);
+            recording.on_event(sim_event.at, event.proc, &sim_event.kind);
         }
     }
 

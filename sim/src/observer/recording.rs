@@ -1,16 +1,18 @@
-//! Records the events that concern a run's findings while its seed is replayed.
-//!
-//! Runs are deterministic, so nothing needs to be recorded before the findings are known. The first run has
-//! no overhead, and the replay keeps only the relevant events.
+//! Records the events that concern a run's findings while its seed is replayed, so that the first run pays nothing.
 
-use std::sync::Arc;
+use std::ops::RangeInclusive;
 
-use broker_core::event::{BatchMark, ChangeReason, Event, PartitionState};
+use broker_core::event::{Event, TopicPartition};
 use checkers::Subject;
 use client::ClientEvent;
+use history::RunHistory;
 use scenario::ClusterId;
-use wire::ErrorCode;
-use world::{ProcEvent, SimEventKind, SimTime};
+use world::{ProcId, SimEventKind, SimTime};
+
+use super::narrator::ids;
+
+/// More than an explanation needs. Later facts are dropped.
+pub const MAX_FACTS: usize = 10_000;
 
 /// Selects the events that a recording keeps.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,214 +23,169 @@ pub struct Watch {
     pub offset: Option<i64>,
 }
 
-/// A recorded event.
+/// A row for the table of a finding.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Fact {
     pub at: SimTime,
-    /// The name of the node or client.
-    pub process: Arc<str>,
-    /// The node id; `None` for a client.
-    pub node: Option<i32>,
+    pub proc: ProcId,
     pub kind: FactKind,
+    pub text: String,
+    pub offsets: String,
 }
 
-/// The payload of a recorded event.
+/// What an event means for the record at the watched offset.
 #[derive(Clone, Debug, PartialEq)]
 pub enum FactKind {
-    /// A batch that contains the watched offset was appended.
+    /// `batch` is the leader epoch and the checksum.
     Appended {
-        /// False for a follower.
         as_leader: bool,
-        mark: BatchMark,
+        batch: (i32, u32),
     },
-    /// A leader's high watermark passed the watched offset.
-    HighWatermarkPassed { from: i64, to: i64 },
-    /// A broker became leader.
-    BecameLeader {
-        epoch: i32,
-        /// The leader's log end offset.
-        start: i64,
-    },
-    /// A truncation removed the watched offset.
-    Truncated {
-        /// The log end offset before the truncation.
-        from: i64,
-        to: i64,
-    },
-    /// A log was opened.
-    Opened {
-        /// The log end offset.
+    HighWatermarkPassed,
+    /// A log ends before the record. It was opened, or truncated `from` a later offset.
+    Lacking {
+        from: Option<i64>,
         end: i64,
     },
-    /// A log start offset passed the watched offset.
-    Deleted {
-        /// The log start offset.
-        to: i64,
-    },
-    /// The controller committed a partition state.
-    State { after: PartitionState, reason: ChangeReason },
-    /// A batch that contains the watched offset was acknowledged.
-    Acked {
-        /// The number of the message at that offset.
-        number: u64,
-    },
-    /// A batch was sent again.
-    Retried {
-        /// The error that caused the retry.
-        error: ErrorCode,
-        /// The numbers of the first and the last message.
-        numbers: (u64, u64),
-    },
-    /// A poll returned the record at the watched offset.
+    /// The controller committed this ISR.
+    Isr(String),
+    /// With the number of the message.
+    Acked(u64),
+    Retried(RangeInclusive<u64>),
     Read,
-    /// An event of a node's process.
-    Proc(ProcEvent),
-    /// An event of a node's disk.
-    Disk(String),
-    /// A node won an election of the quorum.
-    ElectionWon {
-        epoch: i32,
-        /// The winner's log end offset.
-        start: i64,
-    },
-    /// A node granted its vote.
-    Voted { epoch: i32, candidate: i32 },
-    /// A group's coordinator committed an offset for the partition.
-    Committed { group: Arc<str>, offset: i64 },
-    /// A member was assigned the partition (`true`), or gave it up (`false`).
-    Owns(bool),
+    /// Another change of a log or of its leader.
+    Log,
+    Group,
 }
 
 /// The events that concern one finding.
 #[derive(Clone, Debug)]
 pub struct Recording {
     watch: Watch,
-    /// The cluster of the finding.
     pub cluster: ClusterId,
     /// In chronological order.
     pub facts: Vec<Fact>,
+    /// Set at the end of the run.
+    pub history: RunHistory,
 }
-
-/// Maximum number of facts in a recording, which is more than an explanation needs. Later facts are dropped.
-const MAX_FACTS: usize = 10_000;
 
 impl Recording {
     pub fn new(watch: Watch) -> Recording {
-        Recording { watch, cluster: ClusterId::FIRST, facts: Vec::new() }
+        Recording { watch, cluster: ClusterId::FIRST, facts: Vec::new(), history: RunHistory::default() }
     }
 
     pub fn in_cluster(self, cluster: ClusterId) -> Recording {
         Recording { cluster, ..self }
     }
 
-    /// Records an event if it concerns the finding.
-    pub fn on_event(&mut self, at: SimTime, process: &Arc<str>, node: Option<i32>, payload: &SimEventKind) {
-        if self.facts.len() >= MAX_FACTS {
-            return;
-        }
-        let mut keep = |payload| self.facts.push(Fact { at, process: process.clone(), node, kind: payload });
-        match payload {
-            SimEventKind::Node(event) => {
-                if let Some(fact) = node_fact(&self.watch, event) {
-                    keep(fact);
-                }
-            }
-            SimEventKind::Client(event) => {
-                if let Some(fact) = client_fact(&self.watch, event) {
-                    keep(fact);
-                }
-            }
-            SimEventKind::Proc(event) if node.is_some() => keep(FactKind::Proc(event.clone())),
-            SimEventKind::Disk(text) | SimEventKind::BitFlipped { text, .. } if node.is_some() => {
-                keep(FactKind::Disk(text.clone()))
-            }
-            _ => {}
-        }
+    pub(super) fn on_event(&mut self, at: SimTime, proc: ProcId, event: &SimEventKind) {
+        let row = match event {
+            _ if self.facts.len() >= MAX_FACTS => None,
+            SimEventKind::Node(event) if self.watch.subject == Subject::Quorum => quorum_row(event),
+            SimEventKind::Node(event) => self.watch.node_row(event),
+            SimEventKind::Client(event) => self.watch.client_row(event),
+            _ => None,
+        };
+        self.facts.extend(row.map(|(kind, text, offsets)| Fact { at, proc, kind, text, offsets }));
     }
 }
+
+type Row = (FactKind, String, String);
 
 impl Watch {
-    fn is_partition(&self, topic: &str, partition: i32) -> bool {
-        matches!(&self.subject, Subject::Partition(t, p) if t == topic && *p == partition)
+    fn is(&self, at: &TopicPartition) -> bool {
+        matches!(&self.subject, Subject::Partition(topic, number) if **topic == *at.topic && *number == at.partition)
     }
 
-    fn offset_in(&self, from: i64, to: i64) -> bool {
+    fn is_in(&self, from: i64, to: i64) -> bool {
         self.offset.is_some_and(|offset| (from..to).contains(&offset))
     }
-}
 
-fn node_fact(watch: &Watch, event: &Event) -> Option<FactKind> {
-    let is_watched = |p: &broker_core::event::TopicPartition| watch.is_partition(&p.topic, p.partition);
-    match event {
-        Event::RecordsAppended { partition, batches, as_leader, .. } if is_watched(partition) => {
-            let mark =
-                *batches.iter().find(|mark| watch.offset_in(mark.base_offset, mark.last_offset + 1))?;
-            Some(FactKind::Appended { as_leader: *as_leader, mark })
-        }
-        Event::HighWatermarkAdvanced { partition, from, to, as_leader: true } if is_watched(partition) => {
-            watch.offset_in(*from, *to).then_some(FactKind::HighWatermarkPassed { from: *from, to: *to })
-        }
-        Event::BecameLeader { partition, epoch, start_offset, .. } if is_watched(partition) => {
-            Some(FactKind::BecameLeader { epoch: *epoch, start: *start_offset })
-        }
-        Event::LogTruncated { partition, from, to, .. } if is_watched(partition) => {
-            watch.offset_in(*to, *from).then_some(FactKind::Truncated { from: *from, to: *to })
-        }
-        Event::LogOpened { partition, log_end_offset, .. } if is_watched(partition) => {
-            Some(FactKind::Opened { end: *log_end_offset })
-        }
-        Event::LogStartOffsetAdvanced { partition, from, to, .. } if is_watched(partition) => {
-            watch.offset_in(*from, *to).then_some(FactKind::Deleted { to: *to })
-        }
-        Event::PartitionChanged { partition, after, reason, .. } if is_watched(partition) => {
-            Some(FactKind::State { after: PartitionState::clone(after), reason: *reason })
-        }
-        Event::OffsetsCommitted { group, offsets } => {
-            let (_, offset) = offsets.iter().find(|(partition, _)| is_watched(partition))?;
-            Some(FactKind::Committed { group: group.clone(), offset: *offset })
-        }
-        Event::ElectionWon { epoch, start_offset, .. } if watch.subject == Subject::Quorum => {
-            Some(FactKind::ElectionWon { epoch: *epoch, start: *start_offset })
-        }
-        Event::VoteGranted { epoch, candidate, pre_vote: false } if watch.subject == Subject::Quorum => {
-            Some(FactKind::Voted { epoch: *epoch, candidate: *candidate })
-        }
-        Event::MetadataTruncated { from, to } if watch.subject == Subject::Quorum => {
-            Some(FactKind::Truncated { from: *from, to: *to })
-        }
-        _ => None,
+    fn node_row(&self, event: &Event) -> Option<Row> {
+        use FactKind::*;
+        Some(match *event {
+            Event::PartitionChanged { ref partition, ref after, .. } if self.is(partition) => {
+                let (leader, isr) =
+                    (ids((after.leader >= 0).then_some(after.leader).as_slice()), ids(&after.isr));
+                let elr =
+                    if after.elr.is_empty() { String::new() } else { format!(", ELR {}", ids(&after.elr)) };
+                let text = format!("leader {leader}, epoch {}, ISR {isr}{elr}", after.leader_epoch);
+                (Isr(isr), text, String::new())
+            }
+            Event::OffsetsCommitted { ref group, ref offsets } => {
+                let (_, offset) = offsets.iter().find(|(partition, _)| self.is(partition))?;
+                (Group, format!("offset of group {group}"), offset.to_string())
+            }
+            _ if !self.is(event.replica()?) => return None,
+            Event::RecordsAppended { ref batches, as_leader, .. } => {
+                let mark = batches.iter().find(|it| self.is_in(it.base_offset, it.last_offset + 1))?;
+                let action = if as_leader { "appends as leader" } else { "copies" };
+                let kind = Appended { as_leader, batch: (mark.epoch, mark.crc) };
+                (kind, format!("{action}, epoch {}", mark.epoch), range(mark.base_offset, mark.last_offset))
+            }
+            Event::HighWatermarkAdvanced { from, to, as_leader: true, .. } if self.is_in(from, to) => {
+                (HighWatermarkPassed, "the high watermark moves".to_owned(), format!("{from}->{to}"))
+            }
+            Event::BecameLeader { epoch, start_offset, .. } => {
+                (Log, format!("leads epoch {epoch}"), format!("end {start_offset}"))
+            }
+            Event::LogTruncated { from, to, .. } if self.is_in(to, from) => (
+                Lacking { from: Some(from), end: to },
+                "truncates its log".to_owned(),
+                format!("{from}->{to}"),
+            ),
+            Event::LogOpened { log_end_offset: end, .. } if !self.is_in(0, end) => {
+                (Lacking { from: None, end }, "opens its log".to_owned(), format!("end {end}"))
+            }
+            Event::LogStartOffsetAdvanced { from, to, .. } if self.is_in(from, to) => {
+                (Log, "deletes the head of its log".to_owned(), format!("start {to}"))
+            }
+            _ => return None,
+        })
+    }
+
+    fn client_row(&self, event: &ClientEvent) -> Option<Row> {
+        use ClientEvent::*;
+        let has = |partitions: &[TopicPartition]| partitions.iter().any(|it| self.is(it));
+        Some(match event {
+            BatchAcked { partition, base_offset, records, .. } if self.is(partition) => {
+                let record = records.get(usize::try_from(self.offset? - base_offset).ok()?)?;
+                (FactKind::Acked(record.number), "is acknowledged".to_owned(), self.offset?.to_string())
+            }
+            BatchRetried { partition, error, records } if self.is(partition) => {
+                let (first, last) = (records.first()?.number, records.last()?.number);
+                let text = format!("tries {} again after {error}", range(first as i64, last as i64));
+                (FactKind::Retried(first..=last), text, String::new())
+            }
+            Polled(polled) if self.is(&polled.partition) => {
+                let record = polled.records.iter().find(|it| Some(it.offset) == self.offset)?;
+                (FactKind::Read, "reads it".to_owned(), record.offset.to_string())
+            }
+            PartitionsAssigned { owned, .. } if has(owned) => {
+                (FactKind::Group, "owns the partition".to_owned(), String::new())
+            }
+            PartitionsRevoked { partitions, .. } | PartitionsLost { partitions, .. } if has(partitions) => {
+                (FactKind::Group, "gives the partition up".to_owned(), String::new())
+            }
+            _ => return None,
+        })
     }
 }
 
-fn client_fact(watch: &Watch, event: &ClientEvent) -> Option<FactKind> {
-    let at = |p: &broker_core::event::TopicPartition| watch.is_partition(&p.topic, p.partition);
-    match event {
-        ClientEvent::BatchAcked { partition, base_offset, records, .. }
-            if watch.is_partition(&partition.topic, partition.partition)
-                && watch.offset_in(*base_offset, base_offset + records.len() as i64) =>
-        {
-            let at = (watch.offset? - base_offset) as usize;
-            Some(FactKind::Acked { number: records[at].number })
+fn quorum_row(event: &Event) -> Option<Row> {
+    let (text, offsets) = match event {
+        Event::ElectionWon { epoch, start_offset, .. } => {
+            (format!("wins epoch {epoch}"), format!("end {start_offset}"))
         }
-        ClientEvent::BatchRetried { partition, error, records }
-            if watch.is_partition(&partition.topic, partition.partition) =>
-        {
-            let numbers = (records.first()?.number, records.last()?.number);
-            Some(FactKind::Retried { error: *error, numbers })
+        Event::VoteGranted { epoch, candidate, pre_vote: false } => {
+            (format!("votes for {candidate} in epoch {epoch}"), String::new())
         }
-        ClientEvent::Polled(polled)
-            if watch.is_partition(&polled.partition.topic, polled.partition.partition) =>
-        {
-            let (first, last) = (polled.records.first()?.offset, polled.records.last()?.offset);
-            watch.offset_in(first, last + 1).then_some(FactKind::Read)
-        }
-        ClientEvent::PartitionsAssigned { owned, .. } if owned.iter().any(at) => Some(FactKind::Owns(true)),
-        ClientEvent::PartitionsRevoked { partitions, .. }
-        | ClientEvent::PartitionsLost { partitions, .. }
-            if partitions.iter().any(at) =>
-        {
-            Some(FactKind::Owns(false))
-        }
-        _ => None,
-    }
+        Event::MetadataTruncated { from, to } => ("truncates its log".to_owned(), format!("{from}->{to}")),
+        _ => return None,
+    };
+    Some((FactKind::Log, text, offsets))
+}
+
+fn range(first: i64, last: i64) -> String {
+    if first == last { first.to_string() } else { format!("{first}-{last}") }
 }

@@ -36,7 +36,7 @@ pub use run::Reason;
 use run::{ReplicaState, Run, Status};
 use spans::Micros;
 pub use subject::Subject;
-pub use why::{Cause, Chain};
+pub use why::{Chain, Dated};
 
 /// The statements about a run.
 #[derive(Debug)]
@@ -191,7 +191,7 @@ impl Story {
             because: chain
                 .into_iter()
                 .flat_map(|chain| chain.links)
-                .map(|it| format!("{} ({})", it.word, it.when))
+                .map(|it| format!("{} ({})", it.cause.text, it.when()))
                 .collect(),
             outcome: self.outcome_sentences(),
             ribbon,

@@ -10,7 +10,7 @@ use crate::curve::Count;
 use crate::run::Owner;
 use crate::spans::Micros;
 use crate::text::Part;
-use crate::why::Cause;
+use crate::why::Dated;
 use crate::{Story, Subject};
 
 #[derive(Serialize)]
@@ -20,7 +20,7 @@ struct Stored {
     subjects: Vec<StoredSubject>,
     claims: Vec<StoredClaim>,
     curves: BTreeMap<usize, StoredCurve>,
-    causes: Vec<Cause>,
+    causes: Vec<StoredCause>,
     outcome: Vec<String>,
     notes: Vec<Note>,
 }
@@ -47,6 +47,15 @@ struct StoredHeadline {
     summary: Vec<usize>,
     warning: Vec<usize>,
     detail: Vec<usize>,
+}
+
+#[derive(Serialize)]
+struct StoredCause {
+    at: Micros,
+    word: String,
+    when: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    fact: Option<usize>,
 }
 
 #[derive(Serialize)]
@@ -96,7 +105,7 @@ struct Note {
 struct Tables {
     claims: Vec<StoredClaim>,
     claim_indexes: BTreeMap<String, usize>,
-    causes: Vec<Cause>,
+    causes: Vec<StoredCause>,
     cause_indexes: BTreeMap<(Micros, String, String), usize>,
     used: BTreeMap<usize, Vec<(Micros, Micros)>>,
 }
@@ -116,7 +125,8 @@ impl Tables {
         index
     }
 
-    fn cause(&mut self, cause: Cause) -> usize {
+    fn cause(&mut self, link: Dated) -> usize {
+        let cause = StoredCause { at: link.at, when: link.when(), word: link.cause.text, fact: link.fact };
         *self.cause_indexes.entry((cause.at, cause.word.clone(), cause.when.clone())).or_insert_with(|| {
             self.causes.push(cause);
             self.causes.len() - 1
@@ -217,7 +227,7 @@ impl Story {
         stored
     }
 
-    /// A note is emitted when its step ends, but applies from the step's start.
+    /// The note of a command or an expectation describes its result, so it applies only from the step's end.
     fn notes(&self) -> Vec<Note> {
         /// The direct effects of a step follow within this time.
         const AT_ONCE: Micros = 50_000;
@@ -231,11 +241,7 @@ impl Story {
                 }
                 _ => false,
             });
-            Note {
-                fact: index,
-                from: note.cause.map_or(note.at, |step| facts[step].at),
-                until: next.map(|fact| fact.at),
-            }
+            Note { fact: index, from: note.at, until: next.map(|fact| fact.at) }
         };
         notes.map(note).collect()
     }

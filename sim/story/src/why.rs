@@ -1,53 +1,60 @@
-//! The chains of causes: from a change of a subject back to a step, with the cuts and settings that took part.
+//! Words the causes that a film has recorded as chains: from a change of a subject back to a step, with the settings
+//! that took part. No fault is chosen here.
 
-use history::film::format::{Fact, Kind, Link};
-use serde::Serialize;
+use std::cmp::Reverse;
+
+use history::film::format::{Fact, Kind};
+use reports::Cause;
 use wire::sorted::ColdSort;
 
 use crate::Subject;
-use crate::run::{Group, Message, Partition, Reason, Run, Skipped};
+use crate::run::{Commit, Group, Message, Partition, Reason, Run, Skipped};
 use crate::spans::Micros;
-use crate::words::{count, duration, short_list, timestamp};
+use crate::words::{count, duration, timestamp};
 
 const MAX_LINKS: usize = 8;
 
 /// The answer to "Why?" from a time on.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Chain {
     pub from: Micros,
     pub title: String,
-    /// The effect, and then its causes, nearest first.
-    pub links: Vec<Cause>,
+    /// The effect, and then its causes. None is later than the one before it.
+    pub links: Vec<Dated>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Cause {
+/// A cause with its place in the film.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Dated {
+    pub cause: Cause,
     pub at: Micros,
-    pub word: String,
-    /// Its time, its duration, or whose setting it is.
-    pub when: String,
+    pub lasted: Option<Micros>,
     /// An index into the film's facts.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub fact: Option<usize>,
 }
 
-impl Cause {
-    fn at(at: Micros, word: String) -> Cause {
-        Cause { at, word, when: timestamp(at), fact: None }
+impl Dated {
+    fn at(at: Micros, text: String) -> Dated {
+        Dated { cause: Cause { kind: "event", text, ..Cause::default() }, at, lasted: None, fact: None }
     }
 
-    fn setting(at: Micros, name: &str, value: &str, of: &str) -> Cause {
-        Cause { at, word: format!("{name}={value}"), when: format!("setting of {of}"), fact: None }
+    fn fact(run: &Run, index: usize) -> Dated {
+        Dated { fact: Some(index), ..Dated::at(run.facts[index].at, describe(run, index)) }
     }
 
-    fn cut(run: &Run, cut: &Link) -> Cause {
-        let [from, to] = [&cut.from, &cut.to].map(|hosts| short_list(&run.host_names(hosts)));
-        let word = if cut.one_way {
-            format!("link from {from} to {to} cut")
-        } else {
-            format!("{from} cut off from {to}")
-        };
-        Cause::at(cut.since, word)
+    fn setting(at: Micros, name: &str, value: &str, of: &str) -> Dated {
+        let (text, actor) = (format!("{name}={value}"), Some(of.to_owned()));
+        let cause = Cause { kind: "setting", setting: Some(text.clone()), text, actor, ..Cause::default() };
+        Dated { cause, at, lasted: None, fact: None }
+    }
+
+    /// Returns whose setting it is, its duration, or its time.
+    pub fn when(&self) -> String {
+        match (&self.cause.actor, self.lasted) {
+            (Some(owner), _) => format!("setting of {owner}"),
+            (_, Some(time)) => format!("for {}", duration(time)),
+            _ => timestamp(self.at),
+        }
     }
 }
 
@@ -79,6 +86,8 @@ pub(crate) fn chains(run: &Run, subject: Subject) -> Vec<Chain> {
             })
         }
     };
+    // An effect can have several causes, each with a chain of its own.
+    chains.iter_mut().for_each(|chain| chain.links[1..].cold_sort_by_key(|link| Reverse(link.at)));
     // Of the chains of one instant, the last is the most complete.
     chains.retain(|chain| chain.from > 0);
     chains.cold_sort_by_key(|chain| chain.from);
@@ -107,62 +116,49 @@ fn chain_of(run: &Run, index: usize) -> Chain {
         Kind::Assigned { .. } => "Why were the partitions assigned?".to_owned(),
         Kind::Left { member, .. } => format!("Why is {member} out?"),
         Kind::Elected { .. } => "Why was there an election?".to_owned(),
-        _ => "Why?".to_owned(),
+        Kind::Violation { .. } => "Why this finding?".to_owned(),
+        _ => "Why this change?".to_owned(),
     };
-    Chain { from: fact.at, title, links: causes(run, index) }
+    let links = causes(run, index);
+    // Alone under a question, the fact would read as the answer.
+    Chain { from: fact.at, title: if links.len() > 1 { title } else { "The last change".to_owned() }, links }
 }
 
 /// Returns a fact and its causes.
-fn causes(run: &Run, first: usize) -> Vec<Cause> {
-    let (mut links, mut next): (Vec<Cause>, _) = (Vec::new(), Some(first));
+fn causes(run: &Run, first: usize) -> Vec<Dated> {
+    let (mut links, mut next): (Vec<Dated>, _) = (Vec::new(), Some(first));
     while let Some(index) =
         next.filter(|index| links.len() < MAX_LINKS && links.iter().all(|it| it.fact != Some(*index)))
     {
         let fact = &run.facts[index];
-        // The step of a kill says no more than the process's own fact.
-        if matches!(fact.kind, Kind::Step { .. }) && links.last().is_some_and(|last| last.at == fact.at) {
-            break;
-        }
-        // That a process runs says that it was started.
-        let is_start = matches!(&fact.kind, Kind::Process { event, .. } if event == "started");
-        if is_start && links.last().is_some_and(|last| last.word == format!("{} running", fact.who)) {
-            break;
-        }
-        links.push(Cause { fact: Some(index), ..Cause::at(fact.at, describe(run, index)) });
+        links.push(Dated::fact(run, index));
         next = fact.cause;
-        let is_step = |verb: &str| {
-            next.is_some_and(|it| matches!(&run.facts[it].kind, Kind::Step { verb: is } if is == verb))
-        };
-        let cut = explaining_cut(run, index)
-            .filter(|_| next.is_none_or(|it| matches!(run.facts[it].kind, Kind::Step { .. })));
-        // The film names the last fault of the network, which may have healed or be elsewhere.
-        if cut.is_some() || is_step("cut") && run.links.is_some() {
-            next = None;
-        }
-        let has_expired = match &fact.kind {
-            Kind::Fenced { reason, .. } => reason == "SessionExpired",
-            Kind::Left { why, .. } => why == broker_core::event::SESSION_EXPIRED,
-            _ => false,
-        };
-        if has_expired {
-            let since = cut.map(|cut| cut.since).or(next.map(|it| run.facts[it].at));
-            let when = since
-                .map_or_else(|| timestamp(fact.at), |since| format!("for {}", duration(fact.at - since)));
-            links.push(Cause { when, ..Cause::at(since.unwrap_or(fact.at), "no heartbeat".to_owned()) });
-            if let Kind::Left { member, .. } = &fact.kind
-                && let Some(value) = run.client_setting(member, "session.timeout.ms")
-            {
-                links.push(Cause::setting(fact.at, "session.timeout.ms", value, member));
+        let at = next.map_or(fact.at, |cause| run.facts[cause].at);
+        let silence = |lasted| Dated { lasted, ..Dated::at(at, "no heartbeat".to_owned()) };
+        match &fact.kind {
+            // The step of a kill says no more than the process's own fact.
+            Kind::Process { event, .. } if !matches!(&**event, "exited" | "halted" | "open_failed") => {
+                next = next
+                    .filter(|it| matches!(&run.facts[*it].kind, Kind::Step { verb } if verb == "intercept"));
             }
+            Kind::Fenced { reason, silent_since, .. } if reason == "SessionExpired" => {
+                links.push(silence(silent_since.map(|since| fact.at - since)))
+            }
+            Kind::Left { why, member, .. } if why == broker_core::event::SESSION_EXPIRED => {
+                let timeout = run.client_setting(member, "session.timeout.ms");
+                links.push(silence(
+                    timeout.and_then(|it| it.parse::<u32>().ok()).map(|ms| i64::from(ms) * 1_000),
+                ));
+                links.extend(timeout.map(|value| Dated::setting(at, "session.timeout.ms", value, member)));
+            }
+            _ => links.extend(failed_fetch(run, index).filter(|_| next.is_none())),
         }
-        links.extend(cut.map(|cut| Cause::cut(run, cut)));
-        links.extend(failed_fetch(run, index).filter(|_| next.is_none() && cut.is_none()));
     }
     links
 }
 
 /// Returns the first failed fetch of a follower that a fact removes from the ISR, of those since its last append.
-fn failed_fetch(run: &Run, index: usize) -> Option<Cause> {
+fn failed_fetch(run: &Run, index: usize) -> Option<Dated> {
     let Kind::Partition { partition, .. } = run.facts[index].kind else {
         return None;
     };
@@ -173,29 +169,8 @@ fn failed_fetch(run: &Run, index: usize) -> Option<Cause> {
         let is_last =
             |at: Micros| at <= commit.at && log.end.next_change(at).is_none_or(|next| next > commit.at);
         let (at, error) = log.fetch_errors.iter().find(|(at, _)| is_last(*at))?;
-        Some(Cause::at(*at, format!("{} gets {error}", run.node_name(&partition.cluster, *id))))
+        Some(Dated::at(*at, format!("{} gets {error}", run.node_name(&partition.cluster, *id))))
     })
-}
-
-/// Returns the cut that separates the process which a fact removes from the one that removes it.
-fn explaining_cut(run: &Run, index: usize) -> Option<&Link> {
-    let fact = &run.facts[index];
-    let name = |id: &i32| run.node_name(&fact.cluster, *id);
-    let (these, those) = match &fact.kind {
-        Kind::Fenced { broker, .. } => (vec![name(broker)], vec![fact.who.clone()]),
-        Kind::Left { member, .. } => (vec![member.clone()], vec![fact.who.clone()]),
-        Kind::Elected { .. } => {
-            run.quorum(&fact.cluster).map(|it| (it.controllers.clone(), it.controllers.clone()))?
-        }
-        Kind::Partition { partition, .. } => {
-            let commit = run.partitions[*partition].commit_of(index);
-            let commit = commit.filter(|it| it.reason == Reason::AlterPartition)?;
-            let removed = commit.before.isr.iter().filter(|id| !commit.after.isr.contains(id));
-            (removed.map(name).collect(), commit.before.leader.iter().map(name).collect())
-        }
-        _ => return None,
-    };
-    run.cuts_between(&these, &those).into_iter().find(|cut| cut.holds_at(fact.at - 1))
 }
 
 fn describe(run: &Run, index: usize) -> String {
@@ -239,10 +214,8 @@ fn partition_chains(run: &Run, partition: &Partition) -> Vec<Chain> {
         partition.brokers.iter().map(|id| run.node_name(&partition.cluster, *id)).collect();
     let mut chains =
         chains_of(run, |fact| matches!(fact.kind, Kind::Process { .. }) && brokers.contains(&fact.who));
-    let hosts: Vec<String> = run.processes.iter().map(|process| process.name.clone()).collect();
-    let cut =
-        |cut: &Link| Chain { from: cut.since, title: "Why?".to_owned(), links: vec![Cause::cut(run, cut)] };
-    chains.extend(run.cuts_between(&brokers, &hosts).into_iter().map(cut));
+    let is_own = |finding: usize| run.findings.get(finding).is_some_and(|it| it.subject == partition.name);
+    chains.extend(chains_of(run, |it| matches!(it.kind, Kind::Violation { violation } if is_own(violation))));
     let truncations =
         partition.replica_facts.iter().filter(|it| matches!(run.facts[**it].kind, Kind::Truncated { .. }));
     chains.extend(
@@ -256,25 +229,11 @@ fn partition_chains(run: &Run, partition: &Partition) -> Vec<Chain> {
 
     let topic = &run.topics[partition.topic];
     let own = || topic.messages.iter().filter(|message| message.partition == Some(partition.index));
-    for episode in &topic.failing.0 {
-        let below = |at: Micros| {
-            let min = run.setting(partition, "min.insync.replicas", at)?;
-            (partition.at(at).isr.len() < min.parse().ok()?).then_some(min)
-        };
-        // Failures begin with timeouts, and may go on as refusals once the ISR has shrunk.
-        let during = partition.commits.iter().filter(|commit| commit.at < episode.to);
-        let shrunk = during.filter(|commit| below(commit.at.max(episode.from)).is_some());
-        let Some(commit) =
-            shrunk.min_by_key(|commit| (commit.at.max(episode.from), usize::MAX - commit.fact))
-        else {
-            continue;
-        };
-        let from = commit.at.max(episode.from);
-        let mut links = vec![Cause::at(episode.from, "messages fail".to_owned())];
-        links.extend(below(from).map(|min| Cause::setting(from, "min.insync.replicas", min, &topic.name)));
-        links.extend(causes(run, commit.fact));
-        chains.retain(|chain| !(from..episode.to).contains(&chain.from) || below(chain.from).is_none());
-        chains.push(Chain { from, title: "Why do messages fail?".to_owned(), links });
+    let ends = partition.commits.iter().skip(1).map(|commit| commit.at).chain([Micros::MAX]);
+    for (commit, end) in partition.commits.iter().zip(ends) {
+        let Some(chain) = failure_chain(run, partition, commit, end) else { continue };
+        chains.retain(|other| !(chain.from..end).contains(&other.from));
+        chains.push(chain);
     }
     // A loss stays the headline, so it stays the question.
     let mut losses: Vec<&Message> = own().filter(|message| message.lost.is_some()).collect();
@@ -288,39 +247,58 @@ fn partition_chains(run: &Run, partition: &Partition) -> Vec<Chain> {
     chains
 }
 
+/// Explains the messages that fail between a commit and `end`, if the commit has left the partition unable to take them.
+fn failure_chain(run: &Run, partition: &Partition, commit: &Commit, end: Micros) -> Option<Chain> {
+    let (state, name) = (&commit.after, "min.insync.replicas");
+    // Kafka requires no more replicas than the partition has.
+    let is_unmet = |min: &&str| min.parse().is_ok_and(|min| state.isr.len() < state.replicas.len().min(min));
+    let min = |at| run.setting(partition, name, at).filter(is_unmet).filter(|_| state.leader.is_some());
+    if state.leader.is_some() && state.isr.len() == state.replicas.len() {
+        return None;
+    }
+    // A message gets its partition in the film when it is sent, which needs a leader.
+    let own = run.topics[partition.topic]
+        .messages
+        .iter()
+        .filter(|it| it.partition.map_or(state.leader.is_none(), |of| of == partition.index));
+    let failures = own.filter_map(|it| Some((it, it.failed().filter(|at| (commit.at..end).contains(at))?)));
+    let refused = failures
+        .filter(|(it, at)| state.leader.is_none() || min(*at).is_some() && weak_acks(run, it).is_none());
+    let from = refused.map(|(_, at)| at).min()?;
+    let mut links = vec![Dated::at(from, "messages fail".to_owned())];
+    links.extend(min(from).map(|min| Dated::setting(from, name, min, &partition.topic_name)));
+    links.extend(causes(run, commit.fact));
+    Some(Chain { from, title: "Why do messages fail?".to_owned(), links })
+}
+
+fn weak_acks<'a>(run: &'a Run, message: &Message) -> Option<&'a str> {
+    run.client_setting(&run.processes[message.producer].name, "acks")
+        .filter(|acks| matches!(*acks, "0" | "1"))
+}
+
 fn loss_chain(run: &Run, partition: &Partition, message: &Message) -> Chain {
     let (from, acknowledged) = (message.lost.unwrap_or(run.end), message.answered.unwrap_or(0));
-    let name = |id: &i32| run.node_name(&partition.cluster, *id);
-    let mut links = vec![Cause::at(from, "the leader lacks them".to_owned())];
-    let power = partition.at(from).leader.and_then(|id| {
-        let broker = run.broker(&partition.cluster, id);
-        let at = broker.power_losses.iter().find(|at| (acknowledged..=from).contains(*at))?;
-        Some(Cause::at(*at, format!("{} power lost", broker.name)))
-    });
-    let mut elections =
-        partition.commits.iter().filter(|it| it.at <= from && it.after.leader != it.before.leader);
-    let election = elections.rfind(|commit| commit.after.leader.is_some());
-    match (power, election) {
-        (Some(power), _) => {
-            links.extend([Cause::at(acknowledged, "acknowledged before a flush".to_owned()), power])
-        }
-        (None, Some(election)) => links.extend(causes(run, election.fact).into_iter().take(5)),
-        (None, None) => {}
+    let loss =
+        run.losses.iter().rfind(|it| it.partition == partition.index && it.acknowledged <= acknowledged);
+    let mut links = vec![Dated::at(from, "the leader lacks them".to_owned())];
+    let is_election = |it: &&Commit| it.after.leader.is_some() && it.after.leader != it.before.leader;
+    let election =
+        partition.commits.iter().filter(is_election).rfind(|it| (acknowledged..=from).contains(&it.at));
+    links.extend(election.into_iter().flat_map(|it| causes(run, it.fact)).take(4));
+    for &fault in loss.iter().flat_map(|loss| &loss.causes).filter(|it| run.facts[**it].at <= from) {
+        links.extend(Some(Dated::fact(run, fault)).filter(|link| !links.contains(link)));
     }
-    let then = partition.at(acknowledged);
-    let (leader, replicas): (Vec<_>, Vec<_>) =
-        (then.leader.iter().map(name).collect(), then.replicas.iter().map(name).collect());
-    let cuts = run.cuts_between(&leader, &replicas).into_iter().filter(|cut| cut.holds_at(acknowledged));
-    let cuts: Vec<Cause> = cuts.map(|cut| Cause::cut(run, cut)).filter(|cut| !links.contains(cut)).collect();
-    links.extend(cuts);
+    let is_power_loss =
+        |it: usize| matches!(&run.facts[it].kind, Kind::Process { event, .. } if event == "power_lost");
+    if links.iter().filter_map(|link| link.fact).any(is_power_loss) {
+        links.push(Dated::at(acknowledged, "acknowledged before a flush".to_owned()));
+    }
+    let first = links.iter().map(|link| link.at).fold(acknowledged, Micros::min);
     let producer = &run.processes[message.producer].name;
-    let acks = run.client_setting(producer, "acks").filter(|acks| matches!(*acks, "0" | "1"));
-    links.extend(acks.map(|acks| Cause::setting(acknowledged, "acks", acks, producer)));
+    links.extend(weak_acks(run, message).map(|acks| Dated::setting(first, "acks", acks, producer)));
     let unclean = "unclean.leader.election.enable";
-    if election.is_some_and(|it| it.reason == Reason::UncleanElection)
-        && run.setting(partition, unclean, from) == Some("true")
-    {
-        links.push(Cause::setting(from, unclean, "true", &partition.topic_name));
+    if loss.is_some_and(|it| it.unclean) && run.setting(partition, unclean, from) == Some("true") {
+        links.push(Dated::setting(first, unclean, "true", &partition.topic_name));
     }
     Chain { from, title: "Why are acknowledged messages gone?".to_owned(), links }
 }
@@ -336,19 +314,19 @@ fn group_chains(run: &Run, group: &Group) -> Vec<Chain> {
     let exit = |member: &str, before: Micros| {
         let process = run.process(member);
         let at = *process.exits.iter().rfind(|at| **at <= before)?;
-        Some(Cause::at(at, format!("{member} ended")))
+        Some(Dated::at(at, format!("{member} ended")))
     };
     if let Some(from) = run.curve(group.repeated).times().next().filter(|_| !group.repeated_after.is_empty())
     {
-        let mut links = vec![Cause::at(from, "continues at the committed offset".to_owned())];
+        let mut links = vec![Dated::at(from, "continues at the committed offset".to_owned())];
         links.extend(group.repeated_after.iter().filter_map(|member| exit(member, from)).take(3));
         chains.push(Chain { from, title: "Why are messages processed again?".to_owned(), links });
     }
     if let Some((from, reason)) = run.curve(group.missed).times().next().zip(group.skipped.as_ref()) {
         let (partition, member) = (&run.partitions[group.rows[0].0], &group.members[0]);
         let reset = run.client_setting(member, "auto.offset.reset").unwrap_or("latest");
-        let reset = Cause::setting(from, "auto.offset.reset", reset, member);
-        let mut links = vec![Cause::at(from, "the group continues after them".to_owned())];
+        let reset = Dated::setting(from, "auto.offset.reset", reset, member);
+        let mut links = vec![Dated::at(from, "the group continues after them".to_owned())];
         match reason {
             Skipped::Dropped(member) => links.extend(exit(member, from)),
             Skipped::BeforeStart => links.push(reset),
@@ -357,12 +335,12 @@ fn group_chains(run: &Run, group: &Group) -> Vec<Chain> {
                 links.extend(
                     deleted
                         .filter(|at| *at <= from)
-                        .map(|at| Cause::at(at, "old records are deleted".to_owned())),
+                        .map(|at| Dated::at(at, "old records are deleted".to_owned())),
                 );
                 let limits = ["retention.ms", "retention.bytes"]
                     .map(|name| (name, run.setting(partition, name, from)));
                 links.extend(limits.iter().filter_map(|(name, value)| {
-                    Some(Cause::setting(from, name, (*value)?, &partition.topic_name))
+                    Some(Dated::setting(from, name, (*value)?, &partition.topic_name))
                 }));
             }
         }

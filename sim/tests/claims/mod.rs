@@ -263,7 +263,7 @@ fn a_cut_and_a_setting_are_causes_of_a_loss() {
     for cause in [
         "broker-1 fenced",
         "broker-1 killed",
-        "broker-1 cut off from broker-2 and broker-3",
+        "cut broker-1 | broker-2, broker-3",
         "acks=1 (setting of shop)",
     ] {
         assert!(because.contains(cause), "{cause} is not in {because}");
@@ -275,7 +275,7 @@ fn a_change_of_the_isr_is_not_told_as_an_election() {
     let story = lab("slow-follower");
     let chains = story.told(Subject::Isr(0)).chains();
     assert!(chains.iter().all(|chain| chain.title != "Why did the leader change?"), "{chains:?}");
-    assert!(story.answer().unwrap().because.last().unwrap().starts_with("broker-1 cut off from broker-2"));
+    assert!(story.answer().unwrap().because.last().unwrap().starts_with("cut "));
 }
 
 fn old_film() -> String {

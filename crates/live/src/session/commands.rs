@@ -20,6 +20,7 @@ pub(super) fn record<T>(engine: &Engine, words: &[&str], run: impl FnOnce() -> T
         "heal" => (VerbKind::Heal, None),
         _ => return run(),
     };
+    engine.recording.on_links(engine.cluster.network());
     let Some(action) = action else {
         let before = engine.cluster.network().faults();
         let result = run();

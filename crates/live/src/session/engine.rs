@@ -88,8 +88,11 @@ impl Engine {
         };
         let mut runner = ScenarioRunner::new(journal.scenario.clone(), context.seed);
         let (clock, log, stream) = (inbox.clock, recording.clone(), events.clone());
-        runner.step_listener =
-            Some(Arc::new(move |verb, text| announce_step(clock, &log, &stream, verb, text)));
+        let network = cluster.network().clone();
+        runner.step_listener = Some(Arc::new(move |verb, text| {
+            log.on_links(&network);
+            announce_step(clock, &log, &stream, verb, text);
+        }));
         let on_event = Box::new(move |runner: &mut ScenarioRunner, event| journal.on_event(runner, event));
         let outside = OutsideClients { nodes: nodes.clone(), on_event };
         let real = RealCluster::new(runner, nodes.clone(), inbox, context, rules, Some(outside));
@@ -202,7 +205,7 @@ impl Journal {
             (SimEventKind::Intercept(hit), ..) => {
                 let client = outside::client_id(&self.cluster, hit.client.0);
                 if let Some(text) = observer.intercepts.count(&hit) {
-                    self.recording.on_hit(&client, &text);
+                    self.recording.on_hit(&client, &text, &hit);
                 }
                 self.events.publish(|| {
                     let (name, text) = observer.intercepts.describe(&hit)?;

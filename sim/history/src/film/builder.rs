@@ -4,17 +4,20 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use broker_core::event::{BatchMark, Event};
-use checkers::Subject;
 use checkers::history::Message as Known;
+use checkers::{Subject, Violation};
 use client::{ClientEvent, Polled, TopicPartition};
 use reports::{Tone, VerbKind};
 use scenario::{ClusterId, Scenario};
+use wire::ApiKey;
 use wire::sorted::{SortedMap, SortedSet};
-use world::{SimEvent, SimEventKind, World};
+use world::{ProcId, SimEvent, SimEventKind, World};
 
-use super::fact::{Fact, FactKind};
+use super::fact::{self, Fact};
+use super::format::Kind;
 use super::messages::Messages;
 use super::{Fate, Film};
+use crate::run::{Fault, RunHistory};
 
 /// An event with the identity of its process.
 #[derive(Clone, Copy, Debug)]
@@ -95,10 +98,11 @@ impl FilmBuilder {
                 if self.record_log_event(at.0 as i64, i64::from(proc), event) {
                     return;
                 }
-                let mut kind = FactKind::from_node_event(event, |partition| self.partition_index(partition));
+                let mut kind =
+                    Kind::from_node_event(event, |it| self.partition_index(it).map(|it| it as usize));
                 let leaving = self.track_members(event);
-                if let Some(FactKind::Left { client, .. }) = &mut kind {
-                    *client = leaving;
+                if let Some(Kind::Left { client, .. }) = &mut kind {
+                    *client = leaving.map(|name| name.to_string());
                 }
                 kind
             }
@@ -106,9 +110,9 @@ impl FilmBuilder {
                 self.current_event.2 = event.into();
                 self.on_client_event(at.0, proc, event, reader)
             }
-            SimEventKind::Proc(event) if !reader => Some(FactKind::Process(event.clone())),
-            SimEventKind::Disk(_) | SimEventKind::BitFlipped { .. } => Some(FactKind::Disk),
-            SimEventKind::Clock(_) => Some(FactKind::Clock),
+            SimEventKind::Proc(event) if !reader => Some(fact::process(event)),
+            SimEventKind::Disk(_) | SimEventKind::BitFlipped { .. } => Some(Kind::Disk),
+            SimEventKind::Clock(_) => Some(Kind::Clock),
             SimEventKind::Intercept(_) => {
                 self.current_event.2 = "Intercepted";
                 None
@@ -213,13 +217,7 @@ impl FilmBuilder {
         true
     }
 
-    fn on_client_event(
-        &mut self,
-        now: u64,
-        proc: u32,
-        event: &ClientEvent,
-        reader: bool,
-    ) -> Option<FactKind> {
+    fn on_client_event(&mut self, now: u64, proc: u32, event: &ClientEvent, reader: bool) -> Option<Kind> {
         match event {
             ClientEvent::Polled(polled) => self.polled(now, proc, polled, reader),
             ClientEvent::PartitionsAssigned { owned, .. } => {
@@ -236,8 +234,8 @@ impl FilmBuilder {
                 return Some(self.owns(proc, matches!(event, ClientEvent::PartitionsLost { .. })));
             }
             ClientEvent::PositionReset { partition, from: Some(from), to, .. } => {
-                return Some(FactKind::Position {
-                    partition: self.partition_index(partition)?,
+                return Some(Kind::Position {
+                    partition: self.partition_index(partition)? as usize,
                     from: *from,
                     to: *to,
                 });
@@ -252,8 +250,11 @@ impl FilmBuilder {
         None
     }
 
-    fn owns(&self, proc: u32, lost: bool) -> FactKind {
-        FactKind::Owns { partitions: self.owned.get(&proc).into_iter().flatten().copied().collect(), lost }
+    fn owns(&self, proc: u32, lost: bool) -> Kind {
+        Kind::Owns {
+            partitions: self.owned.get(&proc).into_iter().flatten().map(|it| *it as usize).collect(),
+            lost,
+        }
     }
 
     /// Records a poll, with one row for each run of consecutive offsets. The records may also reveal the
@@ -302,19 +303,19 @@ impl FilmBuilder {
     pub fn line(&mut self, at: world::SimTime, tone: Tone, line: usize) {
         let (proc, frame, event) = self.current_event;
         let kind = match tone {
-            Tone::Step => FactKind::Step { verb: self.verb.take().unwrap_or(VerbKind::Expect) },
-            Tone::Note => FactKind::Note,
-            Tone::Section => FactKind::Section,
-            Tone::Output => FactKind::Output,
+            Tone::Step => Kind::Step { verb: self.verb.take().unwrap_or(VerbKind::Expect).word().to_owned() },
+            Tone::Note => Kind::Note,
+            Tone::Section => Kind::Section,
+            Tone::Output => Kind::Output,
             _ => match self.open_fact.take() {
                 Some(open) => {
                     self.film.facts[open].line = Some(line);
                     return;
                 }
-                None => FactKind::Line { event },
+                None => Kind::Line { event: (!event.is_empty()).then(|| event.to_owned()) },
             },
         };
-        let known = matches!(kind, FactKind::Line { .. }).then_some((proc, frame));
+        let known = matches!(kind, Kind::Line { .. }).then_some((proc, frame));
         let (proc, frame) = known.unwrap_or_default();
         self.film.facts.push(Fact {
             frame,
@@ -325,11 +326,12 @@ impl FilmBuilder {
     }
 
     /// Records that the timeline entry with index `line` reports a violation.
-    pub fn violation(&mut self, at: world::SimTime, line: usize) {
+    pub fn violation(&mut self, at: world::SimTime, line: usize, fault: Option<Fault>) {
         self.film.facts.push(Fact {
+            fault,
             line: Some(line),
             cluster: Some(self.selected),
-            ..Fact::new(at, None, FactKind::Violation { number: 0 })
+            ..Fact::new(at, None, Kind::Violation { violation: 0 })
         });
     }
 
@@ -356,13 +358,13 @@ impl FilmBuilder {
         self.film.facts.reverse();
     }
 
-    /// Completes the film at the end of the run. `lost` are the messages that the final read did not find,
-    /// and `subjects` are the subjects of the findings.
+    /// Completes the film at the end of the run. `lost` are the messages that the final read did not find.
     pub fn finish<'a>(
         mut self,
         world: &mut World,
         lost: impl Iterator<Item = Known>,
-        subjects: impl Iterator<Item = (ClusterId, &'a Subject)>,
+        history: &RunHistory,
+        findings: impl Iterator<Item = (ClusterId, &'a Violation)>,
     ) -> Film {
         for known in lost {
             let producer = self.producers.get(&known.client);
@@ -376,14 +378,15 @@ impl FilmBuilder {
         let host = |proc| (world.host_name(proc).clone(), world.address(proc).to_owned());
         film.hosts = world.procs().map(|proc| host(world.host_of(proc))).collect();
         film.processes = world.procs().map(|proc| world.name(proc).clone()).collect();
-        self.complete(world.now(), subjects)
+        self.complete(world.now(), history, findings)
     }
 
     /// Derives the facts and causes that need the whole recording.
     pub(super) fn complete<'a>(
         self,
         end: world::SimTime,
-        subjects: impl Iterator<Item = (ClusterId, &'a Subject)>,
+        history: &RunHistory,
+        findings: impl Iterator<Item = (ClusterId, &'a Violation)>,
     ) -> Film {
         let index = |(cluster, subject): (ClusterId, &Subject)| match subject {
             Subject::Partition(topic, partition) => self
@@ -392,25 +395,43 @@ impl FilmBuilder {
                 .copied(),
             _ => None,
         };
-        let subjects = subjects.map(index).collect();
+        let findings: Vec<_> = findings.map(|(cluster, it)| (index((cluster, &it.subject)), it)).collect();
         let mut film = self.film;
-        film.subjects = subjects;
         film.end = end;
         film.messages = self.messages.0;
         film.add_stalls();
         film.number_violations();
-        film.find_causes(&self.nodes);
+        film.date_silences(history);
+        film.find_causes(history, &findings);
         film.qualify_names();
         film
     }
 }
 
 impl Film {
+    /// Finds the last heartbeat of each session that has expired. Without its frame, that is the latest possible time.
+    fn date_silences(&mut self, history: &RunHistory) {
+        for Fact { at, proc, cluster, kind, .. } in &mut self.facts {
+            let (Kind::Fenced { broker, silent_since: Some(since), .. }, Some(controller)) = (kind, *proc)
+            else {
+                continue;
+            };
+            let latest = at.0.saturating_sub(history.process(ProcId(controller)).timeouts.session.0);
+            let broker = cluster.and_then(|cluster| history.node(cluster, *broker));
+            let sent = self.frames[..self.frames.partition_point(|it| it.sent.0 <= latest)].iter().rev();
+            let heartbeats = sent.filter(|it| {
+                it.api == ApiKey::BrokerHeartbeat as i16 && !it.is_response && Some(ProcId(it.from)) == broker
+            });
+            let last = heartbeats.filter_map(|it| it.taken).find(|taken| taken.0 <= latest);
+            *since = (last.map_or(latest, |taken| taken.0) as i64 - self.origin.0 as i64) / 1_000;
+        }
+    }
+
     /// Numbers the violation facts. Findings and their timeline lines are in the same order.
     fn number_violations(&mut self) {
         let mut next = 0..;
         for fact in &mut self.facts {
-            if let FactKind::Violation { number } = &mut fact.kind {
+            if let Kind::Violation { violation: number } = &mut fact.kind {
                 *number = next.next().unwrap_or_default();
             }
         }

@@ -1,342 +1,359 @@
 //! Links each fact of a film to the fact that caused it.
 //!
-//! The rules follow Kafka's own causal chain: a process is killed, its heartbeats stop, its session expires,
-//! it is fenced, another replica becomes leader, the ISR shrinks, and pending writes are acknowledged. A fact
-//! has no cause if the rules find no single one. The frame that triggered a fact is recorded separately, in
-//! [`Fact::frame`].
+//! Kafka's own mechanisms link facts about the same broker, partition or group: a broker is fenced, so another replica
+//! leads, so a log is truncated. Where a fault comes in, [`RunHistory`] names it, or the fact has no cause.
 
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
 
-use broker_core::event::{ChangeReason, FenceReason, PartitionState, SESSION_EXPIRED};
+use broker_core::event::SESSION_EXPIRED;
+use checkers::program::Acknowledgement;
+use checkers::{Checker, Violation};
 use reports::VerbKind;
 use scenario::ClusterId;
-use wire::sorted::SortedMap;
-use world::{ProcEvent, SimTime};
+use wire::ApiKey;
+use wire::sans_io::Nanos;
+use wire::sorted::ColdSort;
+use world::{ProcId, SimTime};
 
-use super::Film;
-use super::fact::{Fact, FactKind};
+use super::fact::Fact;
+use super::format::{Kind, Loss, Reason};
+use super::{Fate, Film, Message};
+use crate::run::{Fault, How, Period, RunHistory};
 
-/// A category whose latest fact is remembered.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Key {
+/// The time that an election can take, from the last response of the quorum's leader or from the start of a tool.
+const ELECTION_TIME: Nanos = Nanos::from_secs(10);
+/// The default of `session.timeout.ms`.
+const MEMBER_SESSION: Nanos = Nanos::from_secs(45);
+
+/// What a fact is about.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Key<'a> {
     Step,
-    /// A step that breaks links, names or disks.
-    Fault,
-    /// A step that repairs them.
-    Healed,
-    /// A step that starts an intercept.
-    Intercept,
-    /// An intercept acted on a request.
-    Hit,
-    Process(u32),
-    /// A process stopped responding.
-    Unresponsive(u32),
-    Disk(u32),
-    Registered(i32),
-    Fenced(i32),
-    Unfenced(i32),
-    Leaving(i32),
-    Partition(u32),
-    Role(u32, u32),
-    Truncated(u32),
+    Process(ProcId),
+    Broker(i32),
+    Partition(usize),
+    /// The removal of a broker from the ISR of a partition.
+    Removed(usize, i32),
+    Role(Option<u32>, usize),
     Elected,
-    Members(Arc<str>),
-    Group(Arc<str>),
-    Assigned(Arc<str>),
-    /// The last change of any group.
-    Groups,
-    Transaction(Arc<str>),
-    /// The last abort of any transaction.
-    Aborted,
+    Group(&'a str),
+    Joined(&'a str),
+    Assigned(&'a str),
+    Transaction(&'a str),
 }
 
-/// The state of one pass over the facts.
-struct CauseFinder<'a> {
+/// One pass over the facts of a cluster.
+struct Linker<'a> {
     film: &'a Film,
-    nodes: &'a SortedMap<i32, u32>,
-    latest: SortedMap<Key, usize>,
+    history: &'a RunHistory,
+    cluster: ClusterId,
+    /// The fact of each step of the history.
+    steps: &'a [usize],
+    latest: BTreeMap<Key<'a>, usize>,
 }
 
 impl Film {
-    /// Finds the cause of each fact, among those of its own cluster and those of none. `nodes` maps node ids to processes.
-    pub(super) fn find_causes(&mut self, nodes: &SortedMap<(ClusterId, i32), u32>) {
-        let mut found = vec![None; self.facts.len()];
+    /// `findings` has each finding with the index of its partition.
+    pub(super) fn find_causes(&mut self, history: &RunHistory, findings: &[(Option<u32>, &Violation)]) {
+        let is_kept = |word: &str| VerbKind::ALL.iter().any(|it| it.word() == word && RunHistory::keeps(*it));
+        let is_step =
+            |index: &usize| matches!(&self.facts[*index].kind, Kind::Step { verb } if is_kept(verb));
+        let steps = &(0..self.facts.len()).filter(is_step).collect::<Vec<_>>();
+        let (mut causes, mut losses) = (vec![None; self.facts.len()], Vec::new());
         for cluster in (0..self.clusters.len().max(1) as u8).map(ClusterId) {
-            let own = nodes.iter().filter(|((of, _), _)| *of == cluster);
-            let nodes = &own.map(|((_, id), proc)| (*id, *proc)).collect();
-            let mut causes = CauseFinder { film: self, nodes, latest: SortedMap::new() };
-            for (index, fact) in self.facts.iter().enumerate() {
-                if fact.cluster.is_none_or(|of| of == cluster) {
-                    found[index] = found[index].or(causes.cause_of(index).filter(|cause| *cause != index));
-                    causes.remember(index);
-                }
+            let mut linker = Linker { film: self, history, cluster, steps, latest: BTreeMap::new() };
+            let own =
+                self.facts.iter().enumerate().filter(|(_, it)| it.cluster.is_none_or(|of| of == cluster));
+            for (index, fact) in own {
+                causes[index] = match (fact.fault, &fact.kind) {
+                    (Some(fault), _) => linker.fact_of(fault),
+                    (_, Kind::Violation { violation }) => {
+                        findings.get(*violation).and_then(|it| linker.finding_cause(index, *it))
+                    }
+                    _ => linker.cause_of(index),
+                };
+                linker.remember(index);
             }
+            losses.extend(linker.losses());
         }
-        for (fact, cause) in self.facts.iter_mut().zip(found) {
-            fact.cause = cause;
-        }
+        self.facts.iter_mut().zip(causes).for_each(|(fact, cause)| fact.cause = cause);
+        self.losses = losses;
     }
 }
 
-impl CauseFinder<'_> {
-    fn last(&self, key: Key) -> Option<usize> {
+fn before(at: SimTime, span: Nanos) -> SimTime {
+    SimTime(at.0.saturating_sub(span.0))
+}
+
+impl<'a> Linker<'a> {
+    fn last(&self, key: Key<'a>) -> Option<usize> {
         self.latest.get(&key).copied()
     }
 
-    fn latest_of(&self, a: Key, b: Key) -> Option<usize> {
-        self.last(a).max(self.last(b))
+    fn node(&self, id: i32) -> Option<ProcId> {
+        self.history.node(self.cluster, id)
     }
 
-    /// Finds a matching fact at the same instant, or else the latest one for `key`. The controller commits
-    /// several changes at once, and their events come in any order.
-    fn at_same_instant(&self, index: usize, key: Key, is_match: impl Fn(&FactKind) -> bool) -> Option<usize> {
-        let now = self.film.facts[index].at;
-        let next = self.film.facts[index..].iter().take_while(|fact| fact.at == now);
-        next.enumerate()
-            .find(|(_, fact)| fact.cluster == self.film.facts[index].cluster && is_match(&fact.kind))
-            .map(|(i, _)| index + i)
-            .or_else(|| self.last(key))
+    fn step(&self, id: Option<usize>) -> Option<usize> {
+        self.steps.get(id?).copied()
     }
 
-    /// Returns the step that is executing at this fact, if it has one of these verbs.
-    fn step(&self, index: usize, verb: VerbKind) -> Option<usize> {
-        self.last(Key::Step).filter(|step| {
-            let step = &self.film.facts[*step];
-            step.at == self.film.facts[index].at && step.kind == FactKind::Step { verb }
-        })
+    /// Returns the last leader and ISR of a partition.
+    fn state(&self, partition: usize) -> Option<(i32, &'a [i32])> {
+        let Kind::Partition { leader, isr, .. } =
+            &self.film.facts[self.last(Key::Partition(partition))?].kind
+        else {
+            return None;
+        };
+        Some((*leader, isr))
     }
 
-    /// Returns the reason why a node is unreachable: its process stopped responding, or a step broke the
-    /// network.
-    fn outage_cause(&self, broker: i32) -> Option<usize> {
-        let proc = self.nodes.get(&broker)?;
-        let unresponsive = self.last(Key::Unresponsive(*proc)).filter(|unresponsive| {
-            // If the process has come back since, it is unreachable for another reason.
-            self.last(Key::Process(*proc)).is_none_or(|last| last <= *unresponsive)
-        });
-        unresponsive.or_else(|| self.last(Key::Fault))
+    /// Returns the fact with which a fault begins: that of its process, or else its step.
+    fn fact_of(&self, fault: Fault) -> Option<usize> {
+        let (facts, step) = (&self.film.facts, self.step(fault.step));
+        if matches!(fault.how, How::Link(..) | How::Disk(_) | How::Intercepted(_)) {
+            return step;
+        }
+        let first = facts.partition_point(|it| it.at < fault.from).max(step.unwrap_or(0));
+        let is_own = |it: &Fact| it.proc == Some(fault.proc.0) && matches!(it.kind, Kind::Process { .. });
+        let own = facts[first..].iter().take_while(|it| it.at == fault.from).position(is_own);
+        own.map(|distance| first + distance).or(step)
+    }
+
+    fn obstacle(&self, from: ProcId, to: ProcId, apis: &[ApiKey], wait: Period) -> Option<usize> {
+        self.fact_of(Fault::behind(wait, self.history.faults_on_path(from, to, apis))?)
+    }
+
+    /// Returns the step that has removed the last obstacle between two processes during a wait.
+    fn repair(&self, from: ProcId, to: ProcId, wait: Period) -> Option<usize> {
+        let ended = self.history.faults_on_path(from, to, &[]);
+        let ended = ended.filter(|it| it.is_harmful() && it.until.is_some_and(|at| wait.contains(&at)));
+        self.step(ended.max_by_key(|it| it.until)?.ended_by)
     }
 
     fn cause_of(&self, index: usize) -> Option<usize> {
-        let fact = &self.film.facts[index];
-        let proc = fact.proc.unwrap_or(u32::MAX);
+        let (facts, history) = (&self.film.facts, self.history);
+        let (fact, at, proc) = (&facts[index], facts[index].at, facts[index].proc.map(ProcId));
+        let process = |proc: Option<ProcId>| self.last(Key::Process(proc?));
         match &fact.kind {
-            FactKind::Note | FactKind::Output => self.last(Key::Step),
-            FactKind::Process(event) => self.process_cause(index, proc, event),
-            FactKind::Disk => self.step(index, VerbKind::Disk),
-            FactKind::Clock => self.step(index, VerbKind::Clock),
-            FactKind::Line { event: "Intercepted" } => self.last(Key::Intercept),
-            FactKind::Line { event: "Started" } => self.last(Key::Process(proc)),
-            FactKind::Line { event: "Warning" } if !self.nodes.values().any(|node| *node == proc) => {
-                let hit = self.last(Key::Hit).filter(|hit| self.film.facts[*hit].proc == fact.proc);
-                self.latest_outage().max(hit)
+            Kind::Note | Kind::Output => self.last(Key::Step),
+            Kind::Process { event, .. } => self.process_cause(proc?, at, event),
+            Kind::Registered { broker, .. } | Kind::Leaving { broker } => process(self.node(*broker)),
+            Kind::Fenced { broker, silent_since: Some(_), .. } => {
+                self.fact_of(history.behind_silence(self.node(*broker)?, proc?, at)?)
             }
-            FactKind::Registered { broker, .. } => self.last(Key::Process(*self.nodes.get(broker)?)),
-            FactKind::Unfenced { broker } => self.last(Key::Registered(*broker)),
-            FactKind::ShuttingDown { broker } => self.last(Key::Process(*self.nodes.get(broker)?)),
-            FactKind::Fenced { broker, reason } => match reason {
-                FenceReason::SessionExpired => self.outage_cause(*broker),
-                FenceReason::Requested => self.last(Key::Registered(*broker)),
-                FenceReason::ShutDown => self.last(Key::Leaving(*broker)),
-                FenceReason::Unregistered => self.last(Key::Step),
-            },
-            FactKind::Partition { reason: None, .. } => self.last(Key::Elected),
-            FactKind::Partition { partition, before, state, reason: Some(reason) } => {
-                self.partition_cause(index, *partition, before.as_ref(), state, *reason)
+            Kind::Fenced { broker, .. } | Kind::Unfenced { broker } => {
+                let last = self.last(Key::Broker(*broker))?;
+                match facts[last].kind {
+                    Kind::Fenced { silent_since: Some(since), .. } => {
+                        self.repair(self.node(*broker)?, proc?, self.film.instant(since)..=at)
+                    }
+                    Kind::Unfenced { .. } => None,
+                    _ => Some(last),
+                }
             }
-            FactKind::BecameLeader { partition, .. } | FactKind::BecameFollower { partition, .. } => {
+            Kind::Partition { reason: Reason::Loaded, .. } | Kind::Controller { active: true, .. } => {
+                self.last(Key::Elected)
+            }
+            Kind::Partition { .. } => self.partition_cause(index),
+            Kind::Leads { partition, .. } | Kind::Follows { partition, .. } => {
                 self.last(Key::Partition(*partition))
             }
-            FactKind::Truncated { partition, .. } => self.last(Key::Role(proc, *partition)),
-            FactKind::Position { partition, .. } => self.last(Key::Truncated(*partition)),
-            FactKind::Violation { number } => {
-                let partition = self.film.subjects.get(*number).copied().flatten()?;
-                let changed = self.last(Key::Partition(partition)).filter(|index| !self.is_creation(*index));
-                self.latest_of(Key::Truncated(partition), Key::Aborted).or(changed)
+            Kind::Truncated { partition, .. } => self.last(Key::Role(fact.proc, *partition)),
+            Kind::Elected { votes, .. } => {
+                let previous = &facts[self.last(Key::Elected)?];
+                let (leader, voters) = (ProcId(previous.proc?), votes.iter().filter_map(|id| self.node(*id)));
+                let faults = voters.flat_map(|voter| history.faults_on_path(voter, leader, &[]));
+                self.fact_of(Fault::behind(before(at, ELECTION_TIME).max(previous.at)..=at, faults)?)
             }
-            FactKind::Elected { .. } => self.election_cause(),
-            FactKind::Controller { .. } => self.last(Key::Elected),
-            FactKind::Acknowledged { partition, since, .. } => self.acknowledgement_cause(*partition, *since),
-            FactKind::Owns { .. } => self.latest_of(Key::Groups, Key::Process(proc)),
-            kind => self.group_cause(kind),
-        }
-    }
-
-    fn process_cause(&self, index: usize, proc: u32, event: &ProcEvent) -> Option<usize> {
-        let hit = || self.last(Key::Hit).filter(|hit| self.film.facts[*hit].at == self.film.facts[index].at);
-        match event {
-            ProcEvent::Started { .. } => self.step(index, VerbKind::Start),
-            ProcEvent::Killed => self.step(index, VerbKind::Kill).or_else(hit),
-            ProcEvent::AskedToStop => self.step(index, VerbKind::Stop).or_else(hit),
-            ProcEvent::PowerLost { .. } => self.step(index, VerbKind::PowerOff),
-            ProcEvent::Paused => self.step(index, VerbKind::Pause).or_else(hit),
-            ProcEvent::Resumed => self.step(index, VerbKind::Resume),
-            ProcEvent::Wiped => self.step(index, VerbKind::Wipe),
-            ProcEvent::Restored { .. } => self.step(index, VerbKind::Restore),
-            ProcEvent::Running | ProcEvent::Exited { .. } => self.last(Key::Process(proc)),
-            ProcEvent::Halted { .. } | ProcEvent::OpenFailed { .. } => self.last(Key::Disk(proc)),
-        }
-    }
-
-    fn partition_cause(
-        &self,
-        index: usize,
-        partition: u32,
-        before: Option<&PartitionState>,
-        state: &PartitionState,
-        reason: ChangeReason,
-    ) -> Option<usize> {
-        let before = before?;
-        let removed = before.isr.iter().copied().find(|id| !state.isr.contains(id));
-        let added = state.isr.iter().copied().find(|id| !before.isr.contains(id));
-        let broker =
-            removed.or(added).unwrap_or(if state.leader >= 0 { state.leader } else { before.leader });
-        match reason {
-            ChangeReason::BrokerFenced => self
-                .at_same_instant(index, Key::Fenced(broker), |kind| matches!(kind, FactKind::Fenced { .. })),
-            ChangeReason::BrokerUnfenced => self.at_same_instant(index, Key::Unfenced(broker), |kind| {
-                matches!(kind, FactKind::Unfenced { .. })
-            }),
-            ChangeReason::ControlledShutdown => self.at_same_instant(index, Key::Leaving(broker), |kind| {
-                matches!(kind, FactKind::ShuttingDown { .. })
-            }),
-            ChangeReason::BrokerRegistered => self.at_same_instant(index, Key::Registered(broker), |kind| {
-                matches!(kind, FactKind::Registered { .. })
-            }),
-            ChangeReason::AlterPartition => match (removed, added) {
-                (Some(removed), _) => self.outage_cause(removed),
-                (None, Some(added)) => {
-                    self.latest_of(Key::Unfenced(added), Key::Process(*self.nodes.get(&added)?))
-                }
-                _ => None,
-            },
-            ChangeReason::LogDirFailure => {
-                self.nodes.get(&broker).and_then(|proc| self.last(Key::Disk(*proc)))
+            Kind::Acknowledged { partition, since, .. } => {
+                let (partition, since) = ((*partition)? as usize, self.film.instant(*since));
+                let (leader, isr) = self.state(partition)?;
+                let peers = isr.iter().filter_map(|id| self.node(*id)).chain(proc);
+                let repairs = peers.filter_map(|peer| self.repair(peer, self.node(leader)?, since..=at));
+                repairs.chain(self.last(Key::Partition(partition)).filter(|it| facts[*it].at >= since)).max()
             }
-            ChangeReason::UncleanElection => {
-                self.last(Key::Unfenced(state.leader)).max(self.last(Key::Partition(partition)))
+            Kind::Joined { client, .. } => {
+                process(history.named(client)).filter(|it| Some(*it) > self.last(Key::Joined(client)))
             }
-            ChangeReason::PreferredElection | ChangeReason::Reassignment | ChangeReason::ConfigChange => {
-                let step = self.last(Key::Step)?;
-                matches!(self.film.facts[step].kind, FactKind::Step { verb: VerbKind::Command })
-                    .then_some(step)
+            Kind::Left { client: Some(client), why, .. } => {
+                let (member, joined) = (history.named(client)?, facts[self.last(Key::Assigned(client))?].at);
+                // The member may be that of a process which has been started again since.
+                let end = history
+                    .faults_of(member)
+                    .find(|it| it.ends_process() && (joined..=at).contains(&it.from));
+                let (apis, wait) = (
+                    [ApiKey::Heartbeat, ApiKey::ConsumerGroupHeartbeat],
+                    before(at, MEMBER_SESSION).max(joined)..=at,
+                );
+                let silence = || self.obstacle(member, proc?, &apis, wait).filter(|_| why == SESSION_EXPIRED);
+                end.and_then(|end| self.fact_of(end)).or_else(silence)
             }
-            ChangeReason::Created | ChangeReason::DirectoryAssigned => None,
-        }
-    }
-
-    /// The quorum holds an election when its leader stops responding.
-    fn election_cause(&self) -> Option<usize> {
-        let elected = self.last(Key::Elected)?;
-        let leader = self.film.facts[elected].proc?;
-        self.last(Key::Unresponsive(leader)).max(self.last(Key::Fault)).filter(|cause| *cause > elected)
-    }
-
-    /// A delayed write is acknowledged because its partition got a new leader or a smaller ISR, or else
-    /// because a node came back or a step healed a fault.
-    fn acknowledgement_cause(&self, partition: Option<u32>, since: SimTime) -> Option<usize> {
-        let changed = partition.and_then(|partition| self.last(Key::Partition(partition)));
-        let back = self.nodes.values().filter_map(|node| self.last(Key::Process(*node))).max();
-        let within = |index: &usize| self.film.facts[*index].at >= since;
-        changed.filter(within).or(back.max(self.last(Key::Healed)).filter(within))
-    }
-
-    /// Returns the cause of a client's warning: the latest failure among the nodes that are still
-    /// unreachable.
-    fn latest_outage(&self) -> Option<usize> {
-        self.nodes.keys().filter_map(|node| self.outage_cause(*node)).max()
-    }
-
-    /// Returns true if a fact is the creation of a partition.
-    fn is_creation(&self, index: usize) -> bool {
-        matches!(self.film.facts[index].kind, FactKind::Partition { before: None, .. })
-    }
-
-    fn group_cause(&self, kind: &FactKind) -> Option<usize> {
-        match kind {
-            FactKind::Joined { client, .. } => self.last(Key::Process(self.process(client)?)),
-            FactKind::Left { group, member, client, reason } => {
-                let is_match =
-                    |name: &&Arc<str>| member.strip_prefix(&***name).is_some_and(|m| m.starts_with('-'));
-                let by_id = || self.film.processes.iter().filter(is_match).max_by_key(|name| name.len());
-                let proc = self.process(client.as_ref().or_else(by_id)?)?;
-                if **reason != *SESSION_EXPIRED {
-                    return self.last(Key::Process(proc));
-                }
-                // The session is that of a process that has ended, even if it was started again since.
-                let assigned = self.last(Key::Assigned(group.clone()));
-                let ended = self.last(Key::Unresponsive(proc)).filter(|ended| Some(*ended) > assigned);
-                ended.or_else(|| self.last(Key::Fault))
-            }
-            FactKind::Group { group, .. } => {
-                self.latest_of(Key::Members(group.clone()), Key::Group(group.clone()))
-            }
-            FactKind::Assigned { group, .. } => self.last(Key::Group(group.clone())),
-            // A client that exits or restarts ends its open transaction.
-            FactKind::Transaction { id, .. } => {
-                let program = self.process(id).and_then(|proc| self.last(Key::Process(proc)));
-                program.max(self.last(Key::Transaction(id.clone())))
-            }
+            Kind::Group { group, .. } | Kind::Assigned { group, .. } => self.last(Key::Group(group)),
+            Kind::Owns { lost: false, .. } => self.last(Key::Assigned(history.name(proc?))),
+            // A client that ends or restarts ends its open transaction.
+            Kind::Transaction { id, .. } => process(history.named(id)).max(self.last(Key::Transaction(id))),
             _ => None,
         }
     }
 
-    fn process(&self, name: &str) -> Option<u32> {
-        self.film.processes.iter().position(|known| **known == *name).map(|position| position as u32)
+    fn process_cause(&self, proc: ProcId, at: SimTime, event: &str) -> Option<usize> {
+        let mut faults = self.history.faults_of(proc);
+        let step = |fault: Fault| self.step(fault.step);
+        match event {
+            "running" => self.last(Key::Process(proc)),
+            "exited" => self.fact_of(
+                faults.rfind(|it| it.how == How::Stopped && it.from <= at && it.overlaps(&(at..=at)))?,
+            ),
+            "halted" | "open_failed" => self.broken_disk(proc, at),
+            "started" | "resumed" => self.step(faults.rfind(|it| it.until == Some(at))?.ended_by),
+            _ => faults
+                .filter(|it| it.from == at)
+                .filter_map(step)
+                .rfind(|it| Some(*it) <= self.last(Key::Step)),
+        }
+    }
+
+    fn broken_disk(&self, proc: ProcId, at: SimTime) -> Option<usize> {
+        self.fact_of(self.history.faults_of(proc).rfind(|it| it.breaks_disk() && it.overlaps(&(at..=at)))?)
+    }
+
+    fn partition_cause(&self, index: usize) -> Option<usize> {
+        let (facts, at) = (&self.film.facts, self.film.facts[index].at);
+        let Kind::Partition { partition, leader, ref isr, reason, .. } = facts[index].kind else {
+            return None;
+        };
+        let (old_leader, old_isr) = self.state(partition)?;
+        let removed = old_isr.iter().copied().find(|id| !isr.contains(id));
+        let added = isr.iter().copied().find(|id| !old_isr.contains(id));
+        let broker = removed.or(added).or((leader != old_leader).then_some(leader.max(old_leader)));
+        // The controller commits several changes at once, and their events come in any order.
+        let of_broker = || {
+            let commit = facts.partition_point(|it| it.at < at)..facts.partition_point(|it| it.at <= at);
+            commit.rev().find(|it| {
+                facts[*it].cluster == Some(self.cluster)
+                    && broker.is_some()
+                    && broker_of(&facts[*it].kind) == broker
+            })
+        };
+        let command = |tool| self.step(self.history.command(at, tool, &[]));
+        let election = || command("kafka-leader-election").filter(|it| facts[*it].at + ELECTION_TIME >= at);
+        match reason {
+            Reason::BrokerFenced
+            | Reason::BrokerUnfenced
+            | Reason::ControlledShutdown
+            | Reason::BrokerRegistered => of_broker().or(self.last(Key::Broker(broker?))),
+            Reason::AlterPartition if removed.is_some() => {
+                let leader = self.node(leader)?;
+                let wait = before(at, self.history.process(leader).timeouts.lag)..=at;
+                self.obstacle(self.node(removed?)?, leader, &[], wait)
+            }
+            Reason::AlterPartition => {
+                let left = facts[self.last(Key::Removed(partition, added?))?].at;
+                let unfenced = self.last(Key::Broker(added?)).filter(|it| facts[*it].at > left);
+                unfenced.max(self.repair(self.node(added?)?, self.node(leader)?, left..=at))
+            }
+            Reason::LogDirFailure => self.broken_disk(self.node(broker?)?, at),
+            Reason::UncleanElection => of_broker().or_else(election).or(self.last(Key::Partition(partition))),
+            Reason::PreferredElection => election(),
+            Reason::Reassignment => command("kafka-reassign-partitions"),
+            _ => None,
+        }
+    }
+
+    /// Returns what has made a producer repeat the record of a finding, or what has removed it.
+    fn finding_cause(
+        &self,
+        index: usize,
+        (partition, violation): (Option<u32>, &Violation),
+    ) -> Option<usize> {
+        let (own, offset) = (partition? as usize, violation.offset?);
+        if violation.checker != Checker::Duplicate {
+            let removes = |it: &Fact| matches!(it.kind, Kind::Truncated { partition, from, to, .. } if partition == own && (to..from).contains(&offset));
+            return self.film.facts[..index].iter().position(removes);
+        }
+        let (producer, message) = self.film.messages.iter().find_map(|(proc, all)| {
+            Some((proc, all.iter().find(|it| (it.partition, it.offset) == (partition, Some(offset)))?))
+        })?;
+        let (sent, answered) = (SimTime(message.created), SimTime(message.completed?));
+        let leaders = self.history.leaders(self.cluster, &self.film.partitions[own], sent)?;
+        let leader = self.node(leaders.terms.iter().rfind(|term| term.at <= sent)?.broker)?;
+        let producer = self.history.named(&self.film.processes[*producer as usize])?;
+        let wait = sent..=answered.min(self.film.facts[index].at);
+        self.fact_of(self.history.behind_retry(producer, leader, wait)?)
+    }
+
+    /// Explains the first lost message of each term of each partition.
+    fn losses(&self) -> Vec<Loss> {
+        let (film, mut terms) = (self.film, BTreeSet::new());
+        let mut lost: Vec<&Message> =
+            film.messages.values().flatten().filter(|it| it.fate == Fate::Lost).collect();
+        lost.cold_sort_by_key(|message| message.completed);
+        let loss = |message: &Message| {
+            let index = message
+                .partition
+                .map(|it| it as usize)
+                .filter(|it| film.partition_clusters[*it] == self.cluster)?;
+            let (partition, offset, at) =
+                (film.partitions[index].clone(), message.offset?, SimTime(message.completed?));
+            let leaders = self.history.leaders(self.cluster, &partition, at)?;
+            terms.insert((index, leaders.terms.iter().rfind(|term| term.at <= at)?.at)).then_some(())?;
+            let appends = film.appends.0.iter().filter(|[_, _, of, first, last, _]| {
+                *of == index as i64 && (*first..=*last).contains(&offset)
+            });
+            let [.., epoch] = appends.clone().rfind(|[time, ..]| *time <= at.0 as i64)?;
+            let holders = appends.filter(|[.., of]| of == epoch).map(|[_, proc, ..]| ProcId(*proc as u32));
+            let holders: Vec<ProcId> = holders.collect();
+            let (_, broker) = self.history.process(holders[0]).node?;
+            let record = Acknowledgement { partition, offset, broker, at };
+            let faults = self.history.behind_loss((self.cluster, leaders), &record, &holders[1..], film.end);
+            Some(Loss {
+                partition: index,
+                acknowledged: film.micros(at),
+                causes: faults.into_iter().filter_map(|fault| self.fact_of(fault)).collect(),
+                unclean: leaders.leader_without(&record).is_some_and(|term| leaders.is_unclean(term)),
+            })
+        };
+        lost.into_iter().filter_map(loss).collect()
     }
 
     fn remember(&mut self, index: usize) {
         let Fact { kind, proc, .. } = &self.film.facts[index];
-        let proc = proc.unwrap_or(u32::MAX);
-        let mut keep = |key| self.latest.insert(key, index);
-        match kind {
-            FactKind::Step { verb } => {
-                keep(Key::Step);
-                if *verb == VerbKind::Intercept {
-                    keep(Key::Intercept);
-                }
-                if verb.can_break_io() {
-                    keep(Key::Fault);
-                }
-                if verb.can_repair_io() {
-                    keep(Key::Healed);
-                }
+        let keys = match kind {
+            Kind::Step { .. } => vec![Key::Step],
+            // After a pause, a process goes on with what it was started for.
+            Kind::Process { event, .. } if !matches!(&**event, "paused" | "resumed") => {
+                Vec::from_iter(proc.map(|it| Key::Process(ProcId(it))))
             }
-            FactKind::Process(event) => {
-                keep(Key::Process(proc));
-                if !matches!(event, ProcEvent::Started { .. } | ProcEvent::Running | ProcEvent::Resumed) {
-                    keep(Key::Unresponsive(proc));
-                }
+            Kind::Partition { partition, isr, .. } => {
+                let removed = self
+                    .state(*partition)
+                    .into_iter()
+                    .flat_map(|(_, old)| old)
+                    .filter(|id| !isr.contains(id));
+                removed.map(|id| Key::Removed(*partition, *id)).chain([Key::Partition(*partition)]).collect()
             }
-            FactKind::Line { event: "Intercepted" } => _ = keep(Key::Hit),
-            FactKind::Disk | FactKind::Line { event: "LogDirOffline" } => _ = keep(Key::Disk(proc)),
-            FactKind::Partition { partition, .. } => _ = keep(Key::Partition(*partition)),
-            FactKind::BecameLeader { partition, .. } | FactKind::BecameFollower { partition, .. } => {
-                keep(Key::Role(proc, *partition));
+            Kind::Leads { partition, .. } | Kind::Follows { partition, .. } => {
+                vec![Key::Role(*proc, *partition)]
             }
-            FactKind::Truncated { partition, .. } => _ = keep(Key::Truncated(*partition)),
-            FactKind::Fenced { broker, .. } => _ = keep(Key::Fenced(*broker)),
-            FactKind::Unfenced { broker } => _ = keep(Key::Unfenced(*broker)),
-            FactKind::Registered { broker, .. } => _ = keep(Key::Registered(*broker)),
-            FactKind::ShuttingDown { broker } => _ = keep(Key::Leaving(*broker)),
-            FactKind::Elected { .. } => _ = keep(Key::Elected),
-            FactKind::Joined { group, .. } | FactKind::Left { group, .. } => {
-                _ = keep(Key::Members(group.clone()))
-            }
-            FactKind::Group { group, .. } | FactKind::Assigned { group, .. } => {
-                keep(Key::Group(group.clone()));
-                keep(Key::Groups);
-                if matches!(kind, FactKind::Assigned { .. }) {
-                    keep(Key::Assigned(group.clone()));
-                }
-            }
-            FactKind::Transaction { id, state } => {
-                keep(Key::Transaction(id.clone()));
-                if *state == "PrepareAbort" {
-                    keep(Key::Aborted);
-                }
-            }
-            _ => {}
-        }
+            Kind::Elected { .. } => vec![Key::Elected],
+            Kind::Joined { group, client } => vec![Key::Group(group), Key::Joined(client)],
+            Kind::Left { group, .. } | Kind::Group { group, .. } => vec![Key::Group(group)],
+            Kind::Assigned { members, .. } => members.iter().map(|it| Key::Assigned(&it.client)).collect(),
+            Kind::Transaction { id, .. } => vec![Key::Transaction(id)],
+            kind => Vec::from_iter(broker_of(kind).map(Key::Broker)),
+        };
+        self.latest.extend(keys.into_iter().map(|key| (key, index)));
     }
+}
+
+fn broker_of(kind: &Kind) -> Option<i32> {
+    let (Kind::Fenced { broker, .. }
+    | Kind::Unfenced { broker }
+    | Kind::Registered { broker, .. }
+    | Kind::Leaving { broker }) = kind
+    else {
+        return None;
+    };
+    Some(*broker)
 }

@@ -6,7 +6,7 @@ use broker_core::event::ConfigResource;
 use scenario::ClusterId;
 
 use super::Film;
-use super::fact::FactKind;
+use super::format::Kind;
 
 impl Film {
     /// Prefixes all topics and groups with their cluster, as reports do. Node ids stay those of their own cluster.
@@ -26,12 +26,12 @@ impl Film {
         for fact in &mut self.facts {
             let Some(cluster) = fact.cluster else { continue };
             match &mut fact.kind {
-                FactKind::Topic { topic: name, .. }
-                | FactKind::Group { group: name, .. }
-                | FactKind::Joined { group: name, .. }
-                | FactKind::Left { group: name, .. }
-                | FactKind::Assigned { group: name, .. }
-                | FactKind::Setting { resource: ConfigResource::Topic(name), .. } => qualify(name, cluster),
+                Kind::Topic { topic: name, .. }
+                | Kind::Group { group: name, .. }
+                | Kind::Joined { group: name, .. }
+                | Kind::Left { group: name, .. }
+                | Kind::Assigned { group: name, .. } => *name = format!("{}/{name}", prefix(cluster)),
+                Kind::Setting { resource: ConfigResource::Topic(name), .. } => qualify(name, cluster),
                 _ => {}
             }
         }

@@ -7,8 +7,8 @@ use scenario::{Client, ClientKind, Cluster, ClusterId, NodeDef, Scenario, Step, 
 use serde_json::{Map, Value};
 use world::{CapturedFrame, SimTime};
 
-use super::fact::{Fact, FactKind};
-use super::format::{self, Columns, Document, FORMAT, Micros};
+use super::fact::Fact;
+use super::format::{self, Columns, Document, FORMAT, Kind, Micros};
 use super::table::Table;
 use super::{Fate, Film, Message};
 
@@ -62,6 +62,7 @@ impl Film {
             violations: take_list(&mut json, "violations"),
             outages: reports::outage::grouped(&report.outages).iter().map(|group| outage(group[0])).collect(),
             facts: self.facts.iter().map(|fact| self.fact(fact, report)).collect(),
+            losses: self.losses.clone(),
             appends: self.columns(&self.appends, ["at", "process", "partition", "first", "last", "epoch"]),
             ends: self.columns(&self.ends, log),
             starts: self.columns(&self.starts, log),
@@ -91,7 +92,11 @@ impl Film {
         }
     }
 
-    fn micros(&self, at: SimTime) -> Micros {
+    pub(super) fn instant(&self, at: Micros) -> SimTime {
+        SimTime(self.origin.0.saturating_add_signed(at * 1_000))
+    }
+
+    pub(super) fn micros(&self, at: SimTime) -> Micros {
         (at.since(self.origin).0 / 1_000) as i64
     }
 
@@ -111,14 +116,14 @@ impl Film {
     }
 
     fn partition(&self, index: usize) -> format::Partition {
-        let first_state = self.facts.iter().find_map(|fact| match &fact.kind {
-            FactKind::Partition { partition, state, .. } if *partition as usize == index => Some(state),
+        let replicas = self.facts.iter().find_map(|fact| match &fact.kind {
+            Kind::Partition { partition, replicas, .. } if *partition == index => Some(replicas),
             _ => None,
         });
         format::Partition {
             topic: self.partitions[index].topic.to_string(),
             partition: self.partitions[index].partition,
-            replicas: first_state.map_or_else(Vec::new, |state| state.replicas.clone()),
+            replicas: replicas.cloned().unwrap_or_default(),
             cluster: self.cluster_name(self.partition_clusters.get(index).copied()),
         }
     }
@@ -139,7 +144,7 @@ impl Film {
             (None, Some(proc)) => self.processes.get(proc as usize).map(|name| &**name),
             (None, None) => None,
         };
-        let kind = fact.kind.to_format(|at| self.micros(at));
+        let kind = fact.kind.clone();
         format::Fact {
             at: self.micros(fact.at),
             kind_name: (&kind).into(),

@@ -49,6 +49,8 @@ pub struct Document {
     #[serde(skip_deserializing)]
     pub outages: Vec<Outage>,
     pub facts: Vec<Fact>,
+    #[serde(default)]
+    pub losses: Vec<Loss>,
     pub appends: Columns,
     pub ends: Columns,
     pub starts: Columns,
@@ -159,6 +161,17 @@ pub struct Outage {
     pub summary: String,
     pub causes: Vec<String>,
     pub remedy: Option<String>,
+}
+
+/// Why a partition has lost the messages that were `acknowledged` from a time on.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Loss {
+    pub partition: usize,
+    pub acknowledged: Micros,
+    /// The facts of the faults.
+    pub causes: Vec<usize>,
+    /// Whether the leader that lacked them won an unclean election.
+    pub unclean: bool,
 }
 
 /// A fault of all links from the hosts `from` to the hosts `to`, and back unless it is `one_way`.
@@ -276,7 +289,7 @@ impl Fact {
 }
 
 /// The keys that depend on the kind of a fact. The name of a variant is the value of `kind`.
-#[derive(Debug, Serialize, strum::IntoStaticStr)]
+#[derive(Clone, Debug, PartialEq, Serialize, strum::IntoStaticStr)]
 #[serde(untagged)]
 #[strum(serialize_all = "lowercase")]
 pub enum Kind {
@@ -306,7 +319,7 @@ pub enum Kind {
         replicas: Vec<i32>,
         isr: Vec<i32>,
         elr: Vec<i32>,
-        reason: String,
+        reason: Reason,
     },
     Leads {
         partition: usize,
@@ -337,6 +350,9 @@ pub enum Kind {
     Fenced {
         broker: i32,
         reason: String,
+        /// The last heartbeat, if the session has expired.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        silent_since: Option<Micros>,
     },
     Unfenced {
         broker: i32,
@@ -401,11 +417,37 @@ pub enum Kind {
     Unread,
 }
 
+/// The reason for a change of a partition. Films have these names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, strum::EnumString)]
+pub enum Reason {
+    BrokerFenced,
+    BrokerUnfenced,
+    ControlledShutdown,
+    BrokerRegistered,
+    AlterPartition,
+    PreferredElection,
+    UncleanElection,
+    Reassignment,
+    LogDirFailure,
+    Created,
+    ConfigChange,
+    DirectoryAssigned,
+    /// A new controller has loaded the state.
+    Loaded,
+    Other,
+}
+
+impl From<String> for Reason {
+    fn from(name: String) -> Reason {
+        name.parse().unwrap_or(Reason::Other)
+    }
+}
+
 fn as_text<S: Serializer>(resource: &ConfigResource, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.collect_str(resource)
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Member {
     pub client: String,
     pub partitions: Vec<usize>,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use checkers::Subject;
+use checkers::Violation;
 use checkers::program::{Operations, Outcome};
 use reports::{Tone, VerbKind};
 use scenario::{BROKER_PORT, ClusterId};
@@ -13,6 +13,7 @@ use wire::{Reader, Rope};
 use world::{CapturedFrame, ProgramEvent, SimEvent, SimEventKind, SimTime};
 
 use super::{Fate, Film, FilmBuilder, Message, ProcessEvent};
+use crate::run::{Fault, RunHistory};
 
 /// A film under construction. Its calls must be in the order of their times.
 #[derive(Debug)]
@@ -74,8 +75,8 @@ impl LiveFilm {
     }
 
     /// Records the entry of the timeline for the next finding.
-    pub fn violation(&mut self, at: SimTime, index: usize) {
-        self.builder.violation(at, index);
+    pub fn violation(&mut self, at: SimTime, index: usize, fault: Option<Fault>) {
+        self.builder.violation(at, index, fault);
     }
 
     pub fn on_traffic(&mut self, at: SimTime, client: &str, event: &ProgramEvent) {
@@ -121,12 +122,13 @@ impl LiveFilm {
         self.builder.film.frames.push(captured);
     }
 
-    /// Completes the film. `subjects` are those of the findings, in their order.
+    /// Completes the film. The first processes of `history` must be the nodes, in the same order.
     pub fn finish<'a>(
         mut self,
         end: SimTime,
         operations: &Operations,
-        subjects: impl Iterator<Item = &'a Subject>,
+        history: &RunHistory,
+        findings: impl Iterator<Item = &'a Violation>,
     ) -> Film {
         for send in &operations.sends {
             let fate = match (send.outcome, send.transaction) {
@@ -154,6 +156,6 @@ impl LiveFilm {
                 self.builder.film.reads.push([at, proc, partition.into(), run[0].0, run[run.len() - 1].0]);
             }
         }
-        self.builder.complete(end, subjects.map(|subject| (ClusterId::FIRST, subject)))
+        self.builder.complete(end, history, findings.map(|it| (ClusterId::FIRST, it)))
     }
 }

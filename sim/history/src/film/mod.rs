@@ -118,8 +118,7 @@ pub struct Film {
     pub commits: Table<4>,
     /// Transaction markers: time, process, partition, offset, and 1 for a commit.
     pub markers: Table<5>,
-    /// The partition index of each finding, in the order of the findings.
-    pub subjects: Vec<Option<u32>>,
+    pub losses: Vec<format::Loss>,
     /// The messages of each producing process, indexed by message number.
     pub messages: BTreeMap<u32, Vec<Message>>,
     /// The original of each message that a transactional client copied, by process and message number.

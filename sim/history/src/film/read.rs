@@ -48,12 +48,16 @@ impl Document {
             | Kind::Truncated { partition, .. }
             | Kind::Position { partition, .. } => known(partition),
             Kind::Assigned { members, .. } => members.iter().flat_map(|member| &member.partitions).all(known),
+            Kind::Fenced { silent_since: Some(since), .. } => (-MAX_NUMBER..=fact.at).contains(since),
             _ => true,
         };
         let is_cause = |cause: usize| cause < document.facts.len();
         let wrong = |fact: &Fact| !is_time(fact.at) || !is_valid(fact) || !fact.cause.is_none_or(is_cause);
         if let Some(index) = document.facts.iter().position(wrong) {
             return Err(FilmError::Range(format!("a field of fact {index}")));
+        }
+        if !document.losses.iter().flat_map(|loss| &loss.causes).copied().all(is_cause) {
+            return Err(FilmError::Range("a cause of a loss".to_owned()));
         }
         let links = document.links.iter().flatten().flat_map(|link| [link.since, link.until.unwrap_or(0)]);
         let faults = document.faults.iter().flat_map(|fault| [fault.since, fault.until.unwrap_or(0)]);
@@ -176,7 +180,7 @@ impl Fields {
                 replicas: self.get("replicas")?,
                 isr: self.get("isr")?,
                 elr: self.get("elr")?,
-                reason: text("reason")?,
+                reason: text("reason")?.into(),
             },
             "leads" => Kind::Leads { partition: partition()?, epoch: 0, offset: 0 },
             "follows" => Kind::Follows { partition: partition()?, epoch: 0, leader: self.get("leader")? },
@@ -189,7 +193,11 @@ impl Fields {
                 name: text("name")?,
                 value: self.get("value")?,
             },
-            "fenced" => Kind::Fenced { broker: broker()?, reason: text("reason")? },
+            "fenced" => Kind::Fenced {
+                broker: broker()?,
+                reason: text("reason")?,
+                silent_since: self.get("silent_since")?,
+            },
             "unfenced" => Kind::Unfenced { broker: broker()? },
             "registered" => Kind::Registered { broker: broker()?, clean: false },
             "leaving" => Kind::Leaving { broker: broker()? },

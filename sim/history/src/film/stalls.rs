@@ -3,7 +3,8 @@
 use wire::sorted::ColdSort;
 use world::SimTime;
 
-use super::fact::{Fact, FactKind};
+use super::fact::Fact;
+use super::format::Kind;
 use super::{Fate, Film, Message};
 
 /// Minimum duration of a stall, in nanoseconds. Shorter pauses are normal.
@@ -25,10 +26,10 @@ impl Film {
     pub fn add_stalls(&mut self) {
         for (proc, messages) in &self.messages {
             for stall in stalls(messages) {
-                let kind = FactKind::Acknowledged {
+                let kind = Kind::Acknowledged {
                     partition: stall.partition,
                     count: stall.count,
-                    since: SimTime(stall.since),
+                    since: self.micros(SimTime(stall.since)),
                 };
                 let cluster = stall.partition.map(|index| self.partition_clusters[index as usize]);
                 self.facts.push(Fact { cluster, ..Fact::new(SimTime(stall.until), Some(*proc), kind) });

@@ -9,6 +9,7 @@ use world::SimTime;
 
 use super::MIN_OUTAGE;
 use super::cause::{Backlog, Chain};
+pub(super) use crate::run::{is_vague, seconds};
 
 /// Limits for runs of any length. Beyond them, the shortest phase or outage is dropped.
 const MAX_PHASES: usize = 16;
@@ -233,18 +234,6 @@ impl Interval {
             remedy: None,
         })
     }
-}
-
-/// Returns true for an error that says only that an attempt did not succeed.
-pub(super) fn is_vague(error: ErrorCode) -> bool {
-    matches!(
-        error,
-        ErrorCode::REQUEST_TIMED_OUT | ErrorCode::NETWORK_EXCEPTION | ErrorCode::UNKNOWN_SERVER_ERROR
-    )
-}
-
-pub(super) fn seconds(at: SimTime) -> f64 {
-    at.0 as f64 / 1e9
 }
 
 /// The outages that have ended, with times since the start of the world.

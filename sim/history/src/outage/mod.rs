@@ -3,11 +3,10 @@
 //! A few times in each virtual second, [`Outages`] looks at the oldest unacknowledged batch of each producer and at the
 //! oldest unread record of each consumer. That is all that a run without outages pays. While a client is overdue, the
 //! module `cause` asks the client and the nodes what they wait for, and follows the answers to a step or a setting.
-//! The module `history` keeps the few past events that this needs. Nothing here changes the world.
+//! [`RunHistory`] keeps the few past events that this needs. Nothing here changes the world.
 
 mod calls;
 mod cause;
-mod history;
 mod interval;
 mod readers;
 mod view;
@@ -23,10 +22,9 @@ use wire::sans_io::Nanos;
 use wire::{ApiKey, ErrorCode};
 use world::{ProcEvent, ProcId, ProcState, SimEventKind, SimTime, World};
 
+use crate::run::{Failure, RunHistory};
 use calls::BlockingCall;
 use cause::Diagnosis;
-use history::Failure;
-pub use history::{History, LinkFaultKind};
 use interval::{Interval, Log};
 use readers::Readers;
 pub use view::RunView;
@@ -42,7 +40,7 @@ const MANY_CLIENTS: usize = 16;
 /// The outages of a run so far.
 #[derive(Clone, Default)]
 pub struct Outages {
-    pub history: History,
+    pub history: RunHistory,
     /// `None` while no client runs.
     next_sample: Option<SimTime>,
     /// True while an outage is open, so that acknowledgements and polls matter.

@@ -4,8 +4,8 @@ use checkers::suite::Checkers;
 use scenario::{ClusterId, Scenario};
 use world::{ProcId, World};
 
-use super::history::History;
 use crate::ClusterState;
+use crate::run::RunHistory;
 
 /// A read-only view of a run in progress.
 pub trait RunView {
@@ -25,5 +25,5 @@ pub trait RunView {
 pub(super) struct Sources<'a> {
     pub run: &'a dyn RunView,
     pub world: &'a World,
-    pub history: &'a History,
+    pub history: &'a RunHistory,
 }

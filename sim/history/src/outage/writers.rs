@@ -7,9 +7,9 @@ use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
 use super::cause::Diagnosis;
-use super::history::FailedBatch;
 use super::interval::{Interval, Pace, Subject};
 use super::{MIN_OUTAGE, SAMPLE_INTERVAL};
+use crate::run::FailedBatch;
 
 /// The age at which a batch opens an outage, so that no wait of [`MIN_OUTAGE`] falls between two samples.
 const OVERDUE: Nanos = Nanos(MIN_OUTAGE.0 - SAMPLE_INTERVAL.0);

@@ -7,7 +7,6 @@
 //! the finding, and `trial` runs the same seed with each change in turn until one does.
 
 pub mod change;
-pub(crate) mod circumstances;
 mod effect;
 pub mod explanation;
 pub mod remedy;
@@ -70,7 +69,7 @@ pub fn explain(
             found_at: finding.at,
             origin: replay.origin,
             acks: acks(scenario, finding),
-            facts: &recording.facts,
+            recording,
         });
         // A remedy that was tried for another finding costs nothing, so it comes first.
         let mut remedies: Vec<_> = trials.tried().cloned().collect();

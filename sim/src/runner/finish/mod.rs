@@ -160,8 +160,9 @@ impl ScenarioRunner {
     /// Ends all faults, and gets every node running again.
     async fn restore_cluster<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
         env.heal_everything();
+        self.observer.outages.history.heal_links(env.now());
         if let Some(simulation) = env.simulator() {
-            self.observer.outages.history.update_link_faults(simulation.world());
+            self.observer.outages.history.update_disk_faults(simulation.world());
         }
         let nodes = self.scenario.all_nodes().filter(|node| !self.not_joined.contains(&node.name));
         let procs: Vec<ProcId> = nodes.filter_map(|node| env.probe().process(&node.name)).collect();

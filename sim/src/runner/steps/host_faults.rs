@@ -105,7 +105,9 @@ impl ScenarioRunner {
             let host = host_of(stage.world(), &name)?;
             let under =
                 self.affected_paths(stage.world(), &name, host, fault).map_err(RunFailure::expectation)?;
+            let proc = process_named(stage.world(), &name)?;
             if let Some(size) = fault.size {
+                self.observer.outages.history.add_disk_size(proc);
                 self.resize_disk(stage.world_mut(), &name, host, under, size);
                 continue;
             }
@@ -122,6 +124,7 @@ impl ScenarioRunner {
                 self.observer.faults.await_disk(host, fault.clone());
             }
             stage.world_mut().disk_fault(host, fault);
+            self.observer.outages.history.add_disk_fault(stage.world().now(), proc, kind);
         }
         Ok(())
     }
@@ -203,6 +206,7 @@ impl ScenarioRunner {
                 world.drift_clock(host, ppm);
             }
             let skew = world.clock_skew(host);
+            self.observer.outages.history.add_clock_change(process_named(world, &name)?, clock);
             self.max_clock_skew = self.max_clock_skew.max(skew.unsigned_abs());
             self.observer.add_entry(world.now(), &name, describe_clock(clock, skew), Tone::Plain);
         }

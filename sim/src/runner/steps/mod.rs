@@ -4,7 +4,6 @@ pub mod chaos;
 pub mod command;
 pub mod evaluate;
 mod expectation;
-mod fault_history;
 mod host_faults;
 pub(crate) mod intercepts;
 mod members;
@@ -70,7 +69,11 @@ impl ScenarioRunner {
         report: &mut StepReport,
     ) -> Result<(), RunFailure> {
         if let Some(simulation) = env.simulator() {
-            self.before_fault(simulation.world(), step);
+            // The step may remove the cause of a failure that has just happened.
+            self.sample_outages_if_due(simulation.world());
+            if matches!(step.verb, Verb::Clock(_) | Verb::Heal(_)) {
+                self.observer.outages.history.note_wrong_clocks(simulation.world());
+            }
         }
         match &step.verb {
             Verb::Wait(range) => {
@@ -123,7 +126,7 @@ impl ScenarioRunner {
         }
         env.deliver_events(self);
         if let Some(simulation) = env.simulator() {
-            self.after_fault(simulation.world(), step);
+            self.observer.outages.history.update_disk_faults(simulation.world());
         }
         if step.covered && !self.in_chaos {
             self.for_each_cluster(|runner| runner.observer.checkers.covered(false));

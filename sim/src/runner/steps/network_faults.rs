@@ -1,6 +1,8 @@
 //! The verbs that change the network: `cut`, `reset`, `heal`, `link` and `names`.
 
+use history::run::{BLOCKS, LinkChange, LinkFaultKind};
 use scenario::{Cut, Direction, Heal, LAB, Link, LinkSettings, NamesFault, Step, Target};
+use world::LinkSpec;
 
 use crate::build;
 use crate::runner::environment::{ClusterProbe, Environment, Links, NetworkChange};
@@ -22,11 +24,11 @@ impl ScenarioRunner {
         let verb = if cut.jam { "jam" } else { "cut" };
         self.log_step(env.now(), step, format!("{verb} {}", describe_sides(cut)));
         if !cut.jam {
-            return apply(env, NetworkChange::Cut { links, reset: cut.reset });
+            return self.change_network(env, NetworkChange::Cut { links, reset: cut.reset });
         }
-        apply(env, NetworkChange::Jam(links))?;
+        self.change_network(env, NetworkChange::Jam(links))?;
         if cut.reset {
-            apply(env, NetworkChange::ResetConnections(links))?;
+            self.change_network(env, NetworkChange::ResetConnections(links))?;
         }
         Ok(())
     }
@@ -39,7 +41,10 @@ impl ScenarioRunner {
     ) -> Result<(), RunFailure> {
         let (a, b) = self.resolve_sides(env.probe(), &cut.a, &cut.b)?;
         self.log_step(env.now(), step, format!("reset the connections {}", describe_sides(cut)));
-        apply(env, NetworkChange::ResetConnections(Links { a: &a, b: &b, direction: cut.direction }))
+        self.change_network(
+            env,
+            NetworkChange::ResetConnections(Links { a: &a, b: &b, direction: cut.direction }),
+        )
     }
 
     pub(crate) fn heal<E: Environment>(
@@ -51,17 +56,21 @@ impl ScenarioRunner {
         match heal {
             Heal::All => {
                 self.log_step(env.now(), step, "heal all cuts".to_owned());
-                apply(env, NetworkChange::HealAllCuts)
+                self.change_network(env, NetworkChange::HealAllCuts)
             }
             Heal::Everything => {
                 self.log_step(env.now(), step, "heal all network, disk and clock faults".to_owned());
                 env.heal_everything();
+                self.observer.outages.history.heal_links(env.now());
                 self.end_intercepts(env)
             }
             Heal::Between(cut) => {
                 let (a, b) = self.resolve_sides(env.probe(), &cut.a, &cut.b)?;
                 self.log_step(env.now(), step, format!("heal {}", describe_sides(cut)));
-                apply(env, NetworkChange::Heal(Links { a: &a, b: &b, direction: cut.direction }))
+                self.change_network(
+                    env,
+                    NetworkChange::Heal(Links { a: &a, b: &b, direction: cut.direction }),
+                )
             }
         }
     }
@@ -76,8 +85,11 @@ impl ScenarioRunner {
         let settings = link.settings.as_ref();
         let text = settings.map_or("as at the start".to_owned(), describe_settings);
         self.log_step(env.now(), step, format!("link {} to {}: {text}", join(&link.from), join(&link.to)));
-        let links = Links { a: &a, b: &b, direction: link.direction };
-        apply(env, NetworkChange::Configure { links, settings, defaults: &self.scenario.cluster.network })
+        let (links, scenario) = (Links { a: &a, b: &b, direction: link.direction }, self.scenario.clone());
+        self.change_network(
+            env,
+            NetworkChange::Configure { links, settings, defaults: &scenario.cluster.network },
+        )
     }
 
     pub(crate) fn change_name_resolution<E: Environment>(
@@ -97,7 +109,39 @@ impl ScenarioRunner {
         let ability = if fault.resolved { "can resolve" } else { "cannot resolve" };
         let text = format!("{} {ability} the names of {}", describe(&fault.at), describe(&fault.of));
         self.log_step(env.now(), step, text);
-        apply(env, NetworkChange::NameResolution { at: &at, of: &of, resolves: fault.resolved })
+        self.change_network(env, NetworkChange::NameResolution { at: &at, of: &of, resolves: fault.resolved })
+    }
+
+    /// Applies a change, and records it in the history.
+    fn change_network<E: Environment>(
+        &mut self,
+        env: &mut E,
+        change: NetworkChange<'_>,
+    ) -> Result<(), RunFailure> {
+        use LinkFaultKind::{Changed, Cut, Reset, Unresolved};
+        let (kinds, links, delay): (&[_], _, _) = match change {
+            NetworkChange::Cut { links, reset: true } => (&[Cut, Reset], Some(links), Some(BLOCKS)),
+            NetworkChange::Cut { links, .. } | NetworkChange::Jam(links) => {
+                (&[Cut], Some(links), Some(BLOCKS))
+            }
+            NetworkChange::ResetConnections(links) => (&[Reset], Some(links), Some(BLOCKS)),
+            NetworkChange::Heal(links) => (&[Cut], Some(links), None),
+            NetworkChange::HealAllCuts => (&[Cut], None, None),
+            NetworkChange::Configure { links, settings, .. } => {
+                let spec = settings.map(|settings| build::link_spec(settings, LinkSpec::default()));
+                (&[Changed], Some(links), spec.as_ref().map(LinkChange::delay_of))
+            }
+            NetworkChange::NameResolution { at, of, resolves } => {
+                let links = Links { a: at, b: of, direction: Direction::Forth };
+                (&[Unresolved], Some(links), (!resolves).then_some(BLOCKS))
+            }
+        };
+        env.change_network(change).map_err(RunFailure::expectation)?;
+        for &kind in kinds {
+            let sides = links.map(|it| ([it.a.to_vec(), it.b.to_vec()], it.direction));
+            self.observer.outages.history.change_links(env.now(), LinkChange { kind, sides, delay });
+        }
+        Ok(())
     }
 
     /// Returns the hosts of both sides.
@@ -151,10 +195,6 @@ impl ScenarioRunner {
         }
         Ok((hosts, has_rest))
     }
-}
-
-fn apply<E: Environment>(env: &mut E, change: NetworkChange<'_>) -> Result<(), RunFailure> {
-    env.change_network(change).map_err(RunFailure::expectation)
 }
 
 fn describe_sides(cut: &Cut) -> String {

@@ -11,13 +11,14 @@ mod topic;
 mod transactions;
 
 use broker_core::event::ConfigResource;
-use history::film::format::{Client, Document, Fact, FilmError, HostFault, Kind, Link, Node};
+use history::film::format::{Client, Document, Fact, FilmError, HostFault, Kind, Link, Loss, Node};
 
 use crate::curve::{Count, Curve};
 use crate::spans::Micros;
 pub use group::{Group, Skipped};
+pub use history::film::format::Reason;
 pub use owners::Owner;
-pub use partition::{Commit, Leadership, Partition, Reason, ReplicaState};
+pub use partition::{Commit, Leadership, Partition, ReplicaState};
 pub use process::{Process, Status};
 pub use quorum::Quorum;
 pub use results::{Failover, Finding, Mirror, Results};
@@ -37,6 +38,7 @@ pub struct Run {
     pub nodes: Vec<Node>,
     pub clients: Vec<Client>,
     pub facts: Vec<Fact>,
+    pub losses: Vec<Loss>,
     pub findings: Vec<Finding>,
     /// `None` if the film is too old to have them.
     pub links: Option<Vec<Link>>,
@@ -68,6 +70,7 @@ impl Run {
             clients: document.clients.clone(),
             findings,
             facts: std::mem::take(&mut document.facts),
+            losses: std::mem::take(&mut document.losses),
             links: document.links.take(),
             faults: std::mem::take(&mut document.faults),
             results: Results::read(std::mem::take(&mut document.results)),

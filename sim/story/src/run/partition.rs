@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use broker_core::event::ConfigResource;
-use history::film::format::{Document, FilmError, Kind};
+use history::film::format::{Document, FilmError, Kind, Reason};
 use wire::sorted::ColdSort;
 
 use super::log::{Change, Log, compare};
@@ -19,21 +19,6 @@ pub struct Leadership {
     /// Sorted.
     pub isr: Vec<i32>,
     pub elr: Vec<i32>,
-}
-
-/// The reason for a change of a partition. It has the names of a film's `reason`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, strum::EnumString)]
-pub enum Reason {
-    BrokerFenced,
-    BrokerUnfenced,
-    ControlledShutdown,
-    BrokerRegistered,
-    AlterPartition,
-    PreferredElection,
-    UncleanElection,
-    Reassignment,
-    LogDirFailure,
-    Other,
 }
 
 /// A change of the leader, the ISR or the replicas.
@@ -247,8 +232,7 @@ impl Run {
                     if !before.replicas.is_empty()
                         && before != (Leadership { elr: before.elr.clone(), ..after.clone() })
                     {
-                        let reason = reason.parse().unwrap_or(Reason::Other);
-                        let commit = Commit { at: fact.at, fact: index, before, after, reason };
+                        let commit = Commit { at: fact.at, fact: index, before, after, reason: *reason };
                         partitions[*partition].commits.push(commit);
                     }
                 }

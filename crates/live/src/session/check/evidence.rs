@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::Arc;
 
 use checkers::evidence::Exemption;
 use checkers::history::FinalRead;
@@ -14,14 +13,12 @@ use wire::TopicPartition;
 use wire::sans_io::Nanos;
 use world::SimTime;
 
-use super::causes::{Causes, format_time};
+use super::causes::format_time;
 use super::history::{ClusterHistory, Liveness, PartitionHistory};
 use super::logs::ReplicaLog;
-use super::recording::Entry;
 
 pub(super) struct Evidence<'a> {
     history: &'a ClusterHistory,
-    causes: Causes<'a>,
     /// `None` for a partition whose files could not be read.
     read: BTreeMap<TopicPartition, Option<ReadPartition>>,
 }
@@ -40,8 +37,8 @@ struct ReadPartition {
 }
 
 impl<'a> Evidence<'a> {
-    pub(super) fn new(history: &'a ClusterHistory, entries: &'a [Arc<Entry>]) -> Evidence<'a> {
-        Evidence { history, causes: Causes::new(history, entries), read: BTreeMap::new() }
+    pub(super) fn new(history: &'a ClusterHistory) -> Evidence<'a> {
+        Evidence { history, read: BTreeMap::new() }
     }
 
     /// Reads the partitions of a topic. Unless `is_whole`, segments from before the first start are left out.
@@ -106,7 +103,7 @@ impl<'a> Evidence<'a> {
         let mut is_unchanged = later.deleted == self.history.deleted;
         for (partition, read) in &mut self.read {
             let Some((read, now)) = read.as_mut().zip(later.partitions.get(partition)) else { continue };
-            is_unchanged &= now.leaders == self.history.partitions[partition].leaders;
+            is_unchanged &= now.leaders.terms == self.history.partitions[partition].leaders.terms;
             // A follower that was behind has copied what its leader had left of the log.
             read.cleaned = now.replicas.values().map(|replica| replica.cleaned).max().unwrap_or(0);
             let start =
@@ -207,12 +204,12 @@ impl ClusterEvidence for Evidence<'_> {
         // A second unclean election can bring the record back.
         let is_back = || {
             let epoch = read.epochs.iter().find(|(offsets, _)| offsets.contains(&record.offset));
-            epoch.zip(known.term_of(record)).is_some_and(|((_, epoch), term)| *epoch <= term.epoch)
+            epoch.zip(known.leaders.term_of(record)).is_some_and(|((_, epoch), term)| *epoch <= term.epoch)
         };
-        known.leader_without(record).is_some() && !is_back()
+        known.leaders.leader_without(record).is_some() && !is_back()
     }
 
     fn cause_of_loss(&self, record: &Acknowledgement) -> String {
-        self.causes.of_loss(record)
+        self.history.cause_of_loss(record)
     }
 }

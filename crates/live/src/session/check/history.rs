@@ -4,18 +4,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use broker_core::event::{Event, PartitionState};
-use checkers::program::Acknowledgement;
 use checkers::program::outside::{Recorded, Traffic};
+use history::run::Leaders;
 use reports::VerbKind;
 use scenario::Scenario;
 use server::{Cluster, Phase};
 use wire::{TopicPartition, Uuid};
 use world::SimTime;
 
+use super::causes::Past;
 use super::recording::{Entry, EntryKind, is_internal};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct ClusterHistory {
+    pub past: Past,
     /// The id of each node.
     ids: BTreeMap<String, i32>,
     /// The partitions of the topics that exist.
@@ -37,20 +39,8 @@ pub(super) struct PartitionHistory {
     topic_id: Option<Uuid>,
     /// The last state that a controller has committed. A partition of an earlier start may have none.
     pub state: Option<PartitionState>,
-    /// In the order of their epochs.
-    pub leaders: Vec<Leadership>,
-    /// The epochs whose leader was neither in the ISR nor eligible.
-    pub unclean_epochs: BTreeSet<i32>,
+    pub leaders: Leaders,
     pub replicas: BTreeMap<i32, Replica>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Leadership {
-    pub at: SimTime,
-    pub broker: i32,
-    pub epoch: i32,
-    /// The end of the broker's log at that time.
-    pub start: i64,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -103,7 +93,7 @@ impl Liveness {
 impl ClusterHistory {
     pub(super) fn new(scenario: &Scenario) -> ClusterHistory {
         let ids = scenario.cluster.nodes.iter().map(|node| (node.name.clone(), node.id)).collect();
-        ClusterHistory { ids, ..ClusterHistory::default() }
+        ClusterHistory { ids, past: Past::new(scenario), ..ClusterHistory::default() }
     }
 
     pub(super) fn node_name(&self, id: i32) -> &str {
@@ -137,17 +127,18 @@ impl ClusterHistory {
     }
 
     pub(super) fn apply(&mut self, entry: &Entry) {
+        self.past.apply(entry);
         match &entry.kind {
             EntryKind::Node { node, event } => match (event.replica(), self.ids.get(&**node)) {
                 (Some(partition), Some(broker)) => self.on_replica_event(entry.at, *broker, partition, event),
-                _ => self.on_cluster_event(event),
+                (_, id) => self.on_cluster_event(entry.at, id.copied().unwrap_or(-1), event),
             },
             EntryKind::Step { verb: VerbKind::Command, .. } => self.has_commands = true,
             _ => {}
         }
     }
 
-    fn on_cluster_event(&mut self, event: &Event) {
+    fn on_cluster_event(&mut self, at: SimTime, node: i32, event: &Event) {
         match event {
             Event::TopicDeleted { topic, topic_id } => self.delete(topic, *topic_id),
             // A controller that ends may not report its last deletion.
@@ -155,15 +146,10 @@ impl ClusterHistory {
                 let earlier = self.topic(topic).find_map(|(_, partition)| partition.topic_id);
                 earlier.filter(|id| id != topic_id).into_iter().for_each(|id| self.delete(topic, id));
             }
-            Event::PartitionChanged { partition, before, after, .. } if !is_internal(&partition.topic) => {
-                let PartitionHistory { state, unclean_epochs, .. } =
+            Event::PartitionChanged { partition, after, .. } if !is_internal(&partition.topic) => {
+                let PartitionHistory { state, leaders, .. } =
                     self.partitions.entry(partition.clone()).or_default();
-                let was_eligible = |before: &PartitionState| {
-                    before.isr.iter().chain(&before.elr).any(|id| *id == after.leader)
-                };
-                if after.leader >= 0 && !before.as_deref().is_none_or(was_eligible) {
-                    unclean_epochs.insert(after.leader_epoch);
-                }
+                leaders.on_event(at, node, event);
                 // A controller that was paused reports its last changes late.
                 if state.as_ref().is_none_or(|known| known.partition_epoch <= after.partition_epoch) {
                     *state = Some(PartitionState::clone(after));
@@ -209,10 +195,9 @@ impl ClusterHistory {
             Event::HighWatermarkAdvanced { to, .. } => replica.high_watermark = to,
             Event::LogStartOffsetAdvanced { to, .. } => replica.start = to,
             Event::LogCleaningBegan { up_to, .. } => replica.cleaned = replica.cleaned.max(up_to),
-            Event::BecameLeader { epoch, start_offset: start, high_watermark, .. } => {
+            Event::BecameLeader { start_offset: start, high_watermark, .. } => {
                 (replica.end, replica.high_watermark) = (start, high_watermark);
-                let position = history.leaders.partition_point(|leader| leader.epoch <= epoch);
-                history.leaders.insert(position, Leadership { at, broker, epoch, start });
+                history.leaders.on_event(at, broker, event);
                 history.topic_id = topic_id.or(history.topic_id);
                 if let Some(recreated) = self.deleted.get_mut(&partition.topic) {
                     recreated.get_or_insert(at);
@@ -226,7 +211,7 @@ impl ClusterHistory {
 impl PartitionHistory {
     /// Returns the leader, if it serves and has not been replaced.
     pub(super) fn acting_leader(&self, liveness: &Liveness) -> Option<i32> {
-        let last = self.leaders.last()?;
+        let last = self.leaders.terms.last()?;
         let is_replaced = self.state.as_ref().is_some_and(|state| state.leader_epoch > last.epoch);
         (!is_replaced && liveness.serving.contains(&last.broker)).then_some(last.broker)
     }
@@ -239,13 +224,13 @@ impl PartitionHistory {
             }
             None => self.replicas.keys().copied().collect(),
         };
-        brokers.extend(self.leaders.last().map(|leader| leader.broker));
+        brokers.extend(self.leaders.terms.last().map(|leader| leader.broker));
         brokers
     }
 
     /// Returns whether a broker may be about to lead whose log differs from that of the last leader.
     pub(super) fn is_undecided(&self, liveness: &Liveness) -> bool {
-        let Some(last) = self.leaders.last().filter(|_| self.acting_leader(liveness).is_none()) else {
+        let Some(last) = self.leaders.terms.last().filter(|_| self.acting_leader(liveness).is_none()) else {
             return false;
         };
         let end = |broker: i32| self.replicas.get(&broker).map_or(0, |replica| replica.end);
@@ -265,17 +250,6 @@ impl PartitionHistory {
 
     /// Returns the lowest offset that can have been written since the nodes first started.
     pub(super) fn first_new_offset(&self) -> i64 {
-        self.leaders.iter().map(|leader| leader.start).min().unwrap_or(0)
-    }
-
-    /// Returns the last term of the broker before its statement. The record is from that epoch or an earlier one.
-    pub(super) fn term_of(&self, record: &Acknowledgement) -> Option<&Leadership> {
-        self.leaders.iter().rfind(|leader| leader.broker == record.broker && leader.at <= record.at)
-    }
-
-    /// Returns the first later leader whose log ended before the record.
-    pub(super) fn leader_without(&self, record: &Acknowledgement) -> Option<&Leadership> {
-        let epoch = self.term_of(record)?.epoch;
-        self.leaders.iter().find(|leader| leader.epoch > epoch && leader.start <= record.offset)
+        self.leaders.terms.iter().map(|leader| leader.start).min().unwrap_or(0)
     }
 }

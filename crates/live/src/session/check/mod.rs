@@ -86,6 +86,7 @@ pub fn check(
     unmet: &[String],
     is_interrupted: &dyn Fn() -> bool,
 ) -> Result<CheckOutcome, CheckError> {
+    recording.on_links(cluster.network());
     let (entries, history, input_ends) = (Vec::new(), ClusterHistory::new(scenario), BTreeMap::new());
     let mut check =
         Check { recording, cluster, scenario, options, is_interrupted, entries, history, input_ends };
@@ -167,7 +168,7 @@ impl Check<'_> {
         let (whole, touched): (Vec<&str>, _) = (whole.collect(), clients.topics());
         let others = touched.iter().map(|topic| &**topic).filter(|topic| !whole.contains(topic));
         let liveness = Liveness::of(self.cluster, self.scenario);
-        let mut evidence = Evidence::new(&self.history, &self.entries);
+        let mut evidence = Evidence::new(&self.history);
         let mut logs = Logs::new();
         for (topic, is_whole) in
             others.map(|topic| (topic, false)).chain(whole.iter().map(|topic| (*topic, true)))

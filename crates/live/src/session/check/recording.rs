@@ -2,6 +2,7 @@
 //!
 //! Entries are only stored here, in the order in which they arrive. A check analyses them.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
@@ -9,9 +10,11 @@ use broker_core::event::Event;
 use bytes::Bytes;
 use reports::VerbKind;
 use server::Clock;
+use server::network::{Fault, Network};
 use server::tap::Observation;
 use sim::observer::narrator;
 use wire::Rope;
+use world::intercept::Hit;
 use world::{ProcEvent, ProgramEvent, SimTime};
 
 use super::CheckError;
@@ -46,8 +49,11 @@ pub(super) enum EntryKind {
     Node { node: Arc<str>, event: Event },
     Process { node: Arc<str>, event: ProcEvent },
     Step { verb: VerbKind, text: String },
-    Hit { client: Arc<str>, text: String },
+    Hit { client: Arc<str>, text: String, hit: Box<Hit> },
+    Links(LinkFaults),
 }
+
+pub(super) type LinkFaults = BTreeMap<(String, String), Fault>;
 
 impl Recording {
     /// Starts a recording that takes at most `limit` bytes. With 0, it records nothing.
@@ -101,9 +107,18 @@ impl Recording {
         self.push(text.len(), EntryKind::Step { verb, text: text.to_owned() });
     }
 
+    /// Records the faults of the network as the last step has left them. Call it before the next step.
+    pub fn on_links(&self, network: &Network) {
+        let links: LinkFaults = network.faults().into_iter().collect();
+        self.push(links.len() * ENTRY_BYTES as usize, EntryKind::Links(links));
+    }
+
     /// Records that an intercept has acted on a request. `text` is the line in a timeline.
-    pub fn on_hit(&self, client: &Arc<str>, text: &str) {
-        self.push(text.len(), EntryKind::Hit { client: client.clone(), text: text.to_owned() });
+    pub fn on_hit(&self, client: &Arc<str>, text: &str, hit: &Hit) {
+        self.push(
+            text.len(),
+            EntryKind::Hit { client: client.clone(), text: text.to_owned(), hit: Box::new(hit.clone()) },
+        );
     }
 
     fn push(&self, bytes: usize, kind: EntryKind) {

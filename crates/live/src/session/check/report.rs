@@ -9,6 +9,7 @@ use checkers::program::outside::{Clue, OutsideFinding, display_name};
 use checkers::program::{Outcome, ProgramFinding};
 use history::film::LiveFilm;
 use history::film::document::FilmMetadata;
+use history::run::Fault;
 use reports::{
     CHECKER, ClientReport, ExplanationReport, PartitionReport, ProgramReport, RunReport, TimelineEntry, Tone,
     Verdict, ViolationReport, condense,
@@ -20,7 +21,8 @@ use sim::observer::narrator;
 use wire::sans_io::Nanos;
 use world::{ProcEvent, SimEventKind, SimTime};
 
-use super::causes::{Causes, seconds};
+use super::causes::seconds;
+use super::history::ClusterHistory;
 use super::recording::{Entry, EntryKind};
 use super::{Check, CheckOutcome, Round};
 
@@ -29,15 +31,15 @@ const TITLE: &str = "What outside clients have done";
 const SCENARIO_TEXT: &str = r#"{ "steps": [] }"#;
 /// The time within which the events of a controller count as one commit. A film finds causes among simultaneous events.
 const SAME_COMMIT: Nanos = Nanos::from_millis(5);
-/// The time within which a step has killed, paused or started its nodes.
-const SAME_STEP: Nanos = Nanos::from_millis(100);
 
 pub(super) fn write(check: &Check<'_>, mut round: Round) -> CheckOutcome {
-    let (now, causes) = (check.recording.now(), Causes::new(&check.history, &check.entries));
-    let findings = take_findings(check, &mut round, &causes);
+    let (now, causes) = (check.recording.now(), &check.history);
+    let findings = take_findings(check, &mut round, causes);
     let mut timeline = Timeline::new(check);
     check.entries.iter().for_each(|entry| timeline.add(entry));
-    findings.iter().for_each(|found| timeline.add_finding(now, &found.finding));
+    findings
+        .iter()
+        .for_each(|found| timeline.add_finding(now, &found.finding, causes.faults_behind(&found.clue).pop()));
     let (verdict, reason) = verdict(check, &round, &findings);
     let report = RunReport {
         clusters: Vec::new(),
@@ -55,7 +57,7 @@ pub(super) fn write(check: &Check<'_>, mut round: Round) -> CheckOutcome {
         frames: 0,
         frame_bytes: 0,
         steps: Vec::new(),
-        violations: findings.iter().map(|found| violation(found, now, &causes)).collect(),
+        violations: findings.iter().map(|found| violation(found, now, causes)).collect(),
         outages: Vec::new(),
         ledger: Default::default(),
         clients: clients(&round),
@@ -75,7 +77,8 @@ pub(super) fn write(check: &Check<'_>, mut round: Round) -> CheckOutcome {
         let film = film.finish(
             now,
             &round.clients.operations,
-            findings.iter().map(|found| &found.finding.violation.subject),
+            &check.history.past.run,
+            findings.iter().map(|found| &found.finding.violation),
         );
         let scenario = &with_clients(check.scenario, &film.processes);
         let program = concat!("highwater ", env!("CARGO_PKG_VERSION"));
@@ -88,17 +91,16 @@ pub(super) fn write(check: &Check<'_>, mut round: Round) -> CheckOutcome {
 }
 
 /// Returns the findings, those of deliveries first. The allowed ones become warnings.
-fn take_findings(check: &Check<'_>, round: &mut Round, causes: &Causes<'_>) -> Vec<OutsideFinding> {
+fn take_findings(check: &Check<'_>, round: &mut Round, causes: &ClusterHistory) -> Vec<OutsideFinding> {
     let of_deliveries =
         round.deliveries.iter_mut().flat_map(|delivery| std::mem::take(&mut delivery.findings));
     let mut findings: Vec<_> =
         of_deliveries.map(|finding| OutsideFinding { finding, clue: Clue::None }).collect();
     for mut found in std::mem::take(&mut round.clients.findings) {
         let ProgramFinding { violation, count, .. } = &mut found.finding;
-        if let (Clue::Retried { client, first, again, .. }, Detail::Program { summary, .. }) =
-            (&found.clue, &mut violation.detail)
+        if let (Clue::Retried { .. }, Detail::Program { summary, .. }) = (&found.clue, &mut violation.detail)
         {
-            let cause = causes.of_retry(client, *first..=*again);
+            let cause = causes.likely_cause(&found.clue);
             violation.text.insert_str(summary.len(), &cause);
             summary.push_str(&cause);
         }
@@ -143,7 +145,7 @@ fn verdict(check: &Check<'_>, round: &Round, findings: &[OutsideFinding]) -> (Ve
 fn violation(
     OutsideFinding { finding, clue }: &OutsideFinding,
     now: SimTime,
-    causes: &Causes<'_>,
+    causes: &ClusterHistory,
 ) -> ViolationReport {
     let (ProgramFinding { violation, exemption, count }, rows) = (finding, causes.key_events(clue));
     ViolationReport {
@@ -265,8 +267,6 @@ struct Timeline {
     clients: BTreeSet<Arc<str>>,
     /// The time of the first event of the controller's last commit.
     commit: SimTime,
-    /// The time of the last step.
-    step: SimTime,
 }
 
 impl Timeline {
@@ -279,7 +279,6 @@ impl Timeline {
             has_begun: false,
             clients: BTreeSet::new(),
             commit: SimTime::ZERO,
-            step: SimTime::ZERO,
         }
     }
 
@@ -296,11 +295,11 @@ impl Timeline {
                 film.on_traffic(at, &name, event);
             }
             EntryKind::Step { verb, text } => {
-                self.step = at;
                 self.push(at, "step", text.clone(), Tone::Step);
                 self.film.iter_mut().for_each(|film| film.step(at, *verb, index));
             }
-            EntryKind::Hit { client, text } => {
+            EntryKind::Links(_) => {}
+            EntryKind::Hit { client, text, .. } => {
                 let name = display_name(client);
                 self.push(at, &name, text.clone(), Tone::Bad);
                 self.film.iter_mut().for_each(|film| film.hit(at, &name, index));
@@ -312,8 +311,6 @@ impl Timeline {
                 );
                 let line = (event.to_string(), if is_fault { Tone::Bad } else { Tone::Plain });
                 let line = (!matches!(event, ProcEvent::Started { .. })).then_some(line);
-                let is_by_step = at <= self.step + SAME_STEP && !matches!(event, ProcEvent::Exited { .. });
-                let at = if is_by_step { self.step } else { at };
                 self.add_event(at, node, || SimEventKind::Proc(event.clone()), line);
             }
             EntryKind::Node { node, event } => self.add_node_event(at, node, event),
@@ -359,11 +356,16 @@ impl Timeline {
         }
     }
 
-    fn add_finding(&mut self, at: SimTime, ProgramFinding { violation, exemption, .. }: &ProgramFinding) {
+    fn add_finding(
+        &mut self,
+        at: SimTime,
+        ProgramFinding { violation, exemption, .. }: &ProgramFinding,
+        fault: Option<Fault>,
+    ) {
         let (index, suffix) =
             (self.entries.len(), if exemption.is_none() { ", guarantee broken" } else { "" });
         self.push(at, CHECKER, format!("{} on {}{suffix}", violation.checker, violation.subject), Tone::Bad);
-        self.film.iter_mut().for_each(|film| film.violation(at, index));
+        self.film.iter_mut().for_each(|film| film.violation(at, index, fault));
     }
 
     fn push(&mut self, at: SimTime, actor: &str, text: String, tone: Tone) {

@@ -108,6 +108,7 @@ fn a_write_that_the_next_leader_lacks_is_lost() {
     session.create_topic(r#"{ "name": "orders", "assignment": [[1, 2]] }"#).unwrap();
     await_ack(send(&session, "orders", &["same"], -1, -1));
     step(&session, r#"{ "cut": { "between": ["broker-1", "broker-2"] } }"#);
+    step(&session, r#"{ "link": { "from": "lab", "to": "broker-2", "latency": "1ms" } }"#);
     write(&session, "orders", &["same", "same"]);
     assert_eq!(summary(&check(&session, "")), "0");
 
@@ -128,6 +129,8 @@ fn a_write_that_the_next_leader_lacks_is_lost() {
     ] {
         assert!(film.contains(text), "{text}");
     }
+
+    assert!(!format!("{:?}", report.violations).contains("latency"), "{:?}", report.violations);
 
     let allowed = check(&session, r#"{ "allow": "lost-write" }"#);
     assert_eq!((summary(&allowed), allowed.warnings.len()), ("0".to_owned(), 1));
@@ -174,6 +177,13 @@ fn only_a_retry_without_idempotence_is_a_duplicate() {
         await_ack(send(&session, "orders", &[name, name], -1, producer_id));
         assert_eq!(summary(&check(&session, "")), expected);
     }
+
+    step(&session, r#"{ "kill": "broker-1" }"#);
+    let outcome = session.check(&CheckOptions { html: true, ..CheckOptions::default() }).unwrap();
+    let text = &outcome.report.violations[0].explanation;
+    assert!(text.contains("The likely cause is the step \"intercept") && !text.contains("kill"), "{text}");
+    let because = story::Story::read(&outcome.film.unwrap()).unwrap().answer().unwrap().because;
+    assert!(because.len() == 2 && because[1].starts_with("intercept"), "{because:?}");
 }
 
 #[test]

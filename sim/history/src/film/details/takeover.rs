@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use broker_core::coordinator::{GROUP_TOPIC, partition_for};
-use broker_core::event::PartitionState;
 use broker_core::metadata::MetadataImage;
 use client::TopicPartition;
 use world::{ProcId, SimTime, World};
 
 use crate::film::FilmBuilder;
-use crate::film::fact::{Fact, FactKind};
+use crate::film::fact::Fact;
+use crate::film::format::{Kind, Reason};
 
 /// The coordinators of a cluster's groups.
 #[derive(Clone, Debug, Default)]
@@ -44,41 +44,41 @@ impl FilmBuilder {
         let mut topics: BTreeSet<Arc<str>> = reported.keys().map(|it| it.topic.clone()).collect();
         for topic in image.topics.iter_by_name().filter(|topic| !topic.name.starts_with("__")) {
             if !topics.remove(&topic.name) {
-                self.add_loaded(at, proc, FactKind::Topic { topic: topic.name.clone(), exists: true });
+                self.add_loaded(at, proc, Kind::Topic { topic: topic.name.to_string(), exists: true });
             }
             for (number, loaded) in &topic.partitions {
-                let state = PartitionState {
-                    leader: loaded.leader,
-                    leader_epoch: loaded.leader_epoch,
-                    partition_epoch: loaded.partition_epoch,
-                    replicas: loaded.replicas.to_vec(),
-                    isr: loaded.isr.to_vec(),
-                    elr: loaded.elr.to_vec(),
-                    last_known_elr: loaded.last_known_elr.to_vec(),
-                };
                 let name = TopicPartition { topic: topic.name.clone(), partition: *number };
-                let before = reported.get(&name).cloned();
-                if let Some(partition) =
-                    self.partition_index(&name).filter(|_| before.as_ref() != Some(&state))
-                {
-                    self.add_loaded(at, proc, FactKind::Partition { partition, before, state, reason: None });
+                let Some(partition) = self.partition_index(&name).map(|index| index as usize) else {
+                    continue;
+                };
+                let (leader, epoch) = (loaded.leader, loaded.leader_epoch);
+                let (replicas, isr, elr) =
+                    (loaded.replicas.to_vec(), loaded.isr.to_vec(), loaded.elr.to_vec());
+                let kind =
+                    Kind::Partition { partition, leader, epoch, replicas, isr, elr, reason: Reason::Loaded };
+                if reported.get(&name) != Some(&kind) {
+                    self.add_loaded(at, proc, kind);
                 }
             }
         }
         for topic in topics {
-            self.add_loaded(at, proc, FactKind::Topic { topic, exists: false });
+            self.add_loaded(at, proc, Kind::Topic { topic: topic.to_string(), exists: false });
         }
     }
 
-    /// Returns the partitions of the selected cluster as the facts describe them.
-    fn reported_partitions(&self) -> BTreeMap<TopicPartition, PartitionState> {
+    /// Returns the partitions of the selected cluster as the facts describe them, with the reason `Loaded`.
+    fn reported_partitions(&self) -> BTreeMap<TopicPartition, Kind> {
         let mut reported = BTreeMap::new();
         for fact in self.film.facts.iter().filter(|fact| fact.cluster == Some(self.selected)) {
             match &fact.kind {
-                FactKind::Partition { partition, state, .. } => {
-                    reported.insert(self.film.partitions[*partition as usize].clone(), state.clone());
+                Kind::Partition { partition, .. } => {
+                    let mut kind = fact.kind.clone();
+                    if let Kind::Partition { reason, .. } = &mut kind {
+                        *reason = Reason::Loaded;
+                    }
+                    reported.insert(self.film.partitions[*partition].clone(), kind);
                 }
-                FactKind::Topic { topic, exists: false } => reported.retain(|it, _| it.topic != *topic),
+                Kind::Topic { topic, exists: false } => reported.retain(|it, _| *it.topic != **topic),
                 _ => {}
             }
         }
@@ -114,13 +114,17 @@ impl FilmBuilder {
             self.record_coordinator(at, &group, proc.0);
             if let Some((_, view)) = node.group(&group) {
                 self.record_changed_offsets(at, &group, &view);
-                let kind = FactKind::Group { group, state: view.state, generation: view.generation };
+                let kind = Kind::Group {
+                    group: group.to_string(),
+                    state: view.state.to_owned(),
+                    generation: view.generation,
+                };
                 self.add_loaded(at, proc.0, kind);
             }
         }
     }
 
-    fn add_loaded(&mut self, at: SimTime, proc: u32, kind: FactKind) {
+    fn add_loaded(&mut self, at: SimTime, proc: u32, kind: Kind) {
         self.film.facts.push(Fact { cluster: Some(self.selected), ..Fact::new(at, Some(proc), kind) });
     }
 }

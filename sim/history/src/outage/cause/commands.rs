@@ -5,12 +5,7 @@ use scenario::ClientKind;
 use world::SimTime;
 
 use super::{Chain, Diagnosis};
-
-/// Returns true if `words` call a tool, and name all of `parts` as an option, a value or a setting.
-fn is_command(words: &[String], tool: &str, parts: &[&str]) -> bool {
-    let names = |part: &str| words.iter().any(|word| word.split(['=', ',']).any(|it| it == part));
-    words.first().is_some_and(|first| first.starts_with(tool)) && parts.iter().all(|part| names(part))
-}
+use crate::run::is_command;
 
 impl Diagnosis<'_> {
     /// Returns the last command whose tool begins with `tool`, and whose arguments name all of `parts`.
@@ -20,10 +15,7 @@ impl Diagnosis<'_> {
 
     /// Like [`Diagnosis::command`], for one that began no later than `until`.
     pub(super) fn command_until(&self, until: SimTime, tool: &str, parts: &[&str]) -> Option<Chain> {
-        let step = self.history.steps.iter().rposition(|step| {
-            step.verb == VerbKind::Command && step.at <= until && is_command(&step.words, tool, parts)
-        });
-        self.step_if(step).or_else(|| {
+        self.step_if(self.history.command(until, tool, parts)).or_else(|| {
             self.scenario.clients.iter().find_map(|client| match &client.kind {
                 ClientKind::Admin { words, .. } if is_command(words, tool, parts) => {
                     let text = format!("{} runs {} again and again", client.name, words[0]);

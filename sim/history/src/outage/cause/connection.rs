@@ -8,7 +8,7 @@ use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
 use super::{Chain, Diagnosis};
-use crate::outage::history::How;
+use crate::run::How;
 
 /// A client's request or backoff may have begun this long before the wait that is explained.
 const EARLIER: Nanos = Nanos::from_secs(2);
@@ -134,7 +134,7 @@ impl Diagnosis<'_> {
     fn half_open(&self, node: ProcId, connection: &ConnectionView<'_>) -> Option<Chain> {
         let (opened_at, name) = (connection.oldest_request.and(connection.opened_at)?, self.name(node));
         let end =
-            self.past(node).end.filter(|end| end.how == How::PowerLost && opened_at < end.from.mono())?;
+            self.past(node).end().filter(|end| end.how == How::PowerLost && opened_at < end.from.mono())?;
         let text =
             format!("that connection leads to the previous process of {name}, and nothing has closed it");
         Some(Chain::new("half_open", text).about(name).because(self.interruption(node, end)))

@@ -12,7 +12,7 @@ use super::connection::Connections;
 use super::partition::SMALLEST_BATCH;
 use super::{Chain, Diagnosis, span};
 use crate::outage::MIN_OUTAGE;
-use crate::outage::history::{How, Work};
+use crate::run::{How, Work};
 
 /// A consumer that has processed records this recently is between two polls.
 const BETWEEN_POLLS: Nanos = Nanos::from_millis(250);
@@ -402,7 +402,7 @@ impl Diagnosis<'_> {
                 .filter_map(|id| self.node_proc(*id))
         };
         let fault = Chain::latest(replicas().filter_map(|proc| self.interrupted_since(proc, SimTime::ZERO)));
-        if self.history.unclean_elections.contains_key(&(self.scenario.cluster.id, at.clone())) {
+        if self.elections(at).iter().any(|it| it.is_unclean) {
             let chain =
                 Chain::new("unclean_election", "a replica that was out of sync was elected".to_owned());
             let name = "unclean.leader.election.enable";
@@ -412,7 +412,7 @@ impl Diagnosis<'_> {
             return Some(chain.about(&at.topic).setting(setting).perhaps_because(command.or(fault)));
         }
         let leader = self.leader_of(at)?;
-        let power = self.past(leader).end.filter(|end| end.how == How::PowerLost);
+        let power = self.past(leader).end().filter(|end| end.how == How::PowerLost);
         self.replaced_disk(leader)
             .or_else(|| self.interrupted_since(leader, power?.from))
             .or_else(|| self.broken_disk(leader))

@@ -9,14 +9,18 @@ use world::SimTime;
 
 use super::connection::Connections;
 use super::{Chain, Diagnosis};
-use crate::outage::history::CoordinatorChange;
+use crate::run::Election;
 
 /// The time after a change in which clients may still turn to the previous coordinator: two periodic commits.
 const DISCOVERY: Nanos = Nanos::from_secs(10);
 
 impl Diagnosis<'_> {
-    fn last_change(&self, at: &TopicPartition) -> Option<CoordinatorChange> {
-        self.history.coordinator_changes.get(&(self.scenario.cluster.id, at.clone())).copied()
+    pub(super) fn elections(&self, at: &TopicPartition) -> &[Election] {
+        self.history.leaders(self.scenario.cluster.id, at, self.now).map_or(&[], |it| &it.elections)
+    }
+
+    fn last_change(&self, at: &TopicPartition) -> Option<Election> {
+        self.elections(at).iter().rfind(|it| it.previous >= 0).copied()
     }
 
     /// Explains why the coordinators' partition `at` has lost its leader, if it has since `since`.

@@ -8,7 +8,7 @@ use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
 use super::{Chain, Diagnosis, RECENT};
-use crate::outage::history::Failure;
+use crate::run::Failure;
 
 impl Diagnosis<'_> {
     /// Explains a failure, right after it has happened.
@@ -110,7 +110,7 @@ impl Diagnosis<'_> {
             })
             .or_else(|| {
                 self.replaced_controllers()
-                    .filter(|_| self.controllers().all(|it| self.past(it).new_disk.is_some()))
+                    .filter(|_| self.controllers().all(|it| self.past(it).new_disk().is_some()))
             })
             .or_else(|| self.disturbed_controller_link(proc, started).filter(|_| !has_registered))
     }
@@ -159,7 +159,7 @@ impl Diagnosis<'_> {
             ErrorCode::OFFSET_OUT_OF_RANGE => {
                 let chain =
                     Chain::new("no_reset", "it does not reset a position that is out of range".to_owned());
-                let absence = self.last_start(proc).and(self.step_if(past.previous_end));
+                let absence = self.last_start(proc).and(self.step_if(past.previous_end()));
                 let reason = partitions().find_map(|at| self.out_of_range(&at, None, absence.as_ref()));
                 Some(chain.about(self.name(proc)).setting(reset()).perhaps_because(reason))
             }
@@ -290,7 +290,7 @@ impl Diagnosis<'_> {
             ErrorCode::FENCED_INSTANCE_ID | ErrorCode::UNRELEASED_INSTANCE_ID => {
                 own("same_instance_id", "another process has the same instance id", "group.instance.id")
                     .perhaps_because(
-                        self.step_if(self.past(proc).previous_end)
+                        self.step_if(self.past(proc).previous_end())
                             .filter(|_| error == ErrorCode::UNRELEASED_INSTANCE_ID),
                     )
             }

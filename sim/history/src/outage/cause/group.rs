@@ -11,7 +11,7 @@ use world::{ProcId, SimTime};
 
 use super::connection::Connections;
 use super::{Chain, Diagnosis, Unread, span};
-use crate::outage::history::GroupHistory;
+use crate::run::GroupHistory;
 
 impl<'a> Diagnosis<'a> {
     pub(super) fn group_history(&self, group: &str) -> Option<&'a GroupHistory> {
@@ -91,7 +91,8 @@ impl<'a> Diagnosis<'a> {
         let running = || unread.members.iter().copied().filter(|proc| self.world.client(*proc).is_some());
         let since = unread.since;
         if running().next().is_none() {
-            let last = unread.members.iter().max_by_key(|proc| self.past(**proc).end.map(|end| end.from))?;
+            let last =
+                unread.members.iter().max_by_key(|proc| self.past(**proc).end().map(|end| end.from))?;
             return self.not_running(*last);
         }
         (self.no_group_coordinator(group))
@@ -290,8 +291,12 @@ impl<'a> Diagnosis<'a> {
         }
         // An earlier coordinator may have set the time.
         let replicas = &self.partition_state(&self.coordinator_partition(GROUP_TOPIC, group))?.replicas;
-        let clocks = replicas.iter().filter_map(|id| self.step_if(self.past(self.node_proc(*id)?).clock));
-        let step = self.step_if(self.past(coordinator).clock).or_else(|| Chain::latest(clocks));
+        let change = |proc| {
+            let was_wrong = self.past(proc).wrong_clock.is_some() || self.wrong_clock(proc).is_some();
+            self.step_if(self.past(proc).clock.filter(|_| was_wrong))
+        };
+        let clocks = replicas.iter().filter_map(|id| change(self.node_proc(*id)?));
+        let step = change(coordinator).or_else(|| Chain::latest(clocks));
         let ahead = span(Nanos::from_millis(age.unsigned_abs()));
         let text = format!("its timestamp is {ahead} ahead of the clock of {}", self.name(coordinator));
         Some(chain.perhaps_because(Some(Chain::new("wrong_clock", text).because_of(step))))

@@ -8,7 +8,7 @@ use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
 use super::{Chain, Diagnosis, span};
-use crate::outage::history::MemberChange;
+use crate::run::MemberChange;
 
 /// The time for which a group may keep a member of a process that has ended: a rebalance, and then a session.
 const LONGEST_SESSION: Nanos = Nanos::from_secs(345);
@@ -46,7 +46,7 @@ impl Diagnosis<'_> {
 
     /// Explains a member that no longer belongs to the running process which has created it.
     pub(super) fn abandoned_member(&self, proc: ProcId, group: &str) -> Option<Chain> {
-        let (name, end) = (self.name(proc), self.past(proc).end);
+        let (name, end) = (self.name(proc), self.past(proc).end());
         let restart = end.filter(|end| end.until.is_none_or(|until| until >= self.ago(LONGEST_SESSION)));
         restart.map(|end| self.interruption(proc, end)).or_else(|| {
             let reason = (self.interrupted_since(proc, self.aftermath()))

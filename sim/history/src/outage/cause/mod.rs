@@ -5,7 +5,6 @@
 //! A chain ends at the step that is recorded for its last condition, or at a setting that is enough to cause it. If there
 //! is neither, it ends with a link that says so. No step is ever blamed for being recent.
 
-mod chain;
 mod commands;
 mod connection;
 mod consumer;
@@ -36,10 +35,10 @@ use wire::ErrorCode;
 use wire::sans_io::Nanos;
 use world::{ProcId, SimTime, World};
 
-use super::history::{ErrorSeen, History, ProcessHistory, StepId};
 use super::view::Sources;
 use crate::ClusterState;
-pub(super) use chain::Chain;
+pub(super) use crate::run::Chain;
+use crate::run::{ErrorSeen, Fault, ProcessHistory, RunHistory, StepId};
 pub(super) use consumer::{Backlog, LostPosition, Unread};
 
 /// A failure or a refusal explains a wait for this long, which is more than the pause between two attempts.
@@ -50,7 +49,7 @@ pub(super) struct Diagnosis<'a> {
     pub world: &'a World,
     /// Seen from the cluster.
     pub scenario: &'a Scenario,
-    pub history: &'a History,
+    pub history: &'a RunHistory,
     pub now: SimTime,
     sources: Sources<'a>,
     cluster: &'a ClusterState,
@@ -194,7 +193,11 @@ impl<'a> Diagnosis<'a> {
     // --- steps
 
     fn step(&self, id: StepId) -> Chain {
-        Chain::of_step(&self.history.steps[id])
+        Chain::of(self.history.steps[id].cause())
+    }
+
+    fn fault(&self, fault: Fault) -> Chain {
+        Chain::of(self.history.cause(&fault)).because_of(self.step_if(fault.step))
     }
 
     fn step_if(&self, id: Option<StepId>) -> Option<Chain> {

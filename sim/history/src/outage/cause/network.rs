@@ -4,31 +4,25 @@ use wire::sans_io::{Endpoint, Nanos};
 use world::{LinkSpec, ProcId, SimTime};
 
 use super::{Chain, Diagnosis, span};
-use crate::outage::history::{LinkFault, LinkFaultKind};
+use crate::run::{HARMFUL_DELAY, How, LinkFaultKind};
 
-/// The latency from which a link can be the reason for an outage. Most operations take several round trips.
-const HIGH_LATENCY: Nanos = Nanos::from_millis(50);
 /// The time from which a frame that is on its way shows that its link delays it.
 const LONG_TRANSIT: Nanos = Nanos::from_millis(20);
 /// A link with less loss and more bandwidth than this is slow only while it delays a frame.
 const HIGH_LOSS_PPM: u32 = 5_000;
 const LOW_BANDWIDTH: u64 = 1 << 20;
+/// With this bandwidth, not even the largest usual frame is long in transit.
+const AMPLE_BANDWIDTH: u64 = 1 << 29;
 
 impl Diagnosis<'_> {
     pub(super) fn hosts(&self, a: ProcId, b: ProcId) -> (u32, u32) {
         (self.world.host_of(a), self.world.host_of(b))
     }
 
-    fn last_link_fault(
-        &self,
-        (a, b): (u32, u32),
-        accepts: impl Fn(&LinkFault) -> bool,
-    ) -> Option<&LinkFault> {
-        self.history.links.iter().rfind(|fault| accepts(fault) && fault.is_between(a, b))
-    }
-
-    pub(super) fn link_step(&self, hosts: (u32, u32), kind: LinkFaultKind) -> Option<Chain> {
-        self.step_if(self.last_link_fault(hosts, |fault| fault.kind == kind).map(|fault| fault.step))
+    /// Returns the step whose fault of this kind is in effect on the link from one process to another.
+    pub(super) fn link_step(&self, from: ProcId, to: ProcId, kind: LinkFaultKind) -> Option<Chain> {
+        let mut faults = self.history.link_faults(from, to).into_iter();
+        self.step_if(faults.rfind(|it| it.how == How::Link(kind, to) && it.until.is_none())?.step)
     }
 
     /// Explains a cut or a jam in either direction.
@@ -37,7 +31,8 @@ impl Diagnosis<'_> {
         (links.blocked(a, b) || links.blocked(b, a)).then(|| {
             let how = if links.cut(a, b) || links.cut(b, a) { "cut" } else { "jammed" };
             let text = format!("the network between {} and {} is {how}", self.name(from), self.name(to));
-            Chain::new("cut", text).because_of(self.link_step((a, b), LinkFaultKind::Cut))
+            let (from, to) = if links.blocked(a, b) { (from, to) } else { (to, from) };
+            Chain::new("cut", text).because_of(self.link_step(from, to, LinkFaultKind::Cut))
         })
     }
 
@@ -46,7 +41,7 @@ impl Diagnosis<'_> {
         let (a, b) = self.hosts(from, to);
         self.world.is_unresolved(a, b).then(|| {
             let text = format!("{} cannot resolve the name of {}", self.name(from), self.name(to));
-            Chain::new("unresolved", text).because_of(self.link_step((a, b), LinkFaultKind::Unresolved))
+            Chain::new("unresolved", text).because_of(self.link_step(from, to, LinkFaultKind::Unresolved))
         })
     }
 
@@ -92,15 +87,18 @@ impl Diagnosis<'_> {
         // The first step has the same time as the start of the scenario's clients.
         let (past, starts_at_once) =
             (self.past(proc), self.client_of(proc).is_some_and(|it| !it.starts_later));
-        self.step_if(past.start.and_then(|(_, step)| step).filter(|_| !starts_at_once || past.end.is_some()))
+        self.step_if(
+            past.start.and_then(|(_, step)| step).filter(|_| !starts_at_once || past.end().is_some()),
+        )
     }
 
     /// Explains a link in either direction, or a host's interface, on which frames take long.
     pub(super) fn slow_network(&self, from: ProcId, to: ProcId) -> Option<Chain> {
         self.saturated_host(to).or_else(|| self.saturated_host(from)).or_else(|| {
-            let ((a, b), links) = (self.hosts(from, to), self.world.links());
+            let links = self.world.links();
             let is_delaying = self.world.frame_delay(from, to) >= LONG_TRANSIT;
-            [(a, b), (b, a)].into_iter().find_map(|(a, b)| {
+            [(from, to), (to, from)].into_iter().find_map(|(from, to)| {
+                let (a, b) = self.hosts(from, to);
                 let spec = links.spec(a, b);
                 let what = slowness(&spec, is_delaying)?;
                 let text = format!(
@@ -109,10 +107,10 @@ impl Diagnosis<'_> {
                     self.world.host_name(b)
                 );
                 let chain = Chain::new("slow_link", text);
-                Some(match spec == links.initial(a, b) {
+                Some(match slowness(&links.initial(a, b), is_delaying) == Some(what) {
                     true => chain
                         .setting(if self.world.has_sites() { "links" } else { "cluster.network" }.to_owned()),
-                    false => chain.because_of(self.link_step((a, b), LinkFaultKind::Changed)),
+                    false => chain.because_of(self.link_step(from, to, LinkFaultKind::Changed)),
                 })
             })
         })
@@ -126,16 +124,10 @@ impl Diagnosis<'_> {
     /// Explains the last fault of the link between two processes that has ended since `since`. Timeouts, backoffs and
     /// TCP's retransmissions outlast such a fault.
     pub(super) fn link_disturbed_since(&self, from: ProcId, to: ProcId, since: SimTime) -> Option<Chain> {
-        let fault = self
-            .last_link_fault(self.hosts(from, to), |fault| fault.until.is_some_and(|until| until >= since))?;
-        let (a, b) = (self.name(from), self.name(to));
-        let text = match fault.kind {
-            LinkFaultKind::Cut => format!("the network between {a} and {b} was cut"),
-            LinkFaultKind::Reset => format!("the connections between {a} and {b} were reset"),
-            LinkFaultKind::Changed => format!("the link between {a} and {b} was slow"),
-            LinkFaultKind::Unresolved => format!("{a} could not resolve the name of {b}"),
-        };
-        Some(Chain::new("was_cut", text).because(self.step(fault.step)))
+        let ended =
+            self.history.faults_between(from, to).filter(|it| it.until >= Some(since) && it.is_harmful());
+        // A cut that resets connections is two faults of one step.
+        Some(self.fault(ended.max_by_key(|it| (it.step, it.until))?))
     }
 
     /// Explains the last fault since `since` of the process `to`, of its disk, or of the link to it.
@@ -154,14 +146,14 @@ fn slowness(spec: &LinkSpec, is_delaying: bool) -> Option<String> {
     let tail = spec.tail.map_or(Nanos::ZERO, |(_, latency)| latency.high);
     let latency = spec.latency.high.max(tail);
     let parts = [
-        (latency >= HIGH_LATENCY).then(|| format!("a latency of up to {}", span(latency))),
+        (latency >= HARMFUL_DELAY).then(|| format!("a latency of up to {}", span(latency))),
         spec.bandwidth
-            .filter(|bytes| is_delaying || *bytes < LOW_BANDWIDTH)
+            .filter(|bytes| *bytes < if is_delaying { AMPLE_BANDWIDTH } else { LOW_BANDWIDTH })
             .map(|bytes| format!("a bandwidth of {} KiB/s", bytes / 1024)),
         (spec.loss_ppm >= if is_delaying { 1 } else { HIGH_LOSS_PPM })
             .then(|| format!("{} % loss", f64::from(spec.loss_ppm) / 1e4)),
         spec.connect
-            .filter(|it| it.high >= HIGH_LATENCY)
+            .filter(|it| it.high >= HARMFUL_DELAY)
             .map(|it| format!("up to {} to connect", span(it.high))),
     ];
     let parts: Vec<String> = parts.into_iter().flatten().collect();

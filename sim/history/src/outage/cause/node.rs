@@ -6,7 +6,7 @@ use wire::sans_io::Nanos;
 use world::{FaultKind, ProcId, ProcState, SimTime};
 
 use super::{Chain, Diagnosis};
-use crate::outage::history::{How, Interruption};
+use crate::run::{Fault, How};
 
 impl Diagnosis<'_> {
     /// Explains a process that is down, paused or launching.
@@ -15,11 +15,11 @@ impl Diagnosis<'_> {
         match self.world.state(proc) {
             ProcState::Running | ProcState::Stopping => None,
             ProcState::Paused => {
-                let step = self.step_if(past.pause.and_then(|pause| pause.step));
+                let step = self.step_if(past.pause().and_then(|pause| pause.step));
                 Some(Chain::new("paused", format!("{name} is paused")).about(name).because_of(step))
             }
             ProcState::Starting => Some(self.after_restart(proc, "starting", format!("{name} is starting"))),
-            ProcState::Down | ProcState::Halted => Some(match past.end {
+            ProcState::Down | ProcState::Halted => Some(match past.end() {
                 None => Chain::new("not_started", format!("{name} has not been started"))
                     .about(name)
                     .setting("start=later".to_owned()),
@@ -39,7 +39,7 @@ impl Diagnosis<'_> {
             match node.state() {
                 NodeState::Starting => Some(self.startup(proc, node)),
                 NodeState::Stopping if node.replicas().is_none() || !is_listening => {
-                    let step = self.step_if(self.past(proc).end.and_then(|end| end.step));
+                    let step = self.step_if(self.past(proc).end().and_then(|end| end.step));
                     Some(
                         Chain::new("stopping", format!("{name} is shutting down"))
                             .about(name)
@@ -68,7 +68,7 @@ impl Diagnosis<'_> {
                     )
                 }
                 Some(broker) if broker.in_controlled_shutdown => {
-                    let step = self.step_if(self.past(proc).end.and_then(|end| end.step));
+                    let step = self.step_if(self.past(proc).end().and_then(|end| end.step));
                     Chain::new("stopping", format!("{name} is in controlled shutdown"))
                         .about(name)
                         .because_of(step)
@@ -102,7 +102,7 @@ impl Diagnosis<'_> {
             ErrorCode::DUPLICATE_BROKER_REGISTRATION => {
                 let text = format!("{refusal} until the session of its previous process has expired");
                 let chain = Chain::new("old_session", text).about(name).setting(self.session_timeout());
-                chain.because_of(self.past(proc).end.map(|end| self.ending(proc, end)))
+                chain.because_of(self.past(proc).end().map(|end| self.ending(proc, end)))
             }
             _ => Chain::new("registration_refused", refusal).about(name).because_of(
                 self.replaced_disk(proc)
@@ -120,12 +120,12 @@ impl Diagnosis<'_> {
     pub(super) fn after_restart(&self, proc: ProcId, kind: &'static str, text: String) -> Chain {
         let past = self.past(proc);
         let start = || self.step_if(past.start.and_then(|(_, step)| step));
-        let reason = past.end.map(|end| self.ending(proc, end)).or_else(start);
+        let reason = past.end().map(|end| self.ending(proc, end)).or_else(start);
         Chain::new(kind, text).about(self.name(proc)).because_of(reason)
     }
 
     /// Returns the step or the failure that ended a process.
-    pub(super) fn ending(&self, proc: ProcId, end: Interruption) -> Chain {
+    pub(super) fn ending(&self, proc: ProcId, end: Fault) -> Chain {
         match end.how {
             How::Failed | How::Exited => self.interruption(proc, end),
             _ => self.step_if(end.step).unwrap_or_else(|| self.cleanup()),
@@ -141,20 +141,15 @@ impl Diagnosis<'_> {
     }
 
     /// Describes a time in which a process did not run.
-    pub(super) fn interruption(&self, proc: ProcId, interruption: Interruption) -> Chain {
-        let name = self.name(proc);
-        let (kind, what) = match interruption.how {
-            How::Killed => ("was_down", "was killed"),
-            How::Stopped => ("was_down", "was stopped"),
-            How::PowerLost => ("was_down", "lost power"),
-            How::Paused => ("was_paused", "was paused"),
-            How::Exited => return self.finished(proc),
+    pub(super) fn interruption(&self, proc: ProcId, interruption: Fault) -> Chain {
+        match interruption.how {
+            How::Exited => self.finished(proc),
             How::Failed => {
                 let causes = self.past(proc).failure.as_ref().and_then(|failure| failure.causes.clone());
-                return causes.unwrap_or_else(Chain::unknown);
+                causes.unwrap_or_else(Chain::unknown)
             }
-        };
-        Chain::new(kind, format!("{name} {what}")).about(name).because(self.ending(proc, interruption))
+            _ => Chain::of(self.history.cause(&interruption)).because(self.ending(proc, interruption)),
+        }
     }
 
     /// Explains a process that has exited by itself: its command or its `count` gave it only so much to do.
@@ -169,7 +164,7 @@ impl Diagnosis<'_> {
 
     /// Returns the step that has asked a running process to stop, or the command that made it stop by itself.
     pub(super) fn asked_to_stop(&self, proc: ProcId) -> Option<Chain> {
-        match self.past(proc).end.filter(|end| end.until.is_none()) {
+        match self.past(proc).end().filter(|end| end.until.is_none()) {
             Some(end) => Some(self.ending(proc, end)),
             None => self.last_start(proc).filter(|_| self.client_of(proc).is_none()),
         }
@@ -179,10 +174,9 @@ impl Diagnosis<'_> {
     pub(super) fn interrupted_since(&self, proc: ProcId, since: SimTime) -> Option<Chain> {
         let past = self.past(proc);
         // A failure that is being diagnosed is not its own cause.
-        let is_known = |it: &Interruption| {
-            it.how != How::Failed || past.failure.as_ref().is_some_and(|it| it.causes.is_some())
-        };
-        let all = [past.end, past.pause].into_iter().flatten().filter(is_known);
+        let is_known =
+            |it: &Fault| it.how != How::Failed || past.failure.as_ref().is_some_and(|it| it.causes.is_some());
+        let all = [past.end(), past.pause()].into_iter().flatten().filter(is_known);
         let last = all.filter(|it| it.until.is_none_or(|until| until >= since)).max_by_key(|it| it.from)?;
         Some(self.interruption(proc, last))
     }
@@ -200,7 +194,7 @@ impl Diagnosis<'_> {
     }
 
     pub(super) fn replaced_disk(&self, proc: ProcId) -> Option<Chain> {
-        let (name, step) = (self.name(proc), self.past(proc).new_disk?);
+        let (name, step) = (self.name(proc), self.past(proc).new_disk()?);
         Some(Chain::new("new_disk", format!("{name} has another disk")).about(name).because(self.step(step)))
     }
 
@@ -227,17 +221,9 @@ impl Diagnosis<'_> {
 
     /// Explains why operations on a node's disk fail, or why its files are damaged.
     pub(super) fn broken_disk(&self, proc: ProcId) -> Option<Chain> {
-        let (name, disk) = (self.name(proc), self.world.disk(self.world.host_of(proc)));
-        let faults =
-            self.past(proc).disk_faults.iter().filter(|(kind, _)| !matches!(kind, FaultKind::Slow(_)));
-        let is_active =
-            |kind: &FaultKind| *kind != FaultKind::LyingSync && disk.faults().any(|it| it.kind == *kind);
-        let describe = |(kind, step): &(FaultKind, usize)| {
-            Chain::new("disk_fault", format!("on the disk of {name}, {kind}"))
-                .about(name)
-                .because(self.step(*step))
-        };
-        let active = faults.clone().rfind(|(kind, _)| is_active(kind)).map(describe);
-        active.or_else(|| self.full_disk(proc)).or_else(|| faults.clone().next_back().map(describe))
+        let faults = || self.history.faults_of(proc).filter(Fault::breaks_disk);
+        let active = faults().rfind(|it| it.until.is_none() && it.how != How::Disk(FaultKind::LyingSync));
+        let describe = |fault| self.fault(fault);
+        active.map(describe).or_else(|| self.full_disk(proc)).or_else(|| faults().next_back().map(describe))
     }
 }

@@ -10,7 +10,7 @@ use world::{ProcId, SimTime};
 
 use super::connection::Connections;
 use super::{Chain, Diagnosis, RECENT};
-use crate::outage::history::FailedBatch;
+use crate::run::{FailedBatch, HARMFUL_SKEW};
 
 impl Diagnosis<'_> {
     /// Explains a producer that has been waiting since a time, for a partition if it has chosen one. `producer` is `None`
@@ -57,7 +57,7 @@ impl Diagnosis<'_> {
         let brokers = || ids.iter().filter_map(|id| self.node_proc(*id));
         (at.as_ref().and_then(|at| self.not_committing(at)))
             .or_else(|| Chain::latest(brokers().filter_map(|broker| self.unreachable(proc, broker))))
-            .or_else(|| self.interrupted_since(proc, since).filter(|_| self.past(proc).pause.is_some()))
+            .or_else(|| self.interrupted_since(proc, since).filter(|_| self.past(proc).pause().is_some()))
             .or_else(|| {
                 Chain::latest(brokers().filter_map(|broker| self.disturbed_since(proc, broker, since)))
             })
@@ -269,7 +269,7 @@ impl Diagnosis<'_> {
         let (name, skew) = (self.name(proc), self.world.clock_skew(self.world.host_of(proc)));
         let side = if skew > 0 { "ahead" } else { "behind" };
         let text = format!("the clock of {name} is {} {side}", super::span(Nanos(skew.unsigned_abs())));
-        (skew != 0).then(|| {
+        (skew.unsigned_abs() >= HARMFUL_SKEW.0).then(|| {
             Chain::new("wrong_clock", text).about(name).because_of(self.step_if(self.past(proc).clock))
         })
     }

@@ -46,7 +46,9 @@ impl Diagnosis<'_> {
             let own = ReplicaKey::new(node.config().node_id, node.raft().directory_id());
             key.filter(|key| !key.matches(own)).map(|_| {
                 let text = format!("{name} has a new directory id, and is no voter with it");
-                Chain::new("not_a_voter", text).about(name).because_of(self.step_if(self.past(proc).new_disk))
+                Chain::new("not_a_voter", text)
+                    .about(name)
+                    .because_of(self.step_if(self.past(proc).new_disk()))
             })
         })
     }

@@ -2,10 +2,10 @@
 
 use broker_core::node::Node;
 use wire::sans_io::Nanos;
-use world::{FaultKind, ProcId, SimTime};
+use world::{ProcId, SimTime};
 
 use super::{Chain, Diagnosis, span};
-use crate::outage::history::{LinkFaultKind, StepId};
+use crate::run::{Fault, How, LinkFaultKind};
 
 /// The length from which a queue can be the reason for an outage.
 const LONG_QUEUE: Nanos = Nanos::from_millis(20);
@@ -14,24 +14,22 @@ const NO_ROOM: u64 = 1 << 20;
 
 impl Diagnosis<'_> {
     pub(super) fn slow_disk(&self, proc: ProcId) -> Option<Chain> {
-        let (name, fault) = (self.name(proc), self.world.slow_disk(self.world.host_of(proc))?);
-        let chain = Chain::new("slow_disk", format!("on the disk of {name}, {}", fault.kind)).about(name);
-        Some(chain.because_of(self.step_if(self.slow_disk_step(proc))))
+        let disk = self.world.disk(self.world.host_of(proc));
+        self.slow_disk_faults(proc).filter(|it| it.until.is_none()).find_map(|fault| {
+            let (name, started) =
+                (self.name(proc), disk.started_faults().find(|it| How::Disk(it.kind) == fault.how)?);
+            let chain =
+                Chain::new("slow_disk", format!("on the disk of {name}, {}", started.kind)).about(name);
+            Some(chain.because_of(self.step_if(fault.step)))
+        })
     }
 
     pub(super) fn disk_slow_since(&self, proc: ProcId, since: SimTime) -> Option<Chain> {
-        let step = self.slow_disk_step(proc).filter(|_| self.past(proc).slow_disk_at >= Some(since))?;
-        let name = self.name(proc);
-        Some(
-            Chain::new("slow_disk", format!("the disk of {name} was slow"))
-                .about(name)
-                .because(self.step(step)),
-        )
+        Some(self.fault(self.slow_disk_faults(proc).find(|it| it.until >= Some(since))?))
     }
 
-    fn slow_disk_step(&self, proc: ProcId) -> Option<StepId> {
-        let mut faults = self.past(proc).disk_faults.iter();
-        faults.find(|(kind, _)| matches!(kind, FaultKind::Slow(_))).map(|(_, step)| *step)
+    fn slow_disk_faults(&self, proc: ProcId) -> impl Iterator<Item = Fault> {
+        self.history.faults_of(proc).rev().filter(|it| matches!(it.how, How::Disk(_)) && it.is_harmful())
     }
 
     pub(super) fn full_disk(&self, proc: ProcId) -> Option<Chain> {
@@ -99,7 +97,7 @@ impl Diagnosis<'_> {
         absent.find_map(|id| {
             let proc = self
                 .node_proc(*id)
-                .filter(|proc| self.past(*proc).end.is_some_and(|end| end.until.is_some()))?;
+                .filter(|proc| self.past(*proc).end().is_some_and(|end| end.until.is_some()))?;
             let text = format!("{} is copying the records that it lacks", self.name(proc));
             self.not_running(proc).is_none().then(|| self.after_restart(proc, "catching_up", text))
         })
@@ -115,7 +113,12 @@ impl Diagnosis<'_> {
         let chain = Chain::new("idle_timeout", text)
             .about(name)
             .setting(format!("idle_timeout={}", scenario::Duration(timeout.0)));
-        Some(chain.perhaps_because(self.link_step(self.hosts(from, to), LinkFaultKind::Changed)))
+        let step = [(from, to), (to, from)].into_iter().find_map(|(from, to)| {
+            let ((a, b), links) = (self.hosts(from, to), self.world.links());
+            let is_changed = links.spec(a, b).idle_timeout != links.initial(a, b).idle_timeout;
+            self.link_step(from, to, LinkFaultKind::Changed).filter(|_| is_changed)
+        });
+        Some(chain.perhaps_because(step))
     }
 
     /// Explains a node whose requests wait for its processor.

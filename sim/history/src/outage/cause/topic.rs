@@ -60,7 +60,7 @@ impl Diagnosis<'_> {
 
     /// Returns the command that has deleted a topic, if it ever was deleted.
     pub(super) fn deletion(&self, topic: &str) -> Option<Chain> {
-        let at = *self.history.deleted_topics.get(&(self.scenario.cluster.id, Arc::from(topic)))?;
+        let at = *self.history.deleted_topics.get(&(self.scenario.cluster.id, Arc::from(topic)))?.last()?;
         // The command may have a regular expression instead of the name.
         (self.command_until(at, "kafka-topics", &["--delete", topic]))
             .or_else(|| self.command_until(at, "kafka-topics", &["--delete"]))

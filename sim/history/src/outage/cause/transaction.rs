@@ -320,7 +320,7 @@ impl<'a> Diagnosis<'a> {
         );
         let reason = clock.or_else(|| {
             self.interrupted_since(proc, began)
-                .filter(|_| past.pause.is_some_and(|it| it.until >= Some(began)))
+                .filter(|_| past.pause().is_some_and(|it| it.until >= Some(began)))
         });
         let brokers = self.cluster.nodes.values().filter_map(|node| self.disturbed_since(proc, *node, began));
         let chain = Chain::new("transaction_timed_out", text)

@@ -1,31 +1,22 @@
 //! A chain of causes.
 
-use reports::{Cause, CausingStep};
+use reports::Cause;
 use world::SimTime;
-
-use crate::outage::history::StepRecord;
-use crate::outage::interval::seconds;
 
 const MAX_LINKS: usize = 14;
 const UNKNOWN: &str = Cause::UNKNOWN;
 
 /// The first link is what something waits for, and each further one is the reason for the one before it.
 #[derive(Clone, Debug)]
-pub(in crate::outage) struct Chain(Vec<Cause>);
+pub(crate) struct Chain(Vec<Cause>);
 
 impl Chain {
     pub fn new(kind: &'static str, text: String) -> Chain {
         Chain(vec![Cause { kind, text, ..Cause::default() }])
     }
 
-    pub(crate) fn of_step(step: &StepRecord) -> Chain {
-        let cause = CausingStep {
-            index: step.index,
-            label: step.label.clone(),
-            path: step.path.clone(),
-            at_seconds: seconds(step.at),
-        };
-        Chain(vec![Cause { kind: "step", text: step.text.clone(), step: Some(cause), ..Cause::default() }])
+    pub fn of(cause: Cause) -> Chain {
+        Chain(vec![cause])
     }
 
     pub fn unknown() -> Chain {

@@ -1,0 +1,242 @@
+//! The faults of a run, each with its endpoints and its interval, and the rule that says which can be a cause.
+//!
+//! A fault can be a cause only if it is on a process or the path concerned, is in effect at the time, and can hold
+//! requests up for long enough. That it is recent counts for nothing.
+
+use std::cmp::Reverse;
+use std::ops::RangeInclusive;
+
+use reports::Cause;
+use wire::ApiKey;
+use wire::sans_io::Nanos;
+use world::{Direction, FaultKind, LinkSpec, ProcId, SimTime};
+
+use super::{RunHistory, StepId};
+
+/// The delay below which a fault is harmless. Most operations take several round trips.
+pub(crate) const HARMFUL_DELAY: Nanos = Nanos::from_millis(50);
+/// The delay of a fault that lets nothing through while it lasts.
+pub const BLOCKS: Nanos = Nanos(u64::MAX);
+
+pub type Period = RangeInclusive<SimTime>;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Fault {
+    pub how: How,
+    pub proc: ProcId,
+    pub from: SimTime,
+    pub until: Option<SimTime>,
+    /// The longest time for which it can hold up a request.
+    pub(crate) delay: Nanos,
+    pub(crate) step: Option<StepId>,
+    pub(crate) ended_by: Option<StepId>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum How {
+    Killed,
+    Stopped,
+    PowerLost,
+    Paused,
+    /// It ended with an error of its own.
+    Failed,
+    /// It finished its work.
+    Exited,
+    /// A `wipe` or a `restore`.
+    NewDisk,
+    Disk(FaultKind),
+    /// Lasts from the first hit of an intercept to its last.
+    Intercepted(ApiKey),
+    /// A fault of the link to this process.
+    Link(LinkFaultKind, ProcId),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LinkFaultKind {
+    Cut,
+    Reset,
+    Changed,
+    Unresolved,
+}
+
+/// Replaces the faults of one kind on some links.
+#[derive(Clone, Debug)]
+pub struct LinkChange {
+    pub kind: LinkFaultKind,
+    /// The hosts of both sides, or `None` for all links.
+    pub sides: Option<([Vec<u32>; 2], Direction)>,
+    /// The delay of the new fault, or `None` for a repair.
+    pub delay: Option<Nanos>,
+}
+
+impl LinkChange {
+    /// Estimates how long a link holds up a fetch of the largest usual size.
+    pub fn delay_of(spec: &LinkSpec) -> Nanos {
+        const FETCH_BYTES: u64 = 10 << 20;
+        const NANOS_PER_LOST_PPM: u64 = 20_000;
+        let latencies = [Some(spec.latency), spec.tail.map(|(_, latency)| latency), spec.connect];
+        let transfer = spec.bandwidth.map_or(0, |bytes| FETCH_BYTES * 1_000_000_000 / bytes.max(1));
+        let transfer = Nanos(transfer + u64::from(spec.loss_ppm) * NANOS_PER_LOST_PPM);
+        latencies.into_iter().flatten().map(|it| it.high).fold(transfer, Nanos::max)
+    }
+
+    fn covers(&self, from: u32, to: u32) -> bool {
+        self.sides.as_ref().is_none_or(|([a, b], direction)| {
+            (*direction != Direction::Back && a.contains(&from) && b.contains(&to))
+                || (*direction != Direction::Forth && b.contains(&from) && a.contains(&to))
+        })
+    }
+}
+
+impl Fault {
+    pub(super) fn new(how: How, proc: ProcId, from: SimTime, step: Option<StepId>) -> Fault {
+        /// A request also waits for the writes and syncs of the requests before it.
+        const DISK_QUEUE: u64 = 10;
+        let delay = match how {
+            How::Disk(FaultKind::Slow(time)) => Nanos(time.high.0.saturating_mul(DISK_QUEUE)),
+            How::Disk(_) | How::NewDisk => Nanos::ZERO,
+            _ => BLOCKS,
+        };
+        Fault { how, proc, from, until: None, delay, step, ended_by: None }
+    }
+
+    pub(crate) fn ends_process(&self) -> bool {
+        matches!(self.how, How::Killed | How::Stopped | How::PowerLost | How::Failed | How::Exited)
+    }
+
+    pub(crate) fn breaks_disk(&self) -> bool {
+        matches!(self.how, How::Disk(kind) if !matches!(kind, FaultKind::Slow(_)))
+    }
+
+    pub fn destroys_data(&self) -> bool {
+        matches!(self.how, How::PowerLost | How::NewDisk) || self.breaks_disk()
+    }
+
+    pub(crate) fn overlaps(&self, period: &Period) -> bool {
+        self.from <= *period.end() && self.until.is_none_or(|until| until >= *period.start())
+    }
+
+    /// Returns true if it can have held up a request noticeably.
+    pub fn is_harmful(&self) -> bool {
+        self.delay_in(&(self.from..=SimTime(u64::MAX))) >= HARMFUL_DELAY
+    }
+
+    /// Returns how much of a wait it can account for.
+    fn delay_in(&self, wait: &Period) -> Nanos {
+        let (end, limit) = match self.how {
+            How::Link(LinkFaultKind::Reset, _) => return HARMFUL_DELAY,
+            // Connections that are open do not need the name.
+            How::Link(LinkFaultKind::Unresolved, _) => (self.until, Nanos::from_secs(2)),
+            How::Link(..) | How::Disk(_) | How::Paused => (self.until, self.delay),
+            // What was lost does not come back when the fault ends.
+            _ => (None, self.delay),
+        };
+        let end = end.map_or(*wait.end(), |end| end.min(*wait.end()));
+        end.since(self.from.max(*wait.start())).min(limit)
+    }
+
+    /// Returns the fault that accounts for most of a wait, and of equal ones that which began it.
+    pub(crate) fn behind(wait: Period, faults: impl Iterator<Item = Fault>) -> Option<Fault> {
+        /// The number of round trips that one wait can plausibly consist of.
+        const ROUND_TRIPS: u64 = 30;
+        let needed = Nanos(wait.end().since(*wait.start()).0 / ROUND_TRIPS).max(HARMFUL_DELAY);
+        let fails_at_once = |it: &Fault| it.ends_process() || matches!(it.how, How::Intercepted(_));
+        let able =
+            faults.filter(|it| it.overlaps(&wait) && (fails_at_once(it) || it.delay_in(&wait) >= needed));
+        able.max_by_key(|it| (it.delay_in(&wait), Reverse(it.from)))
+    }
+}
+
+impl RunHistory {
+    /// Records what the last step has done to the network.
+    pub fn change_links(&mut self, at: SimTime, change: LinkChange) {
+        self.links.push((at, self.last_step(), change));
+    }
+
+    pub fn heal_links(&mut self, at: SimTime) {
+        for kind in [LinkFaultKind::Cut, LinkFaultKind::Changed, LinkFaultKind::Unresolved] {
+            self.change_links(at, LinkChange { kind, sides: None, delay: None });
+        }
+    }
+
+    /// Returns the faults of the link from one process to another, in the order of their starts.
+    pub(crate) fn link_faults(&self, from: ProcId, to: ProcId) -> Vec<Fault> {
+        let Some((a, b)) = self.process(from).host.zip(self.process(to).host).filter(|(a, b)| a != b) else {
+            return Vec::new();
+        };
+        let mut faults: Vec<Fault> = Vec::new();
+        for (at, step, change) in self.links.iter().filter(|(.., change)| change.covers(a, b)) {
+            let how = How::Link(change.kind, to);
+            match faults.iter_mut().rfind(|it| it.how == how).filter(|it| it.until.is_none()) {
+                // Cutting a link that is cut changes nothing.
+                Some(_) if change.delay == Some(BLOCKS) => continue,
+                Some(open) => (open.until, open.ended_by) = (Some(*at), *step),
+                None => {}
+            }
+            // Nobody looks up the name of a client.
+            if change.kind != LinkFaultKind::Unresolved || self.process(to).node.is_some() {
+                let until = (change.kind == LinkFaultKind::Reset).then_some(*at);
+                faults.extend(change.delay.map(|delay| Fault {
+                    delay,
+                    until,
+                    ..Fault::new(how, from, *at, *step)
+                }));
+            }
+        }
+        faults
+    }
+
+    /// Returns the faults of the links between two processes.
+    pub(crate) fn faults_between(&self, a: ProcId, b: ProcId) -> impl Iterator<Item = Fault> {
+        self.link_faults(b, a).into_iter().chain(self.link_faults(a, b))
+    }
+
+    /// Returns the faults of a process and of its disk, in the order of their starts.
+    pub fn faults_of(&self, proc: ProcId) -> impl DoubleEndedIterator<Item = Fault> {
+        self.process(proc).faults.iter().copied()
+    }
+
+    /// Returns the faults on the path of the requests `apis` from one process to another, with those of both ends.
+    pub(crate) fn faults_on_path(
+        &self,
+        from: ProcId,
+        to: ProcId,
+        apis: &[ApiKey],
+    ) -> impl Iterator<Item = Fault> {
+        let all = self.faults_between(from, to).chain(self.faults_of(to)).chain(self.faults_of(from));
+        all.filter(move |it| !matches!(it.how, How::Intercepted(api) if !apis.contains(&api)))
+    }
+
+    /// Describes a fault in the past tense.
+    pub fn cause(&self, fault: &Fault) -> Cause {
+        let name = self.name(fault.proc);
+        let (kind, text) = match fault.how {
+            How::Killed => ("was_down", format!("{name} was killed")),
+            How::Stopped => ("was_down", format!("{name} was stopped")),
+            How::PowerLost => ("was_down", format!("{name} lost power")),
+            How::Failed => ("was_down", format!("{name} failed")),
+            How::Exited => ("exited", format!("{name} exited")),
+            How::Paused => ("was_paused", format!("{name} was paused")),
+            How::NewDisk => ("new_disk", format!("{name} got another disk")),
+            How::Disk(FaultKind::Slow(_)) => ("slow_disk", format!("the disk of {name} was slow")),
+            How::Disk(kind) => ("disk_fault", format!("on the disk of {name}, {kind}")),
+            How::Intercepted(api) => ("intercepted", format!("a {api} request of {name} was intercepted")),
+            How::Link(kind, peer) => {
+                let peer = self.name(peer);
+                let text = match kind {
+                    LinkFaultKind::Cut => format!("the network between {name} and {peer} was cut"),
+                    LinkFaultKind::Reset => format!("the connections between {name} and {peer} were reset"),
+                    LinkFaultKind::Changed => format!("the link between {name} and {peer} was slow"),
+                    LinkFaultKind::Unresolved => format!("{name} could not resolve the name of {peer}"),
+                };
+                return Cause { kind: "was_cut", text, ..Cause::default() };
+            }
+        };
+        Cause { kind, text, actor: Some(name.to_owned()), ..Cause::default() }
+    }
+
+    /// Returns the step that has injected a fault.
+    pub fn step_of(&self, fault: &Fault) -> Option<Cause> {
+        Some(self.steps[fault.step?].cause())
+    }
+}

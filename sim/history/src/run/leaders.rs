@@ -1,0 +1,153 @@
+//! Who has led each partition, and which faults have made it lose or repeat a record.
+
+use broker_core::event::{ChangeReason, Event};
+use checkers::program::Acknowledgement;
+use scenario::ClusterId;
+use wire::ApiKey;
+use wire::sorted::ColdSort;
+use world::{ProcId, SimTime};
+
+use super::{Fault, Period, RunHistory};
+
+/// The leaders of one partition.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Leaders {
+    /// In the order of their epochs.
+    pub terms: Vec<Term>,
+    pub(crate) elections: Vec<Election>,
+}
+
+/// A broker has begun to act as the leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Term {
+    pub at: SimTime,
+    pub broker: i32,
+    pub epoch: i32,
+    /// The end of the broker's log at that time.
+    pub start: i64,
+}
+
+/// A controller has committed another leader, or none.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Election {
+    pub at: SimTime,
+    controller: i32,
+    epoch: i32,
+    /// The leader until then, or -1.
+    pub previous: i32,
+    pub reason: ChangeReason,
+    /// The winner was neither in the ISR nor an eligible leader replica.
+    pub is_unclean: bool,
+}
+
+impl Leaders {
+    /// Applies an event about the partition from the node with the id `node`.
+    pub fn on_event(&mut self, at: SimTime, node: i32, event: &Event) {
+        match *event {
+            Event::BecameLeader { epoch, start_offset: start, .. } => {
+                let position = self.terms.partition_point(|term| term.epoch <= epoch);
+                self.terms.insert(position, Term { at, broker: node, epoch, start });
+            }
+            Event::PartitionChanged { before: Some(ref before), ref after, reason, .. }
+                if before.leader != after.leader =>
+            {
+                let was_eligible = before.isr.contains(&after.leader) || before.elr.contains(&after.leader);
+                let is_unclean = after.leader >= 0 && !was_eligible;
+                let (epoch, previous) = (after.leader_epoch, before.leader);
+                self.elections.push(Election { at, controller: node, epoch, previous, reason, is_unclean });
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns the last term of the broker before its statement. The record is from that epoch or an earlier one.
+    pub fn term_of(&self, record: &Acknowledgement) -> Option<&Term> {
+        self.terms.iter().rfind(|term| term.broker == record.broker && term.at <= record.at)
+    }
+
+    /// Returns the first later leader whose log ended before the record.
+    pub fn leader_without(&self, record: &Acknowledgement) -> Option<&Term> {
+        let epoch = self.term_of(record)?.epoch;
+        self.terms.iter().find(|term| term.epoch > epoch && term.start <= record.offset)
+    }
+
+    pub(crate) fn is_unclean(&self, term: &Term) -> bool {
+        self.elections.iter().any(|election| election.epoch == term.epoch && election.is_unclean)
+    }
+
+    /// Returns the sentence on the election of a leader that lacked a record. `origin` is 0 s.
+    pub fn describe(&self, term: &Term, origin: SimTime) -> String {
+        let Term { broker, epoch, start, .. } = term;
+        let at = super::seconds(term.at) - super::seconds(origin);
+        let manner = if self.is_unclean(term) {
+            "an unclean election: it was not in the ISR"
+        } else {
+            "a clean election"
+        };
+        format!(
+            "broker-{broker} was elected for epoch {epoch} at {at:.3} s with a log that ended at {start}; {manner}."
+        )
+    }
+}
+
+impl RunHistory {
+    /// Returns the faults that have taken part in the loss of a record, in the order of their starts. `followers` had
+    /// copies of it, and by `gone` it was lost.
+    pub fn behind_loss(
+        &self,
+        (cluster, leaders): (ClusterId, &Leaders),
+        record: &Acknowledgement,
+        followers: &[ProcId],
+        gone: SimTime,
+    ) -> Vec<Fault> {
+        let Some(leader) = self.node(cluster, record.broker) else { return Vec::new() };
+        let successor = leaders.leader_without(record).filter(|term| term.at <= gone);
+        let next = successor.and_then(|term| self.node(cluster, term.broker));
+        let end = successor.map_or(gone, |term| term.at);
+        // A deposed leader can acknowledge a record after the election.
+        let period = record.at.min(end)..=record.at.max(end);
+        let copies = followers.iter().chain([&leader]).chain(&next).flat_map(|proc| self.faults_of(*proc));
+        let mut faults: Vec<Fault> = copies.filter(|it| it.destroys_data() && it.overlaps(&period)).collect();
+        if let Some(next) = next.filter(|next| *next != leader) {
+            // What kept the record from the next leader, and the other copies from being elected.
+            let obstacles = self.faults_between(leader, next).chain(self.faults_of(next));
+            let obstacles = obstacles.filter(|it| it.overlaps(&(record.at..=record.at)) && it.is_harmful());
+            faults.extend(obstacles.max_by_key(|it| it.delay));
+            let absences = followers.iter().flat_map(|proc| self.faults_of(*proc));
+            faults.extend(absences.filter(|it| it.ends_process() && it.overlaps(&(end..=end))));
+            faults.extend(self.behind_deposition((cluster, leaders), record));
+        }
+        faults.cold_sort_by_key(|fault| (fault.from, fault.step, fault.proc));
+        faults.dedup();
+        faults
+    }
+
+    /// Returns the fault that has ended the term in which a record was acknowledged.
+    fn behind_deposition(
+        &self,
+        (cluster, leaders): (ClusterId, &Leaders),
+        record: &Acknowledgement,
+    ) -> Option<Fault> {
+        use ChangeReason::{BrokerFenced, BrokerRegistered, ControlledShutdown, UncleanElection};
+        let epoch = leaders.term_of(record)?.epoch;
+        let election = leaders.elections.iter().find(|it| it.epoch > epoch)?;
+        let is_forced =
+            matches!(election.reason, BrokerFenced | BrokerRegistered | ControlledShutdown | UncleanElection);
+        let (leader, controller) =
+            (self.node(cluster, record.broker)?, self.node(cluster, election.controller)?);
+        self.behind_silence(leader, controller, election.at).filter(|_| is_forced)
+    }
+
+    /// Returns the fault that has kept a broker's heartbeats from a controller in the session before `at`.
+    pub(crate) fn behind_silence(&self, broker: ProcId, controller: ProcId, at: SimTime) -> Option<Fault> {
+        let since = SimTime(at.0.saturating_sub(self.process(controller).timeouts.session.0));
+        // A controller that starts gives each broker a new session.
+        let faults = self.faults_on_path(broker, controller, &[]);
+        Fault::behind(since..=at, faults.filter(|it| it.proc == broker || !it.ends_process()))
+    }
+
+    /// Returns the fault that has kept a leader's response from a producer.
+    pub fn behind_retry(&self, producer: ProcId, leader: ProcId, wait: Period) -> Option<Fault> {
+        Fault::behind(wait, self.faults_on_path(producer, leader, &[ApiKey::Produce]))
+    }
+}

@@ -1,0 +1,661 @@
+//! The history of a run: its steps, faults, processes, leaders and members. Outages, films, the explanations of findings
+//! and `ctl check` all take their causes from it. It needs no world, and its size does not depend on the traffic.
+
+mod chain;
+mod faults;
+mod leaders;
+mod members;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC};
+use broker_core::denial::Denial;
+use broker_core::event::Event;
+use client::event::TransactionEnd;
+use client::{ClientEvent, ReportedError, TopicPartition};
+use reports::{Cause, CausingStep, VerbKind};
+use scenario::{ClusterId, Step, Verb};
+use wire::sans_io::Nanos;
+use wire::sorted::SortedMap;
+use wire::{ApiKey, ErrorCode};
+use world::intercept::Action;
+use world::{FaultKind, ProcEvent, ProcId, SimEventKind, SimTime, World};
+
+pub(crate) use chain::Chain;
+pub(crate) use faults::HARMFUL_DELAY;
+pub use faults::{BLOCKS, Fault, How, LinkChange, LinkFaultKind, Period};
+pub(crate) use leaders::Election;
+pub use leaders::{Leaders, Term};
+pub(crate) use members::{GroupHistory, MemberChange};
+
+/// The error of a clock below which it is harmless.
+pub(crate) const HARMFUL_SKEW: Nanos = Nanos::from_secs(1);
+const MAX_DENIALS: usize = 32;
+/// The time after a step or a rebalance in which an outage is likely to begin.
+const EVENTFUL: Nanos = Nanos::from_secs(2);
+
+/// Index in [`RunHistory::steps`].
+pub(crate) type StepId = usize;
+
+#[derive(Clone, Debug, Default)]
+pub struct RunHistory {
+    /// The steps that changed something.
+    pub(crate) steps: Vec<StepRecord>,
+    /// Indexed by process id.
+    processes: Vec<ProcessHistory>,
+    nobody: ProcessHistory,
+    links: Vec<(SimTime, Option<StepId>, LinkChange)>,
+    pub(crate) groups: SortedMap<ClusterId, SortedMap<Arc<str>, GroupHistory>>,
+    /// The transactional id of each producer id.
+    pub(crate) transactional_ids: SortedMap<(ClusterId, i64), Arc<str>>,
+    pub(crate) denials: Vec<Denial>,
+    /// The quota that each client id has exceeded.
+    pub(crate) quotas: SortedMap<Arc<str>, &'static str>,
+    /// Whether it was retention that last deleted records of a partition.
+    pub(crate) deletions: SortedMap<(ClusterId, TopicPartition), bool>,
+    /// The deletions of each topic.
+    pub(crate) deleted_topics: SortedMap<(ClusterId, Arc<str>), Vec<SimTime>>,
+    /// The last part of a key is the number of earlier topics of the same name.
+    leaders: BTreeMap<(ClusterId, TopicPartition, usize), Leaders>,
+    /// The step of each intercept, by its rule's id.
+    intercepts: Vec<StepId>,
+    last_hit: Option<(SimTime, StepId)>,
+    /// Processes whose failure has no causes yet.
+    new_failures: Vec<ProcId>,
+    last_change: SimTime,
+    is_finishing: bool,
+    /// Real nodes report what a step has done to them some time after the step.
+    has_real_nodes: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct StepRecord {
+    place: CausingStep,
+    pub at: SimTime,
+    pub verb: VerbKind,
+    /// Its line in the timeline.
+    pub text: String,
+    /// The arguments of a command.
+    pub words: Vec<String>,
+    /// The settings that a `start` changes.
+    pub settings: Vec<String>,
+    /// Whether a `start` gives its process another address.
+    pub has_address: bool,
+}
+
+impl StepRecord {
+    pub fn cause(&self) -> Cause {
+        let step = CausingStep { at_seconds: seconds(self.at), ..self.place.clone() };
+        Cause { kind: "step", text: self.text.clone(), step: Some(step), ..Cause::default() }
+    }
+}
+
+/// A node's `broker.session.timeout.ms` and `replica.lag.time.max.ms`.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Timeouts {
+    pub session: Nanos,
+    pub lag: Nanos,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ProcessHistory {
+    name: Arc<str>,
+    host: Option<u32>,
+    pub node: Option<(ClusterId, i32)>,
+    pub timeouts: Timeouts,
+    faults: Vec<Fault>,
+    /// The last start, with its step unless it was a restart or the start of the scenario.
+    pub start: Option<(SimTime, Option<StepId>)>,
+    /// Set if the process ended with an error of its own, until a step ends it.
+    pub failure: Option<Failure>,
+    /// The last `start` that changed its address.
+    pub new_address: Option<StepId>,
+    /// The last step that resized its disk.
+    pub disk_size: Option<StepId>,
+    /// The reason why a log directory went offline in this incarnation.
+    pub offline_dir: Option<String>,
+    pub clock: Option<StepId>,
+    /// The last time at which a leader has denied a fetch of this follower.
+    pub fetch_denied_at: Option<SimTime>,
+    pub last_error: Option<ErrorSeen>,
+    /// The last error other than a timeout or a lost connection.
+    pub last_refusal: Option<ErrorSeen>,
+    pub failed_batch: Option<FailedBatch>,
+    pub hit: Option<Hit>,
+    /// The last poll whose records take time.
+    pub work: Option<Work>,
+    /// The longest of these polls.
+    pub longest_work: Option<Work>,
+    /// Its id in its group, in this incarnation.
+    pub member: Option<Arc<str>>,
+    pub previous_member: Option<Arc<str>>,
+    /// The group of its last commit that has failed.
+    pub commit_group: Option<Arc<str>>,
+    /// Its transactional id, and the start of its last transaction.
+    pub transaction: Option<(Arc<str>, SimTime)>,
+    /// The last transaction that it has committed in this incarnation.
+    pub committed: Option<CommittedTransaction>,
+    /// The last time at which its application was held up in a call, and the reason.
+    pub blocked: Option<(SimTime, Chain)>,
+    /// The last time at which its clock was known to be wrong, and by how much.
+    pub wrong_clock: Option<(SimTime, Nanos)>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct CommittedTransaction {
+    pub at: SimTime,
+    pub duration: Nanos,
+    pub records: usize,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Failure {
+    pub at: SimTime,
+    pub error: Option<ReportedError>,
+    pub message: String,
+    pub causes: Option<Chain>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ErrorSeen {
+    pub at: SimTime,
+    pub api: ApiKey,
+    pub error: ErrorCode,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct FailedBatch {
+    pub at: SimTime,
+    pub topic: Arc<str>,
+    pub partition: Option<i32>,
+    pub error: ErrorCode,
+}
+
+/// The last request of a client on which an intercept acted.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Hit {
+    pub at: SimTime,
+    pub api: ApiKey,
+    pub broker: i32,
+    pub step: StepId,
+    /// The error that it has injected.
+    pub error: Option<ErrorCode>,
+}
+
+/// The processing of the records of one poll.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Work {
+    poll: u64,
+    pub from: SimTime,
+    pub until: SimTime,
+    pub records: usize,
+}
+
+impl Work {
+    pub fn duration(&self) -> Nanos {
+        self.until.since(self.from)
+    }
+}
+
+impl RunHistory {
+    pub fn of_real_nodes() -> RunHistory {
+        RunHistory { has_real_nodes: true, ..RunHistory::default() }
+    }
+
+    /// Records who a process is, before its first event.
+    pub fn add_process(&mut self, proc: ProcId, name: &Arc<str>, host: u32, node: Option<(ClusterId, i32)>) {
+        let process = self.process_mut(proc);
+        (process.name, process.host, process.node) = (name.clone(), Some(host), node);
+    }
+
+    pub fn set_timeouts(&mut self, node: ProcId, timeouts: Timeouts) {
+        self.process_mut(node).timeouts = timeouts;
+    }
+
+    pub fn name(&self, proc: ProcId) -> &str {
+        &self.process(proc).name
+    }
+
+    pub fn named(&self, name: &str) -> Option<ProcId> {
+        self.processes().find(|(_, it)| *it.name == *name).map(|(proc, _)| proc)
+    }
+
+    pub fn node(&self, cluster: ClusterId, id: i32) -> Option<ProcId> {
+        self.processes().find(|(_, it)| it.node == Some((cluster, id))).map(|(proc, _)| proc)
+    }
+
+    /// Returns the leaders of the partition that had this name at a time.
+    pub fn leaders(&self, cluster: ClusterId, partition: &TopicPartition, at: SimTime) -> Option<&Leaders> {
+        self.leaders.get(&self.leaders_key(cluster, partition, at))
+    }
+
+    fn leaders_key(
+        &self,
+        cluster: ClusterId,
+        partition: &TopicPartition,
+        at: SimTime,
+    ) -> (ClusterId, TopicPartition, usize) {
+        let deletions = self.deleted_topics.get(&(cluster, partition.topic.clone()));
+        (cluster, partition.clone(), deletions.map_or(0, |times| times.partition_point(|it| *it <= at)))
+    }
+
+    pub(crate) fn process(&self, proc: ProcId) -> &ProcessHistory {
+        self.processes.get(proc.0 as usize).unwrap_or(&self.nobody)
+    }
+
+    fn process_mut(&mut self, proc: ProcId) -> &mut ProcessHistory {
+        let index = proc.0 as usize;
+        if self.processes.len() <= index {
+            self.processes.resize_with(index + 1, ProcessHistory::default);
+        }
+        &mut self.processes[index]
+    }
+
+    pub(crate) fn processes(&self) -> impl Iterator<Item = (ProcId, &ProcessHistory)> {
+        (0..).map(ProcId).zip(&self.processes)
+    }
+
+    pub(crate) fn is_finishing(&self) -> bool {
+        self.is_finishing
+    }
+
+    pub(crate) fn is_eventful(&self, now: SimTime) -> bool {
+        now.since(self.last_change) < EVENTFUL
+    }
+
+    pub(crate) fn take_new_failures(&mut self) -> Vec<ProcId> {
+        std::mem::take(&mut self.new_failures)
+    }
+
+    pub(crate) fn set_failure_causes(&mut self, proc: ProcId, causes: Chain) {
+        if let Some(failure) = &mut self.process_mut(proc).failure {
+            failure.causes = Some(causes);
+        }
+    }
+
+    pub(crate) fn set_blocked(&mut self, proc: ProcId, at: SimTime, causes: Chain) {
+        self.process_mut(proc).blocked = Some((at, causes));
+    }
+
+    // --- steps
+
+    /// Records a step that is about to take effect.
+    pub fn add_step(&mut self, at: SimTime, step: &Step, path: &[usize], label: &str, text: &str) {
+        let Some(record) = self.push_step(at, step.verb.kind(), text) else { return };
+        record.place = CausingStep {
+            index: step.index,
+            label: label.to_owned(),
+            path: path.to_vec(),
+            ..CausingStep::default()
+        };
+        record
+            .settings
+            .extend(step.setting_changes.iter().flat_map(|it| it.set.keys().chain(&it.unset)).cloned());
+        record.has_address = step.address.is_some();
+        if let Verb::Command(command) = &step.verb {
+            record.words.clone_from(&command.words);
+        }
+    }
+
+    /// Records a step of a session, which has no place in a file.
+    pub fn add_session_step(&mut self, at: SimTime, verb: VerbKind, text: &str) {
+        if let Some(record) = self.push_step(at, verb, text) {
+            record.words.extend(text.split_whitespace().map(str::to_owned));
+        }
+    }
+
+    /// Returns true if steps with this verb are kept.
+    pub(crate) fn keeps(verb: VerbKind) -> bool {
+        !matches!(verb, VerbKind::Wait | VerbKind::Expect | VerbKind::Chaos | VerbKind::Type | VerbKind::Roll)
+    }
+
+    fn push_step(&mut self, at: SimTime, verb: VerbKind, text: &str) -> Option<&mut StepRecord> {
+        if !RunHistory::keeps(verb) {
+            return None;
+        }
+        self.intercepts.extend((verb == VerbKind::Intercept).then_some(self.steps.len()));
+        let (place, words, settings, has_address) = Default::default();
+        self.steps.push(StepRecord { place, at, verb, text: text.to_owned(), words, settings, has_address });
+        self.last_change = at;
+        self.steps.last_mut()
+    }
+
+    /// Returns the last command up to a time whose tool begins with `tool`, and whose arguments name all of `parts`.
+    pub(crate) fn command(&self, until: SimTime, tool: &str, parts: &[&str]) -> Option<StepId> {
+        self.steps.iter().rposition(|step| step.at <= until && is_command(&step.words, tool, parts))
+    }
+
+    /// Records that the steps are over. What happens to processes from now on is the runner's doing.
+    pub fn finish(&mut self) {
+        self.is_finishing = true;
+    }
+
+    fn last_step(&self) -> Option<StepId> {
+        self.steps.len().checked_sub(1).filter(|_| !self.is_finishing)
+    }
+
+    pub fn add_disk_fault(&mut self, at: SimTime, proc: ProcId, kind: FaultKind) {
+        let fault = Fault::new(How::Disk(kind), proc, at, self.last_step());
+        self.process_mut(proc).faults.push(fault);
+    }
+
+    /// Notes the end of the faults that disks no longer have.
+    pub fn update_disk_faults(&mut self, world: &World) {
+        let step = self.last_step();
+        for fault in self.processes.iter_mut().flat_map(|it| &mut it.faults).filter(|it| it.until.is_none()) {
+            let How::Disk(kind) = fault.how else { continue };
+            if world.disk(world.host_of(fault.proc)).faults().all(|it| it.kind != kind) {
+                (fault.until, fault.ended_by) = (Some(world.now()), step);
+            }
+        }
+    }
+
+    /// Notes which clocks are wrong, before a step that may repair them.
+    pub fn note_wrong_clocks(&mut self, world: &World) {
+        for (proc, process) in (0..).map(ProcId).zip(&mut self.processes) {
+            let skew = Nanos(world.clock_skew(world.host_of(proc)).unsigned_abs());
+            if skew >= HARMFUL_SKEW {
+                process.wrong_clock = Some((world.now(), skew));
+            }
+        }
+    }
+
+    pub fn add_disk_size(&mut self, proc: ProcId) {
+        self.process_mut(proc).disk_size = self.last_step();
+    }
+
+    pub fn add_clock_change(&mut self, proc: ProcId, change: &scenario::Clock) {
+        let is_large =
+            change.drift_ppm.is_some() || change.step.is_some_and(|it| it.unsigned_abs() >= HARMFUL_SKEW.0);
+        if is_large || self.process(proc).clock.is_none() {
+            self.process_mut(proc).clock = self.last_step();
+        }
+    }
+
+    // --- events
+
+    /// Returns true if a process has failed.
+    pub fn on_event(&mut self, at: SimTime, proc: ProcId, cluster: ClusterId, kind: &SimEventKind) -> bool {
+        match kind {
+            SimEventKind::Proc(event) => self.on_process_event(at, proc, event),
+            SimEventKind::Node(event) => self.on_node_event(at, proc, cluster, event),
+            SimEventKind::Intercept(hit) => self.on_hit(at, hit.client, hit),
+            _ => {}
+        }
+        !self.new_failures.is_empty()
+    }
+
+    pub fn on_hit(&mut self, at: SimTime, client: ProcId, hit: &world::intercept::Hit) {
+        let delay = if let Action::Delay { by, .. } = hit.action { by } else { BLOCKS };
+        let Some(&step) = self.intercepts.get(hit.rule.0 as usize).filter(|_| delay >= HARMFUL_DELAY) else {
+            return;
+        };
+        let at = at.max(self.steps[step].at);
+        self.last_hit = Some((at, step));
+        let (process, how) = (self.process_mut(client), How::Intercepted(hit.api));
+        let error = match &hit.action {
+            Action::Error(codes) => codes.first().copied(),
+            Action::ErrorAfterApplying(code) => Some(*code),
+            _ => None,
+        };
+        process.hit = Some(Hit { at, api: hit.api, broker: hit.broker, step, error });
+        match process.faults.iter_mut().rfind(|it| it.step == Some(step) && it.how == how) {
+            Some(fault) => fault.until = Some(at),
+            None => process.faults.push(Fault {
+                delay,
+                until: Some(at),
+                ..Fault::new(how, client, at, Some(step))
+            }),
+        }
+    }
+
+    /// Returns the step that has caused an event of a process: the one that is executing, or an intercept.
+    fn step_behind(&self, at: SimTime, event: &ProcEvent) -> Option<StepId> {
+        let verbs: &[VerbKind] = match event {
+            ProcEvent::Started { .. } => &[VerbKind::Start, VerbKind::Command, VerbKind::RemoveMember],
+            ProcEvent::Killed => &[VerbKind::Kill],
+            ProcEvent::AskedToStop => &[VerbKind::Stop],
+            ProcEvent::PowerLost { .. } => &[VerbKind::PowerOff],
+            ProcEvent::Paused => &[VerbKind::Pause],
+            ProcEvent::Resumed => &[VerbKind::Resume],
+            ProcEvent::Wiped | ProcEvent::Restored { .. } => &[VerbKind::Wipe, VerbKind::Restore],
+            _ => return None,
+        };
+        let executing = self.steps.iter().enumerate().rev();
+        let mut executing =
+            executing.take_while(|(_, it)| self.has_real_nodes || it.at == at && !self.is_finishing);
+        let own = executing.find(|(_, it)| verbs.contains(&it.verb)).map(|(id, _)| id);
+        own.or(self.last_hit.filter(|(hit, _)| *hit == at).map(|(_, step)| step))
+    }
+
+    fn on_process_event(&mut self, at: SimTime, proc: ProcId, event: &ProcEvent) {
+        let step = self.step_behind(at, event);
+        let moves = |step: &StepRecord| {
+            step.has_address || step.settings.iter().any(|name| name == "advertised.listeners")
+        };
+        let new_address = step.filter(|step| moves(&self.steps[*step]));
+        self.last_change = at;
+        let process = self.process_mut(proc);
+        let how = match event {
+            ProcEvent::Started { .. } => {
+                (process.start, process.offline_dir, process.work) = (Some((at, step)), None, None);
+                (process.new_address, process.committed) = (new_address.or(process.new_address), None);
+                process.blocked = None;
+                process.previous_member = process.member.take().or(process.previous_member.take());
+                return process.end_faults(at, step, |how| !matches!(how, How::Disk(_)));
+            }
+            ProcEvent::Resumed => return process.end_faults(at, step, |how| how == How::Paused),
+            ProcEvent::Halted { reason } | ProcEvent::OpenFailed { reason } => {
+                return self.on_failure(at, proc, None, reason);
+            }
+            ProcEvent::Killed => How::Killed,
+            ProcEvent::PowerLost { .. } => How::PowerLost,
+            ProcEvent::AskedToStop => How::Stopped,
+            ProcEvent::Paused => How::Paused,
+            ProcEvent::Wiped | ProcEvent::Restored { .. } => How::NewDisk,
+            ProcEvent::Exited { .. } if process.end().is_none_or(|end| end.until.is_some()) => {
+                // A client that runs a command again and again would add one for each run.
+                process.faults.retain(|it| it.how != How::Exited);
+                How::Exited
+            }
+            ProcEvent::Running | ProcEvent::Exited { .. } => return,
+        };
+        process.failure.take_if(|_| matches!(how, How::Killed | How::PowerLost | How::Stopped));
+        process.faults.push(Fault::new(how, proc, at, step));
+    }
+
+    fn on_failure(&mut self, at: SimTime, proc: ProcId, error: Option<ReportedError>, message: &str) {
+        self.process_mut(proc).faults.push(Fault::new(How::Failed, proc, at, None));
+        self.add_failure(proc, Failure { at, error, message: message.to_owned(), causes: None });
+    }
+
+    pub(crate) fn add_failure(&mut self, proc: ProcId, failure: Failure) {
+        self.process_mut(proc).failure = Some(failure);
+        self.new_failures.push(proc);
+    }
+
+    fn on_node_event(&mut self, at: SimTime, proc: ProcId, cluster: ClusterId, event: &Event) {
+        match event {
+            Event::LogDirOffline { dir, reason } => {
+                self.process_mut(proc).offline_dir = Some(format!("{dir} is offline ({reason})"));
+            }
+            Event::GroupMemberJoined { group, member, client_id, .. } => {
+                let (member, client_id) = (member.clone(), Some(client_id.clone()));
+                self.group_mut(at, cluster, group).on_join(MemberChange {
+                    at,
+                    member,
+                    client_id,
+                    reason: None,
+                });
+            }
+            Event::GroupMemberLeft { group, member, reason } => {
+                self.group_mut(at, cluster, group).on_leave(at, member, reason)
+            }
+            Event::GroupStateChanged {
+                group,
+                to: "PreparingRebalance" | "Assigning" | "Reconciling",
+                ..
+            } => {
+                self.groups.entry(cluster).or_default().entry(group.clone()).or_default().rebalanced_at =
+                    Some(at)
+            }
+            Event::FetchFailed { error, .. } if error.is_denial() => {
+                self.process_mut(proc).fetch_denied_at = Some(at)
+            }
+            Event::TopicDeleted { topic, .. } => {
+                self.deleted_topics.entry((cluster, topic.clone())).or_default().push(at)
+            }
+            Event::OffsetsRemoved { group, expired, .. } => {
+                self.group_mut(at, cluster, group).offsets_expired = Some(*expired)
+            }
+            Event::GroupDeleted { group } => {
+                _ = self.group_mut(at, cluster, group).offsets_expired.get_or_insert(false)
+            }
+            Event::TransactionStateChanged { transactional_id, producer_id, .. } => {
+                self.transactional_ids
+                    .entry((cluster, *producer_id))
+                    .or_insert_with(|| transactional_id.clone());
+            }
+            Event::LogStartOffsetAdvanced { partition, expired, .. } => {
+                self.deletions.insert((cluster, partition.clone()), *expired);
+            }
+            // No finding is about a record of an internal topic, and those have many partitions.
+            Event::BecameLeader { partition, .. }
+                if matches!(&*partition.topic, GROUP_TOPIC | TRANSACTION_TOPIC) => {}
+            Event::PartitionChanged { before: Some(before), after, .. } if before.leader == after.leader => {}
+            Event::BecameLeader { partition, .. }
+            | Event::PartitionChanged { partition, before: Some(_), .. } => {
+                let Some((_, node)) = self.process(proc).node else { return };
+                let key = self.leaders_key(cluster, partition, at);
+                self.leaders.entry(key).or_default().on_event(at, node, event);
+            }
+            Event::ClientThrottled { client_id, quota, .. } => {
+                _ = self.quotas.insert(client_id.clone(), quota)
+            }
+            Event::AuthorizationDenied(denial) => {
+                if self.denials.len() == MAX_DENIALS {
+                    self.denials.remove(0);
+                }
+                self.denials.push((**denial).clone());
+            }
+            _ => {}
+        }
+    }
+
+    fn group_mut(&mut self, at: SimTime, cluster: ClusterId, group: &Arc<str>) -> &mut GroupHistory {
+        self.last_change = at;
+        self.groups.entry(cluster).or_default().entry(group.clone()).or_default()
+    }
+
+    pub(crate) fn on_client_event(&mut self, at: SimTime, proc: ProcId, event: &ClientEvent) {
+        let process = self.process_mut(proc);
+        match *event {
+            ClientEvent::BatchRetried { error, .. } => {
+                process.on_error(ErrorSeen { at, api: ApiKey::Produce, error })
+            }
+            ClientEvent::RequestFailed { api, error } => process.on_error(ErrorSeen { at, api, error }),
+            ClientEvent::CommitFailed { ref group, error, .. } => {
+                process.commit_group = Some(group.clone());
+                process.on_error(ErrorSeen { at, api: ApiKey::OffsetCommit, error })
+            }
+            // The abort that follows a refusal fails the other batches of the transaction with a mere `KafkaException`.
+            ClientEvent::BatchFailed { error: ErrorCode::UNKNOWN_SERVER_ERROR, .. }
+                if process
+                    .failed_batch
+                    .as_ref()
+                    .is_some_and(|it| !is_vague(it.error) && at.since(it.at) < EVENTFUL) => {}
+            ClientEvent::BatchFailed { ref topic, partition, error, .. } => {
+                process.failed_batch = Some(FailedBatch { at, topic: topic.clone(), partition, error });
+            }
+            ClientEvent::Polled(ref polled) if polled.per_record.0 > 0 => {
+                let (from, records) = (SimTime(polled.processing_from.0), polled.records.len());
+                let until =
+                    SimTime(from.0.saturating_add(polled.per_record.0.saturating_mul(records as u64)));
+                let work = match process.work.filter(|work| work.poll == polled.poll) {
+                    Some(work) => Work { until, records: work.records + records, ..work },
+                    None => Work { poll: polled.poll, from, until, records },
+                };
+                process.work = Some(work);
+                if process.longest_work.is_none_or(|longest| longest.duration() <= work.duration()) {
+                    process.longest_work = Some(work);
+                }
+            }
+            ClientEvent::GroupJoined { ref member, .. } if process.member.as_ref() != Some(member) => {
+                process.previous_member =
+                    process.member.replace(member.clone()).or(process.previous_member.take());
+            }
+            ClientEvent::TransactionBegan { ref transactional_id, .. } => {
+                process.transaction = Some((transactional_id.clone(), at));
+            }
+            ClientEvent::TransactionEnded { end: TransactionEnd::Committed, ref messages, .. } => {
+                let duration =
+                    process.transaction.as_ref().map_or(Nanos::ZERO, |(_, began)| at.since(*began));
+                process.committed = Some(CommittedTransaction { at, duration, records: messages.len() });
+            }
+            ClientEvent::ConsumerFailed { error, ref message }
+            | ClientEvent::ProducerFailed { error, ref message, .. } => {
+                self.on_failure(at, proc, Some(error), message);
+            }
+            _ => {}
+        }
+    }
+}
+
+impl ProcessHistory {
+    pub fn end(&self) -> Option<Fault> {
+        self.faults.iter().copied().rfind(Fault::ends_process)
+    }
+
+    /// Returns the last step that ended an earlier incarnation.
+    pub fn previous_end(&self) -> Option<StepId> {
+        self.faults.iter().rev().filter(|it| it.ends_process() && it.until.is_some()).find_map(|it| it.step)
+    }
+
+    pub fn new_disk(&self) -> Option<StepId> {
+        self.faults.iter().rfind(|it| it.how == How::NewDisk)?.step
+    }
+
+    pub fn pause(&self) -> Option<Fault> {
+        self.faults.iter().copied().rfind(|it| it.how == How::Paused && it.is_harmful())
+    }
+
+    fn end_faults(&mut self, at: SimTime, step: Option<StepId>, ends: impl Fn(How) -> bool) {
+        for fault in self.faults.iter_mut().filter(|it| it.until.is_none() && ends(it.how)) {
+            (fault.until, fault.ended_by) = (Some(at), step);
+        }
+    }
+
+    fn on_error(&mut self, seen: ErrorSeen) {
+        // Clients get these in response to their first request in a healthy cluster too.
+        if matches!(
+            (seen.api, seen.error),
+            (_, ErrorCode::MEMBER_ID_REQUIRED)
+                | (ApiKey::InitProducerId, ErrorCode::COORDINATOR_LOAD_IN_PROGRESS)
+        ) {
+            return;
+        }
+        self.last_error = Some(seen);
+        if !is_vague(seen.error) {
+            self.last_refusal = Some(seen);
+        }
+    }
+}
+
+/// Returns true for an error that says only that an attempt did not succeed.
+pub(crate) fn is_vague(error: ErrorCode) -> bool {
+    matches!(
+        error,
+        ErrorCode::REQUEST_TIMED_OUT | ErrorCode::NETWORK_EXCEPTION | ErrorCode::UNKNOWN_SERVER_ERROR
+    )
+}
+
+pub(crate) fn seconds(at: SimTime) -> f64 {
+    at.0 as f64 / 1e9
+}
+
+/// Returns true if `words` call a tool, and name all of `parts` as an option, a value or a setting.
+pub(crate) fn is_command(words: &[String], tool: &str, parts: &[&str]) -> bool {
+    let names = |part: &str| words.iter().any(|word| word.split(['=', ',']).any(|it| it == part));
+    words.first().is_some_and(|first| first.starts_with(tool)) && parts.iter().all(|part| names(part))
+}

@@ -1,0 +1,304 @@
+//! The terminal, the JSON, the film and its story name the same causes, and only faults that can be causes.
+
+use std::path::Path;
+
+use history::film::format::Kind;
+use rand_core::{Rng, SeedableRng};
+use rayon::prelude::*;
+use reports::RunReport;
+use scenario::Scenario;
+use serde_json::{Value, json};
+use sim::runner::{self, RunOptions};
+use story::{Chain, Story, Subject};
+
+const SCENARIOS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios");
+
+fn read(path: &Path) -> Value {
+    serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap()
+}
+
+fn lab(name: &str) -> Value {
+    read(&Path::new(SCENARIOS).join(format!("labs/{name}.json")))
+}
+
+fn parse(document: &Value) -> Scenario {
+    let file = scenario::parse(&Path::new(SCENARIOS).join("labs/test.json"), document.to_string());
+    file.and_then(|file| file.variant(None)).unwrap_or_else(|error| panic!("{error}"))
+}
+
+/// Returns `None` if a node has stopped on an assertion, as one with a mutant may.
+fn run(document: &Value, seed: u64) -> Option<(RunReport, Story)> {
+    let (scenario, options) = (parse(document), RunOptions::of_seed(seed));
+    let mut outcome = runner::run(&scenario, &RunOptions { film: true, ..options.clone() }).ok()?;
+    search::explain::explain(&scenario, &options, &outcome.findings, &mut outcome.report, false).unwrap();
+    let story =
+        Story::of(outcome.film.as_ref()?, &runner::drawn(&scenario, &options).unwrap(), &outcome.report);
+    Some((outcome.report, story))
+}
+
+/// Returns each chain with this title as `effect < cause < cause`.
+fn chains(story: &Story, title: &str) -> Vec<String> {
+    let words =
+        |chain: Chain| chain.links.into_iter().map(|it| it.cause.text).collect::<Vec<_>>().join(" < ");
+    story.told(Subject::Isr(0)).chains().into_iter().filter(|it| it.title == title).map(words).collect()
+}
+
+fn shop(topic: Value, config: Value, steps: Value) -> Value {
+    json!({ "title": "Causes", "cluster": { "brokers": 4, "config": { "replica.lag.time.max.ms": 10000 } },
+        "topics": [topic], "steps": steps,
+        "clients": { "shop": { "producer": { "topic": "t", "rate": "10/s", "config": config } } } })
+}
+
+#[test]
+fn the_terminal_and_the_page_blame_the_slow_link_and_credit_the_heal() {
+    let slow = "link broker-1 to broker-2: latency 20s";
+    for harmless in [
+        json!({ "link": { "from": "lab", "to": "broker-4", "latency": "1ms" } }),
+        json!({ "link": { "from": "broker-1", "to": "broker-3", "latency": "1ms" } }),
+        json!({ "cut": { "between": ["broker-2", "broker-3"] } }),
+        json!({ "kill": "broker-4" }),
+    ] {
+        let steps = json!([{ "wait": "5s" }, { "link": { "from": "broker-1", "to": "broker-2", "latency": "20s" } },
+            { "wait": "2s" }, harmless, { "wait": "20s" }, { "heal": "everything" }, { "wait": "40s" }]);
+        let (report, story) =
+            run(&shop(json!({ "name": "t", "assignment": [[1, 2, 3]] }), json!({}), steps), 1).unwrap();
+        assert_eq!(report.outages[0].causes().last().unwrap().text, slow);
+        assert_eq!(
+            chains(&story, "Why did the ISR change?"),
+            [&format!("ISR 1 3 < {slow}"), "ISR 1 2 3 < heal all network, disk and clock faults"]
+        );
+    }
+}
+
+#[test]
+fn messages_are_refused_only_after_the_isr_has_shrunk() {
+    let (report, story) = run(&lab("min-isr"), 13).unwrap();
+    let told = chains(&story, "Why do messages fail?");
+    assert!(told[0].starts_with("messages fail < min.insync.replicas=2 < ISR "), "{told:?}");
+    assert_eq!(late_causes(&report, &story), [""; 0]);
+}
+
+#[test]
+fn a_partition_without_its_only_replica_does_not_blame_min_isr() {
+    let topic = json!({ "name": "t", "assignment": [[1]], "config": { "min.insync.replicas": 2 } });
+    let config = json!({ "delivery.timeout.ms": 3000, "request.timeout.ms": 2000 });
+    let steps = json!([{ "wait": "2s" }, { "kill": "broker-1" }, { "wipe": "broker-1" }, { "wait": "20s" }]);
+    let (_, story) = run(&shop(topic, config, steps), 1).unwrap();
+    assert_eq!(
+        chains(&story, "Why do messages fail?")[0],
+        "messages fail < nobody leads < broker-1 fenced < no heartbeat < broker-1 killed"
+    );
+}
+
+#[test]
+fn a_duplicate_is_not_blamed_on_a_later_kill() {
+    let steps = json!([{ "wait": "2s" }, { "intercept": { "api": "Produce", "do": "drop_response" } },
+        { "wait": "5s" }, { "kill": "broker-3" }, { "wait": "1s" }]);
+    let config = json!({ "enable.idempotence": false, "request.timeout.ms": 1000 });
+    let (_, story) = run(&shop(json!({ "name": "t", "assignment": [[1, 2, 3]] }), config, steps), 1).unwrap();
+    let told = chains(&story, "Why this finding?");
+    assert!(told[0].contains(" < intercept") && !told[0].contains("kill"), "{told:?}");
+    assert!(chains(&story, "The last change").contains(&"broker-3 killed".to_owned()));
+}
+
+#[test]
+fn a_silence_lasts_at_least_a_session() {
+    let (_, story) = run(&lab("zombie-leader"), 16).unwrap();
+    let links = story.told(Subject::Isr(0)).chains().into_iter().flat_map(|chain| chain.links);
+    let silences: Vec<i64> = links.filter_map(|link| link.lasted).collect();
+    assert!(
+        !silences.is_empty() && silences.iter().all(|it| (9_000_000..10_200_000).contains(it)),
+        "{silences:?}"
+    );
+}
+
+#[test]
+fn the_note_of_a_command_appears_with_its_result() {
+    let (_, film) = crate::film::filmed_with("quorum-of-three", 18, &[]);
+    let fact = |index: &Value| &film["facts"][index.as_u64().unwrap() as usize];
+    let is_timeout = |note: &&Value| fact(&note["fact"])["text"].as_str().unwrap().contains("timed out");
+    let note = film["story"]["notes"].as_array().unwrap().iter().find(is_timeout).unwrap();
+    let started = fact(&fact(&note["fact"])["cause"])["at"].as_i64().unwrap();
+    assert!(note["from"].as_i64().unwrap() >= started + 59_000_000, "{note}");
+}
+
+#[test]
+fn a_lost_record_is_told_from_the_one_that_took_its_offset() {
+    let (report, _) = run(&lab("acks-1-loses"), 11).unwrap();
+    let text = &report.violations.iter().find(|it| it.name == "lost-write").unwrap().explanation;
+    for words in
+        ["; it was not committed.", "was cut, and at 10.000 s broker-1 was killed.", "a clean election"]
+    {
+        assert!(text.contains(words), "{words}: {text}");
+    }
+    // The second record at that offset is committed just after the finding.
+    let text = &report.violations.iter().find(|it| it.name == "nonmonotonic-send").unwrap().explanation;
+    assert!(
+        text.contains("shop-1000 was appended") && text.contains("the high watermark passed it at"),
+        "{text}"
+    );
+}
+
+/// Returns the effects that have a later cause.
+fn late_causes(report: &RunReport, story: &Story) -> Vec<String> {
+    let (facts, mut late) = (&story.run.facts, Vec::new());
+    for phase in report.outages.iter().flat_map(|outage| &outage.phases) {
+        let mut steps = phase.causes.iter().filter_map(|cause| cause.step.as_ref());
+        late.extend(
+            steps.any(|step| step.at_seconds > phase.to_seconds + 1e-6).then(|| format!("{phase:?}")),
+        );
+    }
+    for found in &report.violations {
+        let rows = found.analysis.iter().flat_map(|analysis| &analysis.rows);
+        late.extend(rows.filter(|row| row.at_seconds > found.at_seconds).map(|row| format!("{row:?}")));
+    }
+    late.extend(
+        facts
+            .iter()
+            .filter(|it| it.cause.is_some_and(|cause| facts[cause].at > it.at))
+            .map(|it| format!("{it:?}")),
+    );
+    let chains = story.subjects().into_iter().flat_map(|subject| story.told(subject).chains());
+    let is_late = |it: &Chain| it.links[0].at > it.from || !it.links.is_sorted_by(|a, b| a.at >= b.at);
+    late.extend(chains.filter(is_late).map(|chain| format!("{chain:?}")));
+    late
+}
+
+/// Returns the places in which the step with this index is given as a cause.
+fn blame_on(index: usize, report: &RunReport, story: &Story) -> Vec<String> {
+    let (label, facts) = (format!("step {index}"), &story.run.facts);
+    // The timeline and the list of steps show every step, and a remedy is an experiment.
+    let mut report = RunReport {
+        timeline: Vec::new(),
+        steps: Vec::new(),
+        reason: None,
+        warnings: Vec::new(),
+        ..report.clone()
+    };
+    report.violations.iter_mut().flat_map(|it| &mut it.analysis).for_each(|it| it.remedy = None);
+    let pattern = regex::Regex::new(&format!(r#".{{0,200}}(step\s+|"step":){index}\b.{{0,80}}"#)).unwrap();
+    let (terminal, json) = (reports::terminal::render(&report), reports::json::document(&report));
+    let texts = [
+        terminal.split_inclusive('\n').filter(|line| !line.contains("Never fired")).collect(),
+        json!([json["outages"], json["violations"]]).to_string(),
+        format!("{:?}", report.outages),
+    ];
+    let mut blame: Vec<String> =
+        texts.iter().filter_map(|it| Some(pattern.find(it)?.as_str().to_owned())).collect();
+    let is_step = |fact: usize| facts[fact].who == label;
+    let is_own = |fact: usize| {
+        is_step(fact)
+            || matches!(facts[fact].kind, Kind::Process { .. }) && facts[fact].cause.is_some_and(is_step)
+    };
+    let effects = (0..facts.len()).filter(|it| !is_own(*it) && facts[*it].cause.is_some_and(is_own));
+    blame.extend(effects.map(|it| format!("{:?}", facts[it])));
+    blame.extend(
+        story
+            .run
+            .losses
+            .iter()
+            .filter(|it| it.causes.iter().copied().any(is_own))
+            .map(|it| format!("{it:?}")),
+    );
+    let chains = story.subjects().into_iter().flat_map(|subject| story.told(subject).chains());
+    blame.extend(
+        chains
+            .filter(|it| it.links[1..].iter().filter_map(|link| link.fact).any(is_own))
+            .map(|it| format!("{it:?}")),
+    );
+    blame
+}
+
+/// Draws steps that are too small or too short to harm, or are on a path that nothing uses.
+fn harmless_steps(document: &Value, below: &mut impl FnMut(usize) -> usize) -> Vec<Value> {
+    let (scenario, text) = (parse(document), document.to_string());
+    let nodes: Vec<_> = scenario.all_nodes().collect();
+    let clients = scenario.clients.iter().filter(|it| !it.starts_later).flat_map(|it| it.processes());
+    let clients: Vec<String> = clients.collect();
+    let node = nodes[below(nodes.len())];
+    let (name, client) = (&node.name, clients.get(below(clients.len().max(1))));
+    // A step replaces an earlier one of its kind on the same path, which would be a repair.
+    let lacks =
+        |keys: &[&str]| keys.iter().chain(&["chaos"]).all(|key| !text.contains(&format!("\"{key}\":")));
+    let sides = json!({ "between": [name, "rest"] });
+    let unused = client.filter(|_| !node.broker).map(|client| json!({ "between": [client, name] }));
+    let choices = [
+        Some(json!([{ "clock": { "node": name, "step": "1ms" } }])),
+        lacks(&["link"]).then(|| json!([{ "link": { "from": name, "to": "rest", "latency": "1ms" } }])),
+        lacks(&["disk"]).then(|| json!([{ "disk": { "node": name, "fault": "slow", "stall": "100us" } }])),
+        lacks(&["cut"]).then(|| json!([{ "cut": sides }, { "heal": sides }])),
+        lacks(&["pause"]).then(|| json!([{ "pause": name }, { "resume": name }])),
+        unused.as_ref().map(|sides| json!([{ "cut": sides }])),
+        unused.as_ref().map(|sides| json!([{ "reset": sides }])),
+        client.map(|client| json!([{ "names": { "fault": "unknown", "of": client, "at": name } }])),
+        client.map(
+            |_| json!([{ "intercept": { "api": "Produce", "do": { "delay": "1ms" }, "optional": true } }]),
+        ),
+    ];
+    let choices: Vec<Value> = choices.into_iter().flatten().collect();
+    choices[below(choices.len())].as_array().unwrap().clone()
+}
+
+/// Returns the labs, the incidents and the runs that prove mutants, each with its seed if it needs one.
+fn documents() -> Vec<(Value, Option<u64>)> {
+    let files = ["labs", "incidents"].map(|it| std::fs::read_dir(Path::new(SCENARIOS).join(it)).unwrap());
+    let mut paths: Vec<_> = files.into_iter().flatten().map(|entry| entry.unwrap().path()).collect();
+    paths.retain(|path| path.extension().is_some_and(|it| it == "json"));
+    paths.sort();
+    let documents = paths.iter().map(|path| (read(path), None));
+    #[cfg(feature = "mutants")]
+    let documents = documents.chain(scenario::mutants::catalogue::CATALOGUE.iter().map(|entry| {
+        let mut document = read(&search::hunt::path(entry.run.0));
+        match document.get_mut("clusters").and_then(Value::as_object_mut) {
+            Some(clusters) => clusters.values_mut().for_each(|each| each["mutants"] = json!([entry.mutant])),
+            None => document["cluster"]["mutants"] = json!([entry.mutant]),
+        }
+        (document, Some(entry.run.1))
+    }));
+    documents.collect()
+}
+
+/// `PROPERTY_DRAWS` sets the number of draws.
+#[test]
+fn a_harmless_fault_is_never_a_cause_and_no_cause_follows_its_effect() {
+    let draws = std::env::var_os("PROPERTY_DRAWS").map_or(8, |it| it.to_str().unwrap().parse().unwrap());
+    let documents = documents();
+    let check = |draw: u64| {
+        let mut rng = rand_chacha::ChaCha8Rng::seed_from_u64(draw);
+        let mut below = |count: usize| rng.next_u32() as usize % count;
+        let (mut document, seed) = documents[below(documents.len())].clone();
+        // Variants address steps by their indexes.
+        for variant in document.get_mut("variants").and_then(Value::as_object_mut).into_iter().flatten() {
+            variant.1["set"] = json!({ "/title": "unused" });
+        }
+        let added = harmless_steps(&document, &mut below);
+        let (steps, seed) = (document["steps"].as_array_mut().unwrap(), seed.unwrap_or(draw));
+        // With the wait, the fault can come in the middle of what the step before it has begun.
+        let (at, wait) =
+            (below(steps.len() + 1), json!({ "wait": format!("{}ms", 1 + below(2) * below(12_000)) }));
+        steps.splice(at..at, [wait].into_iter().chain(added.clone()));
+        let (report, story) = run(&document, seed)?;
+        let mut errors = late_causes(&report, &story);
+        errors.extend((at + 1..=at + added.len()).flat_map(|index| blame_on(index, &report, &story)));
+        Some(
+            errors
+                .first()
+                .map(|error| format!("draw {draw}, seed {seed}, {}: {error}\n{document}", added[0])),
+        )
+    };
+    let results: Vec<Option<String>> = (0..draws).into_par_iter().filter_map(check).collect();
+    assert!(results.len() as u64 * 2 > draws, "most runs have ended on an assertion");
+    let errors: Vec<String> = results.into_iter().flatten().collect();
+    assert!(errors.is_empty(), "{}", errors.join("\n"));
+}
+
+#[test]
+fn the_search_for_blame_finds_a_real_cause_in_every_output() {
+    let steps = json!([{ "wait": "2s" }, { "kill": "broker-1" }, { "wait": "15s" }]);
+    let (report, story) =
+        run(&shop(json!({ "name": "t", "assignment": [[1, 2, 3]] }), json!({}), steps), 1).unwrap();
+    let blame = blame_on(1, &report, &story);
+    for output in ["\"step\"", "CausingStep", "Fact {", "Chain {"] {
+        assert!(blame[1..].iter().any(|it| it.contains(output)), "{output}: {blame:#?}");
+    }
+}
