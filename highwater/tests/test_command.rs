@@ -45,3 +45,31 @@ fn the_first_failure_is_shrunk_saved_and_reported() {
     let report: Value = serde_json::from_slice(&again.stdout).unwrap();
     assert_eq!((again.status.code(), &report["digest"]), (Some(1), &run["digest"]));
 }
+
+/// The faults of `test` name several errors in this way.
+#[test]
+fn a_request_gets_the_first_error_that_is_possible() {
+    let dir = TempDir::new().unwrap();
+    for (errors, code, expected) in [
+        (
+            &["NOT_ENOUGH_REPLICAS", "NOT_LEADER_OR_FOLLOWER"][..],
+            0,
+            "intercepted: respond with NOT_LEADER_OR_FOLLOWER",
+        ),
+        (&["NOT_ENOUGH_REPLICAS"], 1, "only with acks=all"),
+        (&["DUPLICATE_SEQUENCE_NUMBER"], 2, "never answers Produce"),
+    ] {
+        let file = serde_json::json!({
+            "title": "t",
+            "cluster": { "brokers": 1 },
+            "topics": [{ "name": "orders", "assignment": [[1]] }],
+            "clients": { "shop": { "producer": { "topic": "orders", "config": { "acks": 1 } } } },
+            "steps": [{ "intercept": { "api": "Produce", "do": { "error": errors } } }, { "wait": "1s" }],
+        });
+        std::fs::write(dir.path().join("t.json"), file.to_string()).unwrap();
+        let output = highwater(dir.path(), "run t.json --seed 1", &[]);
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert_eq!(output.status.code(), Some(code), "{text}");
+        assert!(text.split_whitespace().collect::<Vec<_>>().join(" ").contains(expected), "{text}");
+    }
+}

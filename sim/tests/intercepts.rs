@@ -184,3 +184,19 @@ fn error_is_injected_only_for_a_sender_that_can_get_it() {
         assert!(report.reason.unwrap().contains(&why) && report.warnings.concat().contains(&why), "{error}");
     }
 }
+
+#[test]
+fn retry_that_is_overtaken_is_not_blamed_on_an_earlier_loss_of_its_offset() {
+    let steps = json!([
+        { "wait": "6s" }, { "kill": ["shop", "billing"] },
+        { "power_off": ["broker-1", "broker-2"], "unsynced": "lost" }, { "start": ["broker-1", "broker-2"] }, { "wait": "12s" },
+        { "start": "shop.1" }, { "wait": "1s" },
+        { "intercept": { "api": "Produce", "do": "hold" }, "as": "slow" }, { "wait": "500ms" },
+        { "intercept": { "api": "Produce", "do": { "error": "NOT_ENOUGH_REPLICAS" } } }, { "release": "slow" }, { "wait": "1s" },
+    ]);
+    let scenario = load_with(json!({ "enable.idempotence": false }), json!({}), steps).unwrap();
+    let report = runner::run(&scenario, &RunOptions::of_seed(1)).unwrap().report;
+    let reorderings = report.violations.iter().filter(|it| it.name == "nonmonotonic-send");
+    let reasons: Vec<_> = reorderings.map(|it| it.reason.as_deref()).collect();
+    assert_eq!(reasons, [Some("power loss without fsync"), Some("retries without idempotence")]);
+}

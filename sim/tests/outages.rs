@@ -488,3 +488,26 @@ fn a_long_stall_is_worse_than_a_short_crash_and_names_all_its_partitions() {
     assert_eq!((worst.kind, worst.partitions.len()), (OutageKind::Stalled, 2));
     assert!(worst.seconds() > 25.0 && worst.messages <= report.clients["shop"].acked, "{worst:?}");
 }
+
+#[test]
+fn a_producer_that_is_too_fast_is_not_blamed_on_its_stop() {
+    let config = json!({ "batch.size": 0, "linger.ms": 0, "max.in.flight.requests.per.connection": 1 });
+    let clients = json!({ "shop": { "producer": { "rate": "1500/s", "config": config } } });
+    let report = run(json!({ "clients": clients, "steps": [{ "wait": "2s" }] }));
+    outage(&report, OutageKind::Stalled, &["request_pace"], "max.in.flight.requests.per.connection=1");
+}
+
+#[test]
+fn without_a_rule_an_outage_has_the_last_request() {
+    let report = run(json!({
+        "cluster": { "config": { "socket.request.max.bytes": 2000 } },
+        "clients": { "shop": { "producer": { "size": 5000, "config": { "retries": 0, "enable.idempotence": false } } } },
+        "steps": [{ "wait": "3s" }],
+    }));
+    outage(
+        &report,
+        OutageKind::Refused,
+        &["unknown"],
+        "its Produce request to broker-1 ended without a response at 0.",
+    );
+}

@@ -277,7 +277,10 @@ impl Diagnosis<'_> {
             self.disturbed_since(client.proc, node, client.since)
                 .or_else(|| self.not_eligible(self.world.node(node)?.config().node_id))
         });
-        let reason = Chain::latest(faults.chain(self.interrupted_since(client.proc, client.since)))?;
+        // A client that has been asked to stop goes on sending, so that has not held it up.
+        let is_closing = self.past(client.proc).end.is_some_and(|end| end.until.is_none());
+        let own = self.interrupted_since(client.proc, client.since).filter(|_| !is_closing);
+        let reason = Chain::latest(faults.chain(own))?;
         Some(self.retry_pause(client).because(reason))
     }
 

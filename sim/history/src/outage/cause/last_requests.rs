@@ -1,6 +1,7 @@
 //! What a client last asked and was answered, for a wait that no rule explains.
 
 use client::net::ConnectionView;
+use wire::ApiKey;
 use world::{ProcId, SimTime};
 
 use super::{Chain, Diagnosis};
@@ -27,7 +28,11 @@ impl Diagnosis<'_> {
     fn ended_requests(&self, proc: ProcId, connections: &[ConnectionView<'_>]) -> Vec<String> {
         let (mut clauses, mut error) = (Vec::new(), self.past(proc).last_error);
         let ended = connections.iter().filter_map(|it| Some((it.last_request?, it)));
-        if let Some((request, connection)) = ended.max_by_key(|(request, _)| request.at) {
+        // Heartbeats go on whatever the client waits for.
+        let is_heartbeat = |api| matches!(api, ApiKey::Heartbeat | ApiKey::ConsumerGroupHeartbeat);
+        if let Some((request, connection)) =
+            ended.max_by_key(|(request, _)| (!is_heartbeat(request.api), request.at))
+        {
             let at = SimTime(request.at.0);
             let outcome =
                 match (request.is_answered, error.take_if(|seen| (seen.at, seen.api) == (at, request.api))) {
