@@ -179,7 +179,8 @@ fn blame_on(index: usize, report: &RunReport, story: &Story) -> Vec<String> {
     let pattern = regex::Regex::new(&format!(r#".{{0,200}}(step\s+|"step":){index}\b.{{0,80}}"#)).unwrap();
     let (terminal, json) = (reports::terminal::render(&report), reports::json::document(&report));
     let texts = [
-        terminal.split_inclusive('\n').filter(|line| !line.contains("Never fired")).collect(),
+        // The verdict lists the faults that had no effect as `pause in step 4`.
+        regex::Regex::new(r"\sin\s+step\s").unwrap().replace_all(&terminal, " ").into_owned(),
         json!([json["outages"], json["violations"]]).to_string(),
         format!("{:?}", report.outages),
     ];

@@ -137,6 +137,12 @@ impl<'a> Linker<'a> {
         let process = |proc: Option<ProcId>| self.last(Key::Process(proc?));
         match &fact.kind {
             Kind::Note | Kind::Output => self.last(Key::Step),
+            Kind::Line { event: Some(event) } if event == "Intercepted" => {
+                let mut faults = history.faults_of(history.named(&self.film.processes[proc?.0 as usize])?);
+                self.fact_of(
+                    faults.rfind(|it| matches!(it.how, How::Intercepted(_)) && it.overlaps(&(at..=at)))?,
+                )
+            }
             Kind::Process { event, .. } => self.process_cause(proc?, at, event),
             Kind::Registered { broker, .. } | Kind::Leaving { broker } => process(self.node(*broker)),
             Kind::Fenced { broker, silent_since: Some(_), .. } => {

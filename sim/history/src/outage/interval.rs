@@ -193,6 +193,10 @@ impl Interval {
             return None;
         }
         self.extend_phase(self.to);
+        // The last sample can follow the end of the outage, and find a fault that has come in between.
+        for phase in self.phases.iter_mut().filter(|phase| phase.chain.step_time() > Some(self.to)) {
+            phase.chain = Chain::unknown();
+        }
         // A sample that falls between the end of a cause and the client's next attempt finds nothing.
         if self.main_cause().is_some() {
             self.phases.retain(|phase| phase.chain.is_explained() || phase.total >= MIN_OUTAGE);
@@ -280,5 +284,26 @@ impl Log {
             }
         }
         all
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_step_after_the_end_of_an_outage_is_not_its_cause() {
+        let at = |seconds: u64| SimTime(seconds * 1_000_000_000);
+        let step = |index, at_seconds| {
+            let step = reports::CausingStep { index, at_seconds, ..Default::default() };
+            Chain::of(reports::Cause { step: Some(step), ..Default::default() })
+        };
+        let mut interval = Interval::new(OutageKind::Stalled, at(1));
+        interval.add_cause(at(2), step(0, 1.0));
+        interval.add_cause(at(6), step(1, 5.5));
+        interval.to = at(5);
+        let report = interval.finish(&Subject { client: "shop".to_owned(), group: None }, true).unwrap();
+        let chains: Vec<_> = report.phases.into_iter().map(|phase| phase.causes).collect();
+        assert_eq!(chains, [step(0, 1.0).into_causes()]);
     }
 }

@@ -115,26 +115,22 @@ impl RunHistory {
             faults.extend(obstacles.max_by_key(|it| it.delay));
             let absences = followers.iter().flat_map(|proc| self.faults_of(*proc));
             faults.extend(absences.filter(|it| it.ends_process() && it.overlaps(&(end..=end))));
-            faults.extend(self.behind_deposition((cluster, leaders), record));
+            let epoch = leaders.term_of(record).map(|term| term.epoch);
+            let deposition = leaders.elections.iter().find(|it| Some(it.epoch) > epoch);
+            faults.extend(deposition.and_then(|it| self.behind_deposition(cluster, it)));
         }
         faults.cold_sort_by_key(|fault| (fault.from, fault.step, fault.proc));
         faults.dedup();
         faults
     }
 
-    /// Returns the fault that has ended the term in which a record was acknowledged.
-    fn behind_deposition(
-        &self,
-        (cluster, leaders): (ClusterId, &Leaders),
-        record: &Acknowledgement,
-    ) -> Option<Fault> {
+    /// Returns the fault for which an election has replaced a leader.
+    pub(crate) fn behind_deposition(&self, cluster: ClusterId, election: &Election) -> Option<Fault> {
         use ChangeReason::{BrokerFenced, BrokerRegistered, ControlledShutdown, UncleanElection};
-        let epoch = leaders.term_of(record)?.epoch;
-        let election = leaders.elections.iter().find(|it| it.epoch > epoch)?;
         let is_forced =
             matches!(election.reason, BrokerFenced | BrokerRegistered | ControlledShutdown | UncleanElection);
         let (leader, controller) =
-            (self.node(cluster, record.broker)?, self.node(cluster, election.controller)?);
+            (self.node(cluster, election.previous)?, self.node(cluster, election.controller)?);
         self.behind_silence(leader, controller, election.at).filter(|_| is_forced)
     }
 

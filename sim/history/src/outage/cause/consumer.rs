@@ -395,14 +395,12 @@ impl Diagnosis<'_> {
         if let Some(step) = self.deletion(&at.topic) {
             return Some(step);
         }
-        let replicas = || {
-            self.partition_state(at)
-                .into_iter()
-                .flat_map(|it| &it.replicas)
-                .filter_map(|id| self.node_proc(*id))
-        };
-        let fault = Chain::latest(replicas().filter_map(|proc| self.interrupted_since(proc, SimTime::ZERO)));
-        if self.elections(at).iter().any(|it| it.is_unclean) {
+        let elections = self.elections(at);
+        if let Some(index) = elections.iter().rposition(|it| it.is_unclean) {
+            let deposition = elections[..=index].iter().rfind(|it| it.previous >= 0);
+            let fault =
+                deposition.and_then(|it| self.history.behind_deposition(self.scenario.cluster.id, it));
+            let fault = fault.map(|fault| self.interruption(fault.proc, fault));
             let chain =
                 Chain::new("unclean_election", "a replica that was out of sync was elected".to_owned());
             let name = "unclean.leader.election.enable";

@@ -145,7 +145,9 @@ impl Diagnosis<'_> {
         let removal = || {
             let mut steps = self.history.steps.iter();
             self.step_if(steps.rposition(|step| {
-                step.verb == reports::VerbKind::RemoveMember && step.at + Nanos::from_secs(5) >= change.at
+                step.verb == reports::VerbKind::RemoveMember
+                    && (step.at..=step.at + Nanos::from_secs(5)).contains(&change.at)
+                    && change.reason.as_deref() != Some(broker_core::event::SESSION_EXPIRED)
             }))
         };
         let reason = (removal())
