@@ -80,7 +80,10 @@ test("a page with several labs shows the one that is chosen, and links lead to i
 test("the cause chain of a leader change leads back to the kill", async () => {
   const { page } = await reopen(browser, pages["kill-broker-1"]);
   const why = page.getByRole("region", { name: "Why" });
-  assert.match(await why.innerText(), /Why did the leader change\? Likely:.*fenced.*no heartbeat.*for 9\.\d s.*killed/s);
+  assert.match(
+    await why.innerText(),
+    /Why did the leader change\? Likely:.*fenced.*no heartbeat.*for 9\.\d s.*killed/s,
+  );
   await why.getByRole("button", { name: /killed/ }).press("Enter");
   assert.equal(await headline(page), "In sync: 1, 2 and 3. But 1 is dead.");
 });

@@ -278,7 +278,7 @@ impl Diagnosis<'_> {
                 .or_else(|| self.not_eligible(self.world.node(node)?.config().node_id))
         });
         // A client that has been asked to stop goes on sending, so that has not held it up.
-        let is_closing = self.past(client.proc).end.is_some_and(|end| end.until.is_none());
+        let is_closing = self.past(client.proc).end().is_some_and(|end| end.until.is_none());
         let own = self.interrupted_since(client.proc, client.since).filter(|_| !is_closing);
         let reason = Chain::latest(faults.chain(own))?;
         Some(self.retry_pause(client).because(reason))
