@@ -102,6 +102,18 @@ fn a_duplicate_is_not_blamed_on_a_later_kill() {
 }
 
 #[test]
+fn a_member_that_is_killed_before_its_assignment_is_out_because_of_that_kill() {
+    let steps = json!([{ "wait": "2s" }, { "kill": "billing" }, { "start": "billing" }, { "wait": "30s" }]);
+    let mut document = shop(json!({ "name": "t" }), json!({}), steps);
+    document["clients"]["billing"] =
+        json!({ "consumer": { "topics": ["t"], "group": "g", "config": { "session.timeout.ms": 6000 } } });
+    let (_, story) = run(&document, 1).unwrap();
+    let facts = &story.run.facts;
+    let cause = &facts[facts.iter().find(|it| matches!(it.kind, Kind::Left { .. })).unwrap().cause.unwrap()];
+    assert_eq!((&*cause.who, cause.text()), ("billing", "killed"));
+}
+
+#[test]
 fn a_silence_lasts_at_least_a_session() {
     let (_, story) = run(&lab("zombie-leader"), 16).unwrap();
     let links = story.told(Subject::Isr(0)).chains().into_iter().flat_map(|chain| chain.links);

@@ -1,6 +1,5 @@
 //! Builds a film from the events of a run in progress.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use broker_core::event::{BatchMark, Event};
@@ -50,8 +49,6 @@ pub struct FilmBuilder {
     producers: SortedMap<u32, u32>,
     /// The partitions that each consumer process owns.
     owned: SortedMap<u32, SortedSet<u32>>,
-    /// The `client.id` of each member of a group, by its member id.
-    members: BTreeMap<Arc<str>, Arc<str>>,
     /// The process, frame and name of the current event.
     current_event: (Option<u32>, Option<u32>, &'static str),
     /// The process that last created messages, and the number of its first message whose original is not
@@ -100,9 +97,9 @@ impl FilmBuilder {
                 }
                 let mut kind =
                     Kind::from_node_event(event, |it| self.partition_index(it).map(|it| it as usize));
-                let leaving = self.track_members(event);
-                if let Some(Kind::Left { client, .. }) = &mut kind {
-                    *client = leaving.map(|name| name.to_string());
+                self.track_members(at, event);
+                if let Some(Kind::Left { client, member, .. }) = &mut kind {
+                    *client = self.film.members.get(&**member).map(|(name, _)| name.to_string());
                 }
                 kind
             }
@@ -129,20 +126,18 @@ impl FilmBuilder {
         }
     }
 
-    /// Returns the `client.id` of a member that leaves its group.
-    fn track_members(&mut self, event: &Event) -> Option<Arc<str>> {
+    fn track_members(&mut self, at: world::SimTime, event: &Event) {
+        let mut add = |member: &Arc<str>, client: &Arc<str>| {
+            self.film.members.entry(member.clone()).or_insert((client.clone(), at));
+        };
         match event {
-            Event::GroupMemberJoined { member, client_id, .. } => {
-                self.members.insert(member.clone(), client_id.clone());
-            }
+            Event::GroupMemberJoined { member, client_id, .. } => add(member, client_id),
             // A static member that returns gets a new id without joining.
             Event::GroupAssigned { members, .. } => {
-                self.members.extend(members.iter().map(|it| (it.member.clone(), it.client_id.clone())));
+                members.iter().for_each(|it| add(&it.member, &it.client_id))
             }
-            Event::GroupMemberLeft { member, .. } => return self.members.remove(member),
             _ => {}
         }
-        None
     }
 
     /// Returns the index of a partition, and adds it if it is new. Partitions of internal topics have none.

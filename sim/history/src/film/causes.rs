@@ -182,25 +182,25 @@ impl<'a> Linker<'a> {
             Kind::Joined { client, .. } => {
                 process(history.named(client)).filter(|it| Some(*it) > self.last(Key::Joined(client)))
             }
-            Kind::Left { client: Some(client), why, .. } => {
-                let (member, joined) = (history.named(client)?, facts[self.last(Key::Assigned(client))?].at);
-                // The member may be that of a process which has been started again since.
-                let end = history
-                    .faults_of(member)
-                    .find(|it| it.ends_process() && (joined..=at).contains(&it.from));
-                let (apis, wait) = (
-                    [ApiKey::Heartbeat, ApiKey::ConsumerGroupHeartbeat],
-                    before(at, MEMBER_SESSION).max(joined)..=at,
-                );
-                let silence = || self.obstacle(member, proc?, &apis, wait).filter(|_| why == SESSION_EXPIRED);
-                end.and_then(|end| self.fact_of(end)).or_else(silence)
-            }
+            Kind::Left { member, why, .. } => self.departure_cause(member, why, proc?, at),
             Kind::Group { group, .. } | Kind::Assigned { group, .. } => self.last(Key::Group(group)),
             Kind::Owns { lost: false, .. } => self.last(Key::Assigned(history.name(proc?))),
             // A client that ends or restarts ends its open transaction.
             Kind::Transaction { id, .. } => process(history.named(id)).max(self.last(Key::Transaction(id))),
             _ => None,
         }
+    }
+
+    fn departure_cause(&self, member: &str, why: &str, coordinator: ProcId, at: SimTime) -> Option<usize> {
+        let &(ref client, joined) = self.film.members.get(member)?;
+        let client = self.history.named(client)?;
+        // The member may be that of a process which has been started again since.
+        let end = self.history.faults_of(client).find(|it| it.ends_process() && it.overlaps(&(joined..=at)));
+        if end.is_some() || why != SESSION_EXPIRED {
+            return self.fact_of(end?);
+        }
+        let apis = [ApiKey::Heartbeat, ApiKey::ConsumerGroupHeartbeat];
+        self.obstacle(client, coordinator, &apis, before(at, MEMBER_SESSION).max(joined)..=at)
     }
 
     fn process_cause(&self, proc: ProcId, at: SimTime, event: &str) -> Option<usize> {

@@ -119,6 +119,8 @@ pub struct Film {
     /// Transaction markers: time, process, partition, offset, and 1 for a commit.
     pub markers: Table<5>,
     pub losses: Vec<format::Loss>,
+    /// The `client.id` of each member of a group and the time at which it joined, by its member id.
+    pub members: BTreeMap<Arc<str>, (Arc<str>, SimTime)>,
     /// The messages of each producing process, indexed by message number.
     pub messages: BTreeMap<u32, Vec<Message>>,
     /// The original of each message that a transactional client copied, by process and message number.
