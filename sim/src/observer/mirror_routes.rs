@@ -143,11 +143,11 @@ pub(crate) fn stored_log(
 
 impl Observer {
     /// Keeps the broken guarantees that the logs of mirrored partitions show now, since retention or a step may remove
-    /// the records. Logs without an irregularity since their last comparison are not read.
-    pub(crate) fn establish_mirror_violations(&mut self, world: &World) {
+    /// the records. Logs without an irregularity since their last comparison are not read. `selects` is given the target.
+    pub(crate) fn establish_mirror_violations(&mut self, world: &World, selects: impl Fn(&Place) -> bool) {
         let Some(mirrors) = &self.mirrors else { return };
         let mut results = Vec::new();
-        for route in routes_by_topic(self, mirrors).iter().flatten() {
+        for route in routes_by_topic(self, mirrors).iter().flatten().filter(|route| selects(&route.target)) {
             let compared_at = mirrors.established.get(&route.key()).map_or(0, |known| known.compared_at);
             let Some(journal) = route.journal.filter(|journal| journal.irregularities > compared_at) else {
                 continue;

@@ -403,8 +403,10 @@ impl Observer {
         if let Some((text, tone)) = mirrors.narrate(&flow, &event.kind) {
             self.add_entry(at, name, text, tone);
         }
-        if let Some(world) = world.filter(|_| is_comparison_due) {
-            self.establish_mirror_violations(world);
+        if let Some(world) = world.filter(|_| is_comparison_due)
+            && let MirrorEventKind::Copied { target, .. } = &event.kind
+        {
+            self.establish_mirror_violations(world, |place| place.0 == flow.target && place.1 == *target);
         }
         let checkers = self.checkers_of_mut(flow.target);
         match &event.kind {

@@ -98,7 +98,7 @@ impl Journal {
     /// Records that the target has acknowledged copies of these source offsets. `base_offset` is -1 with `acks=0`.
     ///
     /// Returns true if the logs should be compared now, before retention removes a defect from them: after the first
-    /// copy from a new position, and after other irregular batches at doubling intervals, since markers cause those too.
+    /// copy from a new position, and after other irregular batches at growing intervals, since markers cause those too.
     pub fn copied(
         &mut self,
         process: u32,
@@ -117,7 +117,7 @@ impl Journal {
         self.origins.extend(origins);
         self.batches.push(Batch { pass, at, base_offset, origins: first..self.origins.len() });
         self.irregularities += u64::from(resumes || !is_regular);
-        resumes || !is_regular && self.irregularities.is_power_of_two()
+        resumes || !is_regular && self.irregularities == 8u64.pow(self.irregularities.ilog(8))
     }
 
     /// Records that the producer has given up the copies of these source offsets.

@@ -38,11 +38,10 @@ impl ScenarioRunner {
         step: &Step,
         report: &mut StepReport,
     ) -> Result<(), RunFailure> {
-        // The step may remove the records that show a mirror's mistake.
-        if let Some(world) =
-            env.probe().world().filter(|_| !matches!(step.verb, Verb::Wait(_) | Verb::Expect(_)))
-        {
-            self.observer.establish_mirror_violations(world);
+        // The step may remove the records that show a mirror's mistake. Chaos has too many steps to read logs at each.
+        let is_due = !self.in_chaos && !matches!(step.verb, Verb::Wait(_) | Verb::Expect(_));
+        if let Some(world) = env.probe().world().filter(|_| is_due) {
+            self.observer.establish_mirror_violations(world, |_| true);
         }
         let fault = self.count_fault(env.probe(), step);
         let scheduled = self.schedule.len();
