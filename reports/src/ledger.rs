@@ -45,6 +45,11 @@ pub enum Removal {
 #[strum(serialize_all = "snake_case")]
 pub enum Unchecked {
     NoLeader,
+    Unreadable,
+    NoOffset,
+    InFlight,
+    NotRead,
+    RealNodes,
 }
 
 impl Unchecked {
@@ -52,6 +57,11 @@ impl Unchecked {
     pub fn reason(self) -> &'static str {
         match self {
             Unchecked::NoLeader => "their partition has no leader",
+            Unchecked::Unreadable => "their partition could not be read to its end",
+            Unchecked::NoOffset => "no broker confirmed an offset for them, as with acks=0",
+            Unchecked::InFlight => "they were sent with acks=0 and may still arrive",
+            Unchecked::NotRead => "the run has not reached its final read",
+            Unchecked::RealNodes => "they are gone, and real nodes do not show why",
         }
     }
 }
@@ -80,6 +90,12 @@ impl LedgerReport {
 }
 
 impl Balance {
+    /// Returns whether the states add up to `acknowledged`.
+    pub fn adds_up(&self) -> bool {
+        let others: u64 = self.removed.values().chain(self.unchecked.values()).sum();
+        self.acknowledged == self.present + self.lost + others
+    }
+
     pub fn add(&mut self, other: &Balance) {
         self.acknowledged += other.acknowledged;
         self.present += other.present;

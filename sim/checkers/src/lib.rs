@@ -21,6 +21,8 @@ pub mod mirror;
 pub mod transactions;
 mod violation;
 
+pub mod ledger;
+
 mod exactly_once;
 pub mod positions;
 pub mod program;

@@ -3,8 +3,8 @@
 //! A transactional client reports when a transaction starts, at which offsets its records were acknowledged,
 //! and how it ended. A read of an aborted record is Jepsen's `G1a`; it is reported but exempt for a
 //! `read_uncommitted` consumer. A client that reads records of its own open transaction is Jepsen's
-//! `precommitted-read`. The final `read_committed` read must find all records of a transaction whose commit
-//! was acknowledged, and all or none of a transaction with an unknown outcome. Records removed by compaction
+//! `precommitted-read`. The final `read_committed` read must find all or none of the records of a
+//! transaction with an unknown outcome; those of a committed one are in the ledger. Records removed by compaction
 //! do not count as missing.
 //!
 //! A `read_committed` consumer must not receive a record before its transaction is decided (`ReadCommitted`).
@@ -421,16 +421,13 @@ impl Transactions {
             let was_read = offset >= progress.start && (progress.complete || offset < progress.end);
             was_read && !compaction.may_have_removed(at, offset)
         };
-        for (index, transaction) in &self.all {
+        for (index, transaction) in self.all.iter().filter(|(_, it)| it.fate == Fate::Open) {
             let mut records = transaction.records.iter();
             let missing = records.find(|((at, offset), r)| !r.final_read && is_checked(*at, *offset));
             let Some((&(at, offset), _)) = missing else { continue };
-            let checker = match transaction.fate {
-                Fate::Committed => Checker::LostWrite,
-                Fate::Open if transaction.records.values().any(|r| r.final_read) => Checker::TornTransaction,
-                Fate::Open | Fate::Aborted => continue,
-            };
-            self.anomalies.push(self.anomaly(checker, *index, at, offset, false));
+            if transaction.records.values().any(|r| r.final_read) {
+                self.anomalies.push(self.anomaly(Checker::TornTransaction, *index, at, offset, false));
+            }
         }
     }
 
@@ -521,13 +518,14 @@ mod tests {
         let (mut transactions, partitions) = written();
         transactions.log_start(partitions[0], 12);
         assert_eq!(transactions.all.len(), 1, "the transaction is still open");
-        transactions.ended(0, Fate::Committed);
+        transactions.ended(0, Fate::Open);
         transactions.log_start(partitions[1], 11);
+        transactions.read(partitions[1], 11, Reader::Final, None);
         transactions.check(&History::default(), |at| FinalRead {
             start: if at == partitions[1] { 11 } else { 12 },
             ..COMPLETE_READ
         });
-        assert_eq!(taken(&mut transactions), [found(Checker::LostWrite, partitions[1], 11, false)]);
+        assert_eq!(taken(&mut transactions), []);
         transactions.log_start(partitions[1], 12);
         assert!(transactions.all.is_empty() && transactions.by_record.is_empty());
     }
@@ -549,18 +547,9 @@ mod tests {
     }
 
     #[test]
-    fn missing_committed_record_is_a_lost_write() {
-        let (mut transactions, partitions) = written();
-        transactions.ended(0, Fate::Committed);
-        transactions.read(partitions[0], 10, Reader::Final, None);
-        transactions.check(&History::default(), |_| COMPLETE_READ);
-        assert_eq!(taken(&mut transactions), [found(Checker::LostWrite, partitions[0], 11, false)]);
-    }
-
-    #[test]
     fn records_beyond_the_final_read_are_not_checked() {
         let (mut transactions, partitions) = written();
-        transactions.ended(0, Fate::Committed);
+        transactions.ended(0, Fate::Open);
         transactions.check(&History::default(), |at| match at == partitions[0] {
             true => FinalRead { start: 12, end: 20, complete: true },
             false => FinalRead { start: 0, end: 10, complete: false },
@@ -654,11 +643,11 @@ mod tests {
         let mut history = History::default();
         let partitions = [history.partition("t", 0), history.partition("t", 1)];
         let (mut transactions, _) = written();
-        transactions.ended(0, Fate::Committed);
+        transactions.ended(0, Fate::Open);
         history.cleaned(partitions[0], 12);
         transactions.read(partitions[1], 10, Reader::Final, None);
         transactions.check(&history, |_| COMPLETE_READ);
-        assert_eq!(taken(&mut transactions), [found(Checker::LostWrite, partitions[1], 11, false)]);
+        assert_eq!(taken(&mut transactions), [found(Checker::TornTransaction, partitions[1], 11, false)]);
     }
 
     #[test]

@@ -53,6 +53,8 @@ pub enum Cause {
     Allowed(ExemptionKind),
     /// Messages of one producer were reordered, but none was lost.
     Reordered,
+    /// The lost records are those of a command or a mirror.
+    OfTool,
 }
 
 /// The facts that identify the record, node or client of a finding, besides its offset.

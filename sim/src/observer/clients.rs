@@ -68,6 +68,11 @@ impl Clients {
         self.index_of(name).map(|index| &self.clients[index])
     }
 
+    /// Sets the number of lost messages of each client and process.
+    pub(super) fn set_lost(&mut self, lost: impl Fn(&str) -> u64) {
+        self.clients.iter_mut().for_each(|client| client.stats.lost = lost(&client.name));
+    }
+
     pub(super) fn register(&mut self, role: ClientRole, group: Option<&str>) {
         self.clients[role.identity.index].parent = role.parent;
         self.processing.register(role.identity.index, group);

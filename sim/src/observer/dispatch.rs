@@ -171,6 +171,7 @@ impl Observer {
                 for_each_subscriber!(self, |subscriber| subscriber.on_client_event(at, client, event));
                 self.collect_findings(at);
             }
+            (SimEventKind::Client(_), Role::Other, _) => self.collect_findings(at),
             _ => {}
         }
     }

@@ -19,7 +19,9 @@ impl Subscriber for Checkers {
                 }
             }
             (SimEventKind::Client(client_event), Role::Reader) => self.on_final_reader_event(client_event),
-            (SimEventKind::Client(client_event), Role::Other) => self.on_command_event(client_event),
+            (SimEventKind::Client(client_event), Role::Other) => {
+                self.on_command_event(event.proc, client_event)
+            }
             (SimEventKind::Proc(proc_event), _) => check_process_event(self, event, proc_event),
             (SimEventKind::BitFlipped { path, .. }, Role::Node(id)) => self.bit_flipped(id, path),
             _ => {}
@@ -37,8 +39,9 @@ impl Subscriber for Checkers {
                 self.on_partition_change(*at, update.partition, update.before, update.after);
             }
             ClusterChange::Loaded(update) => self.refresh_partition(update.partition, update.after),
+            ClusterChange::Expired { partition, to, .. } => self.on_records_expired(partition, *to),
             // The checkers detect deletions themselves.
-            ClusterChange::Expired { .. } | ClusterChange::TopicDeleted(_) => {}
+            ClusterChange::TopicDeleted(_) => {}
         }
     }
 }

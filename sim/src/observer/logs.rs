@@ -4,6 +4,8 @@
 //! wait for a client, so it inspects the files instead.
 
 use bytes::Bytes;
+use checkers::history::FinalRead;
+use checkers::ledger::Offsets;
 use checkers::mirror::LogRecord;
 use client::workload::{Names, identify_record};
 use client::{MessageId, PolledRecord};
@@ -75,6 +77,36 @@ impl LogContent {
         }
         ongoing.into_values().flatten().for_each(|at| content.batches[at].open = true);
         content
+    }
+
+    /// Ends the content at its first transaction without a marker. For the log of a node that cannot be asked.
+    pub fn until_open_transaction(mut self) -> LogContent {
+        if let Some(first) = self.batches.iter().position(|stored| stored.open) {
+            (self.end, self.complete) = (self.batches[first].batch.header.base_offset, false);
+            self.batches.truncate(first);
+        }
+        self
+    }
+
+    pub fn extent(&self) -> FinalRead {
+        FinalRead { start: self.start, end: self.end, complete: self.complete }
+    }
+
+    /// Returns the offsets of all records, also the aborted ones. Only compacted batches are decompressed for this.
+    pub fn offset_ranges(&self) -> Offsets {
+        let mut offsets = Offsets::default();
+        for StoredBatch { batch, .. } in
+            self.batches.iter().filter(|it| it.batch.header.next_offset() > self.start)
+        {
+            let (base, end) = (batch.header.base_offset, batch.header.next_offset());
+            if i64::from(batch.header.record_count) == end - base {
+                offsets.push(base.max(self.start)..end);
+            } else if let Ok(records) = batch.records(&StdCodecs, MAX_BATCH_BYTES) {
+                let records = records.iter().map_while(Result::ok).filter(|it| it.offset >= self.start);
+                records.for_each(|record| offsets.push(record.offset..record.offset + 1));
+            }
+        }
+        offsets
     }
 
     /// Returns the offset at which a leader epoch began.

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use broker_core::event::Event;
 use checkers::Violation;
 use checkers::evidence::Exemption;
+use checkers::ledger::Ack;
 use checkers::mirror::traffic::{Extent, Moves, Reads, Writes};
 use checkers::mirror::{Checkpoint, DefectKey, Journal};
 use client::event::TransactionEnd;
@@ -410,6 +411,12 @@ impl Observer {
         }
         let checkers = self.checkers_of_mut(flow.target);
         match &event.kind {
+            MirrorEventKind::Copied { source, target, base_offset, receipt, records }
+                if flow.copies(&source.topic) =>
+            {
+                let ack = Ack { base_offset: *base_offset, count: records.len(), receipt: *receipt, at };
+                checkers.on_acknowledged(process, target, ack);
+            }
             MirrorEventKind::Assigned { target, .. } if flow.config().exactly_once => {
                 checkers.on_transactional_mirror(target);
             }

@@ -14,6 +14,7 @@ mod findings;
 pub mod group_history;
 pub mod groups;
 pub mod intercepts;
+mod ledger;
 pub mod logs;
 pub(crate) mod mirror_routes;
 pub(crate) mod mirrors;
@@ -221,7 +222,7 @@ impl Observer {
     pub(crate) fn finish_film(&mut self, world: &mut World) -> Option<Film> {
         let builder = self.recorder.take()?;
         let findings = self.findings().into_iter().map(|(cluster, finding)| (cluster, &finding.violation));
-        let lost = self.cluster_ids().flat_map(|id| self.checkers_of(id).lost_messages());
+        let lost = self.cluster_ids().flat_map(|id| self.checkers_of(id).ledger.lost_messages().iter().copied());
         Some(builder.finish(world, lost, &self.outages.history, findings))
     }
 
@@ -330,12 +331,6 @@ impl Observer {
         self.checkers.find(topic, partition)
     }
 
-    /// Passes the content of a leader's log to the checkers, as if the final reader had read it.
-    pub(crate) fn set_final_log(&mut self, topic: &str, partition: i32, log: &LogContent, names: &Names) {
-        let read = FinalRead { start: log.start, end: log.end, complete: log.complete };
-        self.checkers.set_final_contents(topic, partition, &log.messages(names), read);
-    }
-
     /// Continues a partition's final read with the records of `log` that it has not reached.
     pub(crate) fn extend_final_read(&mut self, topic: &str, partition: i32, log: &LogContent, names: &Names) {
         let progress = self.checkers.final_read_progress(topic, partition);
@@ -355,14 +350,14 @@ impl Observer {
     pub(crate) fn check_history(&mut self, at: SimTime) {
         self.checkers.check_history();
         self.collect_findings(at);
+        let first_new = self.checkers.findings.len();
+        self.checkers.report_earlier_findings(at);
+        self.add_finding_entries(at, first_new);
         for at in 0..self.roles.len() {
             let Some(ProcessInfo { role: Role::Client(role), .. }) = self.roles[at] else { continue };
             let Some(producer) = role.identity.producer else { continue };
-            let (lost, duplicated) = self.checkers.lost_and_duplicated(producer);
-            self.clients.update_stats(role, |s| {
-                s.lost += lost;
-                s.duplicated += duplicated;
-            });
+            let duplicated = self.checkers.duplicated(producer);
+            self.clients.update_stats(role, |s| s.duplicated += duplicated);
         }
     }
 

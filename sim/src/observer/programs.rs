@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use checkers::program::Programs;
+use checkers::program::{ProgramVerdict, Programs};
 use checkers::suite::{Checkers, FinalEvidence};
 use client::ClientEvent;
 use reports::ProgramReport;
@@ -90,6 +90,9 @@ fn watch(
                 }
             });
             effects.writes.into_iter().for_each(|write| checkers.on_program_write(write));
+            for (partition, ack) in effects.acks {
+                checkers.on_acknowledged(event.proc, &partition, ack);
+            }
         }
         _ => {}
     }
@@ -102,20 +105,18 @@ impl Observer {
         FinalEvidence { checkers: &self.checkers, scenario, partitions: partitions.collect() }
     }
 
-    /// Judges the programs after the final read. Returns the reasons why guarantees could not be checked.
-    pub(crate) fn check_programs(&mut self, scenario: &Scenario, at: SimTime) -> Vec<String> {
-        let verdict =
-            self.verdicts.as_ref().map(|verdicts| verdicts.programs.judge(&self.evidence(scenario)));
+    /// Judges the programs after the final read.
+    pub(crate) fn judge_programs(&self, scenario: &Scenario) -> Option<ProgramVerdict> {
+        self.verdicts.as_ref().map(|verdicts| verdicts.programs.judge(&self.evidence(scenario)))
+    }
+
+    /// Adds the verdict to the findings. Returns the reasons why guarantees could not be checked.
+    pub(crate) fn report_programs(&mut self, verdict: Option<ProgramVerdict>, at: SimTime) -> Vec<String> {
         let Some((verdicts, verdict)) = self.verdicts.as_mut().zip(verdict) else { return Vec::new() };
         verdicts.reports = verdict.reports;
         for process in self.roles.iter().flatten() {
-            if let (Role::Client(role), Some((lost, duplicated))) =
-                (process.role, verdict.damage.get(&process.name))
-            {
-                self.clients.update_stats(role, |stats| {
-                    stats.lost += lost;
-                    stats.duplicated += duplicated;
-                });
+            if let (Role::Client(role), Some(count)) = (process.role, verdict.duplicated.get(&process.name)) {
+                self.clients.update_stats(role, |stats| stats.duplicated += count);
             }
         }
         let first_new = self.checkers.findings.len();

@@ -1,5 +1,6 @@
 //! Registers the role of each process with the observer. The process belongs to the selected cluster.
 
+use checkers::ledger::{Writer, WriterKind};
 use checkers::suite::ClientInfo;
 use scenario::{Client, ClientKind};
 use world::{ProcId, ProcState, World};
@@ -29,12 +30,22 @@ impl Observer {
         let transactional = matches!(client.kind, ClientKind::Transactional { .. });
         let isolation = client.config.get("isolation.level");
         let identity = ClientInfo {
+            proc,
             index: index_of(name),
             producer,
             transactional,
             reads_committed: transactional || isolation.is_some_and(|level| level == "read_committed"),
         };
         let role = ClientRole { identity, proc, parent: index_of(&client.name), cluster: self.selected };
+        let kind = match client.kind {
+            ClientKind::Transactional { .. } => WriterKind::Transactional,
+            ClientKind::Program(_) => WriterKind::Program,
+            _ => producer.map_or(WriterKind::Tool, WriterKind::Producer),
+        };
+        self.register_writer(
+            proc,
+            &Writer { process: name.into(), client: client.name.as_str().into(), kind },
+        );
         let mut offset_reset = None;
         if let ClientKind::Admin { words, .. } = &client.kind {
             offset_reset = OffsetReset::of(words);
@@ -56,6 +67,13 @@ impl Observer {
         self.register(proc, name, Role::Client(role), offset_reset);
     }
 
+    /// Registers a process with the ledgers of all clusters, since a mirror writes to several.
+    fn register_writer(&mut self, proc: ProcId, writer: &Writer) {
+        for id in self.cluster_ids() {
+            self.checkers_of_mut(id).ledger.register(proc, writer.clone());
+        }
+    }
+
     pub(crate) fn register_reader(&mut self, proc: ProcId) {
         self.register(proc, "final-reader", Role::Reader, None);
     }
@@ -65,6 +83,10 @@ impl Observer {
         if words.iter().any(|word| word == "remove-controller") {
             self.voter_removals.push(proc);
         }
+        self.register_writer(
+            proc,
+            &Writer { process: name.into(), client: name.into(), kind: WriterKind::Tool },
+        );
         self.register(proc, name, Role::Other, OffsetReset::of(words));
     }
 

@@ -23,7 +23,7 @@ pub struct ClientStats {
     pub processed: u64,
     pub committed: u64,
     pub aborted: u64,
-    /// Acknowledged messages that are missing. Known only after the final read.
+    /// Acknowledged messages that are lost. It is copied from the ledger when that is closed.
     pub lost: u64,
     /// Copies beyond the first. Known only after the final read.
     pub duplicated: u64,

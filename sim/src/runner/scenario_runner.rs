@@ -201,6 +201,10 @@ impl ScenarioRunner {
     ) -> Result<(), RunFailure> {
         script.before_run(self);
         let result = self.run_phases(env, script).await;
+        // The leaders of real nodes may have changed since they were polled, so their messages stay unchecked.
+        if let Some(simulation) = env.simulator() {
+            self.close_ledgers_early(simulation.world());
+        }
         script.after_run(self, env.probe());
         result
     }

@@ -52,6 +52,12 @@ impl Producer {
     }
 }
 
+/// Returns whether a command line deletes topics or records.
+pub fn deletes_records(args: &[String]) -> bool {
+    let is = |tool: &str| args.first().is_some_and(|first| first.starts_with(tool));
+    is("kafka-delete-records") || is("kafka-topics") && args.iter().any(|arg| arg == "--delete")
+}
+
 type Values = SortedMap<String, String>;
 
 /// The settings of a run.
@@ -71,6 +77,8 @@ pub struct Settings {
     without_elr_until: Option<SimTime>,
     /// `transaction.version` has been below 2, so transactions of one producer may share an epoch (KIP-890).
     pub shared_transaction_epochs: bool,
+    /// A command has asked to delete a topic or records. Real nodes give no other sign of it.
+    pub deletion_requested: bool,
 }
 
 impl Settings {
@@ -186,6 +194,7 @@ impl Settings {
             let joined = args.iter().find_map(|arg| arg.strip_prefix(name)?.strip_prefix('='));
             joined.or_else(|| args.iter().skip_while(|arg| *arg != name).nth(1).map(String::as_str))
         };
+        self.deletion_requested |= deletes_records(args);
         let is_tool = args.iter().any(|arg| arg.contains("leader-election"));
         if is_tool && args.iter().any(|arg| arg.to_ascii_lowercase().ends_with("unclean")) {
             let partition = option("--partition").and_then(|number| number.parse().ok());

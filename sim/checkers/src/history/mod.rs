@@ -2,7 +2,8 @@
 //!
 //! One array per partition maps offsets to messages, filled from acknowledgements and reads. That suffices to
 //! detect an offset that held two messages ([`Anomaly::InconsistentOffset`]). Bit sets record whether each
-//! message was acknowledged and whether the final read found it, which detects losses and duplicates. The
+//! message was acknowledged and whether the final read found it, which detects duplicates, and
+//! shows the ledger which messages are missing. The
 //! anomalies are named as in Jepsen's Kafka workload. Offsets below a partition's log start offset are
 //! discarded, so memory is proportional to the log and not to time. In a compacted log, a message does not
 //! count as lost if a later message with the same key is known.
@@ -32,13 +33,6 @@ pub enum Anomaly {
         first: Message,
         /// The message that was seen later.
         second: Message,
-    },
-    /// An acknowledged message that the final read did not find, although it read past the offset.
-    LostWrite {
-        partition: (String, i32),
-        /// The acknowledged offset; -1 if the leader returned none.
-        offset: i64,
-        message: Message,
     },
     /// A message that is in the log more than once.
     Duplicate {
@@ -134,6 +128,12 @@ impl Bits {
         self.0.get(number as usize / 64).is_some_and(|w| w & (1 << (number % 64)) != 0)
     }
 
+    fn remove(&mut self, number: u32) {
+        if let Some(word) = self.0.get_mut(number as usize / 64) {
+            *word &= !(1 << (number % 64));
+        }
+    }
+
     fn is_subset(&self, other: &Bits) -> bool {
         let others = other.0.iter().chain(std::iter::repeat(&0));
         self.0.iter().zip(others).all(|(own, other)| own & !other == 0)
@@ -153,14 +153,14 @@ pub struct FinalRead {
 
 impl FinalRead {
     /// Returns true if a message that was not found at `offset` is known to be lost.
-    fn covers(self, offset: i64) -> bool {
+    pub(crate) fn covers(self, offset: i64) -> bool {
         self.complete || (0..self.end).contains(&offset)
     }
 }
 
 /// Index of a partition in the history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct PartitionIndex(usize);
+pub struct PartitionIndex(pub(crate) usize);
 
 #[derive(Clone, Debug)]
 struct Partition {
@@ -171,8 +171,6 @@ struct Partition {
     slots: Slots,
     /// Messages that another one displaced from their offset.
     displaced: Vec<(i64, Message)>,
-    /// Acknowledged without an offset (acks=0).
-    without_offset: Vec<Message>,
     /// A replica's log was compacted below this offset.
     cleaned: i64,
 }
@@ -198,7 +196,6 @@ pub struct History {
     acked: Vec<Vec<Bits>>,
     seen: Vec<Vec<Bits>>,
     duplicated: Vec<u64>,
-    lost: Vec<u64>,
     /// For each client: the number of keys that its messages cycle through; 0 if they have no keys.
     keys: Vec<u64>,
     anomalies: Vec<Anomaly>,
@@ -248,7 +245,7 @@ impl History {
     #[inline(never)]
     fn find_or_add(&mut self, topic: &str, partition: i32) -> PartitionIndex {
         self.find(topic, partition).unwrap_or_else(|| {
-            let (slots, displaced, without_offset) = (Slots::default(), Vec::new(), Vec::new());
+            let (slots, displaced) = (Slots::default(), Vec::new());
             let next = self.topic_numbers.len();
             let topic_number = *self.topic_numbers.entry(topic.to_owned()).or_insert(next);
             self.index.insert((topic_number, partition), PartitionIndex(self.partitions.len()));
@@ -258,15 +255,13 @@ impl History {
                 partition,
                 slots,
                 displaced,
-                without_offset,
                 cleaned: 0,
             });
             PartitionIndex(self.partitions.len() - 1)
         })
     }
 
-    /// Records that a client's messages were acknowledged starting at offset `base`, which is -1 if the
-    /// leader returned none.
+    /// Records that a client's messages were acknowledged starting at offset `base`.
     pub fn acked(
         &mut self,
         at: PartitionIndex,
@@ -280,11 +275,30 @@ impl History {
             acked.add(number);
         }
         let messages = numbers.map(|number| Message { client, number });
-        if base < 0 {
-            self.partitions[at.0].without_offset.extend(messages);
-        } else {
-            self.read_all(at, (base..).zip(messages));
+        self.read_all(at, (base..).zip(messages));
+    }
+
+    /// Sets whether the final read should find an acknowledged message.
+    pub(crate) fn set_expected(&mut self, at: PartitionIndex, message: Message, is_expected: bool) {
+        let acked = bits(&mut self.acked, self.partitions[at.0].topic_number, message.client);
+        match is_expected {
+            true => _ = acked.add(message.number),
+            false => acked.remove(message.number),
         }
+    }
+
+    pub(crate) fn is_expected(&self, at: PartitionIndex, message: Message) -> bool {
+        has(&self.acked, self.partitions[at.0].topic_number, message)
+    }
+
+    /// Returns whether the final read has found a message anywhere in the partition's topic.
+    pub(crate) fn was_found(&self, at: PartitionIndex, message: Message) -> bool {
+        has(&self.seen, self.partitions[at.0].topic_number, message)
+    }
+
+    pub(crate) fn forget_final_read(&mut self) {
+        self.seen.clear();
+        self.anomalies.clear();
     }
 
     /// Records that a consumer read a message at an offset.
@@ -339,7 +353,6 @@ impl History {
         for partition in self.partitions.iter_mut().filter(|p| p.topic == topic) {
             (partition.slots, partition.cleaned) = (Slots::default(), 0);
             partition.displaced.clear();
-            partition.without_offset.clear();
         }
     }
 
@@ -431,18 +444,6 @@ impl History {
         Compaction { history: self, last }
     }
 
-    /// Checks the acknowledged messages against the final read. `read` returns its progress in a partition.
-    pub fn check(&mut self, read: impl Fn(&str, i32) -> FinalRead) {
-        for at in 0..self.partitions.len() {
-            let final_read = read(&self.partitions[at].topic, self.partitions[at].partition);
-            for (offset, message) in self.missing_messages(at) {
-                if offset < 0 || offset >= final_read.start {
-                    self.check_message(PartitionIndex(at), offset, message, final_read);
-                }
-            }
-        }
-    }
-
     /// Forgets the record at `offset` because its transaction was aborted: it can neither be lost nor
     /// displace another record.
     pub fn aborted(&mut self, at: PartitionIndex, offset: i64) {
@@ -454,35 +455,28 @@ impl History {
         }
     }
 
-    /// Acknowledged messages of a partition that the final read did not find, in offset order.
-    fn missing_messages(&self, at: usize) -> Vec<(i64, Message)> {
-        let partition = &self.partitions[at];
+    /// Returns the expected messages of a partition that the final read did not find, with their offsets. The value is
+    /// true if compaction may have replaced the message.
+    pub(crate) fn missing_messages(&self, at: PartitionIndex) -> BTreeMap<(i64, Message), bool> {
+        let partition = &self.partitions[at.0];
         if self.all_were_seen(partition.topic_number) {
-            return Vec::new();
+            return BTreeMap::new();
         }
-        let with_offset =
-            partition.slots.slots.iter().enumerate().map(|(i, m)| (partition.slots.base + i as i64, *m));
-        let without_offset = partition.without_offset.iter().map(|m| (-1, *m));
-        let topic = partition.topic_number;
-        let has = |all: &[Vec<Bits>], m: Message| {
-            all.get(topic).and_then(|t| t.get(m.client as usize)).is_some_and(|b| b.has(m.number))
-        };
-        let missing =
-            |(_, m): &(i64, Message)| *m != EMPTY_SLOT && has(&self.acked, *m) && !has(&self.seen, *m);
         let last = self.last_of_keys(partition);
-        let overwritten = |offset: i64, m: Message| {
-            let key = self.key(m).filter(|_| offset < partition.cleaned);
+        let is_replaced = |(offset, message): (i64, Message)| {
+            let key = self.key(message).filter(|_| offset < partition.cleaned);
             key.is_some_and(|key| last.get(&key).is_some_and(|last| *last > offset))
         };
-        let mut all: Vec<(i64, Message)> = with_offset
-            .chain(partition.displaced.iter().copied())
-            .chain(without_offset)
-            .filter(missing)
-            .filter(|(offset, m)| !overwritten(*offset, *m))
-            .collect();
-        all.sort_unstable();
-        all.dedup();
-        all
+        let Slots { base, slots, .. } = &partition.slots;
+        self.records_in(at, *base..base + slots.len() as i64)
+            .filter(|(_, message)| self.is_expected(at, *message) && !self.was_found(at, *message))
+            .map(|record| (record, is_replaced(record)))
+            .collect()
+    }
+
+    /// Returns the offset below which a replica's log was compacted.
+    pub(crate) fn cleaned_below(&self, at: PartitionIndex) -> i64 {
+        self.partitions[at.0].cleaned
     }
 
     /// Returns true if the final read found every message that was acknowledged for a topic.
@@ -510,43 +504,9 @@ impl History {
         last
     }
 
-    /// Returns the messages that `check` reports as lost.
-    pub fn lost_messages(&self, read: impl Fn(&str, i32) -> FinalRead) -> Vec<Message> {
-        let mut all = Vec::new();
-        for (at, partition) in self.partitions.iter().enumerate() {
-            let final_read = read(&partition.topic, partition.partition);
-            let lost = |offset: i64| (offset < 0 || offset >= final_read.start) && final_read.covers(offset);
-            all.extend(
-                self.missing_messages(at).into_iter().filter(|(offset, _)| lost(*offset)).map(|(_, m)| m),
-            );
-        }
-        all
-    }
-
-    fn check_message(&mut self, at: PartitionIndex, offset: i64, message: Message, final_read: FinalRead) {
-        let partition = self.name(at);
-        // A message beyond the end of the final read is not known to be lost.
-        if final_read.covers(offset) {
-            *count(&mut self.lost, message.client) += 1;
-            self.anomalies.push(Anomaly::LostWrite { partition, offset, message });
-        } else {
-            self.anomalies.push(Anomaly::Unseen { partition, offset, message });
-        }
-    }
-
-    /// Excludes `acks=0` messages that may still be in flight: for each client that is still running, the
-    /// messages after the last one that the final read found.
-    pub fn exclude_in_flight(&mut self, is_running: impl Fn(u32) -> bool) {
-        for partition in &mut self.partitions {
-            let seen = self.seen.get(partition.topic_number);
-            let mut later = std::collections::BTreeSet::new();
-            let mut arrived: Vec<Message> = partition.without_offset.drain(..).rev().collect();
-            arrived.retain(|m| {
-                let found = seen.and_then(|s| s.get(m.client as usize)).is_some_and(|b| b.has(m.number));
-                found && later.insert(m.client) || later.contains(&m.client) || !is_running(m.client)
-            });
-            partition.without_offset = arrived.into_iter().rev().collect();
-        }
+    /// Reports an acknowledged message beyond the end of the final read.
+    pub(crate) fn unseen(&mut self, at: PartitionIndex, offset: i64, message: Message) {
+        self.anomalies.push(Anomaly::Unseen { partition: self.name(at), offset, message });
     }
 
     /// Returns true if [`History::take_anomalies`] would return anything.
@@ -559,14 +519,18 @@ impl History {
         std::mem::take(&mut self.anomalies)
     }
 
-    /// Returns the number of a client's acknowledged messages that are lost.
-    pub fn lost(&self, client: u32) -> u64 {
-        self.lost.get(client as usize).copied().unwrap_or(0)
+    /// Counts an extra copy that was removed before the final read.
+    pub(crate) fn count_duplicate(&mut self, client: u32) {
+        *count(&mut self.duplicated, client) += 1;
     }
 
     /// Returns the number of extra copies of a client's messages that the final read found.
     pub fn duplicated(&self, client: u32) -> u64 {
         self.duplicated.get(client as usize).copied().unwrap_or(0)
+    }
+
+    pub(crate) fn topic_and_number(&self, at: PartitionIndex) -> (&str, i32) {
+        (&self.partitions[at.0].topic, self.partitions[at.0].partition)
     }
 
     /// Returns the topic name and partition number for an index.
@@ -602,6 +566,10 @@ fn bits(all: &mut Vec<Vec<Bits>>, topic: usize, client: u32) -> &mut Bits {
         all.resize_with(client + 1, Bits::default);
     }
     &mut all[client]
+}
+
+fn has(all: &[Vec<Bits>], topic: usize, message: Message) -> bool {
+    all.get(topic).and_then(|all| all.get(message.client as usize)).is_some_and(|it| it.has(message.number))
 }
 
 fn count(all: &mut Vec<u64>, client: u32) -> &mut u64 {

@@ -6,8 +6,14 @@ fn m(number: u32) -> Message {
     Message { client: 0, number }
 }
 
-fn complete_read(_: &str, _: i32) -> FinalRead {
-    FinalRead { start: 0, end: 100, complete: true }
+/// Returns the missing messages that compaction cannot have replaced.
+fn missing(history: &History, at: PartitionIndex) -> Vec<(i64, Message)> {
+    history
+        .missing_messages(at)
+        .into_iter()
+        .filter(|(_, is_replaced)| !is_replaced)
+        .map(|(it, _)| it)
+        .collect()
 }
 
 fn p() -> (String, i32) {
@@ -26,13 +32,12 @@ fn recreated_topic_starts_with_an_empty_history() {
     let t = h.partition("t", 0);
     h.acked(t, 0, 0, [0].into_iter());
     h.acked(t, 1, 0, [1].into_iter());
-    h.acked(t, -1, 0, [2].into_iter());
     assert_eq!(h.first_message_between(t, 0, 9, |offset| offset > 0), Some(1));
     h.topic_deleted("t");
     assert_eq!(h.first_message_between(t, 0, 9, |_| true), None);
     h.acked(t, 0, 0, [3].into_iter());
     h.record_final_read(t, 0, m(3));
-    h.check(complete_read);
+    assert_eq!(missing(&h, t), []);
     assert_eq!(h.take_anomalies(), []);
 }
 
@@ -45,7 +50,7 @@ fn a_clean_history_has_no_anomaly() {
         h.read(t, i64::from(n), m(n));
         h.record_final_read(t, i64::from(n), m(n));
     }
-    h.check(complete_read);
+    assert_eq!(missing(&h, t), []);
     assert_eq!(h.take_anomalies(), []);
 }
 
@@ -56,18 +61,7 @@ fn acknowledged_and_not_found_is_lost() {
     h.acked(t, 0, 0, [0].into_iter());
     h.acked(t, 1, 0, [1].into_iter());
     h.record_final_read(t, 0, m(0));
-    h.check(complete_read);
-    assert_eq!(h.take_anomalies(), [Anomaly::LostWrite { partition: p(), offset: 1, message: m(1) }]);
-    assert_eq!(h.lost(0), 1);
-}
-
-#[test]
-fn message_beyond_the_final_read_is_unseen() {
-    let mut h = History::default();
-    let t = h.partition("t", 0);
-    h.acked(t, 7, 0, [1].into_iter());
-    h.check(|_, _| FinalRead { start: 0, end: 5, complete: false });
-    assert_eq!(h.take_anomalies(), [Anomaly::Unseen { partition: p(), offset: 7, message: m(1) }]);
+    assert_eq!(missing(&h, t), [(1, m(1))]);
 }
 
 #[test]
@@ -104,7 +98,7 @@ fn a_copy_in_another_topic_is_another_message() {
     h.acked(t, 0, 0, [3].into_iter());
     h.record_final_read(t, 0, m(3));
     h.record_final_read(u, 0, m(3));
-    h.check(complete_read);
+    assert_eq!(missing(&h, t), []);
     assert_eq!(h.take_anomalies(), []);
     h.record_final_read(u, 1, m(3));
     let partition = ("u".to_owned(), 0);
@@ -123,8 +117,7 @@ fn compacted_message_is_not_lost() {
     // Messages 4 and 5 are the last ones of keys 0 and 1; message 3 was not compacted.
     h.record_final_read(t, 4, m(4));
     h.record_final_read(t, 5, m(5));
-    h.check(complete_read);
-    assert_eq!(h.take_anomalies(), [Anomaly::LostWrite { partition: p(), offset: 3, message: m(3) }]);
+    assert_eq!(missing(&h, t), [(3, m(3))]);
 }
 
 #[test]
@@ -137,8 +130,7 @@ fn missing_last_message_of_a_key_is_lost_despite_compaction() {
     }
     h.cleaned(t, 4);
     h.record_final_read(t, 2, m(2));
-    h.check(complete_read);
-    assert_eq!(h.take_anomalies(), [Anomaly::LostWrite { partition: p(), offset: 3, message: m(3) }]);
+    assert_eq!(missing(&h, t), [(3, m(3))]);
 }
 
 #[test]
@@ -149,10 +141,10 @@ fn message_deleted_by_retention_is_not_lost() {
         h.acked(t, i64::from(n), 0, [n].into_iter());
     }
     h.log_start(t, 4);
-    for n in 6..10 {
+    for n in 4..10 {
         h.record_final_read(t, i64::from(n), m(n));
     }
-    h.check(|_, _| FinalRead { start: 6, end: 10, complete: true });
+    assert_eq!(missing(&h, t), []);
     assert_eq!(h.take_anomalies(), []);
     assert_eq!(h.partitions[t.0].slots.slots.len(), 6);
 }

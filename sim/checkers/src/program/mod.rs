@@ -54,6 +54,7 @@ use log::{FinalLog, Placement};
 use names::MessageNames;
 pub use operations::{Operations, Outcome, PollOperation, RecordId, SendOperation};
 use writes::Anomaly;
+pub use writes::{ProgramWrites, WriteFates};
 
 /// The time between SIGTERM and SIGKILL at the end of a run. It is the default of Kubernetes.
 pub const STOP_GRACE: Nanos = Nanos::from_millis(30_000);
@@ -133,8 +134,9 @@ pub struct ProgramVerdict {
     /// The reasons why guarantees could not be checked.
     pub problems: Vec<String>,
     pub reports: BTreeMap<String, ProgramReport>,
-    /// For each process: its acknowledged records that are lost, and those that a retry has written twice.
-    pub damage: BTreeMap<Arc<str>, (u64, u64)>,
+    /// For each process: the records that a retry has written twice.
+    pub duplicated: BTreeMap<Arc<str>, u64>,
+    pub writes: ProgramWrites,
 }
 
 impl Programs {
@@ -235,11 +237,12 @@ impl Programs {
         let (mut verdict, mut history) = (ProgramVerdict::default(), Vec::new());
         for case in &cases {
             let Case { index, journal, .. } = *case;
-            for anomaly in case.write_anomalies(false) {
+            let anomalies = case.write_anomalies(false);
+            case.add_fates(&anomalies, &mut verdict.writes);
+            for anomaly in anomalies {
                 case.history_finding(anomaly).add_to(&mut history);
                 let process = &journal.runs[case.attempt(anomaly.send()).act.run].process;
-                let (lost, duplicated) = verdict.damage.entry(process.clone()).or_default();
-                *lost += u64::from(matches!(anomaly, Anomaly::Gone(_)));
+                let duplicated = verdict.duplicated.entry(process.clone()).or_default();
                 *duplicated += u64::from(matches!(anomaly, Anomaly::Repeated(_)));
             }
             let (mut report, mut abandoned) = (ProgramReport::default(), 0);

@@ -2,8 +2,11 @@
 //! gone, or a retry wrote a record twice or behind a later one.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 
+use wire::TopicPartition;
 use wire::sorted::ColdSort;
+use world::SimTime;
 
 use super::case::{Case, Explanation, ProgramFinding};
 use super::journal::{Answer, Attempt, Stamp};
@@ -35,7 +38,44 @@ impl Anomaly {
     }
 }
 
+/// What the content of the logs tells the ledger, by process and partition.
+pub type ProgramWrites = BTreeMap<(Arc<str>, TopicPartition), WriteFates>;
+
+#[derive(Clone, Debug, Default)]
+pub struct WriteFates {
+    /// The offset of each record that is gone, and the time of its acknowledgement.
+    gone: BTreeSet<(i64, SimTime)>,
+    pub gone_without_offset: u64,
+    pub found_without_offset: u64,
+}
+
+impl WriteFates {
+    pub(crate) fn is_gone(&self, offset: i64, acknowledged: Option<SimTime>) -> bool {
+        acknowledged.is_some_and(|at| self.gone.contains(&(offset, at)))
+    }
+}
+
 impl<'a> Case<'a> {
+    pub(super) fn add_fates(&self, anomalies: &[Anomaly], all: &mut ProgramWrites) {
+        let key = |attempt: &Attempt| {
+            (self.journal.runs[attempt.act.run].process.clone(), attempt.partition.clone())
+        };
+        for anomaly in anomalies {
+            let Anomaly::Gone(id) = *anomaly else { continue };
+            let fates = all.entry(key(self.attempt(id))).or_default();
+            match acknowledgement(id, self.attempt(id)) {
+                Some(ack) => _ = fates.gone.insert((ack.offset, ack.at)),
+                None => fates.gone_without_offset += 1,
+            }
+        }
+        for (id, attempt, _) in self.sends().filter(|(id, attempt, _)| acked_offset(*id, attempt).is_none()) {
+            if self.journal.output.is_confirmed(attempt) && matches!(self.placement.fate(id), Fate::Found(_))
+            {
+                all.entry(key(attempt)).or_default().found_without_offset += 1;
+            }
+        }
+    }
+
     /// Returns the sends of each record: its first attempt, and the retries. They are in the order of the first ones.
     ///
     /// Equal content does not make a retry, since a client may send one value any number of times.

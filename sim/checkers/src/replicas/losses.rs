@@ -19,9 +19,9 @@ pub struct Evidence {
     /// The records that new leaders did not have.
     pub drops: Drops,
     /// The last takeover after an unclean election. A former leader can go on committing after it.
-    last_unclean: Option<Arc<Takeover>>,
+    pub last_unclean: Option<Arc<Takeover>>,
     /// The end of the records that a former leader committed after its successor had taken over with them.
-    committed_late: i64,
+    pub committed_late: i64,
     /// The most recently restarted broker among those that have led, with the end of its earlier process.
     pub restarted_leader: Option<(i32, Moment)>,
 }
@@ -65,11 +65,6 @@ impl Replicas {
         }
         self.topics.partition(at).evidence.as_mut().map(|evidence| &mut evidence.drops)
     }
-
-    /// Returns the partitions in which a takeover has dropped records since the last call.
-    pub(crate) fn take_new_drops(&mut self) -> Vec<TopicPartition> {
-        std::mem::take(&mut self.new_drops)
-    }
 }
 
 /// Records a fault of a replica's files, if the broker has a replica.
@@ -96,7 +91,7 @@ pub(super) fn took_over(partition: &mut Partition, leader: i32, epoch: i32, cloc
     let dropped = !offsets.is_empty();
     if let Some((previous_epoch, previous)) = partition.newest().filter(|_| dropped || is_unclean) {
         let takeover = Arc::new(Takeover { leader, epoch, at: clock.now, copies: partition.copies() });
-        let committed_end = partition.committed.end;
+        let (committed_end, epochs) = (partition.committed.end, partition.leader_log.epochs.clone());
         partition.loss_reported &= committed_end <= common_end;
         let evidence = partition.evidence_mut();
         if is_unclean {
@@ -106,7 +101,7 @@ pub(super) fn took_over(partition: &mut Partition, leader: i32, epoch: i32, cloc
             let (writer, committed_end) =
                 ((previous, previous_epoch), committed_end.max(evidence.committed_late));
             let (until, messages) = (clock.moment(), BTreeSet::new());
-            evidence.drops.add(Dropped { writer, offsets, committed_end, until, takeover, messages });
+            evidence.drops.add(Dropped { writer, offsets, epochs, committed_end, until, takeover, messages });
         }
     }
     let replica = &partition.replicas[&leader];
@@ -136,7 +131,7 @@ pub(super) fn former_leader_advanced(partition: &mut Partition, node: i32, clock
     };
     let (writer, log_end, committed_end) = ((node, own_epoch), replica.log_end, replica.high_watermark);
     let common_end = partition.held_by(node);
-    let evidence = partition.evidence_mut();
+    let evidence = partition.evidence.get_or_insert_default();
     evidence.committed_late = evidence.committed_late.max(committed_end.min(common_end));
     if common_end == log_end {
         return false;
@@ -148,6 +143,7 @@ pub(super) fn former_leader_advanced(partition: &mut Partition, node: i32, clock
         evidence.drops.add(Dropped {
             writer,
             offsets: common_end..log_end,
+            epochs: replica.epochs.iter().copied().chain([(own_epoch, log_end)]).collect(),
             committed_end,
             until,
             takeover,

@@ -31,6 +31,7 @@ pub(crate) mod single_leader_per_epoch;
 pub mod state;
 pub mod storage;
 pub(crate) mod strong_isr;
+pub(crate) mod terms;
 mod topics;
 pub(crate) mod unclean_shutdown_leaves_isr;
 pub(crate) mod valid_high_watermark;
@@ -84,9 +85,9 @@ pub struct Replicas {
     /// The time of the current event, for timestamps in the evidence.
     pub clock: Clock,
     /// True if any partition has dropped records.
-    any_drop: bool,
-    /// The partitions whose newest drop does not list its messages yet.
-    new_drops: Vec<TopicPartition>,
+    pub(crate) any_drop: bool,
+    /// True if the last takeover has dropped records, until the ledger has seen it.
+    pub(crate) has_new_drop: bool,
     nodes: Nodes,
     ineligible: Ineligible,
     /// Partitions whose leader's ISR must be compared with the controller's.
@@ -146,8 +147,8 @@ impl Replicas {
                 self.became_leader(node, partition, *epoch, *start_offset, *high_watermark);
             }
             Event::BecameFollower { partition, log_end_offset, .. } => {
+                self.topics.partition(partition).end_term(node, self.clock.now);
                 let replica = self.replica(node, partition);
-                replica.leader_epoch = None;
                 if *log_end_offset < replica.log_end {
                     replica.truncate(*log_end_offset);
                 }
@@ -327,6 +328,7 @@ impl Replicas {
             let replica = partition.replica(node);
             report(monotonic_epoch::appended(replica, node, mark));
             replica.append(mark);
+            replica.appended_at = self.clock.now;
             let leads = replica.leader_epoch;
             report(log_matching::appended(partition, node, mark));
             if as_leader && leads.is_some() && leads == partition.newest().map(|(epoch, _)| epoch) {
@@ -380,8 +382,10 @@ impl Replicas {
         let mut observations = Observations::new();
         let partition = self.topics.partition(at);
         let before = partition.newest();
+        partition.end_term(node, self.clock.now);
         let replica = partition.replicas.entry(node).or_default();
         replica.leader_epoch = Some(epoch);
+        replica.leads_since = self.clock.now;
         replica.high_watermark = high_watermark;
         if start < replica.log_end {
             replica.truncate(start);
@@ -391,7 +395,7 @@ impl Replicas {
             && losses::took_over(partition, node, epoch, &self.clock)
         {
             self.any_drop = true;
-            self.new_drops.push(at.clone());
+            self.has_new_drop = true;
         }
         observations.extend(single_leader_per_epoch::became_leader(partition, node, epoch));
         if before.is_none_or(|(newest, _)| newest < epoch) {

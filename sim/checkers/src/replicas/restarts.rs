@@ -18,8 +18,9 @@ impl Replicas {
         known.awaiting_registration |= known.corrupted;
         known.down = true;
         let now = self.clock.moment();
-        for replica in self.topics.values_mut().filter_map(|partition| partition.replicas.get_mut(&node)) {
-            replica.leader_epoch = None;
+        for partition in self.topics.values_mut() {
+            partition.end_term(node, now.at);
+            let Some(replica) = partition.replicas.get_mut(&node) else { continue };
             if replica.shutdown.is_none() {
                 replica.shutdown = Some(ShutdownKind::Process);
             }
@@ -110,6 +111,7 @@ impl Replicas {
         let node = found.node;
         let partition = self.topics.partition(at);
         let held = partition.held_by(node);
+        partition.end_term(node, self.clock.now);
         let mut replica = Replica { log_end: found.log_end, ..Replica::default() };
         replica.epochs.extend(found.epochs.iter().filter(|(_, start)| *start < found.log_end));
         let Some(before) = partition.replicas.insert(node, replica) else { return };

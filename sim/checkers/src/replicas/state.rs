@@ -1,6 +1,7 @@
 //! The model that the replica checkers derive from events: each replica's log, and the committed prefix.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 
 use broker_core::event::{BatchMark, PartitionState};
 use wire::sorted::SortedMap;
@@ -8,6 +9,7 @@ use world::SimTime;
 
 use super::contiguous_sequences::Producers;
 use super::losses::Evidence;
+use super::terms::Term;
 use crate::evidence::clock::Moment;
 use crate::evidence::copies::DiskFault;
 
@@ -31,6 +33,9 @@ pub struct Replica {
     pub epochs: Vec<(i32, i64)>,
     /// The leader epoch, if this replica is the leader.
     pub leader_epoch: Option<i32>,
+    /// The time at which it last became the leader.
+    pub leads_since: SimTime,
+    pub appended_at: SimTime,
     /// The offset below which the broker reported the log as flushed.
     pub flushed: i64,
     /// The offset to which the log was last truncated.
@@ -159,6 +164,8 @@ pub struct Partition {
     pub cleaned: i64,
     /// The leader of each leader epoch.
     pub leaders: SortedMap<i32, i32>,
+    /// The latest terms of leaders that have ended, oldest first.
+    pub terms: VecDeque<Term>,
     /// The last state that the controller committed.
     pub state: Option<PartitionState>,
     /// The time at which `state` was set.
@@ -274,6 +281,23 @@ impl Batches {
                 None
             }
         }
+    }
+
+    /// Returns the offsets and the epochs of the other batches below an offset with the content of this one.
+    pub(super) fn equal_to(
+        &self,
+        offsets: &Range<i64>,
+        epoch: i32,
+        below: i64,
+    ) -> impl Iterator<Item = (Range<i64>, i32)> {
+        let index = self.0.binary_search_by_key(&(offsets.start, epoch), |it| (it.base_offset, it.epoch));
+        let own = index.ok().map(|index| &self.0[index]).filter(|own| own.last_offset + 1 == offsets.end);
+        let content = |it: &BatchSummary| (it.crc, it.size, it.last_offset - it.base_offset);
+        let candidates = move || self.0.iter().take_while(move |it| it.base_offset < below);
+        let equal = own
+            .into_iter()
+            .flat_map(move |own| candidates().filter(move |it| content(it) == content(own) && *it != own));
+        equal.map(|it| (it.base_offset..it.last_offset + 1, it.epoch))
     }
 
     /// Drops the oldest batch if there are more than `count`.

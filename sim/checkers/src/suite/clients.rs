@@ -5,16 +5,18 @@ use std::sync::Arc;
 use client::event::PolledRecord;
 use client::event::TransactionEnd;
 use client::{ClientEvent, MessageId, Polled, SubmittedMessage, TopicPartition};
+use world::ProcId;
 
 use super::Checkers;
-use super::retries::first_message;
 use crate::evidence::resends::Reset;
 use crate::history::{FinalRead, Message, PartitionIndex};
+use crate::ledger::Ack;
 use crate::transactions::{Fate, Reader};
 
 /// The properties of a client process that the checkers need.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClientInfo {
+    pub proc: ProcId,
     /// Index among all client processes.
     pub index: usize,
     /// Index among the producers.
@@ -38,15 +40,17 @@ impl Checkers {
     #[inline(always)]
     pub fn on_client_event(&mut self, client: ClientInfo, event: &ClientEvent) {
         match event {
-            ClientEvent::BatchAcked { partition, base_offset, records, .. } => {
+            ClientEvent::BatchAcked { partition, base_offset, receipt, records } => {
                 let at = self.history.partition(&partition.topic, partition.partition);
                 if client.transactional {
                     self.transactions.written(client.index, at, *base_offset, records.len());
                     self.transactions.identify(client.index, at, *base_offset, records);
-                } else if let Some(producer) = client.producer {
-                    self.acked(partition, at, *base_offset, producer, records);
-                    self.positions.acked(producer, at, *base_offset, records, &self.history);
                 }
+                let Some(producer) = client.producer else { return self.on_writer_event(client.proc, event) };
+                let now = self.replicas.clock.now;
+                let ack = Ack { base_offset: *base_offset, count: records.len(), receipt: *receipt, at: now };
+                self.acked((client.proc, producer), partition, at, ack, records);
+                self.positions.acked(producer, at, *base_offset, records, &self.history);
             }
             ClientEvent::MessagesMade { first, count, .. } => {
                 if let Some(producer) = client.producer {
@@ -55,12 +59,7 @@ impl Checkers {
                     self.transactions.copying(client.index, *first);
                 }
             }
-            ClientEvent::BatchSent { partition, node, records, .. } => {
-                let now = self.replicas.clock.now;
-                if let Some((producer, drops)) = client.producer.zip(self.replicas.drops_mut(partition)) {
-                    drops.sent(first_message(producer, records), *node, now);
-                }
-            }
+            ClientEvent::BatchSent { .. } => {}
             ClientEvent::Polled(polled) => self.polled(client, polled),
             _ => self.on_rare_client_event(client, event),
         }
@@ -104,6 +103,7 @@ impl Checkers {
             }
             _ => {}
         }
+        self.on_writer_event(client.proc, event);
     }
 
     fn on_producer_event(&mut self, producer: u32, event: &ClientEvent) {
@@ -116,12 +116,6 @@ impl Checkers {
             }
             ClientEvent::BatchRetried { partition, error, records } => {
                 self.retried(producer, partition, *error, records)
-            }
-            ClientEvent::BatchFailed { topic, partition: Some(partition), records, .. } => {
-                let at = TopicPartition { topic: topic.clone(), partition: *partition };
-                if let Some(drops) = self.replicas.drops_mut(&at) {
-                    drops.failed(first_message(producer, records));
-                }
             }
             _ => {}
         }
@@ -151,20 +145,21 @@ impl Checkers {
     #[inline(never)]
     fn acked(
         &mut self,
+        (writer, producer): (ProcId, u32),
         partition: &TopicPartition,
         at: PartitionIndex,
-        base: i64,
-        producer: u32,
+        ack: Ack,
         records: &Arc<[SubmittedMessage]>,
     ) {
-        if self.unchecked {
-            return;
+        if !self.unchecked && ack.base_offset >= 0 {
+            self.history.acked(
+                at,
+                ack.base_offset,
+                producer,
+                records.iter().map(|record| record.number as u32),
+            );
         }
-        let numbers = records.iter().map(|record| record.number as u32);
-        if let Some(drops) = self.replicas.drops_mut(partition) {
-            drops.acked(base, numbers.clone().map(|number| Message { client: producer, number }));
-        }
-        self.history.acked(at, base, producer, numbers);
+        self.enter(writer, partition, at, ack, records);
     }
 
     #[inline(never)]
@@ -181,6 +176,9 @@ impl Checkers {
             };
             if let Some(last) = polled.records.last().filter(is_current) {
                 self.replicas.read(&polled.partition, last.offset + 1);
+                if let Some(group) = self.groups.group_of(client.index) {
+                    self.ledger.book_mut(at).readers.read(group, polled.records[0].offset..last.offset + 1);
+                }
             }
             let transactions = &self.transactions;
             // If a producer exited before the acknowledgement, the transaction of its record is unknown.
@@ -234,6 +232,13 @@ impl Checkers {
 
     fn final_records(&mut self, topic: &str, partition: i32, records: &[PolledRecord]) {
         let at = self.history.partition(topic, partition);
+        let found = self.final_offsets.entry(at).or_default();
+        match records {
+            [first, .., last] if last.offset - first.offset + 1 == records.len() as i64 => {
+                found.push(first.offset..last.offset + 1)
+            }
+            _ => records.iter().for_each(|record| found.push(record.offset..record.offset + 1)),
+        }
         if self.transactions.has_records() {
             for record in records {
                 self.transactions.read(at, record.offset, Reader::Final, None);
@@ -263,13 +268,6 @@ impl Checkers {
         self.final_reads.insert((topic.to_owned(), partition), read);
     }
 
-    /// Excludes `acks=0` messages of running producers that may still be in flight.
-    pub fn exclude_in_flight(&mut self, is_running: impl Fn(&str) -> bool) {
-        let producers = &self.settings.producers;
-        self.history
-            .exclude_in_flight(|client| producers.get(client as usize).is_some_and(|p| is_running(&p.name)));
-    }
-
     fn final_read_mut(&mut self, at: &TopicPartition) -> &mut FinalRead {
         self.final_reads.entry((at.topic.to_string(), at.partition)).or_insert(NOT_READ)
     }
@@ -289,25 +287,23 @@ impl Checkers {
 
     /// Checks the history against the results of the final read.
     pub fn check_history(&mut self) {
+        self.lose_all_unreachable();
+        self.check_transactions();
+    }
+
+    pub(super) fn check_transactions(&mut self) {
         let reads = std::mem::take(&mut self.final_reads);
         let read = |partition: (String, i32)| reads.get(&partition).copied().unwrap_or(NOT_READ);
         for (at, offset) in self.transactions.aborted_records() {
             self.history.aborted(at, offset);
         }
-        self.history.check(|topic, partition| read((topic.to_owned(), partition)));
         let history = &self.history;
         self.transactions.check(history, |index| read(history.name(index)));
         self.final_reads = reads;
     }
 
-    /// Returns the acknowledged messages that the final read did not find.
-    pub fn lost_messages(&self) -> Vec<Message> {
-        let read = |topic: &str, partition| self.final_read_progress(topic, partition).unwrap_or(NOT_READ);
-        self.history.lost_messages(read)
-    }
-
-    /// Returns the numbers of lost and of duplicated messages of a producer.
-    pub fn lost_and_duplicated(&self, producer: u32) -> (u64, u64) {
-        (self.history.lost(producer), self.history.duplicated(producer))
+    /// Returns the number of extra copies of a producer's messages.
+    pub fn duplicated(&self, producer: u32) -> u64 {
+        self.history.duplicated(producer)
     }
 }

@@ -1,9 +1,10 @@
 //! Converts anomalies of the client history and of transactions into violations with a description.
 
 use super::Checkers;
-use crate::history::{Anomaly, Message};
+use crate::history::{Anomaly, Message, PartitionIndex};
+use crate::ledger::{Loss, WriterKind};
 use crate::transactions::TransactionAnomaly;
-use crate::{Checker, Detail, ExemptionKind, Observation, Violation};
+use crate::{Cause, Checker, Detail, ExemptionKind, Observation, Violation};
 
 /// Describes a transaction that will never end.
 pub(super) fn hanging((topic, partition): &(String, i32), producer: i64, since: i64) -> Violation {
@@ -39,7 +40,6 @@ impl Checkers {
             Checker::ReadCommitted => {
                 format!("was neither committed nor aborted yet when a consumer {reader} read")
             }
-            Checker::LostWrite => "was committed. The final read of everything did not find".to_owned(),
             _ => "is there only in part. The final read of all committed records found some of it, but not"
                 .to_owned(),
         };
@@ -50,6 +50,25 @@ impl Checkers {
         let detail = Detail::Transaction(Box::new(outcome.clone()));
         let violation = Observation::at(*checker, *offset, text).with(detail).on_partition(&topic, partition);
         if *uncommitted { violation.allowed_by(ExemptionKind::ReadsUncommitted) } else { violation }
+    }
+
+    /// Describes the first record of a loss.
+    pub(super) fn lost_write(&self, at: PartitionIndex, loss: &Loss) -> Violation {
+        let (topic, partition) = self.history.topic_and_number(at);
+        let writer = &self.ledger.writers[&loss.entry.writer];
+        let record = match &loss.detail {
+            Detail::Message(message) => self.message(*message),
+            Detail::Transaction(outcome) => format!("A record of a committed transaction of {}", outcome.id),
+            _ => format!("A record of {}", writer.process),
+        };
+        let offset = Some(loss.entry.offsets.start).filter(|offset| *offset >= 0);
+        let event =
+            offset.map_or("sent to".to_owned(), |offset| format!("acknowledged at offset {offset} of"));
+        let text = format!("{record} was {event} {topic}-{partition}. {}", loss.sign);
+        let observation =
+            Observation { checker: Checker::LostWrite, offset, detail: loss.detail.clone(), text };
+        let cause = if writer.kind == WriterKind::Tool { Cause::OfTool } else { Cause::Unknown };
+        Violation { cause, ..observation.on_partition(topic, partition) }
     }
 
     fn message(&self, message: Message) -> String {
@@ -68,14 +87,6 @@ impl Checkers {
                     name(partition)
                 );
                 (Checker::InconsistentOffsets, partition, offset, text)
-            }
-            Anomaly::LostWrite { partition, offset, message } => {
-                let text = format!(
-                    "{} was acknowledged at offset {offset} of {}. The final read of everything did not find it.",
-                    self.message(*message),
-                    name(partition)
-                );
-                (Checker::LostWrite, partition, offset, text)
             }
             Anomaly::Duplicate { partition, offset, message } => {
                 let text = format!(
@@ -102,9 +113,7 @@ impl Checkers {
         };
         let detail = match anomaly {
             Anomaly::InconsistentOffset { first, second, .. } => Detail::TwoMessages(*first, *second),
-            Anomaly::LostWrite { message, .. }
-            | Anomaly::Duplicate { message, .. }
-            | Anomaly::Unseen { message, .. } => Detail::Message(*message),
+            Anomaly::Duplicate { message, .. } | Anomaly::Unseen { message, .. } => Detail::Message(*message),
         };
         observation.with(detail).on_partition(&at.0, at.1)
     }

@@ -8,6 +8,7 @@ mod clients;
 mod describe;
 mod exemptions;
 mod faults;
+mod ledger;
 mod mirror;
 mod nodes;
 mod programs;
@@ -34,13 +35,16 @@ use crate::evidence::voters::Voters;
 use crate::groups::Groups;
 use crate::history::{Bits, FinalRead, History, Message, PartitionIndex};
 use crate::incarnations::Incarnations;
+use crate::ledger::{Ledger, Offsets};
 use crate::positions::Positions;
 use crate::quorum::Quorum;
 use crate::replicas::Replicas;
 use crate::transactions::{OpenTransactions, Transactions};
-use crate::{Checker, ExemptionKind, Observation, Violation};
+use crate::{Cause, Checker, ExemptionKind, Observation, Violation};
 pub use clients::ClientInfo;
 pub use exemptions::mirror::{RouteEnd, RouteEvidence};
+use ledger::EarlierFindings;
+pub use ledger::{LogState, Settlement};
 pub use nodes::Nodes;
 pub use programs::FinalEvidence;
 
@@ -68,6 +72,12 @@ impl Finding {
         name == self.violation.checker.name() || read_uncommitted && name == Checker::PrecommittedRead.name()
     }
 
+    /// Returns true for an allowed loss of a command or a mirror. A scenario can require it, but neither has to list it
+    /// nor can rule it out: files of release 0.2.0 describe only what their clients lose.
+    pub fn is_always_tolerated(&self) -> bool {
+        self.violation.cause == Cause::OfTool && self.exemption_kind.is_some()
+    }
+
     /// Returns the finding's line in the timeline.
     pub fn headline(&self) -> String {
         let suffix = if self.exemption_kind.is_none() { ", guarantee broken" } else { "" };
@@ -82,6 +92,10 @@ pub struct Checkers {
     positions: Positions,
     transactions: Transactions,
     final_reads: SortedMap<(String, i32), FinalRead>,
+    /// The offsets of the records that the final read has found.
+    final_offsets: BTreeMap<PartitionIndex, Offsets>,
+    pub ledger: Ledger,
+    earlier: EarlierFindings,
     replicas: Replicas,
     incarnations: Incarnations,
     quorum: Quorum,
@@ -132,6 +146,9 @@ impl Checkers {
                 _ => None,
             })),
             final_reads: SortedMap::new(),
+            final_offsets: BTreeMap::new(),
+            ledger: Ledger::default(),
+            earlier: EarlierFindings::default(),
             replicas: Replicas::default(),
             incarnations: Incarnations::default(),
             quorum: Quorum::default(),
@@ -222,25 +239,30 @@ impl Checkers {
     #[inline(never)]
     pub fn collect_findings(&mut self, at: SimTime) -> usize {
         let first_new = self.findings.len();
-        for anomaly in self.history.take_anomalies() {
-            let violation = self.history_violation(&anomaly);
-            self.add_violation(at, violation);
-        }
-        for finding in self.transactions.take() {
-            let violation = self.transaction_violation(&finding);
+        for violation in self.take_history_violations() {
             self.add_violation(at, violation);
         }
         let violations = self.replicas.take().into_iter().chain(self.quorum.take()).chain(self.groups.take());
         for violation in violations.chain(self.positions.take()) {
             self.add_violation(at, violation);
         }
+        for (partition, loss) in std::mem::take(&mut self.ledger.unreported) {
+            self.add_occurrences(at, self.lost_write(partition, &loss), loss.exemption, loss.entry.len());
+        }
         first_new
+    }
+
+    fn take_history_violations(&mut self) -> Vec<Violation> {
+        let (of_history, of_transactions) = (self.history.take_anomalies(), self.transactions.take());
+        let of_history = of_history.iter().map(|anomaly| self.history_violation(anomaly));
+        of_history.chain(of_transactions.iter().map(|anomaly| self.transaction_violation(anomaly))).collect()
     }
 
     /// Returns true if a checker has a violation that `collect_findings` has not processed yet.
     #[inline]
     pub fn has_violations(&self) -> bool {
         self.history.has_anomalies()
+            || !self.ledger.unreported.is_empty()
             || self.transactions.has_violations()
             || self.replicas.has_violations()
             || self.quorum.has_violations()
@@ -259,11 +281,23 @@ impl Checkers {
         if let Some(expired) = exemption.as_ref().filter(|exemption| exemption.kind.is_producer_expiry()) {
             self.accepted_after_expiry(&violation, expired);
         }
-        self.add_finding(at, violation, exemption);
+        // A fault after the first sight of a violation is not its cause.
+        let was_violation = self.earlier.take(&violation);
+        self.add_finding(at, violation, exemption.filter(|_| !was_violation));
     }
 
     /// Adds a violation whose exemption has been decided.
     pub fn add_finding(&mut self, at: SimTime, violation: Violation, exemption: Option<Exemption>) {
+        self.add_occurrences(at, violation, exemption, 1);
+    }
+
+    fn add_occurrences(
+        &mut self,
+        at: SimTime,
+        violation: Violation,
+        exemption: Option<Exemption>,
+        count: u64,
+    ) {
         let (exemption_kind, evidence) =
             exemption.map(|exemption| (exemption.kind, exemption.evidence)).unzip();
         // Records with different causes are different findings.
@@ -272,8 +306,8 @@ impl Checkers {
                 == (violation.checker, violation.cause, exemption_kind, &violation.subject)
         };
         match self.findings.iter_mut().rfind(is_same_finding) {
-            Some(known) => known.count += 1,
-            None => self.findings.push(Finding { violation, exemption_kind, evidence, at, count: 1 }),
+            Some(known) => known.count += count,
+            None => self.findings.push(Finding { violation, exemption_kind, evidence, at, count }),
         }
     }
 

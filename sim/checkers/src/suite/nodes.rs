@@ -62,6 +62,7 @@ impl Checkers {
 
     /// Handles the deletion of a topic. A new topic of the same name may exist already.
     fn on_topic_deleted(&mut self, topic: &Arc<str>) {
+        self.close_deleted_topic(topic);
         let ends = self.replicas.partitions(topic).iter().map(|partition| partition.highest_offset());
         self.deletions.deleted(topic, ends, self.replicas.clock.moment());
         self.replicas.topic_deleted(topic);
@@ -88,6 +89,9 @@ impl Checkers {
     /// Handles a node's event that does not concern a deleted topic.
     pub fn on_node_event(&mut self, nodes: Nodes<'_>, id: i32, event: &Event) {
         self.poll_settings(nodes);
+        if let Event::LogStartOffsetAdvanced { partition, to, expired, .. } = event {
+            self.on_log_start(id, partition, *to, *expired);
+        }
         if !self.unchecked {
             self.check(nodes, id, event);
         }
@@ -116,6 +120,18 @@ impl Checkers {
                 let (now, at) = (nodes.world.now(), partition);
                 self.out_of_isr.on_cleaned(now, &at.topic, at.partition, id, *first_dirty);
             }
+            Event::LogTruncated { partition, .. } | Event::LogOpened { partition, .. } if self.replicas.any_drop => {
+                if let Some(at) = self.history.find(&partition.topic, partition.partition) {
+                    self.lose_stranded_without_copy(at);
+                }
+            }
+            Event::OffsetsCommitted { group, offsets } => {
+                for (partition, offset) in offsets {
+                    if let Some(at) = self.history.find(&partition.topic, partition.partition) {
+                        self.ledger.book_mut(at).readers.committed(group, *offset);
+                    }
+                }
+            }
             Event::TransactionStateChanged { transactional_id, producer_id, .. } => {
                 self.transactions.producer(transactional_id, *producer_id);
             }
@@ -125,6 +141,7 @@ impl Checkers {
             {
                 let at = self.history.partition(&partition.topic, partition.partition);
                 self.transactions.marker(at, *producer_id, *offset, *commit);
+                self.earlier.transaction_ended(partition, *producer_id);
             }
             _ => {}
         }
@@ -141,7 +158,7 @@ impl Checkers {
         self.expiries.on_event(id, event, &self.replicas.clock);
         match event {
             Event::Started { .. } => _ = self.loading.insert(id),
-            Event::BecameLeader { .. } => self.list_dropped_messages(),
+            Event::BecameLeader { partition, .. } => self.on_takeover(partition),
             Event::OffsetsCommitted { group, offsets } if self.replicas.is_deposed_coordinator(id, group) => {
                 self.groups.committed_late(group, offsets);
             }
@@ -158,16 +175,6 @@ impl Checkers {
                 if reset.kind == ExemptionKind::OffsetsExpired { "expired" } else { "were reset or deleted" };
             let event = format!("The committed offsets of {} {verb}", reset.topic);
             self.reread(reset.group, reset.topic, reset.kind, &event);
-        }
-    }
-
-    /// Lists the messages that a takeover has just dropped, before their offsets are used again.
-    fn list_dropped_messages(&mut self) {
-        for at in self.replicas.take_new_drops() {
-            let index = self.history.find(&at.topic, at.partition);
-            if let Some((index, drops)) = index.zip(self.replicas.drops_mut(&at)) {
-                drops.attribute(|offsets| self.history.records_in(index, offsets));
-            }
         }
     }
 

@@ -11,7 +11,8 @@ use world::SimTime;
 use super::{Checkers, Finding};
 use crate::evidence::Exemption;
 use crate::history::{FinalRead, Message};
-use crate::program::{ClusterEvidence, ProgramFinding, Write};
+use crate::ledger::Loss;
+use crate::program::{Acknowledgement, ClusterEvidence, ProgramFinding, Write};
 use crate::{Detail, ExemptionKind, Subject};
 
 impl Checkers {
@@ -59,6 +60,16 @@ pub struct FinalEvidence<'a> {
     pub partitions: BTreeSet<TopicPartition>,
 }
 
+impl FinalEvidence<'_> {
+    /// Returns the ledger's losses of programs' records at an offset.
+    fn losses(&self, partition: &TopicPartition, offset: i64) -> impl Iterator<Item = &Loss> {
+        let at = self.checkers.find(&partition.topic, partition.partition);
+        let losses =
+            at.and_then(|at| self.checkers.ledger.book(at)).into_iter().flat_map(|book| &book.of_programs);
+        losses.filter(move |loss| loss.entry.offsets.contains(&offset))
+    }
+}
+
 impl ClusterEvidence for FinalEvidence<'_> {
     fn format_time(&self, time: SimTime) -> String {
         self.checkers.replicas.clock.format(time)
@@ -91,7 +102,17 @@ impl ClusterEvidence for FinalEvidence<'_> {
     }
 
     fn loss(&self, partition: &TopicPartition, offset: i64, since: SimTime) -> Option<Exemption> {
-        self.checkers.view(&partition.topic, partition.partition).committed_record_gone(offset, since)
+        match self.losses(partition, offset).find(|loss| loss.entry.retry_at >= Some(since)) {
+            // `acks=1` is the program's choice, and no excuse for its delivery.
+            Some(loss) => loss.exemption.clone().filter(|it| it.kind != ExemptionKind::AcksOne),
+            None => {
+                self.checkers.view(&partition.topic, partition.partition).committed_record_gone(offset, since)
+            }
+        }
+    }
+
+    fn was_dropped(&self, record: &Acknowledgement) -> bool {
+        self.losses(&record.partition, record.offset).any(|loss| loss.entry.retry_at == Some(record.at))
     }
 
     fn offsets_loss(&self, group: &str, since: SimTime) -> Option<Exemption> {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use client::{ClientEvent, ResetReason, SubmittedMessage, TopicPartition};
 use wire::ErrorCode;
+use world::ProcId;
 
 use super::{Checkers, ClientInfo};
 use crate::evidence::Exemption;
@@ -12,7 +13,7 @@ use crate::history::Message;
 use crate::{Detail, ExemptionKind, Subject, Violation};
 
 /// Returns the first message of a batch.
-pub(super) fn first_message(producer: u32, records: &[SubmittedMessage]) -> Message {
+fn first_message(producer: u32, records: &[SubmittedMessage]) -> Message {
     Message { client: producer, number: records.first().map_or(0, |record| record.number as u32) }
 }
 
@@ -81,7 +82,9 @@ impl Checkers {
     }
 
     /// Records the offsets that a command's producer wrote.
-    pub fn on_command_event(&mut self, event: &ClientEvent) {
+    pub fn on_command_event(&mut self, command: ProcId, event: &ClientEvent) {
+        self.on_writer_event(command, event);
+        self.on_console_event(command, event);
         match event {
             ClientEvent::BatchAcked { partition, base_offset, records, .. } if *base_offset >= 0 => {
                 let at = self.history.partition(&partition.topic, partition.partition);
@@ -97,6 +100,9 @@ impl Checkers {
 
     pub(super) fn position_reset(&mut self, client: ClientInfo, partition: &TopicPartition, reset: Reset) {
         let at = self.history.partition(&partition.topic, partition.partition);
+        if let Some(group) = self.groups.group_of(client.index) {
+            self.ledger.book_mut(at).readers.read(group, reset.to..reset.to);
+        }
         if reset.reason == ResetReason::Committed {
             self.groups.resumed(client.index, partition, reset.to);
         }

@@ -244,6 +244,14 @@ impl View for SimView<'_> {
         self.runner.observer.findings().iter().any(|(_, finding)| finding.matches_name(name))
     }
 
+    fn has_unwanted_violation(&self, name: &str) -> bool {
+        self.runner
+            .observer
+            .findings()
+            .iter()
+            .any(|(_, it)| it.matches_name(name) && !it.is_always_tolerated())
+    }
+
     fn resolve(&self, target: &Target) -> Result<Vec<i32>, TargetError> {
         self.runner.resolve_node_ids(self.world, target)
     }

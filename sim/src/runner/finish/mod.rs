@@ -3,6 +3,7 @@
 
 pub mod damage;
 mod final_read;
+mod ledger;
 pub mod liveness;
 mod programs;
 mod progress;
@@ -16,7 +17,6 @@ use super::environment::{ClusterProbe, ConditionInputs, Environment, ProcessActi
 use super::steps::chaos;
 use super::steps::evaluate::View;
 use super::{RunFailure, ScenarioRunner};
-use crate::build;
 
 impl ScenarioRunner {
     /// Ends the run after its last step.
@@ -34,12 +34,15 @@ impl ScenarioRunner {
             });
         }
         drained?;
-        self.for_each_cluster(|runner| runner.observer.check_history(env.now()));
+        if self.observer.checkers.ledger_partitions().any(|(.., needs_records)| needs_records) {
+            env.refresh(self, &ConditionInputs { offsets: true, ..ConditionInputs::metadata() });
+        }
+        let of_programs = self.observer.cluster_of_programs();
+        // The findings about programs are the last ones.
+        for id in self.cluster_ids().filter(|id| *id != of_programs).chain([of_programs]) {
+            self.in_cluster(id, |runner| runner.close_ledger(env.probe(), true));
+        }
         self.check_intercepts_fired()?;
-        let unchecked = self.in_cluster(self.observer.cluster_of_programs(), |runner| {
-            runner.observer.check_programs(&runner.scenario, env.now())
-        });
-        self.stalled_clients.extend(unchecked);
         self.check_final_expectations(env)?;
         self.for_each_cluster(|runner| runner.stalled_clients.extend(runner.clients_without_progress()));
         Ok(())
@@ -55,21 +58,12 @@ impl ScenarioRunner {
     }
 
     fn validate_against_logs(&mut self, probe: &impl ClusterProbe) {
-        let (now, names) = (probe.now(), build::names(&self.scenario));
-        for topic in self.written_topics() {
-            let partitions = probe.view(self).partitions(&topic);
-            for partition in partitions {
-                if let Some(content) = probe.log_content(self, &topic, partition) {
-                    self.observer.set_final_log(&topic, partition, &content, &names);
-                }
-            }
-        }
-        let is_up =
-            |name: &str| probe.process(name).is_some_and(|p| probe.process_state(p) != ProcState::Down);
-        self.observer.checkers.exclude_in_flight(is_up);
+        let mut reader = self.observer.checkers.without_final_read();
+        self.read_logs(&mut reader, |topic, partition| probe.log_content(self, topic, partition));
+        *self.observer.checkers = reader;
         let hanging = probe.hanging_transactions(self);
-        self.observer.hanging(now, &hanging);
-        self.observer.check_history(now);
+        self.observer.hanging(probe.now(), &hanging);
+        self.close_ledger(probe, false);
     }
 
     /// Returns the existing topics that the scenario's clients write to or that a program's guarantee names, sorted.

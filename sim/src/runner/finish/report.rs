@@ -62,7 +62,7 @@ impl ScenarioRunner {
             steps: self.reports.iter().cloned().chain(self.skipped_steps()).collect(),
             violations: self.violation_reports(),
             outages: self.observer.outages.reports(self.observer.origin, probe.now()),
-            ledger: Default::default(),
+            ledger: self.observer.ledger_report(scenario),
             clients: self.client_reports(),
             programs,
             groups,
@@ -124,6 +124,7 @@ impl ScenarioRunner {
             let subject = describe_subject(self.scenario.cluster_by_id(*cluster), &violation.subject);
             Some(format!("{} on {subject} {problem}", violation.checker))
         };
+        let mut restricted = findings.iter().filter(|(_, finding)| !finding.is_always_tolerated());
         match &self.scenario.finally.violations {
             None => {
                 let violation = findings.iter().find(|(_, finding)| finding.exemption_kind.is_none());
@@ -133,11 +134,11 @@ impl ScenarioRunner {
                 }
             }
             Some(ExpectedViolations::Exactly(allowed)) => {
-                let extra = findings.iter().find(|finding| !is_listed(allowed, finding));
+                let extra = restricted.find(|finding| !is_listed(allowed, finding));
                 describe(extra, "is not listed in finally.violations").or_else(|| missing(allowed))
             }
             Some(ExpectedViolations::HasLacks(required, forbidden)) => {
-                let forbidden = findings.iter().find(|finding| is_listed(forbidden, finding));
+                let forbidden = restricted.find(|finding| is_listed(forbidden, finding));
                 describe(forbidden, "is ruled out by finally.violations").or_else(|| missing(required))
             }
         }

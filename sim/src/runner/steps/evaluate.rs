@@ -60,6 +60,10 @@ pub trait View {
     fn has_violation(&self, name: &str) -> bool {
         self.violations().contains(name)
     }
+    /// Like `has_violation`, without the findings that a scenario cannot rule out.
+    fn has_unwanted_violation(&self, name: &str) -> bool {
+        self.has_violation(name)
+    }
     /// Resolves a target to node ids, where -1 means `none`.
     fn resolve(&self, target: &Target) -> Result<Vec<i32>, TargetError>;
     /// Resolves a target to node names.
@@ -167,7 +171,9 @@ pub(crate) fn holds(expect: &Expect, view: &dyn View) -> Result<String, String> 
                 if found.is_empty() { "no violation".to_owned() } else { join(found.iter()) }
             };
             let holds = match matcher {
-                Matcher::Not(inner) => !matches!(&**inner, Matcher::Word(name) if view.has_violation(name)),
+                Matcher::Not(inner) => {
+                    !matches!(&**inner, Matcher::Word(name) if view.has_unwanted_violation(name))
+                }
                 Matcher::Word(name) => view.has_violation(name),
                 _ => false,
             };

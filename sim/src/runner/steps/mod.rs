@@ -68,6 +68,7 @@ impl ScenarioRunner {
         report: &mut StepReport,
     ) -> Result<(), RunFailure> {
         if let Some(simulation) = env.simulator() {
+            self.inspect_before(simulation.world(), step);
             // The step may remove the cause of a failure that has just happened.
             self.sample_outages_if_due(simulation.world());
             if matches!(step.verb, Verb::Clock(_) | Verb::Heal(_)) {

@@ -151,6 +151,8 @@ pub struct Effects {
     pub aborted: u64,
     pub error: Option<ErrorCode>,
     pub writes: Vec<Write>,
+    /// The batches that `acked` counts.
+    pub acks: Vec<(TopicPartition, crate::ledger::Ack)>,
 }
 
 /// A batch that a program has sent.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use client::WholeRecord;
+use client::{Receipt, WholeRecord};
 use scenario::program::{Delivery, Sink};
 use wire::sans_io::{ConnId, Nanos};
 use wire::sorted::SortedMap;
@@ -12,6 +12,7 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::{Act, Answer, MAX_REPEATS, RunId, Shared, Stamp, Write, quotation};
 use crate::history::Message;
+use crate::ledger::Ack;
 use crate::program::frames::ProducedBatch;
 use crate::program::names::fields;
 
@@ -71,6 +72,23 @@ pub struct Attempt {
 }
 
 impl Attempt {
+    /// Describes a confirmed attempt for the ledger.
+    fn ack(&self) -> Ack {
+        let (at, base_offset) = match self.answer {
+            Answer::Acked { at, offset } => (at.time, offset),
+            _ => (self.act.at.time, -1),
+        };
+        let receipt = Receipt {
+            broker: self.broker,
+            sent: self.act.at.time.mono(),
+            acks: self.acks,
+            // A frame does not say whether it is one.
+            is_retry: true,
+            is_transactional: self.transaction.is_some(),
+        };
+        Ack { base_offset, count: self.records.len(), receipt, at }
+    }
+
     /// Returns whether the client can have known that this attempt had failed when it sent `later`. Of two requests
     /// that are merely in flight together, neither is a retry.
     pub(crate) fn had_failed_before(&self, later: &Attempt) -> bool {
@@ -291,6 +309,7 @@ impl Output {
         let attempt = &self.attempts[index];
         if self.is_confirmed(attempt) {
             shared.effects.acked += attempt.records.len() as u64;
+            shared.effects.acks.push((attempt.partition.clone(), attempt.ack()));
             let durable = self.durable.entry(attempt.partition.topic.clone()).or_default();
             let known = durable.len();
             durable.extend(attempt.records.iter().flat_map(|record| &record.names));

@@ -1,4 +1,4 @@
-//! Exemptions for what producers and consumers saw: lost messages, reused offsets, wrong order, positions that jump.
+//! Exemptions for what producers and consumers saw: reused offsets, wrong order, positions that jump.
 
 use client::ResetReason;
 use world::SimTime;
@@ -19,24 +19,6 @@ impl<'a> PartitionView<'a> {
             .producers
             .get(message.client as usize)
             .filter(|producer| producer.topic == self.topic)
-    }
-
-    /// Exempts an acknowledged message that is gone. With `acks=0` it has no offset.
-    pub(super) fn lost_write(self, message: Message, offset: Option<i64>) -> Option<Exemption> {
-        let Some(offset) = offset else {
-            let producer = self
-                .producer(message)
-                .filter(|producer| producer.weak_acks == Some(ExemptionKind::AcksZero))?;
-            let name = &producer.name;
-            return Some(
-                ExemptionKind::AcksZero
-                    .because(format!("{name} sent it with acks=0, so no broker confirmed it.")),
-            );
-        };
-        let mut drops = self.drops().filter(|dropped| dropped.messages.contains(&(offset, message)));
-        let dropped =
-            drops.find_map(|dropped| self.dropped_message_exemption(dropped, offset, Some(message)));
-        dropped.or_else(|| self.missing_without_drop(offset, Some(message)))
     }
 
     pub(super) fn unreadable(self) -> Exemption {
@@ -142,7 +124,7 @@ impl<'a> PartitionView<'a> {
         })
     }
 
-    fn missing_without_drop(self, offset: i64, message: Option<Message>) -> Option<Exemption> {
+    pub(super) fn missing_without_drop(self, offset: i64, message: Option<Message>) -> Option<Exemption> {
         let deleted = self.in_deleted_topic(offset, message);
         deleted.or_else(|| self.corrupt_on_leader(offset)).or_else(|| self.missing_on_real_nodes(message))
     }

@@ -9,6 +9,7 @@ mod messages;
 pub(super) mod mirror;
 mod replicas;
 mod transactions;
+mod writes;
 
 use broker_core::coordinator::partition_for;
 use world::SimTime;
@@ -22,6 +23,7 @@ use crate::history::{Message, PartitionIndex};
 use crate::replicas::losses::Evidence;
 use crate::replicas::state::Partition;
 use crate::{Cause, Checker, Detail, ExemptionKind, Subject, Violation};
+pub(super) use writes::unconfirmed_write;
 
 /// A partition, with access to all evidence that the checkers have collected.
 #[derive(Clone, Copy)]
@@ -99,7 +101,6 @@ impl<'a> PartitionView<'a> {
                 self.transaction(violation.checker, offset, outcome)
             }
             (_, Detail::OpenTransaction(producer_id), Some(offset)) => self.hanging(*producer_id, offset),
-            (LostWrite, Detail::Message(message), offset) => self.lost_write(*message, offset),
             (Duplicate, Detail::Message(message), Some(offset)) => self.duplicate(*message, offset),
             (Unseen, ..) => Some(self.unreadable()),
             (_, Detail::TwoMessages(first, second), Some(offset)) => {

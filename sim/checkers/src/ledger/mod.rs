@@ -1,0 +1,287 @@
+//! The ledger: what has become of every acknowledged message, whoever produced it.
+//!
+//! An acknowledgement is counted, and opens an [`Entry`] for its offsets. A message leaves its entry once, for a final
+//! [`State`]. The count and the entries are kept apart, so a message that is closed twice or never fails the assertion
+//! in [`Ledger::balances`]. Closed messages are only counts: memory follows the logs and not the time.
+//!
+//! This module keeps the books. `suite/ledger` decides on the states.
+
+mod entries;
+mod readers;
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use client::Receipt;
+use reports::ledger::{Balance, Removal, Unchecked};
+use wire::TopicPartition;
+use wire::sorted::SortedMap;
+use world::{ProcId, SimTime};
+
+use crate::Detail;
+use crate::evidence::Exemption;
+use crate::history::{Message, PartitionIndex};
+pub use entries::Offsets;
+pub(crate) use entries::{Entries, Entry};
+use readers::Readers;
+
+/// A process that may produce.
+#[derive(Clone, Debug)]
+pub struct Writer {
+    pub process: Arc<str>,
+    /// The client of which the process is an instance, or the name of a command.
+    pub client: Arc<str>,
+    pub kind: WriterKind,
+}
+
+/// The kinds of writers, by the way in which their records are recognized in a log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WriterKind {
+    /// By their names. This is the index of [`Message::client`].
+    Producer(u32),
+    /// By their offsets among the committed records.
+    Transactional,
+    /// By their content, in the verdict on programs.
+    Program,
+    /// A command or a mirror: by their offsets.
+    Tool,
+}
+
+/// An acknowledged batch.
+#[derive(Clone, Copy, Debug)]
+pub struct Ack {
+    /// -1 if the broker gave none.
+    pub base_offset: i64,
+    pub count: usize,
+    pub receipt: Receipt,
+    pub at: SimTime,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum State {
+    Present,
+    Removed(Removal),
+    Lost,
+    Unchecked(Unchecked),
+}
+
+/// Records that their partition no longer has, with the judgement of the time at which this was seen.
+#[derive(Clone, Debug)]
+pub(crate) struct Loss {
+    /// Its offsets are negative if the broker gave none.
+    pub entry: Entry,
+    /// The leader epoch in which the records were appended, if a leader has dropped them.
+    pub epoch: Option<i32>,
+    /// The names of the records, as far as they have any, with their offsets.
+    pub messages: Vec<(i64, Message)>,
+    pub detail: Detail,
+    /// A sentence that says how the loss shows.
+    pub sign: String,
+    pub exemption: Option<Exemption>,
+}
+
+/// Messages of a scenario's producer or a program that were acknowledged without an offset.
+#[derive(Clone, Debug)]
+pub(crate) struct Unplaced {
+    pub writer: ProcId,
+    pub acks: i16,
+    pub numbers: Range<u32>,
+    /// The time at which the last one was sent.
+    pub sent: SimTime,
+    /// The leader's log end offset when the first one was sent.
+    pub log_end: i64,
+    /// True if the log was seen without them after they should have arrived.
+    pub was_absent: bool,
+}
+
+/// The ledger of one partition, across the topics that have had its name.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Book {
+    balances: SortedMap<ProcId, Balance>,
+    /// The records that the newest leader should have.
+    pub entries: Entries,
+    pub unplaced: Vec<Unplaced>,
+    /// Records that a leader was allowed to drop, while another replica has them. Its election would bring them back.
+    pub stranded: Vec<Loss>,
+    /// On real nodes: the records of commands whose offsets were acknowledged again.
+    pub overwritten: Vec<Entry>,
+    /// The losses of programs, which the verdict on programs explains.
+    pub of_programs: Vec<Loss>,
+    /// The highest log start offset of any replica, and what has moved it there.
+    pub removal: Option<(i64, Removal)>,
+    pub readers: Readers,
+}
+
+impl Book {
+    #[inline]
+    pub fn count(&mut self, writer: ProcId, acknowledged: usize) {
+        self.balances.get_or_default(writer).acknowledged += acknowledged as u64;
+    }
+
+    /// Gives messages their final state. The caller has taken them out of the open ones.
+    pub fn close(&mut self, writer: ProcId, count: u64, state: State) {
+        add(self.balances.get_or_default(writer), count, state);
+    }
+
+    /// Closes the records below `offset` as removed on purpose.
+    pub fn remove_below(&mut self, offset: i64, removal: Removal) {
+        for entry in self.entries.take(0..offset) {
+            self.remove(&entry, removal);
+        }
+    }
+
+    pub fn remove(&mut self, entry: &Entry, removal: Removal) {
+        self.readers.removed(entry.offsets.clone());
+        self.close(entry.writer, entry.len(), State::Removed(removal));
+    }
+
+    /// Adds messages without an offset. Consecutive ones of the same second share a range.
+    pub fn add_unplaced(&mut self, new: Unplaced) {
+        let key = |it: &Unplaced| (it.writer, it.was_absent, it.sent.0 / 1_000_000_000);
+        match self.unplaced.last_mut() {
+            Some(last) if key(last) == key(&new) && last.numbers.end == new.numbers.start => {
+                *last =
+                    Unplaced { numbers: last.numbers.start..new.numbers.end, log_end: last.log_end, ..new };
+            }
+            _ => self.unplaced.push(new),
+        }
+    }
+
+    fn balances(&self) -> SortedMap<ProcId, Balance> {
+        let mut balances = self.balances.clone();
+        let open = State::Unchecked(Unchecked::NotRead);
+        let stranded = self.stranded.iter().map(|loss| &loss.entry);
+        for entry in self.entries.iter().chain(&self.overwritten).chain(stranded) {
+            add(balances.get_or_default(entry.writer), entry.len(), open);
+        }
+        for unplaced in &self.unplaced {
+            add(balances.get_or_default(unplaced.writer), unplaced.numbers.len() as u64, open);
+        }
+        balances
+    }
+}
+
+fn add(balance: &mut Balance, count: u64, state: State) {
+    match state {
+        _ if count == 0 => {}
+        State::Present => balance.present += count,
+        State::Lost => balance.lost += count,
+        State::Removed(removal) => *balance.removed.entry(removal).or_default() += count,
+        State::Unchecked(reason) => *balance.unchecked.entry(reason).or_default() += count,
+    }
+}
+
+/// The ledger of one cluster.
+#[derive(Clone, Debug, Default)]
+pub struct Ledger {
+    pub(crate) writers: SortedMap<ProcId, Writer>,
+    books: Vec<Book>,
+    /// The batches of open transactions. They count as acknowledged when the commit is.
+    pub(crate) uncommitted: SortedMap<ProcId, Vec<(TopicPartition, Ack)>>,
+    /// The groups of commands that consume.
+    pub(crate) groups: SortedMap<ProcId, Arc<str>>,
+    /// The losses that are no findings yet.
+    pub(crate) unreported: Vec<(PartitionIndex, Loss)>,
+    lost_messages: Vec<Message>,
+    /// True once the open messages have been compared with the logs.
+    pub is_closed: bool,
+}
+
+impl Ledger {
+    pub fn register(&mut self, proc: ProcId, writer: Writer) {
+        self.writers.insert(proc, writer);
+    }
+
+    #[inline]
+    pub(crate) fn book_mut(&mut self, at: PartitionIndex) -> &mut Book {
+        if at.0 >= self.books.len() {
+            self.books.resize_with(at.0 + 1, Book::default);
+        }
+        &mut self.books[at.0]
+    }
+
+    pub(crate) fn book(&self, at: PartitionIndex) -> Option<&Book> {
+        self.books.get(at.0)
+    }
+
+    pub(crate) fn partitions(&self) -> impl Iterator<Item = PartitionIndex> + use<> {
+        (0..self.books.len()).map(PartitionIndex)
+    }
+
+    pub(crate) fn kind(&self, writer: ProcId) -> WriterKind {
+        self.writers[&writer].kind
+    }
+
+    /// Returns whether a writer of this kind has had an acknowledgement in a partition.
+    pub(crate) fn has_writer(&self, at: PartitionIndex, kind: WriterKind) -> bool {
+        self.books[at.0].balances.keys().any(|writer| self.kind(*writer) == kind)
+    }
+
+    /// Closes records as lost. Nothing takes this back.
+    pub(crate) fn lose(&mut self, at: PartitionIndex, loss: Loss) {
+        self.book_mut(at).close(loss.entry.writer, loss.entry.len(), State::Lost);
+        self.lost_messages.extend(loss.messages.iter().map(|(_, message)| message));
+        match self.kind(loss.entry.writer) {
+            WriterKind::Program => self.book_mut(at).of_programs.push(loss),
+            _ => self.unreported.push((at, loss)),
+        }
+    }
+
+    /// Returns the lost messages of the scenario's producers.
+    pub fn lost_messages(&self) -> &[Message] {
+        &self.lost_messages
+    }
+
+    /// Returns the balance of each writer in each partition. Messages that are still open are not checked.
+    pub fn balances(&self) -> impl Iterator<Item = (PartitionIndex, &Writer, Balance)> {
+        self.partitions().flat_map(move |at| {
+            self.books[at.0].balances().into_iter().map(move |(writer, balance)| {
+                let writer = &self.writers[&writer];
+                assert!(balance.adds_up(), "each message of {} has one state: {balance:?}", writer.process);
+                (at, writer, balance)
+            })
+        })
+    }
+
+    /// Returns the number of records that were removed before a group had read them.
+    pub fn missed(&self) -> impl Iterator<Item = (PartitionIndex, &str, u64)> {
+        self.partitions().flat_map(move |at| {
+            self.books[at.0].readers.missed().map(move |(group, count)| (at, group, count))
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const AT: PartitionIndex = PartitionIndex(0);
+    const DESK: ProcId = ProcId(0);
+
+    fn with_ten_messages() -> Ledger {
+        let mut ledger = Ledger::default();
+        ledger
+            .register(DESK, Writer { process: "desk".into(), client: "desk".into(), kind: WriterKind::Tool });
+        ledger.book_mut(AT).count(DESK, 10);
+        ledger.book_mut(AT).entries.add(Entry { writer: DESK, acks: -1, offsets: 0..10, retry_at: None });
+        ledger
+    }
+
+    #[test]
+    fn a_record_is_removed_once() {
+        let mut ledger = with_ten_messages();
+        ledger.book_mut(AT).remove_below(4, Removal::Retention);
+        ledger.book_mut(AT).remove_below(7, Removal::Deletion);
+        let (_, _, balance) = ledger.balances().next().unwrap();
+        assert_eq!(balance.removed, [(Removal::Retention, 4), (Removal::Deletion, 3)].into());
+        assert_eq!(balance.unchecked, [(Unchecked::NotRead, 3)].into());
+    }
+
+    #[test]
+    #[should_panic(expected = "each message of desk has one state")]
+    fn a_message_without_a_state_fails_the_sum() {
+        let mut ledger = with_ten_messages();
+        ledger.book_mut(AT).entries.take(3..4);
+        ledger.balances().for_each(drop);
+    }
+}

@@ -1,0 +1,101 @@
+//! Identifies the record behind an acknowledgement.
+//!
+//! Offsets are used again after a drop, and a response can arrive long after its leader was replaced. By `LogMatching`,
+//! an offset and a leader epoch identify a record. The epoch is taken from the log that the responding broker had as leader.
+
+use std::ops::Range;
+
+use world::SimTime;
+
+use super::state::{Partition, Replica};
+
+/// The number of ended terms that a partition keeps for responses in flight.
+const RECENT_TERMS: usize = 32;
+
+/// The time for which a broker was the leader of one epoch, and its log at the end.
+#[derive(Clone, Debug)]
+pub struct Term {
+    broker: i32,
+    ended: SimTime,
+    replica: Replica,
+}
+
+/// Returns the leader epoch of the record at `offset`.
+pub(crate) fn epoch_at(epochs: &[(i32, i64)], offset: i64) -> Option<i32> {
+    epochs[..epochs.partition_point(|(_, start)| *start <= offset)].last().map(|(epoch, _)| *epoch)
+}
+
+impl Partition {
+    /// Records that a broker no longer leads, if it did.
+    pub(super) fn end_term(&mut self, broker: i32, now: SimTime) {
+        let Some(replica) = self.replicas.get_mut(&broker) else { return };
+        if replica.leader_epoch.take().is_none() || replica.log_end == 0 {
+            return;
+        }
+        if self.terms.len() == RECENT_TERMS {
+            self.terms.pop_front();
+        }
+        self.terms.push_back(Term { broker, ended: now, replica: replica.clone() });
+    }
+
+    /// Returns the log in which `broker` has acknowledged `offset` to a request that was sent at `sent`.
+    pub(crate) fn acknowledging_log(&self, broker: i32, sent: SimTime, offset: i64) -> Option<&Replica> {
+        let ended = self.terms.range(self.terms.partition_point(|term| term.ended < sent)..);
+        let ended = ended.filter(|term| term.broker == broker).map(|term| &term.replica);
+        let current = self.replicas.get(&broker).filter(|replica| replica.leader_epoch.is_some());
+        let mut logs = ended.chain(current).filter(|replica| offset < replica.log_end);
+        // Only the retry of an idempotent producer is acknowledged without an append.
+        logs.clone().find(|replica| replica.appended_at >= sent).or_else(|| logs.next())
+    }
+
+    /// Returns whether a record is in the history of the newest leader, which may have removed it on purpose.
+    pub(crate) fn leader_has(&self, offset: i64, epoch: i32) -> bool {
+        let own = epoch_at(&self.leader_log.epochs, offset);
+        // A log that was copied after retention or compaction lacks epochs, or has their starts too high.
+        offset < self.leader_log.end && (own == Some(epoch) || own < Some(epoch) && offset < self.start())
+    }
+
+    /// Returns whether any disk has a record, also that of a broker that is down.
+    pub(crate) fn any_replica_has(&self, offset: i64, epoch: i32) -> bool {
+        let has = |log: &Replica| offset < log.log_end && epoch_at(&log.epochs, offset) == Some(epoch);
+        self.replicas.values().any(has)
+    }
+
+    /// Returns the other places at which the newest leader has the bytes of a batch. A retry has the same bytes.
+    pub(crate) fn copies_of_batch(
+        &self,
+        offsets: &Range<i64>,
+        epoch: i32,
+        below: i64,
+    ) -> impl Iterator<Item = Range<i64>> {
+        let copies = self.batches.equal_to(offsets, epoch, below);
+        copies.filter(|(offsets, epoch)| self.leader_has(offsets.start, *epoch)).map(|(offsets, _)| offsets)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::fixtures::*;
+    use super::*;
+
+    #[test]
+    fn a_late_acknowledgement_belongs_to_the_term_of_its_request() {
+        let mut replicas = replay(&replicated());
+        let events = [
+            (1, append(10, 12, 0, 8)),
+            (2, lead(1, 10, 10)),
+            (2, append(10, 12, 1, 9)),
+            (1, lead(2, 10, 10)),
+            (1, append(10, 12, 2, 7)),
+        ];
+        for (time, (node, event)) in (1..).zip(events) {
+            replicas.clock.now = SimTime(time);
+            replicas.on_event(node, &event);
+        }
+        let partition = &replicas.partitions("t")[0];
+        let epoch =
+            |broker, sent| epoch_at(&partition.acknowledging_log(broker, SimTime(sent), 11)?.epochs, 11);
+        assert_eq!([epoch(1, 1), epoch(2, 3), epoch(1, 5), epoch(3, 1)], [Some(0), Some(1), Some(2), None]);
+        assert_eq!([0, 1, 2].map(|epoch| partition.any_replica_has(11, epoch)), [false, true, true]);
+    }
+}

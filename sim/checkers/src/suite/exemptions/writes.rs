@@ -1,0 +1,86 @@
+//! Exemptions for acknowledged records that are lost. `writer` and `acks` are those of the record's own request.
+
+use super::PartitionView;
+use crate::evidence::Exemption;
+use crate::history::Message;
+use crate::ledger::{Writer, WriterKind};
+use crate::replicas::terms::epoch_at;
+use crate::{Checker, ExemptionKind};
+
+/// Exempts a record for which no broker gave an offset.
+pub(in crate::suite) fn unconfirmed_write(writer: &str, acks: i16) -> Option<Exemption> {
+    (acks == 0).then(|| {
+        ExemptionKind::AcksZero.because(format!("{writer} sent it with acks=0, so no broker confirmed it."))
+    })
+}
+
+fn acks_one(writer: &str, acks: i16) -> Option<Exemption> {
+    (acks == 1).then(|| ExemptionKind::AcksOne.because(format!("{writer} sent it with acks=1.")))
+}
+
+impl PartitionView<'_> {
+    /// Exempts the record of `epoch` at `offset`, which the newest leader lacks.
+    pub(in crate::suite) fn dropped_write(
+        self,
+        offset: i64,
+        epoch: i32,
+        writer: &str,
+        acks: i16,
+    ) -> Option<Exemption> {
+        let uncommitted = |(epoch, leader): (i32, i32)| {
+            let lacks = format!(
+                "Offset {offset} was never committed, and broker-{leader} led epoch {epoch} without it."
+            );
+            Some(acks_one(writer, acks)?.and(&lacks))
+        };
+        let drops = self.drops().filter(|dropped| dropped.offsets.contains(&offset));
+        let mut drops =
+            drops.filter(|dropped| epoch_at(&dropped.epochs, offset).unwrap_or(-1) == epoch).peekable();
+        let exemption = match drops.peek() {
+            Some(_) => drops.find_map(|dropped| match dropped.committed().contains(&offset) {
+                true => self.drop_exemption(dropped, offset),
+                false => uncommitted((dropped.takeover.epoch, dropped.takeover.leader)),
+            }),
+            // No drop has what a former leader appends below the log start offset of its successor.
+            None => uncommitted(self.state()?.newest()?).or_else(|| {
+                let takeover = self.evidence()?.last_unclean.as_ref().filter(|it| it.epoch > epoch)?;
+                takeover.copies.missing_record_exemption(
+                    takeover.leader,
+                    offset,
+                    self.durability(),
+                    self.clock(),
+                )
+            }),
+        };
+        exemption.or_else(|| self.corrupt_on_leader(offset))
+    }
+
+    /// Exempts a record that no replica has, in a partition without a new leader.
+    pub(in crate::suite) fn destroyed_write(self, offset: i64, writer: &str, acks: i16) -> Option<Exemption> {
+        let state = self.state()?;
+        if offset < state.committed.end.max(self.evidence()?.committed_late) {
+            return state.copies().total_loss_exemption(offset, self.durability(), self.clock());
+        }
+        Some(acks_one(writer, acks)?.and(&format!("Offset {offset} was never committed.")))
+    }
+
+    /// Exempts a record that is not in the log, although no leader was seen to drop it.
+    pub(in crate::suite) fn absent_write(
+        self,
+        offset: i64,
+        message: Option<Message>,
+        writer: &Writer,
+        acks: i16,
+    ) -> Option<Exemption> {
+        let outcome = self.checkers.transactions.outcome(self.index()?, offset);
+        if let Some(outcome) = outcome.filter(|_| writer.kind == WriterKind::Transactional) {
+            return self.transaction(Checker::LostWrite, offset, &outcome);
+        }
+        // A leader epoch that the quorum has given out twice hides a drop.
+        let metadata_loss = || self.evidence()?.copies.metadata_loss.clone();
+        acks_one(&writer.process, acks)
+            .filter(|_| self.checkers.real_nodes.is_some())
+            .or_else(|| self.missing_without_drop(offset, message))
+            .or_else(metadata_loss)
+    }
+}

@@ -1,0 +1,464 @@
+//! Decides on the state of each message in the [`ledger`](crate::ledger).
+//!
+//! This file follows the events of a run: acknowledgements, takeovers and removals. A loss is judged when a leader takes
+//! over without the record, so no later fault can become its excuse. `settle` compares what is still open with the logs,
+//! and `earlier` keeps what only a log shows before that log is destroyed.
+
+mod earlier;
+mod settle;
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use client::event::TransactionEnd;
+use client::{ClientEvent, SubmittedMessage};
+use reports::ledger::{Removal, Unchecked};
+use wire::TopicPartition;
+use world::{ProcId, SimTime};
+
+use super::Checkers;
+use crate::Detail;
+use crate::evidence::Exemption;
+use crate::history::{Message, PartitionIndex};
+use crate::ledger::{Ack, Entry, Loss, State, Unplaced, WriterKind};
+use crate::replicas::state::Partition;
+use crate::replicas::terms::epoch_at;
+pub(super) use earlier::EarlierFindings;
+pub use settle::{LogState, Settlement};
+
+/// The messages of the scenario's producers, by offset and producer.
+type Names = BTreeMap<(i64, u32), Message>;
+
+/// The log in which an acknowledged batch is.
+enum Place {
+    /// That of the newest leader, for all that is known.
+    Leader,
+    /// That of a former leader, which appended it in this epoch.
+    Dropped(i32),
+    DeletedTopic,
+}
+
+impl Checkers {
+    /// Enters a batch of a program or a mirror whose transaction, if it has one, is committed.
+    pub fn on_acknowledged(&mut self, writer: ProcId, partition: &TopicPartition, ack: Ack) {
+        let at = self.history.partition(&partition.topic, partition.partition);
+        self.enter(writer, partition, at, ack, &[]);
+    }
+
+    /// Handles an event of a command or of a client that is not a plain producer.
+    pub(super) fn on_writer_event(&mut self, writer: ProcId, event: &ClientEvent) {
+        match *event {
+            ClientEvent::BatchAcked { ref partition, base_offset, receipt, ref records } => {
+                let ack = Ack { base_offset, count: records.len(), receipt, at: self.replicas.clock.now };
+                match receipt.is_transactional {
+                    true => self.ledger.uncommitted.get_or_default(writer).push((partition.clone(), ack)),
+                    false => self.on_acknowledged(writer, partition, ack),
+                }
+            }
+            ClientEvent::TransactionEnded { end: TransactionEnd::Committed, .. } => {
+                for (partition, ack) in self.ledger.uncommitted.remove(&writer).unwrap_or_default() {
+                    self.on_acknowledged(writer, &partition, ack);
+                }
+            }
+            ClientEvent::TransactionBegan { .. } | ClientEvent::TransactionEnded { .. } => {
+                self.ledger.uncommitted.remove(&writer);
+            }
+            _ => {}
+        }
+    }
+
+    /// Follows what a console consumer reads. Without `--group`, it makes up a group that nobody returns to.
+    pub(super) fn on_console_event(&mut self, command: ProcId, event: &ClientEvent) {
+        match event {
+            ClientEvent::GroupJoined { group, .. } if !group.starts_with("console-consumer-") => {
+                self.ledger.groups.insert(command, group.clone());
+            }
+            ClientEvent::RecordsPrinted { partition, offsets } => {
+                let group = self.ledger.groups.get(&command).cloned();
+                if let (Some(group), Some(first), Some(last)) = (group, offsets.first(), offsets.last()) {
+                    let at = self.history.partition(&partition.topic, partition.partition);
+                    self.ledger.book_mut(at).readers.read(&group, *first..last + 1);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Enters an acknowledged batch. `records` is needed for a scenario's producer.
+    #[inline]
+    pub(super) fn enter(
+        &mut self,
+        writer: ProcId,
+        partition: &TopicPartition,
+        at: PartitionIndex,
+        ack: Ack,
+        records: &[SubmittedMessage],
+    ) {
+        let book = self.ledger.book_mut(at);
+        book.count(writer, ack.count);
+        let end = ack.base_offset.checked_add(ack.count as i64).filter(|_| ack.base_offset >= 0);
+        let Some(end) = end else { return self.enter_unplaced(writer, at, ack, records) };
+        let retry_at = ack.receipt.is_retry.then_some(ack.at);
+        let entry = Entry { writer, acks: ack.receipt.acks, offsets: ack.base_offset..end, retry_at };
+        if self.real_nodes.is_some() {
+            return self.enter_on_real_nodes(at, entry);
+        }
+        if !self.replicas.any_drop && self.deletions.is_empty() {
+            return book.entries.add(entry);
+        }
+        match self.place(partition, ack) {
+            Place::Leader => self.ledger.book_mut(at).entries.add(entry),
+            Place::Dropped(epoch) => {
+                let names = self.names_of_batch(&entry, records);
+                self.strand(at, entry, epoch, &names);
+                self.lose_stranded_without_copy(at);
+            }
+            Place::DeletedTopic => {
+                for message in self.names_of_batch(&entry, records).into_values() {
+                    self.history.set_expected(at, message, false);
+                }
+                self.ledger.book_mut(at).close(writer, entry.len(), State::Removed(Removal::Deletion));
+            }
+        }
+    }
+
+    fn place(&self, partition: &TopicPartition, ack: Ack) -> Place {
+        let (offset, sent) = (ack.base_offset, SimTime(ack.receipt.sent.0));
+        let model = self.replicas.partitions(&partition.topic).get(partition.partition as usize);
+        let log = model.and_then(|model| model.acknowledging_log(ack.receipt.broker, sent, offset));
+        if let Some(deletion) = self.deletions.get(&partition.topic)
+            && deletion.may_have_held(partition.partition, offset, None)
+            && log.is_none_or(|log| sent <= deletion.until.at && sent < log.leads_since)
+        {
+            return Place::DeletedTopic;
+        }
+        match model.zip(log.and_then(|log| epoch_at(&log.epochs, offset))) {
+            Some((model, epoch)) if !model.leader_has(offset, epoch) => Place::Dropped(epoch),
+            _ => Place::Leader,
+        }
+    }
+
+    #[inline(never)]
+    fn enter_unplaced(&mut self, writer: ProcId, at: PartitionIndex, ack: Ack, records: &[SubmittedMessage]) {
+        let log_end = self.model(at).map_or(0, |model| model.leader_log.end);
+        let (kind, acks) = (self.ledger.kind(writer), ack.receipt.acks);
+        let unplaced = |numbers| Unplaced { writer, acks, numbers, sent: ack.at, log_end, was_absent: false };
+        let book = self.ledger.book_mut(at);
+        match kind {
+            WriterKind::Producer(_) => {
+                let numbers = records.iter().map(|record| record.number as u32);
+                numbers.for_each(|number| book.add_unplaced(unplaced(number..number + 1)));
+            }
+            WriterKind::Program => book.add_unplaced(unplaced(0..ack.count as u32)),
+            WriterKind::Transactional | WriterKind::Tool => {
+                book.close(writer, ack.count as u64, State::Unchecked(Unchecked::NoOffset));
+            }
+        }
+    }
+
+    /// Real nodes show no drops, and the records of commands have no names. Only the reuse of an offset shows their loss.
+    #[inline(never)]
+    fn enter_on_real_nodes(&mut self, at: PartitionIndex, entry: Entry) {
+        if self.ledger.book_mut(at).entries.overlaps(&entry.offsets) {
+            for old in self.ledger.book_mut(at).entries.take(entry.offsets.clone()) {
+                match self.ledger.kind(old.writer) {
+                    WriterKind::Tool => self.ledger.book_mut(at).overwritten.push(old),
+                    _ => self.ledger.book_mut(at).entries.add(old),
+                }
+            }
+        }
+        self.ledger.book_mut(at).entries.add(entry);
+    }
+
+    /// Handles a new leader, which may lack records, or have those that its predecessor lacked.
+    pub(super) fn on_takeover(&mut self, partition: &TopicPartition) {
+        let has_dropped = std::mem::take(&mut self.replicas.has_new_drop);
+        let Some(at) = self.history.find(&partition.topic, partition.partition) else { return };
+        let earlier = std::mem::take(&mut self.ledger.book_mut(at).stranded);
+        let drops = self.replicas.drops_mut(partition).filter(|_| has_dropped);
+        if let Some(dropped) = drops.and_then(|drops| drops.newest_first().next()) {
+            let (offsets, epochs) = (dropped.offsets.clone(), dropped.epochs.clone());
+            self.on_drop(at, offsets, &epochs);
+        }
+        let new = std::mem::take(&mut self.ledger.book_mut(at).stranded);
+        earlier.into_iter().for_each(|loss| self.restore_if_back(at, loss));
+        self.ledger.book_mut(at).stranded.extend(new);
+        self.lose_stranded_without_copy(at);
+    }
+
+    fn on_drop(&mut self, at: PartitionIndex, offsets: Range<i64>, epochs: &[(i32, i64)]) {
+        let names = self.names(at, offsets.clone());
+        let book = self.ledger.book_mut(at);
+        // What retention has taken from one replica, the next leader need not have.
+        if let Some((start, removal)) = book.removal.filter(|(start, _)| *start > offsets.start) {
+            book.entries.take(offsets.start..start).iter().for_each(|entry| book.remove(entry, removal));
+            book.removal = Some((offsets.start, removal));
+        }
+        book.readers.truncated(offsets.start);
+        for entry in book.entries.take(offsets) {
+            let mut rest = Some(entry);
+            while let Some(entry) = rest {
+                let start = entry.offsets.start;
+                let end = epochs.iter().map(|(_, from)| *from).find(|from| *from > start).unwrap_or(i64::MAX);
+                let of_one_epoch =
+                    entry.part(start..end).expect("the next epoch starts above the first offset");
+                self.strand(at, of_one_epoch, epoch_at(epochs, start).unwrap_or(-1), &names);
+                rest = entry.part(end..i64::MAX);
+            }
+        }
+    }
+
+    /// Judges records of one epoch that the newest leader lacks. Those without an exemption are lost at once.
+    #[cold]
+    fn strand(&mut self, at: PartitionIndex, entry: Entry, epoch: i32, names: &Names) {
+        let (topic, partition) = self.history.name(at);
+        let (new_epoch, leader) =
+            self.model(at).and_then(Partition::newest).expect("a drop has a new leader");
+        let sign = format!("broker-{leader} became the leader of epoch {new_epoch} without it.");
+        let (view, writer) = (self.view(&topic, partition), &self.ledger.writers[&entry.writer].process);
+        let judge = |offset| view.dropped_write(offset, epoch, writer, entry.acks);
+        for loss in self.losses(at, &entry, names, &sign, judge) {
+            let loss = Loss { epoch: Some(epoch), ..loss };
+            self.list_in_drops(&TopicPartition::new(topic.as_str(), partition), &loss);
+            if self.move_to_copy(at, &loss) {
+                continue;
+            }
+            loss.messages.iter().for_each(|(_, message)| self.history.set_expected(at, *message, false));
+            match loss.exemption {
+                Some(_) => self.ledger.book_mut(at).stranded.push(loss),
+                None => self.ledger.lose(at, loss),
+            }
+        }
+    }
+
+    /// Judges each record of an entry. Neighbours with the same kind of exemption are one loss.
+    fn losses(
+        &self,
+        at: PartitionIndex,
+        entry: &Entry,
+        names: &Names,
+        sign: &str,
+        judge: impl Fn(i64) -> Option<Exemption>,
+    ) -> Vec<Loss> {
+        let (mut losses, kind) = (Vec::<Loss>::new(), self.ledger.kind(entry.writer));
+        let kind_of = |exemption: &Option<Exemption>| exemption.as_ref().map(|it| it.kind);
+        for offset in entry.offsets.clone() {
+            let exemption = judge(offset);
+            let message = match kind {
+                WriterKind::Producer(client) => names.get(&(offset, client)).copied(),
+                _ => None,
+            };
+            let named = message.map(|message| (offset, message));
+            if let Some(last) =
+                losses.last_mut().filter(|last| kind_of(&last.exemption) == kind_of(&exemption))
+            {
+                last.entry.offsets.end += 1;
+                last.messages.extend(named);
+                continue;
+            }
+            let outcome = self.transactions.outcome(at, offset).filter(|_| kind == WriterKind::Transactional);
+            let of_transaction =
+                outcome.map_or(Detail::None, |outcome| Detail::Transaction(Box::new(outcome)));
+            losses.push(Loss {
+                entry: Entry { offsets: offset..offset + 1, ..*entry },
+                epoch: None,
+                messages: named.into_iter().collect(),
+                detail: message.map_or(of_transaction, Detail::Message),
+                sign: sign.to_owned(),
+                exemption,
+            });
+        }
+        losses
+    }
+
+    /// Adds dropped messages to the evidence, which explains the reuse of their offsets.
+    fn list_in_drops(&mut self, partition: &TopicPartition, loss: &Loss) {
+        for dropped in self.replicas.drops_mut(partition).into_iter().flat_map(|drops| drops.iter_mut()) {
+            let is_own = |(offset, _): &&(i64, Message)| {
+                dropped.offsets.contains(offset) && epoch_at(&dropped.epochs, *offset) == loss.epoch
+            };
+            dropped.messages.extend(loss.messages.iter().filter(is_own));
+        }
+    }
+
+    /// Opens a dropped retry again if the leader has another attempt of the batch, and returns whether it has.
+    fn move_to_copy(&mut self, at: PartitionIndex, loss: &Loss) -> bool {
+        let copy =
+            loss.epoch.and_then(|epoch| self.unacknowledged_copies(at, &loss.entry, epoch, i64::MAX).next());
+        let Some(offsets) = copy else { return false };
+        for (offset, message) in &loss.messages {
+            self.history.set_expected(at, *message, true);
+            self.history.read(at, offsets.start + offset - loss.entry.offsets.start, *message);
+        }
+        self.ledger.book_mut(at).entries.add(Entry { offsets, ..loss.entry });
+        true
+    }
+
+    /// Returns the offsets at which the leader has other attempts of a retried batch.
+    fn unacknowledged_copies(
+        &self,
+        at: PartitionIndex,
+        entry: &Entry,
+        epoch: i32,
+        below: i64,
+    ) -> impl Iterator<Item = Range<i64>> {
+        let model = entry.retry_at.and_then(|_| self.model(at));
+        let copies =
+            model.into_iter().flat_map(move |model| model.copies_of_batch(&entry.offsets, epoch, below));
+        copies.filter(move |copy| self.ledger.book(at).is_some_and(|book| !book.entries.overlaps(copy)))
+    }
+
+    /// Opens stranded records again as far as the new leader has them.
+    fn restore_if_back(&mut self, at: PartitionIndex, loss: Loss) {
+        let (model, epoch) =
+            self.model(at).zip(loss.epoch).expect("stranded records were dropped by a leader");
+        let is_back = |offset: &i64| {
+            *offset < model.leader_log.end && epoch_at(&model.leader_log.epochs, *offset) == Some(epoch)
+        };
+        let end = loss.entry.offsets.clone().find(|offset| !is_back(offset)).unwrap_or(i64::MAX);
+        let Some(back) = loss.entry.part(0..end) else { return self.ledger.book_mut(at).stranded.push(loss) };
+        self.ledger.book_mut(at).entries.add(back);
+        loss.messages.iter().for_each(|(_, message)| self.history.set_expected(at, *message, true));
+        if let Some(rest) = loss.entry.part(end..i64::MAX) {
+            self.strand(at, rest, epoch, &by_offset(loss.messages));
+        }
+    }
+
+    /// Closes the stranded records that no disk has any more.
+    pub(super) fn lose_stranded_without_copy(&mut self, at: PartitionIndex) {
+        for loss in std::mem::take(&mut self.ledger.book_mut(at).stranded) {
+            let record = self.model(at).zip(loss.epoch);
+            if record.is_some_and(|(model, epoch)| model.any_replica_has(loss.entry.offsets.start, epoch)) {
+                self.ledger.book_mut(at).stranded.push(loss);
+            } else if !self.move_to_copy(at, &loss) {
+                self.ledger.lose(at, loss);
+            }
+        }
+    }
+
+    /// Closes the records that no election can bring back any more: the stranded ones, and those that no disk has.
+    fn lose_unreachable(&mut self, at: PartitionIndex) {
+        for loss in std::mem::take(&mut self.ledger.book_mut(at).stranded) {
+            if !self.move_to_copy(at, &loss) {
+                self.ledger.lose(at, loss);
+            }
+        }
+        let Some(model) = self.model(at) else { return };
+        let held = model.replicas.keys().map(|broker| model.held_by(*broker)).fold(model.log_start, i64::max);
+        let offsets = held..model.leader_log.end;
+        if offsets.is_empty() {
+            return;
+        }
+        let ((topic, partition), names) = (self.history.name(at), self.names(at, offsets.clone()));
+        for entry in self.ledger.book_mut(at).entries.take(offsets) {
+            let (view, writer) = (self.view(&topic, partition), &self.ledger.writers[&entry.writer].process);
+            let judge = |offset| view.destroyed_write(offset, writer, entry.acks);
+            for loss in self.losses(at, &entry, &names, "No replica has it any more.", judge) {
+                self.ledger.lose(at, loss);
+            }
+        }
+    }
+
+    /// Handles a new log start offset of a broker, before the other checkers forget the records below it.
+    pub(super) fn on_log_start(&mut self, broker: i32, partition: &TopicPartition, to: i64, expired: bool) {
+        let at = self.history.partition(&partition.topic, partition.partition);
+        self.keep_duplicates_below(at, to);
+        let is_leader = !self.replicas.is_deposed(broker, partition);
+        // A former leader removes records of its own.
+        let to = self.model(at).filter(|_| !is_leader).map_or(to, |model| to.min(model.held_by(broker)));
+        let removal = if expired { Removal::Retention } else { Removal::Deletion };
+        let book = self.ledger.book_mut(at);
+        if book.removal.is_none_or(|(start, _)| start < to) {
+            book.removal = Some((to, removal));
+        }
+        if is_leader {
+            book.remove_below(to, removal);
+            self.close_unplaced_below(at, to, State::Unchecked(Unchecked::NoOffset));
+        }
+    }
+
+    /// Handles a log start offset that retention has moved. Only real nodes need this: their events are not checked.
+    pub fn on_records_expired(&mut self, partition: &TopicPartition, to: i64) {
+        if self.real_nodes.is_some() {
+            let at = self.history.partition(&partition.topic, partition.partition);
+            self.ledger.book_mut(at).remove_below(to, Removal::Retention);
+        }
+    }
+
+    /// Closes the books of a topic, before the other checkers forget it.
+    pub(super) fn close_deleted_topic(&mut self, topic: &str) {
+        for at in self.ledger.partitions() {
+            if self.history.topic_and_number(at).0 != topic {
+                continue;
+            }
+            self.lose_unreachable(at);
+            self.close_unplaced_below(at, i64::MAX, State::Removed(Removal::Deletion));
+            let book = self.ledger.book_mut(at);
+            book.remove_below(i64::MAX, Removal::Deletion);
+            book.readers.truncated(0);
+            book.removal = None;
+        }
+    }
+
+    /// Closes the named messages without an offset that were sent while the log ended below `offset`.
+    fn close_unplaced_below(&mut self, at: PartitionIndex, offset: i64, state: State) {
+        for unplaced in std::mem::take(&mut self.ledger.book_mut(at).unplaced) {
+            match self.ledger.kind(unplaced.writer) {
+                WriterKind::Producer(client) if unplaced.log_end < offset => {
+                    self.close_unplaced(
+                        at,
+                        client,
+                        &unplaced,
+                        if unplaced.was_absent { State::Lost } else { state },
+                    );
+                }
+                _ => self.ledger.book_mut(at).unplaced.push(unplaced),
+            }
+        }
+    }
+
+    fn close_unplaced(&mut self, at: PartitionIndex, client: u32, unplaced: &Unplaced, state: State) {
+        let Unplaced { writer, acks, ref numbers, .. } = *unplaced;
+        if state != State::Lost {
+            return self.ledger.book_mut(at).close(writer, numbers.len() as u64, state);
+        }
+        let loss = Loss {
+            entry: Entry { writer, acks, offsets: -(numbers.len() as i64)..0, retry_at: None },
+            epoch: None,
+            messages: numbers.clone().map(|number| (-1, Message { client, number })).collect(),
+            detail: Detail::Message(Message { client, number: numbers.start }),
+            sign: settle::NOT_IN_LOG.to_owned(),
+            exemption: super::exemptions::unconfirmed_write(&self.ledger.writers[&writer].process, acks),
+        };
+        self.ledger.lose(at, loss);
+    }
+
+    fn model(&self, at: PartitionIndex) -> Option<&Partition> {
+        let (topic, partition) = self.history.topic_and_number(at);
+        self.replicas.partitions(topic).get(partition as usize)
+    }
+
+    /// Returns the names of the open records at these offsets.
+    fn names(&self, at: PartitionIndex, offsets: Range<i64>) -> Names {
+        by_offset(
+            self.history
+                .records_in(at, offsets)
+                .filter(|(_, message)| self.history.is_expected(at, *message)),
+        )
+    }
+
+    fn names_of_batch(&self, entry: &Entry, records: &[SubmittedMessage]) -> Names {
+        let WriterKind::Producer(client) = self.ledger.kind(entry.writer) else { return Names::new() };
+        let messages = records.iter().map(|record| Message { client, number: record.number as u32 });
+        by_offset(entry.offsets.clone().zip(messages))
+    }
+}
+
+/// Indexes records. Of two with the same offset and producer, the first one counts.
+fn by_offset(records: impl IntoIterator<Item = (i64, Message)>) -> Names {
+    let mut names = Names::new();
+    for (offset, message) in records {
+        names.entry((offset, message.client)).or_insert(message);
+    }
+    names
+}

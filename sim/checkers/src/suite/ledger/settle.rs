@@ -1,0 +1,311 @@
+//! Compares the open messages with the logs. A message is present only if a log was seen to have it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use reports::ledger::{Removal, Unchecked};
+use wire::TopicPartition;
+use world::ProcId;
+
+use super::{Checkers, by_offset};
+use crate::history::{Compaction, FinalRead, Message, PartitionIndex};
+use crate::ledger::{Entry, Loss, Offsets, State, Unplaced, WriterKind};
+use crate::program::ProgramWrites;
+use crate::suite::clients::NOT_READ;
+
+pub(super) const NOT_IN_LOG: &str = "The leader's log does not have it.";
+
+/// What is known about a partition, besides the final read.
+#[derive(Clone, Debug)]
+pub enum LogState {
+    Deleted,
+    NoLeader,
+    /// With the leader's records if a command or a mirror has written there. The final read leaves out their topics,
+    /// and a command goes on writing after it.
+    Led(Option<(FinalRead, Offsets)>),
+}
+
+/// The circumstances under which the ledger is closed.
+#[derive(Clone, Debug, Default)]
+pub struct Settlement {
+    pub logs: BTreeMap<PartitionIndex, LogState>,
+    /// The producers whose messages may be in flight.
+    pub running: BTreeSet<ProcId>,
+}
+
+/// The evidence about the records of one partition.
+pub(super) struct Comparison<'a> {
+    checkers: &'a Checkers,
+    at: PartitionIndex,
+    log: &'a LogState,
+    read: FinalRead,
+    compaction: &'a Compaction<'a>,
+    programs: Option<&'a ProgramWrites>,
+    /// See [`crate::history::History::missing_messages`].
+    missing: BTreeMap<(i64, Message), bool>,
+}
+
+/// Records with the same state. The message is that of a single record which was not found.
+pub(super) type Decision = (Entry, State, Option<Message>);
+
+impl Checkers {
+    /// Returns the partitions of the ledger, and whether [`LogState::Led`] needs their records.
+    pub fn ledger_partitions(&self) -> impl Iterator<Item = (PartitionIndex, (&str, i32), bool)> {
+        let describe =
+            |at| (at, self.history.topic_and_number(at), self.ledger.has_writer(at, WriterKind::Tool));
+        self.ledger.partitions().map(describe)
+    }
+
+    /// Returns whether the controller has elected a leader that has not taken over yet. What it drops is not decided.
+    pub fn awaits_takeover(&self, topic: &str, partition: i32) -> bool {
+        let model = self.replicas.partitions(topic).get(partition as usize);
+        model.and_then(|model| Some((model, model.state.as_ref()?))).is_some_and(|(model, state)| {
+            model.newest().is_none_or(|(epoch, _)| epoch < state.leader_epoch)
+                && model.held_by(state.leader) < model.leader_log.end
+        })
+    }
+
+    /// Closes the records that only another election could have brought back.
+    pub(in crate::suite) fn lose_all_unreachable(&mut self) {
+        self.ledger.partitions().for_each(|at| self.lose_unreachable(at));
+    }
+
+    /// Gives every open message its final state. This follows [`check_history`](Self::check_history).
+    pub fn settle(&mut self, settlement: &Settlement, programs: Option<&ProgramWrites>) {
+        if std::mem::replace(&mut self.ledger.is_closed, true) {
+            return;
+        }
+        let compaction = self.history.compaction();
+        let decide = |(at, log): (&PartitionIndex, &LogState)| {
+            let mut comparison = self.comparison(*at, log, &compaction, programs);
+            (*at, comparison.entries(), comparison.unplaced(|it| settlement.running.contains(&it.writer)))
+        };
+        for (at, entries, unplaced) in settlement.logs.iter().map(decide).collect::<Vec<_>>() {
+            self.settle_unplaced_of_programs(at, programs);
+            let book = self.ledger.book_mut(at);
+            book.entries = Default::default();
+            book.unplaced.clear();
+            let overwritten =
+                std::mem::take(&mut book.overwritten).into_iter().map(|it| (it, State::Lost, None));
+            overwritten.chain(entries).for_each(|decision| self.apply(at, decision));
+            for (client, unplaced, state) in unplaced {
+                if matches!(state, State::Unchecked(Unchecked::NoLeader | Unchecked::Unreadable)) {
+                    self.history.unseen(at, -1, Message { client, number: unplaced.numbers.start });
+                }
+                self.close_unplaced(at, client, &unplaced, state);
+            }
+            self.report_unexplained_losses(at, programs);
+        }
+    }
+
+    pub(super) fn comparison<'a>(
+        &'a self,
+        at: PartitionIndex,
+        log: &'a LogState,
+        compaction: &'a Compaction<'a>,
+        programs: Option<&'a ProgramWrites>,
+    ) -> Comparison<'a> {
+        let read = self.final_reads.get(&self.history.name(at)).copied().unwrap_or(NOT_READ);
+        Comparison {
+            checkers: self,
+            at,
+            log,
+            read,
+            compaction,
+            programs,
+            missing: self.history.missing_messages(at),
+        }
+    }
+
+    fn apply(&mut self, at: PartitionIndex, (entry, state, message): Decision) {
+        if let (State::Unchecked(_), Some(message)) = (state, message) {
+            self.history.unseen(at, entry.offsets.start, message);
+        }
+        if state != State::Lost {
+            return self.ledger.book_mut(at).close(entry.writer, entry.len(), state);
+        }
+        // Without drops and names, a loss cannot be told from a deletion, nor a bug from a wiped disk.
+        let is_unsure = self.real_nodes.is_some() && self.ledger.kind(entry.writer) == WriterKind::Tool;
+        for loss in self.losses_in_log(at, &entry, message) {
+            if is_unsure && (loss.exemption.is_none() || self.settings.deletion_requested) {
+                self.ledger.book_mut(at).close(
+                    entry.writer,
+                    loss.entry.len(),
+                    State::Unchecked(Unchecked::RealNodes),
+                );
+            } else {
+                self.ledger.lose(at, loss);
+            }
+        }
+    }
+
+    /// Judges records that a log lacks although no leader was seen to drop them.
+    pub(super) fn losses_in_log(
+        &self,
+        at: PartitionIndex,
+        entry: &Entry,
+        message: Option<Message>,
+    ) -> Vec<Loss> {
+        let (topic, partition) = self.history.topic_and_number(at);
+        let writer = &self.ledger.writers[&entry.writer];
+        let judge = |offset| self.view(topic, partition).absent_write(offset, message, writer, entry.acks);
+        self.losses(at, entry, &by_offset(entry.offsets.clone().zip(message)), NOT_IN_LOG, judge)
+    }
+
+    /// Closes what programs have sent with `acks=0`. Their verdict has looked for it by its content.
+    fn settle_unplaced_of_programs(&mut self, at: PartitionIndex, programs: Option<&ProgramWrites>) {
+        let mut sent = BTreeMap::<ProcId, u64>::new();
+        for unplaced in &self.ledger.book_mut(at).unplaced {
+            *sent.entry(unplaced.writer).or_default() += unplaced.numbers.len() as u64;
+        }
+        sent.retain(|writer, _| self.ledger.kind(*writer) == WriterKind::Program);
+        for (writer, count) in sent {
+            let writes = programs.and_then(|all| all.get(&self.program_key(at, writer)));
+            let (found, gone) = writes.map_or((0, 0), |it| (it.found_without_offset, it.gone_without_offset));
+            let book = self.ledger.book_mut(at);
+            book.close(writer, found, State::Present);
+            book.close(writer, gone, State::Lost);
+            book.close(writer, count.saturating_sub(found + gone), State::Unchecked(Unchecked::NoOffset));
+        }
+    }
+
+    /// Reports the losses of programs for which their verdict has no finding, as in a run that has ended early.
+    fn report_unexplained_losses(&mut self, at: PartitionIndex, programs: Option<&ProgramWrites>) {
+        for loss in self.ledger.book_mut(at).of_programs.clone() {
+            let writes = programs.and_then(|all| all.get(&self.program_key(at, loss.entry.writer)));
+            if !writes.is_some_and(|it| it.is_gone(loss.entry.offsets.start, loss.entry.retry_at)) {
+                self.ledger.unreported.push((at, loss));
+            }
+        }
+    }
+
+    fn program_key(&self, at: PartitionIndex, writer: ProcId) -> (std::sync::Arc<str>, TopicPartition) {
+        let (topic, partition) = self.history.topic_and_number(at);
+        (self.ledger.writers[&writer].process.clone(), TopicPartition::new(topic, partition))
+    }
+}
+
+impl<'a> Comparison<'a> {
+    /// Decides on all open records with an offset.
+    pub fn entries(&mut self) -> Vec<Decision> {
+        let (ledger, mut decisions) = (&self.checkers.ledger, Vec::<Decision>::new());
+        for entry in ledger.book(self.at).into_iter().flat_map(|book| book.entries.iter()) {
+            let kind = ledger.kind(entry.writer);
+            let is_whole = self.reading(kind).1.is_some_and(|found| found.covers(&entry.offsets));
+            if is_whole && self.missing.is_empty() && kind != WriterKind::Program {
+                decisions.push((entry.clone(), State::Present, None));
+                continue;
+            }
+            let first = decisions.len();
+            for offset in entry.offsets.clone() {
+                let (state, message) = self.record(entry, kind, offset);
+                match decisions[first..].last_mut() {
+                    Some((last, same, None)) if *same == state && message.is_none() => last.offsets.end += 1,
+                    _ => decisions.push((Entry { offsets: offset..offset + 1, ..*entry }, state, message)),
+                }
+            }
+        }
+        decisions
+    }
+
+    fn reading(&self, kind: WriterKind) -> (FinalRead, Option<&'a Offsets>) {
+        match (kind, self.log) {
+            (WriterKind::Tool, LogState::Led(Some((read, found)))) => (*read, Some(found)),
+            (WriterKind::Tool, _) => (NOT_READ, None),
+            _ => (self.read, self.checkers.final_offsets.get(&self.at)),
+        }
+    }
+
+    fn record(&mut self, entry: &Entry, kind: WriterKind, offset: i64) -> (State, Option<Message>) {
+        let (checkers, (read, found)) = (self.checkers, self.reading(kind));
+        let missing = self.take_missing(kind, offset);
+        let is_gone = kind == WriterKind::Program && {
+            let writes = self.programs.and_then(|all| all.get(&checkers.program_key(self.at, entry.writer)));
+            writes.is_some_and(|writes| writes.is_gone(offset, entry.retry_at))
+        };
+        let (removed_below, removal) = self.removal();
+        let state = match missing {
+            _ if is_gone => State::Lost,
+            None if found.is_some_and(|found| found.covers(&(offset..offset + 1))) => State::Present,
+            _ if offset < read.start.max(removed_below) => State::Removed(removal),
+            Some((_, true)) if read.covers(offset) => State::Removed(Removal::Compaction),
+            Some((_, true)) => self.unread(),
+            Some((message, _)) if read.covers(offset) => return (State::Lost, Some(message)),
+            Some((message, _)) => return (self.unread(), Some(message)),
+            None if read.covers(offset) => self.absent(kind, offset),
+            None => self.unread(),
+        };
+        (state, None)
+    }
+
+    fn take_missing(&mut self, kind: WriterKind, offset: i64) -> Option<(Message, bool)> {
+        let WriterKind::Producer(client) = kind else { return None };
+        let key = |number| (offset, Message { client, number });
+        let found = *self.missing.range(key(0)..=key(u32::MAX)).next()?.0;
+        self.missing.remove(&found).map(|is_replaced| (found.1, is_replaced))
+    }
+
+    /// Decides on a record whose offset has none in the log, and that no check of content has missed.
+    fn absent(&self, kind: WriterKind, offset: i64) -> State {
+        let Checkers { history, settings, real_nodes, .. } = self.checkers;
+        let may_compact = real_nodes.is_some() && settings.may_compact(history.topic_and_number(self.at).0);
+        let is_compacted = match kind {
+            WriterKind::Transactional => self.compaction.may_have_removed(self.at, offset),
+            _ => offset < history.cleaned_below(self.at),
+        };
+        match kind {
+            // Another attempt of the message was found.
+            WriterKind::Producer(_) if offset >= history.start(self.at) => State::Present,
+            _ if is_compacted || may_compact => State::Removed(Removal::Compaction),
+            _ if matches!(self.log, LogState::NoLeader) => self.unread(),
+            WriterKind::Program if self.programs.is_some() => State::Present,
+            WriterKind::Program => State::Unchecked(Unchecked::NotRead),
+            _ => State::Lost,
+        }
+    }
+
+    /// Returns the offset below which a replica has removed records, and the way in which the log start has moved.
+    fn removal(&self) -> (i64, Removal) {
+        let seen = self.checkers.ledger.book(self.at).and_then(|book| book.removal);
+        let is_requested = self.checkers.settings.deletion_requested;
+        seen.unwrap_or((0, if is_requested { Removal::Deletion } else { Removal::Retention }))
+    }
+
+    fn unread(&self) -> State {
+        match self.log {
+            LogState::Deleted => State::Removed(Removal::Deletion),
+            LogState::NoLeader => State::Unchecked(Unchecked::NoLeader),
+            LogState::Led(_) => State::Unchecked(Unchecked::Unreadable),
+        }
+    }
+
+    /// Decides on each named message without an offset. The number is the index of its producer.
+    pub fn unplaced(&self, may_arrive: impl Fn(&Unplaced) -> bool) -> Vec<(u32, Unplaced, State)> {
+        let Checkers { history, ledger, .. } = self.checkers;
+        let intact_from = self.read.start.max(history.cleaned_below(self.at));
+        // A message is not in flight if a later one of its producer has arrived.
+        let (mut decisions, mut overtaken) = (Vec::new(), BTreeSet::new());
+        for unplaced in ledger.book(self.at).into_iter().flat_map(|book| &book.unplaced).rev() {
+            let WriterKind::Producer(client) = ledger.kind(unplaced.writer) else { continue };
+            let may_be_removed = unplaced.log_end < intact_from;
+            for number in unplaced.numbers.clone().rev() {
+                let state = if history.was_found(self.at, Message { client, number }) {
+                    overtaken.insert(client);
+                    State::Present
+                } else if unplaced.was_absent {
+                    State::Lost
+                } else if may_be_removed {
+                    State::Unchecked(Unchecked::NoOffset)
+                } else if may_arrive(unplaced) && !overtaken.contains(&client) {
+                    State::Unchecked(Unchecked::InFlight)
+                } else if self.read.complete {
+                    State::Lost
+                } else {
+                    self.unread()
+                };
+                decisions.push((client, Unplaced { numbers: number..number + 1, ..*unplaced }, state));
+            }
+        }
+        decisions.reverse();
+        decisions
+    }
+}
