@@ -169,3 +169,11 @@ fn a_run_a_sweep_and_the_library_say_the_same_about_what_they_cover() {
     assert!(lost.contains(&ledger.lost), "{lost:?}");
     assert_eq!(sweep["counts"]["lost"], lost.iter().sum::<u64>());
 }
+
+#[test]
+fn a_loss_fails_the_run_although_no_broker_is_left_to_read_from() {
+    let mut scenario = isolated_leader(&["ack-before-replication"], json!([]));
+    scenario["steps"].as_array_mut().unwrap().push(json!({ "kill": ["broker-2", "broker-3"] }));
+    let (exit, violations) = run("brokers-down", &scenario);
+    assert_eq!((exit, reasons(&violations, "lost-write")), (3, vec![Value::Null]));
+}

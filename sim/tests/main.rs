@@ -18,6 +18,7 @@ mod intercepts;
 mod lab_sensitivity;
 mod labs;
 mod large_clusters;
+mod ledger;
 mod liveness_exemptions;
 mod mirror_checkers;
 mod mirror_maker;

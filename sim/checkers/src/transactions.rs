@@ -550,8 +550,9 @@ mod tests {
     fn records_beyond_the_final_read_are_not_checked() {
         let (mut transactions, partitions) = written();
         transactions.ended(0, Fate::Open);
+        transactions.read(partitions[0], 11, Reader::Final, None);
         transactions.check(&History::default(), |at| match at == partitions[0] {
-            true => FinalRead { start: 12, end: 20, complete: true },
+            true => FinalRead { start: 11, end: 20, complete: true },
             false => FinalRead { start: 0, end: 10, complete: false },
         });
         assert_eq!(transactions.take(), []);

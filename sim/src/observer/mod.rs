@@ -222,7 +222,8 @@ impl Observer {
     pub(crate) fn finish_film(&mut self, world: &mut World) -> Option<Film> {
         let builder = self.recorder.take()?;
         let findings = self.findings().into_iter().map(|(cluster, finding)| (cluster, &finding.violation));
-        let lost = self.cluster_ids().flat_map(|id| self.checkers_of(id).ledger.lost_messages().iter().copied());
+        let lost =
+            self.cluster_ids().flat_map(|id| self.checkers_of(id).ledger.lost_messages().iter().copied());
         Some(builder.finish(world, lost, &self.outages.history, findings))
     }
 

@@ -20,7 +20,7 @@ use unrelated::ProvingRun;
 use wire::sorted::{SortedMap, SortedSet};
 
 /// Maps `work` over `items` on all cores, and returns the results in order.
-fn parallel_map<T: Send + Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
+pub fn parallel_map<T: Send + Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     let next = Mutex::new(0);
     let done = Mutex::new(SortedMap::new());
     let jobs = std::thread::available_parallelism().map_or(2, usize::from);
@@ -89,7 +89,7 @@ fn shows_despite_unrelated_faults(entry: &Entry, proving: &ProvingRun, draw: u64
 }
 
 #[expect(clippy::disallowed_methods, reason = "the number of draws is no part of a run")]
-fn count_from_environment(name: &str, default: u64) -> u64 {
+pub fn count_from_environment(name: &str, default: u64) -> u64 {
     std::env::var(name).map_or(default, |count| count.parse().unwrap())
 }
 

@@ -1,0 +1,239 @@
+//! Every acknowledged message has one state, whoever produced it and however the run ends.
+
+mod appended;
+
+use std::path::Path;
+
+use reports::ledger::{Balance, Reader, Removal, Unchecked};
+use reports::{RunReport, Verdict};
+use serde_json::{Value, json};
+use sim::runner::{self, RunOptions};
+
+fn document(clients: Value, steps: &[Value]) -> Value {
+    let config = json!({ "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1, "log.retention.check.interval.ms": 1000, "log.initial.task.delay.ms": 0 });
+    let steps: Vec<&Value> = steps.iter().flat_map(|part| part.as_array().unwrap()).collect();
+    json!({
+        "title": "Test",
+        "cluster": { "brokers": 3, "config": config },
+        "topics": [{ "name": "orders", "assignment": [[1, 2]] }],
+        "clients": clients,
+        "steps": steps,
+    })
+}
+
+fn run(document: &Value) -> RunReport {
+    let file = scenario::parse(Path::new("test.json"), document.to_string());
+    let scenario = file.and_then(|file| file.variant(None)).unwrap_or_else(|error| panic!("{error}"));
+    runner::run(&scenario, &RunOptions::of_seed(1)).unwrap().report
+}
+
+fn passes(document: &Value) -> RunReport {
+    let report = run(document);
+    assert_eq!(report.verdict, Verdict::Pass, "{}", reports::terminal::render(&report));
+    report
+}
+
+fn count(report: &RunReport, name: &str) -> u64 {
+    report.violations.iter().filter(|it| it.name == name).map(|it| it.count).sum()
+}
+
+fn shop(config: Value) -> Value {
+    json!({ "shop": { "producer": { "topic": "orders", "rate": "20/s", "count": 75, "config": config } } })
+}
+
+fn tool(line: &str) -> Value {
+    json!([{ "command": format!("{line} --bootstrap-server broker-3:9092") }])
+}
+
+fn console_producer(lines: usize, options: &str) -> Value {
+    let mut steps = tool(&format!("kafka-console-producer --topic orders {options}"));
+    steps[0]["stdin"] = "line\n".repeat(lines).into();
+    steps
+}
+
+fn wait(time: &str) -> Value {
+    json!([{ "wait": time }])
+}
+
+/// The leader is cut off from its follower for two seconds, and is then replaced by it.
+fn failover() -> Value {
+    json!([
+        { "wait": "2s" },
+        { "cut": { "between": ["broker-1", "broker-2"] } },
+        { "wait": "2s" },
+        { "kill": "broker-1" },
+        { "heal": "all" },
+        { "wait": "14s" },
+        { "start": "broker-1" },
+        { "wait": "5s" },
+    ])
+}
+
+/// Replaces the only running replica by the other one.
+fn force_election(from: &str, to: &str) -> Value {
+    let elect = tool("kafka-leader-election --election-type unclean --topic orders --partition 0");
+    json!([{ "stop": from }, { "start": to }, { "wait": "15s" }, elect[0], { "wait": "2s" }])
+}
+
+fn expire() -> Value {
+    json!([tool("kafka-configs --alter --topic orders --add-config retention.ms=1")[0], { "wait": "5s" }])
+}
+
+/// The last steps that leave the final reader nothing to read.
+fn endings() -> [Value; 4] {
+    [
+        json!([{ "kill": "brokers" }]),
+        tool("kafka-topics --delete --topic orders"),
+        expire(),
+        json!([{ "kill": "brokers" }, { "wipe": "broker-1" }, { "wipe": "broker-2" }]),
+    ]
+}
+
+#[test]
+fn the_last_step_decides_only_on_messages_that_were_not_lost() {
+    let lost = Balance { acknowledged: 75, lost: 35, ..Balance::default() };
+    let expected = [
+        Balance { unchecked: [(Unchecked::NoLeader, 40)].into(), ..lost.clone() },
+        Balance { removed: [(Removal::Deletion, 40)].into(), ..lost.clone() },
+        Balance { removed: [(Removal::Retention, 40)].into(), ..lost.clone() },
+        Balance { lost: 75, ..lost.clone() },
+        Balance { present: 40, ..lost },
+    ];
+    for (ending, expected) in endings().into_iter().chain([json!([])]).zip(expected) {
+        let report = passes(&document(shop(json!({ "acks": 1 })), &[failover(), ending]));
+        assert_eq!(report.ledger.total(), expected);
+        assert_eq!([report.clients["shop"].lost, count(&report, "lost-write")], [expected.lost; 2]);
+    }
+}
+
+#[test]
+#[cfg(feature = "mutants")]
+fn no_last_step_excuses_a_broken_guarantee() {
+    for ending in endings() {
+        let mut document = document(shop(json!({})), &[failover(), ending]);
+        document["cluster"]["mutants"] = json!(["ack-before-replication"]);
+        let report = run(&document);
+        let broken = report.violations.iter().find(|it| it.name == "lost-write" && it.guaranteed).unwrap();
+        assert_eq!((report.verdict, broken.count), (Verdict::Violation, 35));
+        assert!(broken.at_seconds < 18.0, "it is found at the election");
+    }
+}
+
+#[test]
+fn no_last_step_hides_a_duplicate_or_a_loss_without_an_offset() {
+    let intercept =
+        |action| json!([{ "intercept": { "api": "Produce", "from": "shop", "skip": 5, "do": action } }]);
+    let retries = json!({ "enable.idempotence": false, "request.timeout.ms": 1000 });
+    for (config, action, name) in
+        [(retries, "drop_response", "duplicate"), (json!({ "acks": 0 }), "drop_request", "lost-write")]
+    {
+        let found = |ending| {
+            count(&passes(&document(shop(config.clone()), &[intercept(action), wait("8s"), ending])), name)
+        };
+        let expected = found(json!([]));
+        assert!(expected > 0, "{name}");
+        assert_eq!(endings().map(found), [expected; 4], "{name}");
+    }
+}
+
+#[test]
+fn a_retry_is_a_duplicate_although_the_topic_expires_it() {
+    let steps = json!([{ "intercept": { "api": "Produce", "from": "shop", "do": "drop_response" } }, { "wait": "20s" }]);
+    let mut document =
+        document(shop(json!({ "enable.idempotence": false, "request.timeout.ms": 1000 })), &[steps]);
+    let kept = passes(&document).clients["shop"].duplicated;
+    document["topics"][0]["config"] = json!({ "retention.ms": 5000 });
+    let report = passes(&document);
+    assert_eq!(report.ledger.total().removed, [(Removal::Retention, 75)].into());
+    assert!(kept > 0 && report.clients["shop"].duplicated == kept);
+}
+
+#[test]
+fn a_run_that_ends_early_has_its_losses() {
+    let unmet = json!([{ "expect": { "client": "shop", "lost": 0 } }]);
+    let report = run(&document(shop(json!({ "acks": 1 })), &[failover(), unmet]));
+    assert_eq!((report.verdict, count(&report, "lost-write")), (Verdict::Expectation, 35));
+    assert_eq!(
+        report.ledger.total(),
+        Balance { acknowledged: 75, present: 40, lost: 35, ..Balance::default() }
+    );
+}
+
+#[test]
+fn an_acknowledgement_that_arrives_after_the_election_is_lost() {
+    let cut = json!([{ "wait": "1s" }, { "cut": { "between": [["broker-1"], ["broker-2", "broker-3", "controllers"]] } }]);
+    let mut document =
+        document(shop(json!({ "acks": 1 })), &[cut, wait("12s"), console_producer(500, ""), wait("5s")]);
+    document["clients"]["shop"]["producer"]["count"] = 340.into();
+    let report = passes(&document);
+    let lost: Vec<_> =
+        report.ledger.accounts.iter().map(|it| (it.producer.as_str(), it.balance.lost)).collect();
+    assert_eq!(lost, [("command-1", 0), ("shop", 320)]);
+}
+
+fn console_loses_three() -> Vec<Value> {
+    let stop = json!([{ "stop": "broker-2" }]);
+    vec![console_producer(2, ""), stop, console_producer(3, ""), force_election("broker-1", "broker-2")]
+}
+
+#[test]
+fn the_allowed_loss_of_a_command_is_reported_and_fails_no_scenario() {
+    for violations in [json!([]), json!({ "lacks": ["lost-write"] }), json!(["lost-write"])] {
+        let mut document =
+            document(json!({}), &[console_loses_three(), vec![console_producer(4, "")]].concat());
+        document["finally"] = json!({ "violations": violations });
+        let report = passes(&document);
+        assert_eq!(
+            report.ledger.total(),
+            Balance { acknowledged: 9, present: 6, lost: 3, ..Balance::default() }
+        );
+        assert_eq!(report.violations[0].reason.as_deref(), Some("unclean election"));
+    }
+}
+
+#[test]
+fn records_that_return_with_their_broker_are_not_lost() {
+    let steps = [console_loses_three(), vec![force_election("broker-2", "broker-1")]].concat();
+    let report = passes(&document(json!({}), &steps));
+    assert_eq!(report.ledger.total(), Balance { acknowledged: 5, present: 5, ..Balance::default() });
+}
+
+#[test]
+fn a_command_without_acknowledgements_is_not_checked() {
+    let report = passes(&document(json!({}), &[console_producer(3, "--request-required-acks 0")]));
+    assert_eq!(report.ledger.total().unchecked, [(Unchecked::NoOffset, 3)].into());
+}
+
+#[test]
+fn compaction_removes_the_records_of_a_command() {
+    let keyed = || console_producer(5, "--property parse.key=true --property key.separator=i");
+    let mut document = document(json!({}), &[keyed(), wait("2s"), keyed(), wait("40s")]);
+    document["topics"][0]["config"] = json!({ "cleanup.policy": "compact", "segment.ms": 1000 });
+    let total = passes(&document).ledger.total();
+    assert_eq!((total.present, total.removed), (6, [(Removal::Compaction, 4)].into()));
+}
+
+#[test]
+fn only_committed_transactions_are_acknowledged() {
+    let perf = "kafka-producer-perf-test --topic copies --num-records 7 --record-size 9 --throughput 10 --transaction-duration-ms 200";
+    let mut document = document(shop(json!({})), &[wait("20s"), tool(perf)]);
+    document["topics"].as_array_mut().unwrap().push(json!({ "name": "copies" }));
+    document["clients"]["copier"] = json!({ "transactional": {
+        "from": "orders", "to": "copies", "group": "copier", "transaction_size": 5, "abort_every": 4,
+        "config": { "transactional.id": "copier", "auto.offset.reset": "earliest" }
+    } });
+    let report = passes(&document);
+    assert!(report.clients["copier"].aborted > 0);
+    let counts = report.ledger.accounts.iter().map(|it| (it.balance.acknowledged, it.balance.present));
+    assert_eq!(counts.collect::<Vec<_>>(), [(7, 7), (75, 75), (75, 75)]);
+}
+
+#[test]
+fn a_group_misses_what_expires_while_it_is_away() {
+    let read =
+        tool("kafka-console-consumer --topic orders --group billing --from-beginning --max-messages 2");
+    let report =
+        passes(&document(json!({}), &[console_producer(2, ""), read, console_producer(3, ""), expire()]));
+    let missed: Vec<_> = report.ledger.missed.iter().map(|it| (&it.reader, it.records)).collect();
+    assert_eq!(missed, [(&Reader::Group("billing".to_owned()), 3)]);
+}
