@@ -2,6 +2,7 @@
 
 use history::film::Film;
 use reports::RunReport;
+use reports::ledger::LedgerReport;
 use world::World;
 
 use super::ScenarioRunner;
@@ -14,6 +15,11 @@ impl ScenarioRunner {
         let builder = self.observer.recorder.start(false);
         builder.is_session = true;
         builder.set_clusters(&self.scenario);
+    }
+
+    /// Returns the ledger as if the run ended now.
+    pub fn ledger_so_far(&self, world: &World) -> LedgerReport {
+        self.validated_against_logs(world).report(world, &Ok(()), "").ledger
     }
 
     /// Returns the film and the report up to now, without changing the run. A message is lost if its leader lacks it

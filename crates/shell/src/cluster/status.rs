@@ -18,7 +18,7 @@ fn ids(ids: &[i32]) -> String {
     ids.iter().map(i32::to_string).collect::<Vec<_>>().join(",")
 }
 
-/// Renders the output of `status`: nodes, partitions and groups.
+/// Renders the output of `status`: nodes, partitions, groups and losses.
 pub fn status(lab: &Lab) -> String {
     let mut text = String::new();
     lab.for_each_view(|view| {
@@ -29,6 +29,11 @@ pub fn status(lab: &Lab) -> String {
     });
     if let Some(mirrors) = lab.view().map(|view| view.mirrors()).filter(|mirrors| !mirrors.is_empty()) {
         let _ = writeln!(text, "\n{}", reports::terminal::render_mirrors(&mirrors).trim_end());
+    }
+    let total = lab.view().map(|view| view.runner.ledger_so_far(view.world).total()).unwrap_or_default();
+    if total.lost > 0 {
+        let verb = if total.lost == 1 { "is" } else { "are" };
+        let _ = writeln!(text, "{} of {} acknowledged messages {verb} lost", total.lost, total.acknowledged);
     }
     text
 }
