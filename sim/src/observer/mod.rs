@@ -220,7 +220,8 @@ impl Observer {
 
     /// Finishes the film and returns it, if one was recorded.
     pub(crate) fn finish_film(&mut self, world: &mut World) -> Option<Film> {
-        let builder = self.recorder.take()?;
+        let mut builder = self.recorder.take()?;
+        self.cluster_ids().for_each(|id| builder.mark_lost(id, self.checkers_of(id).lost_records()));
         let findings = self.findings().into_iter().map(|(cluster, finding)| (cluster, &finding.violation));
         let lost =
             self.cluster_ids().flat_map(|id| self.checkers_of(id).ledger.lost_messages().iter().copied());

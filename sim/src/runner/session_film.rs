@@ -19,7 +19,7 @@ impl ScenarioRunner {
 
     /// Returns the ledger as if the run ended now.
     pub fn ledger_so_far(&self, world: &World) -> LedgerReport {
-        self.validated_against_logs(world).report(world, &Ok(()), "").ledger
+        self.validated_against_logs(world).observer.ledger_report(&self.scenario)
     }
 
     /// Returns the film and the report up to now, without changing the run. A message is lost if its leader lacks it

@@ -1,4 +1,4 @@
-//! Ranges of offsets: those that were acknowledged, and those that a log has.
+//! The ranges of offsets that were acknowledged.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -73,26 +73,6 @@ impl Entries {
     }
 }
 
-/// The offsets at which a log has records.
-#[derive(Clone, Debug, Default)]
-pub struct Offsets(Vec<Range<i64>>);
-
-impl Offsets {
-    /// Adds what was read next. A reader that has gone back replaces what it had read from there on.
-    pub fn push(&mut self, range: Range<i64>) {
-        while self.0.pop_if(|last| last.start > range.start).is_some() {}
-        match self.0.last_mut() {
-            Some(last) if last.end >= range.start => last.end = range.end,
-            _ => self.0.push(range),
-        }
-    }
-
-    pub(crate) fn covers(&self, range: &Range<i64>) -> bool {
-        let last = self.0.partition_point(|known| known.start <= range.start).checked_sub(1);
-        last.is_some_and(|last| range.end <= self.0[last].end)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -115,12 +95,5 @@ mod tests {
         assert_eq!(entries.take(3..7), [entry(0, 3..5), entry(1, 5..7), entry(2, 6..7)]);
         assert_eq!(entries.0, [entry(0, 0..3), entry(1, 7..9), entry(2, 7..12)]);
         assert!(entries.overlaps(&(2..4)) && !entries.overlaps(&(3..7)));
-    }
-
-    #[test]
-    fn offsets_cover_no_gap() {
-        let mut offsets = Offsets::default();
-        [0..2, 2..4, 5..7, 9..12, 6..8].into_iter().for_each(|range| offsets.push(range));
-        assert_eq!([1..4, 3..6, 5..8, 9..10].map(|range| offsets.covers(&range)), [true, false, true, false]);
     }
 }

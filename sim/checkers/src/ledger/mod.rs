@@ -7,6 +7,7 @@
 //! This module keeps the books. `suite/ledger` decides on the states.
 
 mod entries;
+mod offsets;
 mod readers;
 
 use std::ops::Range;
@@ -21,8 +22,8 @@ use world::{ProcId, SimTime};
 use crate::Detail;
 use crate::evidence::Exemption;
 use crate::history::{Message, PartitionIndex};
-pub use entries::Offsets;
 pub(crate) use entries::{Entries, Entry};
+pub use offsets::Offsets;
 use readers::Readers;
 
 /// A process that may produce.
@@ -183,6 +184,8 @@ pub struct Ledger {
     /// The losses that are no findings yet.
     pub(crate) unreported: Vec<(PartitionIndex, Loss)>,
     lost_messages: Vec<Message>,
+    /// The lost records that have no name: those of commands, mirrors, programs and transactions.
+    pub(crate) lost_records: Vec<(PartitionIndex, Entry)>,
     /// True once the open messages have been compared with the logs.
     pub is_closed: bool,
 }
@@ -221,6 +224,9 @@ impl Ledger {
     pub(crate) fn lose(&mut self, at: PartitionIndex, loss: Loss) {
         self.book_mut(at).close(loss.entry.writer, loss.entry.len(), State::Lost);
         self.lost_messages.extend(loss.messages.iter().map(|(_, message)| message));
+        if loss.messages.is_empty() {
+            self.lost_records.push((at, loss.entry.clone()));
+        }
         match self.kind(loss.entry.writer) {
             WriterKind::Program => self.book_mut(at).of_programs.push(loss),
             _ => self.unreported.push((at, loss)),

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use super::offsets::Offsets;
+use crate::ledger::Offsets;
 
 #[derive(Clone, Debug, Default)]
 pub struct Backlog {

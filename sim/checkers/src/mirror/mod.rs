@@ -16,7 +16,6 @@ mod comparison;
 mod figures;
 mod invariants;
 mod journal;
-mod offsets;
 #[cfg(test)]
 mod tests;
 pub mod traffic;

@@ -39,7 +39,7 @@ fn journal(text: &str) -> Journal {
             }
             "fail" => journal.failed(ErrorCode::MESSAGE_TOO_LARGE, numbers.into_iter()),
             "remove" => {
-                let mut void = offsets::Offsets::default();
+                let mut void = crate::ledger::Offsets::default();
                 numbers[2..].iter().for_each(|marker| void.insert(*marker..marker + 1));
                 journal.backlog.removed(numbers[0]..numbers[1], &void);
             }

@@ -5,8 +5,8 @@ use std::ops::Range;
 use wire::sorted::SortedMap;
 use world::SimTime;
 
-use super::offsets::Offsets;
 use crate::history::Bits;
+use crate::ledger::Offsets;
 
 /// The offsets of a partition that were acknowledged to producers.
 #[derive(Clone, Debug, Default)]

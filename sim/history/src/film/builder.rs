@@ -42,7 +42,7 @@ pub struct FilmBuilder {
     pub(super) messages: Messages,
     /// The cluster of the current event.
     pub(super) selected: ClusterId,
-    partition_indexes: SortedMap<(ClusterId, TopicPartition), u32>,
+    pub(super) partition_indexes: SortedMap<(ClusterId, TopicPartition), u32>,
     /// The process of each node.
     pub(super) nodes: SortedMap<(ClusterId, i32), u32>,
     /// The process of each producer index.

@@ -1,9 +1,12 @@
 //! Records the outcome of each message, from the events of its producer and of the readers.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use client::event::TransactionEnd;
-use client::{ClientEvent, SubmittedMessage};
+use client::{ClientEvent, SubmittedMessage, TopicPartition};
+use scenario::ClusterId;
+use world::ProcId;
 
 use super::FilmBuilder;
 
@@ -20,7 +23,7 @@ pub enum Fate {
     Failed,
     /// The send failed, but the message may be in a log.
     Indefinite,
-    /// The message was acknowledged, but the final read did not find it.
+    /// The message was acknowledged, and the ledger has it as lost.
     Lost,
     /// The message's transaction was committed.
     Committed,
@@ -83,6 +86,32 @@ impl Messages {
 }
 
 impl FilmBuilder {
+    /// Marks the lost messages that the ledger knows only by their offsets. If a writer got an offset twice, the earlier
+    /// message is the lost one.
+    pub fn mark_lost(
+        &mut self,
+        cluster: ClusterId,
+        records: impl Iterator<Item = (ProcId, TopicPartition, Range<i64>)>,
+    ) {
+        let mut lost = BTreeMap::<(u32, Option<u32>, Option<i64>), u32>::new();
+        for (writer, partition, offsets) in records {
+            let partition = self.partition_indexes.get(&(cluster, partition)).copied();
+            for offset in offsets {
+                *lost.entry((writer.0, partition, (offset >= 0).then_some(offset))).or_default() += 1;
+            }
+        }
+        for (writer, messages) in &mut self.messages.0 {
+            for message in
+                messages.iter_mut().filter(|it| matches!(it.fate, Fate::Acknowledged | Fate::Committed))
+            {
+                if let Some(left @ 1..) = lost.get_mut(&(*writer, message.partition, message.offset)) {
+                    *left -= 1;
+                    message.fate = Fate::Lost;
+                }
+            }
+        }
+    }
+
     /// Handles a producer's event about its messages.
     pub(super) fn on_producer_event(&mut self, now: u64, proc: u32, event: &ClientEvent) {
         match event {

@@ -39,6 +39,14 @@ enum Place {
 }
 
 impl Checkers {
+    /// Returns the writer, the partition and the offsets of the lost records that have no name.
+    pub fn lost_records(&self) -> impl Iterator<Item = (ProcId, TopicPartition, Range<i64>)> {
+        self.ledger.lost_records.iter().map(|(at, entry)| {
+            let partition = TopicPartition::new(&*self.topic_of(*at), self.history.name(*at).1);
+            (entry.writer, partition, entry.offsets.clone())
+        })
+    }
+
     /// Enters a batch of a program or a mirror whose transaction, if it has one, is committed.
     pub fn on_acknowledged(&mut self, writer: ProcId, partition: &TopicPartition, ack: Ack) {
         let at = self.history.partition(&partition.topic, partition.partition);

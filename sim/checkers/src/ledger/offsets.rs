@@ -7,6 +7,20 @@ use std::ops::Range;
 pub struct Offsets(Vec<Range<i64>>);
 
 impl Offsets {
+    /// Adds what was read next. A reader that has gone back replaces what it had read from there on.
+    pub fn push(&mut self, range: Range<i64>) {
+        while self.0.pop_if(|last| last.start > range.start).is_some() {}
+        match self.0.last_mut() {
+            Some(last) if last.end >= range.start => last.end = range.end,
+            _ => self.0.push(range),
+        }
+    }
+
+    pub(crate) fn covers(&self, range: &Range<i64>) -> bool {
+        let last = self.0.partition_point(|known| known.start <= range.start).checked_sub(1);
+        last.is_some_and(|last| range.end <= self.0[last].end)
+    }
+
     pub fn insert(&mut self, new: Range<i64>) {
         if new.is_empty() {
             return;
@@ -46,5 +60,17 @@ impl Offsets {
         }
         let first = self.0.partition_point(|range| range.end <= bounds.start);
         first..self.0.partition_point(|range| range.start < bounds.end)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn offsets_cover_no_gap() {
+        let mut offsets = Offsets::default();
+        [0..2, 2..4, 5..7, 9..12, 6..8].into_iter().for_each(|range| offsets.push(range));
+        assert_eq!([1..4, 3..6, 5..8, 9..10].map(|range| offsets.covers(&range)), [true, false, true, false]);
     }
 }
