@@ -68,8 +68,7 @@ pub enum Request {
 #[derive(Clone, Debug)]
 pub struct ProducedBatch {
     pub partition: TopicPartition,
-    pub header: BatchHeader,
-    pub records: Vec<WholeRecord>,
+    pub batch: Batch,
 }
 
 #[derive(Clone, Debug)]
@@ -253,11 +252,7 @@ impl Decoder {
                 if let Some((partition, batch)) =
                     self.partition(&topic.name, topic.topic_id, data.index).zip(batch)
                 {
-                    batches.push(ProducedBatch {
-                        partition,
-                        header: batch.header,
-                        records: whole_records(&batch),
-                    });
+                    batches.push(ProducedBatch { partition, batch });
                 }
             }
         }

@@ -1,9 +1,11 @@
 //! The committed records that the final reader found, and the Produce request that wrote each of them.
+//!
+//! A check of outside clients has millions of records, so what is kept for each is small and in flat arrays.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
+use std::num::NonZeroU64;
 
 use client::WholeRecord;
-use wire::sorted::{ColdSort, SortedSet};
 use wire::{ErrorCode, TopicPartition};
 use world::SimTime;
 
@@ -12,24 +14,51 @@ use super::journal::{Answer, Attempt, Journal, SentRecord, fingerprint, key_hash
 use super::names::MessageNames;
 use crate::history::Message;
 
+/// The records of each partition, in the order of their offsets.
 #[derive(Clone, Debug, Default)]
-pub struct FinalLog(BTreeMap<TopicPartition, BTreeMap<i64, LogRecord>>);
+pub struct FinalLog(BTreeMap<TopicPartition, Vec<LogRecord>>);
 
 #[derive(Clone, Debug)]
 pub struct LogRecord {
+    pub offset: i64,
     pub fingerprint: u64,
     pub create_time: Option<i64>,
+    key: Option<NonZeroU64>,
+    /// `None` unless the record is an input or a result.
+    pub role: Option<Box<Role>>,
+}
+
+// Together with the tables of `Placement`, these sizes are the memory of a check for each message.
+const _: () = assert!(size_of::<LogRecord>() <= 48 && size_of::<SentRecord>() <= 48);
+
+/// What a record means for a guarantee.
+#[derive(Clone, Debug)]
+pub struct Role {
     /// The key's hash, and its beginning as text.
     pub key: Option<(u64, String)>,
     /// The messages that the record names as a result.
-    pub names: Vec<Message>,
+    pub names: Box<[Message]>,
     /// The messages that the record is as an input.
-    pub identity: Vec<Message>,
+    pub identity: Box<[Message]>,
     /// The programs that need no result for it, because of their `only`.
-    pub filtered_by: Vec<usize>,
+    pub filtered_by: Box<[usize]>,
 }
 
 impl LogRecord {
+    /// Returns the record without a role.
+    pub fn new(record: &WholeRecord) -> LogRecord {
+        let WholeRecord { offset, create_time, .. } = *record;
+        LogRecord { offset, fingerprint: fingerprint(record), create_time, key: key_hash(record), role: None }
+    }
+
+    pub fn names(&self) -> &[Message] {
+        self.role.as_ref().map_or(&[], |role| &role.names)
+    }
+
+    pub fn identity(&self) -> &[Message] {
+        self.role.as_ref().map_or(&[], |role| &role.identity)
+    }
+
     fn is(&self, sent: &SentRecord) -> bool {
         self.fingerprint == sent.fingerprint
             && self.create_time.is_none_or(|time| sent.create_time == Some(time))
@@ -48,15 +77,27 @@ impl FinalLog {
             let input = &journals[*index].input;
             input.topic.as_ref() == Some(&partition.topic) && input.filters(&record.value)
         };
-        let entry = LogRecord {
-            fingerprint: fingerprint(record),
-            create_time: record.create_time,
-            key: key_hash(record).map(|hash| (hash, quotation(&record.key))),
-            names: names.in_result(record),
-            identity: names.in_input(record),
-            filtered_by: (0..journals.len()).filter(filters).collect(),
-        };
-        self.0.entry(partition.clone()).or_default().insert(record.offset, entry);
+        let mut entry = LogRecord::new(record);
+        let (names, identity) = (names.in_result(record), names.in_input(record));
+        if !names.is_empty() || !identity.is_empty() {
+            entry.role = Some(Box::new(Role {
+                key: entry.key.map(|hash| (hash.get(), quotation(&record.key))),
+                names: names.into(),
+                identity: identity.into(),
+                filtered_by: (0..journals.len()).filter(filters).collect(),
+            }));
+        }
+        let records = self.0.entry(partition.clone()).or_default();
+        match position(records, entry.offset) {
+            Ok(index) => records[index] = entry,
+            Err(index) => records.insert(index, entry),
+        }
+    }
+
+    /// Sets all records of a partition.
+    pub fn insert(&mut self, partition: TopicPartition, records: Vec<LogRecord>) {
+        assert!(records.is_sorted_by_key(|record| record.offset));
+        self.0.insert(partition, records);
     }
 
     /// Returns the records of a topic, by partition and offset.
@@ -67,13 +108,18 @@ impl FinalLog {
         let partitions =
             self.0.range(TopicPartition::new(topic, i32::MIN)..=TopicPartition::new(topic, i32::MAX));
         partitions.flat_map(|(partition, records)| {
-            records.iter().map(move |(offset, record)| (partition, *offset, record))
+            records.iter().map(move |record| (partition, record.offset, record))
         })
     }
 
     pub fn get(&self, partition: &TopicPartition, offset: i64) -> Option<&LogRecord> {
-        self.0.get(partition)?.get(&offset)
+        let records = self.0.get(partition)?;
+        Some(&records[position(records, offset).ok()?])
     }
+}
+
+fn position(records: &[LogRecord], offset: i64) -> Result<usize, usize> {
+    records.binary_search_by_key(&offset, |record| record.offset)
 }
 
 /// One record of one attempt of one program.
@@ -100,8 +146,26 @@ pub enum Fate {
 /// The ties between the records that programs sent and those in the log.
 #[derive(Debug, Default)]
 pub struct Placement {
-    fates: BTreeMap<SendId, Fate>,
-    origins: BTreeMap<(TopicPartition, i64), SendId>,
+    /// By journal, attempt and record. `None` only during the construction.
+    fates: Vec<Vec<Vec<Option<Fate>>>>,
+    /// The send of each record of the log, at the record's index.
+    origins: BTreeMap<TopicPartition, Vec<Option<PackedId>>>,
+}
+
+/// A [`SendId`] in half the space.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct PackedId([u32; 3]);
+
+impl PackedId {
+    fn new(id: SendId) -> PackedId {
+        let narrow = |index| u32::try_from(index).expect("four billion sends do not fit into memory");
+        PackedId([id.journal, id.attempt, id.record].map(narrow))
+    }
+
+    fn unpack(self) -> SendId {
+        let [journal, attempt, record] = self.0.map(|index| index as usize);
+        SendId { journal, attempt, record }
+    }
 }
 
 /// Returns all records that a program has sent.
@@ -109,14 +173,18 @@ pub fn sends(
     index: usize,
     journal: &Journal,
 ) -> impl Iterator<Item = (SendId, &Attempt, &SentRecord)> + Clone {
-    journal.output.attempts.iter().enumerate().flat_map(move |(number, attempt)| {
-        let id = move |record| SendId { journal: index, attempt: number, record };
-        attempt.records.iter().enumerate().map(move |(record, sent)| (id(record), attempt, sent))
-    })
+    (0..journal.output.attempts.len()).flat_map(move |number| sends_of(index, journal, number))
 }
 
-pub(crate) fn all_sends(journals: &[Journal]) -> impl Iterator<Item = (SendId, &Attempt, &SentRecord)> {
-    journals.iter().enumerate().flat_map(|(index, journal)| sends(index, journal))
+/// Returns the records of a program's attempt `number`.
+pub fn sends_of(
+    index: usize,
+    journal: &Journal,
+    number: usize,
+) -> impl Iterator<Item = (SendId, &Attempt, &SentRecord)> + Clone {
+    let attempt = &journal.output.attempts[number];
+    let id = move |record| SendId { journal: index, attempt: number, record };
+    attempt.records.iter().enumerate().map(move |(record, sent)| (id(record), attempt, sent))
 }
 
 /// A broker's statement that a record is at an offset: the response to a Produce or to a Fetch request.
@@ -143,26 +211,136 @@ pub(crate) fn acked_offset(id: SendId, attempt: &Attempt) -> Option<i64> {
     }
 }
 
-/// The offset of the last record with each key, by partition.
-type LastOfKey<'a> = BTreeMap<(&'a TopicPartition, Option<u64>), i64>;
+/// A send without an acknowledged offset. The order is that in which sends are tied to equal records.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Candidate {
+    /// The fingerprint and the timestamp of the records that it matches.
+    content: (u64, Option<i64>),
+    doubt: (bool, u8),
+    id: PackedId,
+    is_used: bool,
+}
+
+/// The sends to one partition, and its records.
+struct PartitionSends<'a> {
+    journals: &'a [Journal],
+    cluster: &'a dyn ClusterEvidence,
+    partition: &'a TopicPartition,
+    /// The indexes of the journal and of the attempt.
+    attempts: Vec<(usize, usize)>,
+    records: &'a [LogRecord],
+}
+
+impl PartitionSends<'_> {
+    fn sends(&self) -> impl Iterator<Item = (SendId, &Attempt, &SentRecord)> + Clone {
+        self.attempts.iter().flat_map(|&(index, number)| sends_of(index, &self.journals[index], number))
+    }
+
+    /// Returns the offset of the last record with each key, sorted by the keys.
+    fn last_of_keys(&self) -> Vec<(NonZeroU64, i64)> {
+        let acked = self.sends().filter_map(|(id, attempt, sent)| sent.key.zip(acked_offset(id, attempt)));
+        // Offsets can go back, so it is the last acknowledgement that counts and not the highest.
+        let mut last = Vec::from_iter(acked);
+        last.reverse();
+        last.sort_by_key(|(key, _)| *key);
+        last.dedup_by_key(|(key, _)| *key);
+        last.extend(self.records.iter().filter_map(|record| Some((record.key?, record.offset))));
+        last.sort_unstable_by_key(|(key, offset)| (*key, std::cmp::Reverse(*offset)));
+        last.dedup_by_key(|(key, _)| *key);
+        last
+    }
+
+    /// Returns the sorted candidates.
+    fn candidates(&self) -> Vec<Candidate> {
+        let unplaced = self.sends().filter(|(id, attempt, _)| acked_offset(*id, attempt).is_none());
+        // A record whose timestamp the broker has replaced matches a send with any timestamp.
+        let is_restamped = self.records.iter().any(|record| record.create_time.is_none());
+        let mut candidates = Vec::with_capacity(unplaced.clone().count());
+        for (id, attempt, sent) in unplaced {
+            let (doubt, id) = (doubt(&self.journals[id.journal], attempt), PackedId::new(id));
+            let candidate = |time| Candidate { content: (sent.fingerprint, time), doubt, id, is_used: false };
+            candidates.push(candidate(sent.create_time));
+            candidates.extend(is_restamped.then(|| candidate(None)));
+        }
+        candidates.sort_unstable();
+        candidates
+    }
+}
 
 impl Placement {
     pub fn new(journals: &[Journal], log: &FinalLog, cluster: &dyn ClusterEvidence) -> Placement {
         let mut placement = Placement::default();
-        let last_of_key = placement.tie_all(journals, log, cluster);
-        let compacted: SortedSet<&str> =
-            log.0.keys().map(|at| &*at.topic).filter(|topic| cluster.may_compact(topic)).collect();
-        for (id, attempt, sent) in all_sends(journals) {
-            let partition = &attempt.partition;
-            let may_be_replaced = sent.key.is_some() && compacted.contains(&*partition.topic);
+        let mut partitions: BTreeMap<&TopicPartition, Vec<(usize, usize)>> = BTreeMap::new();
+        for (index, journal) in journals.iter().enumerate() {
+            let attempts = &journal.output.attempts;
+            placement.fates.push(attempts.iter().map(|attempt| vec![None; attempt.records.len()]).collect());
+            for (number, attempt) in attempts.iter().enumerate() {
+                partitions.entry(&attempt.partition).or_default().push((index, number));
+            }
+        }
+        for (partition, attempts) in partitions {
+            let records = log.0.get(partition).map_or(&[][..], Vec::as_slice);
+            let sends = PartitionSends { journals, cluster, partition, attempts, records };
+            placement.tie(&sends);
+            let has_records = log.records(&partition.topic).next().is_some();
+            placement.settle(&sends, has_records && cluster.may_compact(&partition.topic));
+        }
+        placement
+    }
+
+    /// Finds the sends that are in the log: by their acknowledged offsets, and the rest by their content.
+    fn tie(&mut self, sends: &PartitionSends<'_>) {
+        let PartitionSends { cluster, partition, records, .. } = *sends;
+        let mut origins = vec![None; records.len()];
+        for (id, attempt, sent) in sends.sends() {
+            let Some(ack) = acknowledgement(id, attempt) else { continue };
+            // An equal record may have taken the offset since, or retention may have passed it.
+            if cluster.was_dropped(&ack) {
+                *self.fate_mut(id) = Some(Fate::Absent);
+            } else if let Ok(index) = position(records, ack.offset)
+                && records[index].is(sent)
+            {
+                *self.fate_mut(id) = Some(Fate::Found(ack.offset));
+                origins[index] = Some(PackedId::new(id));
+            }
+        }
+        let (mut candidates, written) = (sends.candidates(), cluster.observed_offsets(partition));
+        for (record, origin) in records.iter().zip(&mut origins) {
+            if origin.is_some() || !written.contains(&record.offset) {
+                continue;
+            }
+            // Among the candidates with one content, the used ones come first.
+            let content = (record.fingerprint, record.create_time);
+            let first =
+                candidates.partition_point(|it| it.content < content || it.content == content && it.is_used);
+            for candidate in candidates[first..].iter_mut().take_while(|it| it.content == content) {
+                candidate.is_used = true;
+                if let fate @ None = self.fate_mut(candidate.id.unpack()) {
+                    *fate = Some(Fate::Found(record.offset));
+                    *origin = Some(candidate.id);
+                    break;
+                }
+            }
+        }
+        self.origins.insert(partition.clone(), origins);
+    }
+
+    /// Decides the fates of the sends that are not in the log.
+    fn settle(&mut self, sends: &PartitionSends<'_>, is_compacted: bool) {
+        let PartitionSends { journals, cluster, partition, records, .. } = *sends;
+        let last_of_keys = std::cell::LazyCell::new(|| sends.last_of_keys());
+        let last_of = |key: NonZeroU64| {
+            let index = last_of_keys.binary_search_by_key(&key, |(key, _)| *key).ok()?;
+            Some(last_of_keys[index].1)
+        };
+        for (id, attempt, sent) in sends.sends() {
+            let key = sent.key.filter(|_| is_compacted);
             let is_replaced = |offset: i64| {
-                let is_superseded =
-                    may_be_replaced && last_of_key.get(&(partition, sent.key)) > Some(&offset);
-                log.get(partition, offset).is_none()
-                    && (is_superseded || cluster.was_cleaned(partition, offset))
+                position(records, offset).is_err()
+                    && (cluster.was_cleaned(partition, offset) || key.and_then(last_of) > Some(offset))
             };
             let is_confirmed = journals[id.journal].output.is_confirmed(attempt);
-            placement.fates.entry(id).or_insert_with(|| {
+            self.fate_mut(id).get_or_insert_with(|| {
                 match (cluster.final_read(partition), acked_offset(id, attempt)) {
                     (Some(read), Some(offset)) if offset < read.start || is_replaced(offset) => {
                         if is_confirmed {
@@ -172,80 +350,27 @@ impl Placement {
                         }
                     }
                     (Some(read), Some(offset)) if read.complete || offset < read.end => Fate::Absent,
-                    (Some(read), None) if read.complete && read.start == 0 && !may_be_replaced => {
-                        Fate::Absent
-                    }
+                    (Some(read), None) if read.complete && read.start == 0 && key.is_none() => Fate::Absent,
                     // The final read leaves out a partition that does not exist.
                     (None, None) => Fate::Absent,
                     _ => Fate::Unknown,
                 }
             });
         }
-        placement
     }
 
-    /// Finds the sends that are in the log: by their acknowledged offsets, and the rest by their content.
-    fn tie_all<'a>(
-        &mut self,
-        journals: &'a [Journal],
-        log: &'a FinalLog,
-        cluster: &dyn ClusterEvidence,
-    ) -> LastOfKey<'a> {
-        let (mut last_of_key, mut unplaced) = (LastOfKey::new(), Vec::new());
-        for (id, attempt, sent) in all_sends(journals) {
-            let partition = &attempt.partition;
-            let Some(ack) = acknowledgement(id, attempt) else {
-                unplaced.push((doubt(&journals[id.journal], attempt), id, partition, sent));
-                continue;
-            };
-            last_of_key.insert((partition, sent.key), ack.offset);
-            // An equal record may have taken the offset since, or retention may have passed it.
-            if cluster.was_dropped(&ack) {
-                self.fates.insert(id, Fate::Absent);
-            } else if log.get(partition, ack.offset).is_some_and(|record| record.is(sent)) {
-                self.tie(id, partition, ack.offset);
-            }
-        }
-        unplaced.cold_sort_by_key(|(doubt, id, ..)| (*doubt, *id));
-        // A record whose timestamp the broker has replaced matches a send with any timestamp, so each send is listed twice.
-        let mut candidates: BTreeMap<_, VecDeque<SendId>> = BTreeMap::new();
-        for (_, id, partition, sent) in unplaced {
-            for time in [None, sent.create_time] {
-                candidates.entry((partition, sent.fingerprint, time)).or_default().push_back(id);
-            }
-        }
-        for (partition, records) in &log.0 {
-            let written = cluster.observed_offsets(partition);
-            for (offset, record) in records {
-                let key = record.key.as_ref().map(|(hash, _)| *hash);
-                let last = last_of_key.entry((partition, key)).or_insert(*offset);
-                *last = (*last).max(*offset);
-                if written.contains(offset)
-                    && self.origin(partition, *offset).is_none()
-                    && let Some(sends) =
-                        candidates.get_mut(&(partition, record.fingerprint, record.create_time))
-                    && let Some(id) =
-                        std::iter::from_fn(|| sends.pop_front()).find(|id| !self.fates.contains_key(id))
-                {
-                    self.tie(id, partition, *offset);
-                }
-            }
-        }
-        last_of_key
-    }
-
-    fn tie(&mut self, id: SendId, partition: &TopicPartition, offset: i64) {
-        self.fates.insert(id, Fate::Found(offset));
-        self.origins.insert((partition.clone(), offset), id);
+    fn fate_mut(&mut self, id: SendId) -> &mut Option<Fate> {
+        &mut self.fates[id.journal][id.attempt][id.record]
     }
 
     pub fn fate(&self, id: SendId) -> Fate {
-        self.fates.get(&id).copied().unwrap_or(Fate::Unknown)
+        self.fates[id.journal][id.attempt][id.record].expect("every send is settled")
     }
 
-    /// Returns the send that wrote a record, if a program did.
-    pub fn origin(&self, partition: &TopicPartition, offset: i64) -> Option<SendId> {
-        self.origins.get(&(partition.clone(), offset)).copied()
+    /// Returns the send that wrote a record of `log`, if a program did.
+    pub fn origin(&self, log: &FinalLog, partition: &TopicPartition, offset: i64) -> Option<SendId> {
+        let index = position(log.0.get(partition)?, offset).ok()?;
+        self.origins.get(partition)?[index].map(PackedId::unpack)
     }
 }
 

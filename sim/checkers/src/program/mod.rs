@@ -24,6 +24,7 @@ mod names;
 mod operations;
 pub mod outside;
 mod reads;
+mod stored;
 #[cfg(test)]
 mod tests;
 mod warnings;
@@ -256,10 +257,8 @@ impl Programs {
             (report.starts, report.warnings) = (journal.runs.len() as u64, case.warnings(abandoned));
             verdict.reports.insert(journal.name.clone(), report);
         }
-        let of_reads = reads::anomalies(&cases).into_iter().map(|anomaly| anomaly.finding);
-        of_reads
-            .chain(self.shared.commits.findings(cluster))
-            .for_each(|finding| finding.add_to(&mut history));
+        reads::for_each_anomaly(&cases, &mut |anomaly| anomaly.finding.add_to(&mut history));
+        self.shared.commits.findings(cluster).into_iter().for_each(|finding| finding.add_to(&mut history));
         verdict.findings.append(&mut history);
         verdict
     }

@@ -9,7 +9,7 @@ use client::workload::MESSAGE_HEADER;
 
 use wire::TopicPartition;
 
-use super::ids::{InputIds, excerpt};
+use super::ids::InputIds;
 use crate::history::Message;
 
 /// Finds names of the form `PRODUCER-N`, in upper or lower case, or else the ids of outside clients' records.
@@ -32,11 +32,6 @@ impl MessageNames {
     /// Returns `None` unless the clients are outside ones.
     pub fn ids(&self) -> Option<&InputIds> {
         self.outside.as_deref()
-    }
-
-    /// Returns the text by which a report identifies a record of an outside client.
-    pub fn excerpt(&self, record: &WholeRecord) -> Option<Box<str>> {
-        (self.outside.is_some() && !record.value.is_empty()).then(|| excerpt(&record.value).into())
     }
 
     /// Returns whether an input needs a result of its own, even if an equal input has one.

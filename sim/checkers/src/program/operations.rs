@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use reports::ClientReport;
 use wire::{ErrorCode, TopicPartition};
 use world::SimTime;
 
@@ -112,6 +113,32 @@ impl Operations {
 }
 
 impl Case<'_> {
+    /// Counts the program's operations without listing them.
+    pub(super) fn statistics(&self) -> ClientReport {
+        let (mut client, mut latencies) = (ClientReport::default(), Vec::new());
+        for send in self.records().map(|sends| self.send_operation(&sends)) {
+            client.sent += 1;
+            client.lost += u64::from(send.is_lost);
+            match send.outcome {
+                Outcome::Acknowledged => client.acked += 1,
+                Outcome::Failed => client.failed += 1,
+                Outcome::Indefinite => client.indefinite += 1,
+            }
+            let acked =
+                send.completed.filter(|_| send.outcome == Outcome::Acknowledged && send.offset.is_some());
+            latencies.extend(acked.map(|at| at.since(send.sent).0));
+            if let Some(error) = send.error {
+                client.last_error = Some(error.name().to_owned());
+            }
+        }
+        latencies.sort_unstable();
+        let percentiles =
+            |last: usize| [50, 99, 100].map(|percent| latencies[last * percent / 100] as f64 / 1e6);
+        client.latency_ms = latencies.len().checked_sub(1).map(percentiles);
+        client.received = self.journal.reads.all.iter().map(|read| read.records.len() as u64).sum();
+        client
+    }
+
     fn found_at(&self, id: SendId) -> Option<i64> {
         if let Fate::Found(offset) = self.placement.fate(id) { Some(offset) } else { None }
     }
@@ -154,7 +181,7 @@ impl Case<'_> {
             is_lost: found_at.is_empty() && offset.is_some() && self.gone(&[id]).is_some(),
             found_at,
             transaction: first.transaction.map(|index| (self.index, index)),
-            names: self.record(id).names.clone(),
+            names: self.record(id).names.to_vec(),
         }
     }
 }

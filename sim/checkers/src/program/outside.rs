@@ -8,11 +8,12 @@ use std::ops::RangeBounds;
 use std::sync::Arc;
 
 use client::WholeRecord;
-use reports::{ProgramReport, ProgramWarning, condense};
+use reports::{ClientReport, ProgramReport, ProgramWarning, condense};
 use scenario::program::{Delivery, Guarantee, InputFilter, Sink};
 use wire::sorted::SortedSet;
 use wire::{ApiKey, TopicPartition, Uuid};
 use world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::case::{Case, ProgramFinding};
 use super::frames::{self, Decoder, Request};
@@ -20,6 +21,7 @@ pub use super::ids::{IdSource, IdSourceError};
 use super::ids::{InputIds, excerpt};
 use super::log::{Acknowledgement, Placement, acknowledgement};
 use super::names::MessageNames;
+pub use super::stored::{Logs, PartitionRecords, StoredBatch};
 use super::writes::Anomaly;
 use super::{ClusterEvidence, Ending, Operations, Programs, reads};
 use crate::Checker;
@@ -42,16 +44,6 @@ pub struct Recorded<'a> {
     /// The topics that were deleted, with the time at which one of that name existed again. Earlier frames are ignored.
     pub deleted: BTreeMap<Arc<str>, Option<SimTime>>,
 }
-
-/// The records of a partition, without markers and aborted records.
-#[derive(Clone, Debug, Default)]
-pub struct PartitionRecords {
-    pub committed: Vec<WholeRecord>,
-    /// The records of open transactions.
-    pub undecided: Vec<WholeRecord>,
-}
-
-pub type Logs = BTreeMap<TopicPartition, PartitionRecords>;
 
 /// A guarantee between two topics.
 #[derive(Clone, Debug)]
@@ -93,9 +85,10 @@ pub enum Clue {
 pub struct ClientsVerdict {
     pub findings: Vec<OutsideFinding>,
     pub warnings: Vec<String>,
-    pub operations: Operations,
-    /// The offsets of the second copies that retries have written, with their clients.
-    pub retries: BTreeMap<(TopicPartition, i64), Arc<str>>,
+    /// The statistics of the clients that have sent or fetched records, by their names.
+    pub clients: BTreeMap<String, ClientReport>,
+    /// The offsets of the second copies that retries have written.
+    retries: BTreeSet<(TopicPartition, i64)>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -114,9 +107,14 @@ pub struct OutsideClients<'a> {
     clients: Vec<&'a Arc<str>>,
 }
 
-/// Returns the name of a client in a report.
+/// Returns the name of a client in a report. A shortened id ends with a hash, because the ids of Kafka Streams
+/// differ only at their ends.
 pub fn display_name(client_id: &str) -> String {
-    if client_id.is_empty() { "(no client.id)".to_owned() } else { excerpt(client_id.as_bytes()) }
+    if client_id.is_empty() {
+        return "(no client.id)".to_owned();
+    }
+    let name = excerpt(client_id.as_bytes());
+    if name == client_id { name } else { format!("{name}{:08x}", xxh3_64(client_id.as_bytes()) >> 32) }
 }
 
 impl Recorded<'_> {
@@ -170,7 +168,7 @@ impl Recorded<'_> {
                 && let Some((_, Request::Produce { batches, .. })) = decoder.request(frame)
             {
                 let batches = batches.iter().filter(|batch| *batch.partition.topic == *topic);
-                batches.flat_map(|batch| &batch.records).for_each(&mut visit);
+                batches.flat_map(|sent| frames::whole_records(&sent.batch)).for_each(|record| visit(&record));
             }
         }
     }
@@ -197,29 +195,42 @@ impl<'a> OutsideClients<'a> {
     }
 
     /// Judges the writes, fetches and commits. It takes the logs in, so it is called once.
-    pub fn judge(&mut self, logs: &Logs, cluster: &dyn ClusterEvidence) -> ClientsVerdict {
+    pub fn judge(&mut self, logs: &mut Logs, cluster: &dyn ClusterEvidence) -> ClientsVerdict {
         for (partition, records) in logs {
-            let all = records.committed.iter().chain(&records.undecided);
-            all.for_each(|record| self.programs.on_final_record(partition, record));
+            self.programs.log.insert(partition.clone(), records.take_fingerprints());
         }
         let placement = Placement::new(&self.programs.journals, &self.programs.log, cluster);
         let cases: Vec<Case<'_>> = self.programs.cases(&placement, cluster).collect();
-        let mut verdict = ClientsVerdict { operations: Operations::of(&cases), ..ClientsVerdict::default() };
+        let mut verdict = ClientsVerdict::default();
         for case in &cases {
             verdict.add_writes(case, self.clients[case.index]);
         }
-        // The reuse of a lost write's offset is the same event as that loss, unless a consumer has seen the record.
-        for anomaly in reads::anomalies(&cases).into_iter().filter(|anomaly| anomaly.was_fetched) {
-            match anomaly.finding.violation.checker {
-                Checker::AbortedRead => verdict.add(anomaly.finding, Clue::None),
-                _ => verdict
-                    .add(ProgramFinding { exemption: None, ..anomaly.finding }, Clue::Gone(anomaly.record)),
+        reads::for_each_anomaly(&cases, &mut |anomaly| match anomaly.finding.violation.checker {
+            // The reuse of a lost write's offset is the same event as that loss, unless a consumer has seen the record.
+            _ if !anomaly.was_fetched => {}
+            Checker::AbortedRead => verdict.add(anomaly.finding, Clue::None),
+            _ => {
+                verdict.add(ProgramFinding { exemption: None, ..anomaly.finding }, Clue::Gone(anomaly.record))
             }
-        }
+        });
         for finding in self.programs.shared.commits.findings(cluster) {
             verdict.add(finding, Clue::None);
         }
         verdict
+    }
+
+    /// Lists every send and fetch for a film, after [`OutsideClients::judge`].
+    pub fn operations(&self, cluster: &dyn ClusterEvidence) -> Operations {
+        self.programs.operations(cluster)
+    }
+
+    /// Frees the records of the logs and journals, which only `judge` and `operations` read.
+    pub fn forget_records(&mut self) {
+        self.programs.log = Default::default();
+        for journal in &mut self.programs.journals {
+            journal.reads.forget_records();
+            journal.output.attempts.iter_mut().for_each(|attempt| attempt.records = Vec::new());
+        }
     }
 
     /// Judges a guarantee. The inputs from the offsets `ends` on need no result yet.
@@ -245,7 +256,7 @@ impl<'a> OutsideClients<'a> {
             Programs::with_names(MessageNames::outside(ids), vec![(name, Some(checked.clone()))]);
         self.recorded.replay(&mut programs, |client| service.contains(&client).then_some(0));
         for (partition, records) in logs.iter().filter(|(at, _)| *at.topic == *from || *at.topic == *to) {
-            records.committed.iter().for_each(|record| programs.on_final_record(partition, record));
+            records.committed().for_each(|record| programs.on_final_record(partition, &record));
         }
         let placement = Placement::new(&programs.journals, &programs.log, cluster);
         let case = programs.cases(&placement, cluster).next().expect("the replay starts each journal");
@@ -275,13 +286,14 @@ impl<'a> OutsideClients<'a> {
         cluster: &dyn ClusterEvidence,
         clients: &ClientsVerdict,
     ) -> Result<InputIds, String> {
-        let retries = clients.retries.keys().cloned().collect();
+        let retries = clients.retries.clone();
         let mut ids = InputIds::new(delivery.id.clone(), delivery.result_id.clone(), retries);
         for (partition, records) in logs.iter().filter(|(at, _)| *at.topic == *delivery.from) {
             let first_new = cluster.observed_offsets(partition).start;
-            for record @ WholeRecord { offset, value, .. } in &records.committed {
+            for record in records.committed() {
+                let WholeRecord { offset, value, .. } = &record;
                 let is_selected = || delivery.only.as_ref().is_none_or(|only| only.matches(value));
-                if !ids.add(record) && *offset >= first_new && !value.is_empty() && is_selected() {
+                if !ids.add(&record) && *offset >= first_new && !value.is_empty() && is_selected() {
                     return Err(format!(
                         "the input \"{}\" at offset {offset} of {partition} has no id, so the delivery to {} was not checked. Correct \"id\", or leave such inputs out with \"only\"",
                         excerpt(value),
@@ -302,34 +314,44 @@ impl<'a> OutsideClients<'a> {
 
 impl ClientsVerdict {
     fn add_writes(&mut self, case: &Case<'_>, client: &Arc<str>) {
-        let mut unacknowledged = 0;
-        for anomaly in case.write_anomalies(false) {
+        let (mut unacknowledged, mut statistics) = (0, case.statistics());
+        let mut anomalies = case.write_anomalies(false);
+        // The producers that share a client.id have no order among them.
+        anomalies.retain(|anomaly| !matches!(anomaly, Anomaly::Overtaken { .. }));
+        // An explanation decodes its batch, and holds for all records of that batch.
+        for alike in anomalies.chunk_by(|one, next| one.shares_attempts_with(*next)) {
+            let (anomaly, count) = (alike[0], alike.len() as u64);
             let attempt = case.attempt(anomaly.send());
             let (checker, clue) = match (anomaly, acknowledgement(anomaly.send(), attempt)) {
                 (Anomaly::Gone(_), Some(ack)) => (Checker::LostWrite, Clue::Gone(ack)),
                 (Anomaly::Gone(_), None) => {
-                    unacknowledged += 1;
+                    unacknowledged += count;
                     continue;
                 }
-                (Anomaly::Repeated([_, (again, offset)]), _) => {
-                    self.retries.insert((attempt.partition.clone(), offset), client.clone());
+                (Anomaly::Repeated([_, (again, _)]), _) => {
+                    for anomaly in alike {
+                        let Anomaly::Repeated([_, (_, offset)]) = *anomaly else { continue };
+                        let is_new = self.retries.insert((attempt.partition.clone(), offset));
+                        statistics.duplicated += u64::from(is_new);
+                    }
                     let (first, again) = (attempt.act.at.time, case.attempt(again).act.at.time);
                     (
                         Checker::Duplicate,
                         Clue::Retried { client: client.clone(), broker: attempt.broker, first, again },
                     )
                 }
-                // The producers that share a client.id have no order among them.
                 (Anomaly::Overtaken { .. }, _) => continue,
             };
             let (headline, mut explanation) = case.explain_write(anomaly);
             if checker == Checker::LostWrite && attempt.acks == 1 {
                 explanation.mistake = Mistake::WeakAcks;
             }
-            self.add(
-                explanation.allowed_by(None).finding(checker, reads::subject(&attempt.partition), &headline),
-                clue,
-            );
+            let finding =
+                explanation.allowed_by(None).finding(checker, reads::subject(&attempt.partition), &headline);
+            self.add(ProgramFinding { count, ..finding }, clue);
+        }
+        if statistics.sent + statistics.received > 0 {
+            self.clients.insert(case.journal.name.clone(), statistics);
         }
         if unacknowledged > 0 {
             self.warnings.push(format!(
@@ -352,7 +374,7 @@ impl Case<'_> {
     fn ambiguous_ids(&self, delivery: &OutsideDelivery) -> Option<ProgramWarning> {
         let mut results = self.log.records(&delivery.to).filter(|_| delivery.result_id.is_none());
         let several = results.find_map(|(partition, offset, record)| {
-            let [one, other, ..] = record.names[..] else { return None };
+            let [one, other, ..] = record.names()[..] else { return None };
             let (one, other) = (self.names.format(one), self.names.format(other));
             Some(format!(
                 "The result at offset {offset} of {partition} contains both {one} and {other}, and counts for both. If that is chance, name the \"result_id\"."
@@ -361,7 +383,7 @@ impl Case<'_> {
         let (mut seen, inputs) =
             (BTreeSet::new(), self.log.records(&delivery.from).filter(|_| delivery.id.is_some()));
         let mut ids =
-            inputs.flat_map(|(.., record)| record.identity.iter().map(|id| (*id, record.fingerprint)));
+            inputs.flat_map(|(.., record)| record.identity().iter().map(|id| (*id, record.fingerprint)));
         let shared = ids.find(|(id, content)| {
             seen.insert((*id, *content)) && seen.range((*id, 0)..=(*id, u64::MAX)).count() > 1
         });

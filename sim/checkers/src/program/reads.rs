@@ -11,11 +11,14 @@ use world::SimTime;
 
 use super::case::{Case, ProgramFinding};
 use super::journal::{Answer, Read, ReadRecord, Stamp};
-use super::log::{Acknowledgement, acknowledgement};
+use super::log::{Acknowledgement, acked_offset, sends_of};
 use crate::evidence::Exemption;
 use crate::history::Message;
 use crate::mistake::Mistake;
 use crate::{Checker, ExemptionKind, Subject};
+
+/// The number of offsets whose statements are in memory at one time.
+const WINDOW: i64 = 1 << 14;
 
 pub struct ReadAnomaly {
     pub finding: ProgramFinding,
@@ -51,56 +54,73 @@ impl Statement<'_> {
     }
 }
 
-/// Returns the anomalies of all programs, at most one of each kind for an offset.
-pub fn anomalies(cases: &[Case<'_>]) -> Vec<ReadAnomaly> {
-    let Some(any) = cases.first() else { return Vec::new() };
-    let mut statements: Vec<_> = cases.iter().flat_map(Case::statements).collect();
-    statements.cold_sort_by_key(|(partition, offset, statement)| (*partition, *offset, statement.at));
-    let by_offset = statements.chunk_by(|one, next| (one.0, one.1) == (next.0, next.1));
-    let mut anomalies: Vec<ReadAnomaly> =
-        by_offset.filter_map(|same| any.inconsistent_offset(same)).collect();
+/// A response with statements: that to the attempt with this index, or to a Fetch request.
+#[derive(Clone, Copy)]
+enum Response<'a> {
+    Produce(usize),
+    Fetch(&'a Read),
+}
+
+/// Reports the anomalies of all programs, at most one of each kind for an offset.
+pub fn for_each_anomaly(cases: &[Case<'_>], report: &mut dyn FnMut(ReadAnomaly)) {
+    let mut windows: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for case in cases {
+        let produces = (0..case.journal.output.attempts.len()).map(Response::Produce);
+        for response in produces.chain(case.journal.reads.all.iter().map(Response::Fetch)) {
+            let statements = case.statements(response);
+            let touched: BTreeSet<_> =
+                statements.iter().map(|(at, offset, _)| (*at, offset / WINDOW)).collect();
+            touched.into_iter().for_each(|window| windows.entry(window).or_default().push((case, response)));
+        }
+    }
+    for ((_, window), responses) in windows {
+        let statements = responses.iter().flat_map(|(case, response)| case.statements(*response));
+        let mut statements: Vec<_> = statements.filter(|(_, offset, _)| offset / WINDOW == window).collect();
+        statements.cold_sort_by_key(|(_, offset, statement)| (*offset, statement.at));
+        let by_offset = statements.chunk_by(|one, next| one.1 == next.1);
+        by_offset.filter_map(|same| cases[0].inconsistent_offset(same)).for_each(&mut *report);
+    }
     let mut reported = BTreeMap::<_, BTreeSet<_>>::new();
     for case in cases {
         for read in &case.journal.reads.all {
             let reported = reported.entry((&read.partition, read.read_committed)).or_default();
             let aborted = read.records.iter().filter_map(|record| case.aborted_read(read, record));
-            anomalies.extend(aborted.filter(|anomaly| reported.insert(anomaly.record.offset)));
+            aborted.filter(|anomaly| reported.insert(anomaly.record.offset)).for_each(&mut *report);
         }
     }
-    anomalies
 }
 
 impl<'a> Case<'a> {
-    fn statements(&self) -> Vec<(&'a TopicPartition, i64, Statement<'a>)> {
-        let mut all = Vec::new();
-        for (id, attempt, sent) in self.sends() {
-            let (Some(ack), Answer::Acked { at, .. }) = (acknowledgement(id, attempt), attempt.answer) else {
-                continue;
-            };
-            let statement = Statement {
-                at,
-                who: self.who(attempt.act.run),
-                broker: attempt.broker,
-                fingerprint: sent.fingerprint,
-                create_time: sent.create_time,
-                name: None,
-                acks: Some(attempt.acks),
-            };
-            all.push((&attempt.partition, ack.offset, statement));
+    fn statements(&self, response: Response<'a>) -> Vec<(&'a TopicPartition, i64, Statement<'a>)> {
+        match response {
+            Response::Produce(number) => {
+                let acked = sends_of(self.index, self.journal, number).filter_map(|(id, attempt, sent)| {
+                    let Answer::Acked { at, .. } = attempt.answer else { return None };
+                    let statement = Statement {
+                        at,
+                        who: self.who(attempt.act.run),
+                        broker: attempt.broker,
+                        fingerprint: sent.fingerprint,
+                        create_time: sent.create_time,
+                        name: None,
+                        acks: Some(attempt.acks),
+                    };
+                    Some((&attempt.partition, acked_offset(id, attempt)?, statement))
+                });
+                acked.collect()
+            }
+            Response::Fetch(Read { exchange, partition, records, .. }) => {
+                let (at, who, broker) =
+                    (exchange.answered.at, self.who(exchange.answered.run), exchange.broker);
+                let fetched =
+                    records.iter().map(|&ReadRecord { offset, fingerprint, create_time, name, .. }| {
+                        let statement =
+                            Statement { at, who, broker, fingerprint, create_time, name, acks: None };
+                        (partition, offset, statement)
+                    });
+                fetched.collect()
+            }
         }
-        for Read { exchange, partition, records, .. } in &self.journal.reads.all {
-            let (at, who, broker) = (exchange.answered.at, self.who(exchange.answered.run), exchange.broker);
-            all.extend(records.iter().map(
-                |&ReadRecord { offset, fingerprint, create_time, name, .. }| {
-                    (
-                        partition,
-                        offset,
-                        Statement { at, who, broker, fingerprint, create_time, name, acks: None },
-                    )
-                },
-            ));
-        }
-        all
     }
 
     /// Compares the statements about one offset, in the order of their times, with each other and with the log.

@@ -9,8 +9,10 @@ use wire::sorted::ColdSort;
 use world::SimTime;
 
 use super::case::{Case, Explanation, ProgramFinding};
+use super::frames::whole_records;
+use super::ids::excerpt;
 use super::journal::{Answer, Attempt, Stamp};
-use super::log::{Fate, SendId, acked_offset, acknowledgement};
+use super::log::{Fate, SendId, acked_offset, acknowledgement, sends_of};
 use crate::evidence::Exemption;
 use crate::mistake::Mistake;
 use crate::{Checker, ExemptionKind, Subject};
@@ -29,6 +31,17 @@ pub enum Anomaly {
 }
 
 impl Anomaly {
+    /// Returns whether two anomalies of one program are of one kind, and concern records of the same attempts.
+    pub fn shares_attempts_with(self, other: Anomaly) -> bool {
+        match (self, other) {
+            (Anomaly::Gone(one), Anomaly::Gone(other)) => one.attempt == other.attempt,
+            (Anomaly::Repeated(one), Anomaly::Repeated(other)) => {
+                one.map(|(id, _)| id.attempt) == other.map(|(id, _)| id.attempt)
+            }
+            _ => false,
+        }
+    }
+
     pub fn send(self) -> SendId {
         match self {
             Anomaly::Gone(id)
@@ -79,35 +92,42 @@ impl<'a> Case<'a> {
     /// Returns the sends of each record: its first attempt, and the retries. They are in the order of the first ones.
     ///
     /// Equal content does not make a retry, since a client may send one value any number of times.
-    pub fn records(&self) -> Vec<Vec<SendId>> {
-        let (mut records, mut sends) = (Vec::<Vec<SendId>>::new(), self.sends().collect::<Vec<_>>());
+    pub fn records(&self) -> impl Iterator<Item = Vec<SendId>> + use<'a> {
+        let Case { index, journal, .. } = *self;
+        let mut attempts = Vec::from_iter(0..journal.output.attempts.len());
         // The latest of many retries takes the index of an earlier one.
-        sends.cold_sort_by_key(|(id, attempt, _)| (attempt.act.at, *id));
-        // The records whose last attempt has no acknowledgement, with that attempt.
-        let mut failed: BTreeMap<_, VecDeque<(usize, &Attempt)>> = BTreeMap::new();
-        for (id, attempt, sent) in sends {
+        attempts.cold_sort_by_key(|number| journal.output.attempts[*number].act.at);
+        let sends = attempts.into_iter().flat_map(move |number| sends_of(index, journal, number));
+        // The next attempt of each send that was retried.
+        let mut retries: BTreeMap<SendId, SendId> = BTreeMap::new();
+        // The last attempts of the records that have no acknowledgement.
+        let mut failed: BTreeMap<_, VecDeque<SendId>> = BTreeMap::new();
+        for (id, attempt, sent) in sends.clone() {
             let time = sent.create_time.filter(|_| !attempt.restamps);
             let producer = (attempt.act.run, attempt.sequence.map(|(id, ..)| id), attempt.transaction);
             let identity = (producer, &attempt.partition, sent.fingerprint, time);
-            let retried = failed.get_mut(&identity).and_then(|equal| {
-                equal.front().filter(|(_, last)| last.had_failed_before(attempt))?;
-                equal.pop_front()
-            });
-            let index = retried.map_or(records.len(), |(index, _)| index);
-            match records.get_mut(index) {
-                Some(record) => record.push(id),
-                None => records.push(vec![id]),
+            if let Some(equal) = failed.get_mut(&identity) {
+                if self.attempt(equal[0]).had_failed_before(attempt) {
+                    retries.extend(equal.pop_front().map(|last| (last, id)));
+                }
+                if equal.is_empty() {
+                    failed.remove(&identity);
+                }
             }
             if attempt.acks != 0 && !attempt.answer.is_acked() {
-                failed.entry(identity).or_default().push_back((index, attempt));
+                failed.entry(identity).or_default().push_back(id);
             }
         }
-        records
+        let later: BTreeSet<SendId> = retries.values().copied().collect();
+        let first_tries = sends.map(|(id, ..)| id).filter(move |id| !later.contains(id));
+        first_tries.map(move |id| std::iter::successors(Some(id), |id| retries.get(id).copied()).collect())
     }
 
     /// Returns the anomalies of the program's records. With `by_key`, only records with the same key are in an order.
     pub(crate) fn write_anomalies(&self, by_key: bool) -> Vec<Anomaly> {
-        let (mut anomalies, mut written) = (Vec::new(), Vec::new());
+        let mut anomalies = Vec::new();
+        // For each run, partition and key: the highest offset among the records that were first sent earlier.
+        let (mut highest, mut reported) = (BTreeMap::new(), BTreeSet::new());
         for sends in self.records() {
             let found = sends.iter().filter_map(|id| match self.placement.fate(*id) {
                 Fate::Found(offset) | Fate::Removed(offset) => Some((*id, offset)),
@@ -124,15 +144,12 @@ impl<'a> Case<'a> {
             };
             anomalies
                 .extend(found.windows(2).filter(is_retry).map(|pair| Anomaly::Repeated([pair[0], pair[1]])));
-            match found.iter().min_by_key(|(_, offset)| *offset) {
-                Some(first) => written.push((sends[0], *first)),
+            let Some(&newer) = found.iter().min_by_key(|(_, offset)| *offset) else {
                 // Whether a failed attempt was written may be unknown. The acknowledged one is lost all the same.
-                None => anomalies.extend(self.gone(&sends[sends.len() - 1..]).map(Anomaly::Gone)),
-            }
-        }
-        // For each run, partition and key: the highest offset among the records that were first sent earlier.
-        let (mut highest, mut reported) = (BTreeMap::new(), BTreeSet::new());
-        for (first_try, newer) in written {
+                anomalies.extend(self.gone(&sends[sends.len() - 1..]).map(Anomaly::Gone));
+                continue;
+            };
+            let first_try = sends[0];
             let (attempt, key) = (self.attempt(first_try), self.record(first_try).key.filter(|_| by_key));
             let (older_try, older) =
                 *highest.entry((attempt.act.run, &attempt.partition, key)).or_insert((first_try, newer));
@@ -163,9 +180,11 @@ impl<'a> Case<'a> {
     /// Returns the name of a record for the beginning of a sentence.
     pub fn label(&self, id: SendId) -> String {
         let (record, client) = (self.record(id), &self.journal.name);
-        match (record.names.first(), &record.excerpt) {
+        let value =
+            self.attempt(id).batch.as_ref().map(|batch| whole_records(batch).swap_remove(id.record).value);
+        match (record.names.first(), value.filter(|value| !value.is_empty())) {
             (Some(message), _) => format!("The record of {client} for {}", self.names.format(*message)),
-            (None, Some(value)) => format!("The record \"{value}\" of {client}"),
+            (None, Some(value)) => format!("The record \"{}\" of {client}", excerpt(&value)),
             (None, None) => format!("A record of {client}"),
         }
     }

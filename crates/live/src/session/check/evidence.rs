@@ -41,7 +41,8 @@ impl<'a> Evidence<'a> {
         Evidence { history, read: BTreeMap::new() }
     }
 
-    /// Reads the partitions of a topic. Unless `is_whole`, segments from before the first start are left out.
+    /// Reads the partitions of a topic. Unless `is_whole`, segments from before the first start are left out, and so is
+    /// the content of the records.
     pub(super) fn read_topic(
         &mut self,
         cluster: &Cluster,
@@ -65,7 +66,7 @@ impl<'a> Evidence<'a> {
                         .iter()
                         .map(|dir| dir.join(partition.to_string()))
                         .find(|dir| dir.is_dir())?;
-                    Some((broker, ReplicaLog::read(&dir, from).ok()?))
+                    Some((broker, ReplicaLog::read(&dir, from, is_whole).ok()?))
                 }
             };
             // Without a leader, a record is not lost while any broker that can be elected has it.
@@ -82,18 +83,20 @@ impl<'a> Evidence<'a> {
         broker: i32,
         log: ReplicaLog,
     ) -> (ReadPartition, PartitionRecords) {
-        let ReplicaLog { offsets, epochs, committed, open } = log;
+        let ReplicaLog { offsets, epochs, committed: mut batches, open } = log;
         let observed = known.first_new_offset()..known.replicas.get(&broker).map_or(0, |replica| replica.end);
-        let mut records = PartitionRecords { committed, undecided: Vec::new() };
         for (producer_id, transaction) in open {
             // A client learns that its transaction is committed before the markers are written.
             let is_committed = self.history.committing.contains(&producer_id);
-            for record in transaction {
-                let is_committed = is_committed && record.offset < observed.end;
-                if is_committed { &mut records.committed } else { &mut records.undecided }.push(record);
+            for mut batch in transaction {
+                batch.is_undecided = !is_committed || batch.base_offset >= observed.end;
+                batches.push(batch);
             }
         }
-        let stable_end = records.undecided.iter().map(|record| record.offset).min().unwrap_or(offsets.end);
+        batches.sort_by_key(|batch| batch.base_offset);
+        let stable_end =
+            batches.iter().find(|batch| batch.is_undecided).map_or(offsets.end, |it| it.base_offset);
+        let records = PartitionRecords { start: 0, batches };
         (ReadPartition { broker, offsets, stable_end, observed, cleaned: 0, epochs }, records)
     }
 
@@ -110,7 +113,7 @@ impl<'a> Evidence<'a> {
                 now.replicas.get(&read.broker).map_or(0, |replica| replica.start).max(read.offsets.start);
             read.offsets = start..read.offsets.end.max(start);
             if let Some(records) = logs.get_mut(partition) {
-                records.committed.retain(|record| record.offset >= start);
+                records.start = start;
             }
         }
         is_unchanged

@@ -1,15 +1,16 @@
 //! Reads the records of a replica from its segment files, while its broker runs or after it has ended.
 
 use std::collections::BTreeMap;
-use std::io::{self, ErrorKind};
+use std::fs::File;
+use std::io::{self, ErrorKind, Read};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
-use client::WholeRecord;
+use checkers::program::outside::StoredBatch;
 use codecs::StdCodecs;
 use wire::Rope;
-use wire::batch::{Batch, Batches, ControlRecord};
+use wire::batch::{Batch, ControlRecord, LOG_OVERHEAD};
 
 /// The limit for the decompressed size of a batch.
 const MAX_BATCH_BYTES: usize = 256 << 20;
@@ -22,21 +23,23 @@ pub(super) struct ReplicaLog {
     pub offsets: Range<i64>,
     /// The leader epoch of each run of batches.
     pub epochs: Vec<(Range<i64>, i32)>,
-    /// The records outside transactions, and those of committed ones.
-    pub committed: Vec<WholeRecord>,
-    /// The records of each producer's open transaction.
-    pub open: BTreeMap<i64, Vec<WholeRecord>>,
+    /// The batches outside transactions, and those of committed ones.
+    pub committed: Vec<StoredBatch>,
+    /// The batches of each producer's open transaction.
+    pub open: BTreeMap<i64, Vec<StoredBatch>>,
 }
 
 impl ReplicaLog {
-    /// Reads a partition's directory, from the segment that has the offset `from`.
-    pub(super) fn read(dir: &Path, from: i64) -> io::Result<ReplicaLog> {
+    /// Reads a partition's directory, from the segment that has the offset `from`. `keeps_content` is that of
+    /// [`StoredBatch::new`].
+    pub(super) fn read(dir: &Path, from: i64, keeps_content: bool) -> io::Result<ReplicaLog> {
         for _ in 0..MAX_ATTEMPTS {
             let (files, mut log) = (segment_files(dir)?, ReplicaLog::default());
             let first = files.partition_point(|(base_offset, _)| *base_offset <= from).saturating_sub(1);
             log.offsets = files.get(first).map_or(0..0, |(base_offset, _)| *base_offset..*base_offset);
-            let result =
-                files[first..].iter().try_for_each(|(_, file)| log.add_segment(std::fs::read(file)?));
+            let result = files[first..]
+                .iter()
+                .try_for_each(|(_, file)| log.add_segment(File::open(file)?, keeps_content));
             // The cleaner removes the old segments before it gives the new one its name.
             let is_unchanged = segment_files(dir)?.starts_with(&files) && !has_swap_file(dir)?;
             match result {
@@ -54,8 +57,10 @@ impl ReplicaLog {
     }
 
     /// Adds the batches up to the first one that is only partly written.
-    fn add_segment(&mut self, bytes: Vec<u8>) -> io::Result<()> {
-        for batch in Batches::new(&Rope::from(Bytes::from(bytes))).map_while(Result::ok) {
+    fn add_segment(&mut self, file: File, keeps_content: bool) -> io::Result<()> {
+        let length = file.metadata()?.len();
+        let mut segment = io::BufReader::new(file).take(length);
+        while let Some(batch) = read_batch(&mut segment)? {
             let header = batch.header;
             if header.next_offset() <= self.offsets.end {
                 continue;
@@ -69,27 +74,39 @@ impl ReplicaLog {
                     .epochs
                     .push((header.base_offset..header.next_offset(), header.partition_leader_epoch)),
             }
-            self.add_batch(&batch).map_err(io::Error::other)?;
+            self.add_batch(&batch, keeps_content).map_err(io::Error::other)?;
         }
         Ok(())
     }
 
-    fn add_batch(&mut self, batch: &Batch) -> Result<(), wire::batch::BatchError> {
+    fn add_batch(&mut self, batch: &Batch, keeps_content: bool) -> Result<(), wire::batch::BatchError> {
         let (header, records) = (batch.header, batch.records(&StdCodecs, MAX_BATCH_BYTES)?);
-        for record in records.iter() {
-            let record = record?;
-            if header.is_control() {
+        if header.is_control() {
+            for record in records.iter() {
                 let transaction = self.open.remove(&header.producer_id).unwrap_or_default();
-                let is_abort = matches!(ControlRecord::from_record(&record)?, ControlRecord::Abort(_));
+                let is_abort = matches!(ControlRecord::from_record(&record?)?, ControlRecord::Abort(_));
                 self.committed.extend(transaction.into_iter().filter(|_| !is_abort));
-            } else if header.is_transactional() {
-                self.open.entry(header.producer_id).or_default().push(WholeRecord::from(&record));
-            } else {
-                self.committed.push(WholeRecord::from(&record));
+            }
+        } else if records.iter().next().is_some() {
+            let stored = StoredBatch::new(batch, &records, keeps_content)?;
+            match header.is_transactional() {
+                true => self.open.entry(header.producer_id).or_default().push(stored),
+                false => self.committed.push(stored),
             }
         }
         Ok(())
     }
+}
+
+/// Returns the next batch of a segment, or `None` if the rest is no complete batch.
+fn read_batch(segment: &mut io::Take<impl Read>) -> io::Result<Option<Batch>> {
+    let mut bytes = Vec::new();
+    segment.take(LOG_OVERHEAD as u64).read_to_end(&mut bytes)?;
+    let length = bytes.last_chunk().map(|length| u64::from(u32::from_be_bytes(*length)));
+    let Some(length) = length.filter(|length| *length <= segment.limit()) else { return Ok(None) };
+    bytes.reserve_exact(length as usize);
+    segment.take(length).read_to_end(&mut bytes)?;
+    Ok(Batch::parse(&Rope::from(Bytes::from(bytes))).ok())
 }
 
 /// Returns the base offset and the path of each segment, in order.

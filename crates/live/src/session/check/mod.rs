@@ -24,8 +24,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use checkers::Checker;
-use checkers::program::ClusterEvidence;
 use checkers::program::outside::{ClientsVerdict, DeliveryVerdict, Logs, OutsideClients, OutsideDelivery};
+use checkers::program::{ClusterEvidence, Operations};
 use reports::RunReport;
 use scenario::Scenario;
 use server::Cluster;
@@ -52,6 +52,8 @@ pub struct CheckOutcome {
 /// The result of one round.
 struct Round {
     clients: ClientsVerdict,
+    /// Empty without [`CheckOptions::html`].
+    operations: Operations,
     /// In the order of [`CheckOptions::delivery`].
     deliveries: Vec<DeliveryVerdict>,
     /// The reasons why something could not be checked.
@@ -179,7 +181,10 @@ impl Check<'_> {
         self.recording.entries(self.entries.len())?.iter().for_each(|entry| later.apply(entry));
         let is_consistent = evidence.catch_up(&later, &mut logs);
 
-        let verdict = clients.judge(&logs, &evidence);
+        let verdict = clients.judge(&mut logs, &evidence);
+        let operations =
+            if self.options.html { clients.operations(&evidence) } else { Operations::default() };
+        clients.forget_records();
         let judge = |(index, delivery): (usize, &OutsideDelivery)| {
             if let Some(topic) =
                 [&delivery.from, &delivery.to].into_iter().find(|topic| !self.history.has_topic(topic))
@@ -195,7 +200,7 @@ impl Check<'_> {
         let unread = touched.iter().filter_map(|topic| evidence.unread_partition(topic));
         let mut problems: Vec<String> =
             unread.map(|at| format!("the log of {at} could not be read, so it was not checked")).collect();
-        if !recorded.has_writes() && verdict.operations.polls.is_empty() {
+        if !recorded.has_writes() && verdict.clients.is_empty() {
             problems
                 .push("no outside client has sent or fetched a record, so nothing was checked".to_owned());
         }
@@ -205,7 +210,14 @@ impl Check<'_> {
             .map(|topic| format!("what happened in {topic} before its deletion was not checked"));
         let warnings = evidence.warnings(&liveness).into_iter().chain(deleted).collect();
         Ok((
-            Round { clients: verdict, deliveries, problems, warnings, log_ends: evidence.log_ends() },
+            Round {
+                clients: verdict,
+                operations,
+                deliveries,
+                problems,
+                warnings,
+                log_ends: evidence.log_ends(),
+            },
             is_consistent,
         ))
     }

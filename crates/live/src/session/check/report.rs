@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use broker_core::event::Event;
 use checkers::Detail;
+use checkers::program::ProgramFinding;
 use checkers::program::outside::{Clue, OutsideFinding, display_name};
-use checkers::program::{Outcome, ProgramFinding};
 use history::film::LiveFilm;
 use history::film::document::FilmMetadata;
 use history::run::Fault;
 use reports::{
-    CHECKER, ClientReport, ExplanationReport, PartitionReport, ProgramReport, RunReport, TimelineEntry, Tone,
-    Verdict, ViolationReport, condense,
+    CHECKER, ExplanationReport, PartitionReport, ProgramReport, RunReport, TimelineEntry, Tone, Verdict,
+    ViolationReport, condense,
 };
 use scenario::program::Program;
 use scenario::{Client, ClientKind, Scenario};
@@ -60,7 +60,7 @@ pub(super) fn write(check: &Check<'_>, mut round: Round) -> CheckOutcome {
         violations: findings.iter().map(|found| violation(found, now, causes)).collect(),
         outages: Vec::new(),
         ledger: Default::default(),
-        clients: clients(&round),
+        clients: round.clients.clients.clone(),
         programs: deliveries(check, &round),
         mirrors: Vec::new(),
         scope: Default::default(),
@@ -76,7 +76,7 @@ pub(super) fn write(check: &Check<'_>, mut round: Round) -> CheckOutcome {
     let film = timeline.film.map(|film| {
         let film = film.finish(
             now,
-            &round.clients.operations,
+            &round.operations,
             &check.history.past.run,
             findings.iter().map(|found| &found.finding.violation),
         );
@@ -161,45 +161,6 @@ fn violation(
         proof: None,
         analysis: (!rows.is_empty()).then_some(ExplanationReport { rows, remedy: None }),
     }
-}
-
-/// Returns the statistics of the clients that have sent or fetched records.
-fn clients(round: &Round) -> BTreeMap<String, ClientReport> {
-    let (operations, mut clients) =
-        (&round.clients.operations, BTreeMap::<&str, (ClientReport, Vec<f64>)>::new());
-    for send in &operations.sends {
-        let (client, latencies) = clients.entry(&send.process).or_default();
-        client.sent += 1;
-        client.lost += u64::from(send.is_lost);
-        match send.outcome {
-            Outcome::Acknowledged => client.acked += 1,
-            Outcome::Failed => client.failed += 1,
-            Outcome::Indefinite => client.indefinite += 1,
-        }
-        let acked = send.completed.filter(|_| send.outcome == Outcome::Acknowledged && send.offset.is_some());
-        latencies.extend(acked.map(|at| at.since(send.sent).0 as f64 / 1e6));
-        if let Some(error) = send.error {
-            client.last_error = Some(error.name().to_owned());
-        }
-    }
-    for poll in &operations.polls {
-        clients.entry(&poll.process).or_default().0.received += poll.records.len() as u64;
-    }
-    for client in round.clients.retries.values() {
-        clients
-            .get_mut(display_name(client).as_str())
-            .into_iter()
-            .for_each(|(client, _)| client.duplicated += 1);
-    }
-    let finish = |(name, (client, mut latencies)): (&str, (ClientReport, Vec<f64>))| {
-        latencies.sort_by(f64::total_cmp);
-        let latency_ms = latencies
-            .len()
-            .checked_sub(1)
-            .map(|last| [50, 99, 100].map(|percent| latencies[last * percent / 100]));
-        (name.to_owned(), ClientReport { latency_ms, ..client })
-    };
-    clients.into_iter().map(finish).collect()
 }
 
 /// Returns the counts and the warnings of each delivery, by a name such as `orders to invoices`.

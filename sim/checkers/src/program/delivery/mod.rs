@@ -86,6 +86,11 @@ struct Trace {
 }
 
 impl Trace {
+    /// Reserves what most messages need. A vector's own first allocation is four times that.
+    fn for_one_result() -> Trace {
+        Trace { results: Vec::with_capacity(1), sends: Vec::with_capacity(1), ..Trace::default() }
+    }
+
     fn lacks_result(&self) -> bool {
         self.count == 0 && !self.is_uncertain
     }
@@ -157,8 +162,9 @@ impl<'a> Case<'a> {
         let mut all = Vec::new();
         for (partition, offset, record) in self.log.records(from) {
             let is_old = offset < self.cluster.observed_offsets(partition).start;
-            for &message in &record.identity {
-                let is_selected = !record.filtered_by.contains(&self.index) && !has_deleted_result(message);
+            let Some(role) = &record.role else { continue };
+            for &message in &role.identity {
+                let is_selected = !role.filtered_by.contains(&self.index) && !has_deleted_result(message);
                 let is_fetched =
                     || self.journal.input.fetched.contains_key(&(message, partition.partition, offset));
                 let needs_result = is_selected && (!is_old || is_fetched());
@@ -166,7 +172,7 @@ impl<'a> Case<'a> {
                     message,
                     partition: partition.clone(),
                     offset,
-                    key: record.key.as_ref(),
+                    key: role.key.as_ref(),
                     copies: 1,
                     needs_result,
                     distinct: u64::from(is_selected && !is_old && self.names.is_distinct(partition, offset)),
@@ -183,7 +189,7 @@ impl<'a> Case<'a> {
             // A copy that the cluster has lost may have a result as well.
             let is_lost = || self.cluster.loss(&partition, offset, fetched.acts[0].at.time).is_some();
             let is_present =
-                self.log.get(&partition, offset).is_some_and(|record| record.identity.contains(&message));
+                self.log.get(&partition, offset).is_some_and(|record| record.identity().contains(&message));
             if !is_present && !fetched.dirty && (is_removed || is_lost()) {
                 let (is_lost, is_counted) = (is_lost(), !fetched.is_filtered && !has_deleted_result(message));
                 let mut input = Input {
@@ -259,13 +265,17 @@ impl<'a> Case<'a> {
             }
         };
         for (partition, offset, record) in self.log.records(topic) {
-            let origin = self.placement.origin(partition, offset);
+            let origin = self.placement.origin(self.log, partition, offset);
             let is_result = match origin {
                 Some(id) => writes_results_of(self.journals, id.journal, self.index),
                 None => !self.cluster.has_simulated_writer(topic),
             };
-            for name in names_of(record.fingerprint, &record.names).into_iter().filter(|_| is_result) {
-                traces.entry(name).or_default().results.push(outcome(origin, partition, offset));
+            for name in names_of(record.fingerprint, record.names()).into_iter().filter(|_| is_result) {
+                traces
+                    .entry(name)
+                    .or_insert_with(Trace::for_one_result)
+                    .results
+                    .push(outcome(origin, partition, offset));
             }
         }
         let mut removed = BTreeSet::new();
@@ -279,7 +289,7 @@ impl<'a> Case<'a> {
                 _ => None,
             };
             for name in names_of(record.fingerprint, &record.names) {
-                let trace = traces.entry(name).or_default();
+                let trace = traces.entry(name).or_insert_with(Trace::for_one_result);
                 trace.sends.push(id);
                 trace.results.extend(result.clone());
                 trace.is_uncertain |= fate == Fate::Unknown;

@@ -309,6 +309,8 @@ impl Input {
                     if fetched.acts.len() == MAX_REPEATS {
                         fetched.acts.remove(MAX_REPEATS / 2);
                     }
+                    // Most records are fetched once.
+                    fetched.acts.reserve_exact(1);
                     fetched.acts.push(act);
                     fetched.count += 1;
                     fetched.dirty |= dirty;

@@ -1,10 +1,12 @@
 //! The part of a journal about results: batches, transactions and printed lines.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use client::{Receipt, WholeRecord};
 use scenario::program::{Delivery, Sink};
+use wire::batch::Batch;
 use wire::sans_io::{ConnId, Nanos};
 use wire::sorted::SortedMap;
 use wire::{ErrorCode, TopicPartition};
@@ -13,7 +15,7 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 use super::{Act, Answer, MAX_REPEATS, RunId, Shared, Stamp, Write, quotation};
 use crate::history::Message;
 use crate::ledger::Ack;
-use crate::program::frames::ProducedBatch;
+use crate::program::frames::{ProducedBatch, whole_records};
 use crate::program::names::fields;
 
 /// The beginning of a line with which a producer states that it considers a message sent.
@@ -66,6 +68,8 @@ pub struct Attempt {
     /// An index into [`Output::transactions`].
     pub transaction: Option<usize>,
     pub records: Vec<SentRecord>,
+    /// The batch of an outside client, whose values a report quotes. It shares the memory of the recording.
+    pub batch: Option<Box<Batch>>,
     pub answer: Answer,
     /// The time at which the connection was closed, if the request had no response by then.
     pub abandoned: Option<Stamp>,
@@ -106,10 +110,8 @@ impl Attempt {
 pub struct SentRecord {
     pub fingerprint: u64,
     pub create_time: Option<i64>,
-    pub key: Option<u64>,
-    pub names: Vec<Message>,
-    /// The beginning of the value, where records have no names.
-    pub excerpt: Option<Box<str>>,
+    pub key: Option<NonZeroU64>,
+    pub names: Box<[Message]>,
 }
 
 #[derive(Clone, Debug)]
@@ -155,8 +157,8 @@ pub fn fingerprint(record: &WholeRecord) -> u64 {
     fields(record).fold(0, |hash, field| xxh3_64_with_seed(field, hash))
 }
 
-pub fn key_hash(record: &WholeRecord) -> Option<u64> {
-    (!record.key.is_empty()).then(|| xxh3_64(&record.key))
+pub fn key_hash(record: &WholeRecord) -> Option<NonZeroU64> {
+    (!record.key.is_empty()).then(|| NonZeroU64::MIN | xxh3_64(&record.key))
 }
 
 impl Output {
@@ -206,10 +208,11 @@ impl Output {
 
     /// Records an attempt and returns its index.
     pub(super) fn on_batch(&mut self, shared: &mut Shared, request: &Produce, batch: ProducedBatch) -> usize {
-        let ProducedBatch { partition, header, records } = batch;
-        let (act, count) = (request.act, records.len() as u64);
+        let ProducedBatch { partition, batch } = batch;
+        let (act, header) = (request.act, batch.header);
         let records: Vec<SentRecord> =
-            records.into_iter().map(|record| self.on_record(shared, &partition, record)).collect();
+            whole_records(&batch).iter().map(|record| self.on_record(shared, &partition, record)).collect();
+        let count = records.len() as u64;
         let id = request.transactional_id.as_ref().filter(|_| header.is_transactional());
         let transaction = id.map(|id| self.open_transaction(act, id));
         let seed =
@@ -237,6 +240,7 @@ impl Output {
             sequence,
             transaction,
             records,
+            batch: shared.names.ids().map(|_| Box::new(batch)),
             answer,
             abandoned,
         };
@@ -262,20 +266,19 @@ impl Output {
         index
     }
 
-    fn on_record(&mut self, shared: &Shared, partition: &TopicPartition, record: WholeRecord) -> SentRecord {
+    fn on_record(&mut self, shared: &Shared, partition: &TopicPartition, record: &WholeRecord) -> SentRecord {
         let sent = SentRecord {
-            fingerprint: fingerprint(&record),
+            fingerprint: fingerprint(record),
             create_time: record.create_time,
-            key: key_hash(&record),
-            names: shared.names.in_result(&record),
-            excerpt: shared.names.excerpt(&record),
+            key: key_hash(record),
+            names: shared.names.in_result(record).into(),
         };
         let is_stated = self.stated_topic.as_deref() == Some(&*partition.topic);
         if is_stated || matches!(&self.sink, Some(Sink::Topic(topic)) if **topic == *partition.topic) {
             self.sample.get_or_insert_with(|| quotation(&record.value));
         }
         if is_stated {
-            self.contents.entry(sent.fingerprint).or_insert(record);
+            self.contents.entry(sent.fingerprint).or_insert_with(|| record.clone());
         }
         sent
     }

@@ -43,6 +43,10 @@ pub struct ReadRecord {
 }
 
 impl Reads {
+    pub fn forget_records(&mut self) {
+        (self.all, self.known) = Default::default();
+    }
+
     pub(super) fn on_fetch(&mut self, offsets: &[(TopicPartition, i64)]) {
         self.topics.extend(offsets.iter().map(|(partition, _)| partition.topic.clone()));
     }
