@@ -66,7 +66,9 @@ fn a_sound_cluster_passes_and_offsets_with_one_replica_do_not() {
         text.contains("group any-group reads nothing for") && !text.contains("topic orders has"),
         "{text}"
     );
-    assert!(text.contains("Remedy: with offsets.topic.replication.factor=3 instead of 1"), "{text}");
+    let remedy =
+        "Remedy: with 3 replicas of topic __consumer_offsets instead of 1 (by kafka-reassign-partitions)";
+    assert!(text.contains(remedy), "{text}");
 
     let unknown = highwater(dir.path(), "audit shop.json --skip kill-broker-9");
     assert!(String::from_utf8_lossy(&unknown.stderr).contains("kill-broker-1, "));

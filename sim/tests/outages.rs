@@ -66,6 +66,49 @@ fn a_healthy_run_has_none_although_its_group_needs_time_to_start() {
     assert_eq!(run(json!({ "clients": clients, "steps": [{ "wait": "8s" }] })).outages, []);
 }
 
+fn remedies(changes: Value) -> Vec<String> {
+    let (scenario, options) = (load(changes), RunOptions::of_seed(1));
+    let mut report = runner::run(&scenario, &options).unwrap().report;
+    search::try_remedies(&scenario, &options, &mut report, true).unwrap();
+    report.outages.into_iter().filter_map(|outage| Some(outage.remedy?.text)).collect()
+}
+
+#[test]
+fn a_remedy_names_a_value_that_holds_on_apache_kafka() {
+    // Kafka's default for the first is the cause. Only a scenario's default adapts to the two brokers.
+    let cases = [
+        (json!({ "offsets.topic.replication.factor": 3 }), json!({}), "offsets.topic.replication.factor=2,"),
+        (
+            json!({}),
+            json!({ "bootstrap.servers": "nowhere:9092" }),
+            "bootstrap.servers=broker-1:9092,broker-2:9092",
+        ),
+        (
+            json!({}),
+            json!({ "fetch.min.bytes": 1 << 20, "fetch.max.wait.ms": 15_000 }),
+            "fetch.min.bytes=1 for billing",
+        ),
+    ];
+    for (nodes, consumer, expected) in cases {
+        let clients = billing(json!({ "config": consumer }));
+        let found = remedies(
+            json!({ "cluster": { "config": nodes }, "clients": clients, "steps": [{ "wait": "25s" }] }),
+        );
+        assert!(found.iter().any(|text| text.contains(expected)), "{expected}: {found:?}");
+    }
+}
+
+#[test]
+fn an_offsets_topic_that_exists_needs_a_reassignment() {
+    let found = remedies(json!({
+        "cluster": { "config": { "offsets.topic.replication.factor": 1 } },
+        "clients": billing(json!({ "commit": "after" })),
+        "steps": [{ "wait": "6s" }, { "stop": { "coordinator_of": "billing" } }, { "wait": "30s" }],
+    }));
+    let expected = "with 2 replicas of topic __consumer_offsets (by kafka-reassign-partitions),";
+    assert!(found.iter().any(|text| text.starts_with(expected)), "{found:?}");
+}
+
 #[test]
 fn a_killed_leader_stalls_its_producer_for_the_session_and_stop_is_the_remedy() {
     let scenario = load(json!({ "steps": [{ "wait": "2s" }, { "kill": "broker-1" }, { "wait": "12s" }] }));

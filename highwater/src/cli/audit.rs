@@ -198,7 +198,7 @@ fn run_faults(
     let run_one = move |number: u64| {
         let (fault, seed) =
             (faults[(number % faults.len() as u64) as usize], first_seed + number / faults.len() as u64);
-        let scenario = shared.file(&shared.faults[fault]).and_then(|file| file.variant(None));
+        let scenario = shared.scenario_of(&shared.faults[fault]);
         let measured = search::audit::measure(&shared, &scenario.map_err(|error| error.to_string())?, seed);
         measured.map(|run| (fault, seed, run)).map_err(|error| format!("error: {error}"))
     };
@@ -219,7 +219,7 @@ fn try_remedies(
     findings: &mut Findings,
     budget: Option<f64>,
 ) -> Result<(), String> {
-    let (repaired, changes) = audit.repaired(findings).map_err(|error| error.to_string())?;
+    let (repaired, changes) = audit.repaired(findings);
     let repairable = findings.failing().into_iter().filter(|finding| changes.contains_key(&finding.subject));
     let faults: BTreeSet<usize> = repairable.flat_map(|finding| finding.faults.iter().copied()).collect();
     if let (after, StopReason::Done) =

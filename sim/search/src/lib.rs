@@ -6,6 +6,8 @@
 // Each module imports only those of earlier groups.
 mod trial;
 
+mod remedy;
+
 pub mod explain;
 pub mod sweep;
 

@@ -103,7 +103,7 @@ fn start(nodes: &[String], scenario: &Scenario, catch_up: &str) -> Vec<Value> {
         nodes.iter().map(|node| wait_for(json!({ "node": node, "state": "running" }), RECOVERY_TIME)),
     );
     for topic in &scenario.topics {
-        let replicas = crate::audit::remedy::replicas(topic);
+        let replicas = crate::remedy::replicas(scenario, &topic.name).expect("the topic is declared");
         // A single replica has nothing to catch up with.
         if replicas > 1 {
             steps.push(wait_for(

@@ -7,7 +7,7 @@ use std::fmt;
 use wire::sorted::ColdSort;
 
 use crate::sweep::totals::severity;
-use reports::Verdict;
+use reports::{Cause, Verdict};
 
 use crate::audit::measure::Measurement;
 
@@ -40,12 +40,13 @@ pub struct Impact {
     pub lost: u64,
     /// Messages whose send ended with an error.
     pub rejected: u64,
-    /// For a topic, the longest wait for an acknowledgement. For a group, the longest time without a record.
+    /// For a topic, the longest wait for an acknowledgement, or the outage in which none came. For a group,
+    /// the longest time without a record.
     pub down_seconds: f64,
     /// Kafka's name for the last error that the topic's producer got.
     pub error: Option<String>,
-    /// The causes of the longest outage, as a sentence.
-    pub cause: Option<String>,
+    /// The causes of the longest outage, without the fault.
+    pub causes: Vec<Cause>,
 }
 
 impl Impact {

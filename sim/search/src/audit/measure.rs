@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use crate::sweep::summary::failure_reason;
 use checkers::Checker;
-use reports::{RunReport, Verdict};
+use reports::{Cause, RunReport, Verdict};
 use scenario::Scenario;
 use sim::runner::script::Script;
 use sim::runner::{self, Outcome, RunError, RunFailure, RunOptions, ScenarioRunner};
@@ -38,7 +38,7 @@ impl Script for ReadGaps {
     }
 }
 
-/// Runs a scenario of [`Audit::file`].
+/// Runs a scenario of [`Audit::scenario_of`].
 pub fn measure(audit: &Audit, scenario: &Scenario, seed: u64) -> Result<Measurement, RunError> {
     let gaps =
         Arc::new(Mutex::new(ReadGaps(audit.groups.keys().map(|group| (reader(group), 0.0)).collect())));
@@ -77,7 +77,7 @@ pub fn measure(audit: &Audit, scenario: &Scenario, seed: u64) -> Result<Measurem
             Subject::Group(group.clone()),
             Impact {
                 down_seconds: gaps.0[&reader(group)],
-                cause: longest_outage_cause(&outcome.report, &reader(group)),
+                causes: longest_outage_causes(&outcome.report, &reader(group)),
                 ..Impact::default()
             },
         );
@@ -97,12 +97,13 @@ fn has_lost_all_metadata(scenario: &Scenario, report: &RunReport) -> bool {
         && findings.any(|found| found.name == Checker::CommittedMetadataNeverLost.name())
 }
 
-fn longest_outage_cause(report: &RunReport, client: &str) -> Option<String> {
-    let own = report.outages.iter().filter(|outage| outage.client == client && outage.is_explained());
-    let causes = own.max_by(|a, b| a.seconds().total_cmp(&b.seconds()))?.causes();
+fn longest_outage_causes(report: &RunReport, client: &str) -> Vec<Cause> {
+    let own = report.outages.iter().filter(|outage| outage.client == client);
+    let longest =
+        own.max_by(|a, b| a.seconds().total_cmp(&b.seconds())).filter(|outage| outage.is_explained());
+    let causes = longest.into_iter().flat_map(|outage| outage.causes());
     // The headline names the fault.
-    let conditions = &causes[..causes.iter().take_while(|cause| cause.step.is_none()).count()];
-    Some(reports::outage::because(conditions))
+    causes.take_while(|cause| cause.step.is_none()).cloned().collect()
 }
 
 /// Returns true if the run did not reach its final read, so that losses are unknown. The expectations of `finally` come
@@ -126,12 +127,16 @@ fn on_topic(topic: &str, report: &RunReport) -> Option<Impact> {
         .violations
         .iter()
         .filter(|found| found.name == Checker::Unseen.name() && is_own(&found.subject));
+    // A message that is never acknowledged has no latency.
+    let outages = report.outages.iter().filter(|outage| outage.client == writer(topic));
+    let unanswered =
+        outages.filter(|outage| !outage.ended || outage.failed > 0).map(|outage| outage.seconds());
     Some(Impact {
         lost: client.lost + unseen.map(|found| found.count).sum::<u64>(),
         rejected: client.failed + client.indefinite,
-        down_seconds: client.latency_ms.map_or(0.0, |[_, _, max]| max / 1e3),
+        down_seconds: unanswered.fold(client.latency_ms.map_or(0.0, |[_, _, max]| max / 1e3), f64::max),
         error: client.last_error.clone(),
-        cause: longest_outage_cause(report, &writer(topic)),
+        causes: longest_outage_causes(report, &writer(topic)),
         loses_metadata: false,
         failure: leaderless
             .map(|state| format!("{} has no leader although all nodes are back.", state.partition)),

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use crate::audit::faults::Fault;
 use crate::audit::traffic::{Traffic, reader, writer};
+use crate::remedy::Change;
 
 /// The group that reads all topics if the scenario has none.
 const DEFAULT_GROUP: &str = "any-group";
@@ -32,8 +33,10 @@ pub enum AuditError {
 pub struct Audit {
     /// The user's scenario, of which only the cluster, the topics and the consumers' groups count.
     pub scenario: Scenario,
-    /// The same as JSON.
-    pub(crate) document: Value,
+    /// The same as JSON, without `changes`.
+    document: Value,
+    /// The remedies on trial.
+    pub(crate) changes: Vec<Change>,
     /// The topics of each group.
     pub groups: BTreeMap<String, BTreeSet<String>>,
     /// The topics that get no traffic, because their results are not needed.
@@ -53,7 +56,15 @@ impl Audit {
             return Err(AuditError::NoTopics(file.path.display().to_string()));
         }
         let (groups, faults) = (groups(&scenario), Fault::all(&scenario));
-        Ok(Audit { groups, idle_topics: BTreeSet::new(), faults, scenario, document, max_outage })
+        Ok(Audit {
+            groups,
+            idle_topics: BTreeSet::new(),
+            faults,
+            scenario,
+            document,
+            changes: Vec::new(),
+            max_outage,
+        })
     }
 
     /// Returns how long a node stays away when it dies. An outage that lasts until it returns is then clearly too long.
@@ -61,7 +72,14 @@ impl Audit {
         Duration(2 * self.max_outage.0)
     }
 
-    /// Returns the scenario that runs one fault.
+    /// Returns the scenario that runs one fault, with the remedies on trial.
+    pub fn scenario_of(&self, fault: &Fault) -> Result<Scenario, LoadError> {
+        let mut scenario = self.file(fault)?.variant(None)?;
+        self.changes.iter().for_each(|change| _ = change.apply(&mut scenario));
+        Ok(scenario)
+    }
+
+    /// Returns the file that runs one fault on the user's cluster.
     pub fn file(&self, fault: &Fault) -> Result<ScenarioFile, LoadError> {
         let mut cluster = self.document["cluster"].clone();
         // Who may connect has no bearing on what survives a fault.

@@ -71,7 +71,7 @@ impl Summary<'_> {
             ));
         }
         if impact.lost == 0 && impact.failure.is_none() {
-            lines.extend(impact.cause.iter().map(|cause| format!("Why: {cause}.")));
+            lines.extend(cause(impact).map(|cause| format!("Why: {cause}.")));
             lines.extend(impact.error.iter().map(|error| format!("The producer's last error is {error}.")));
         }
         let others = finding.faults.iter().filter(|fault| ![*worst, longest].contains(fault));
@@ -203,6 +203,10 @@ impl Summary<'_> {
     }
 }
 
+fn cause(impact: &Impact) -> Option<String> {
+    (!impact.causes.is_empty()).then(|| reports::outage::because(&impact.causes))
+}
+
 /// The format of `audit --json`. The names of its fields are a public interface.
 #[derive(Serialize)]
 struct Document<'a> {
@@ -249,14 +253,14 @@ struct ImpactJson {
 
 impl ImpactJson {
     fn of(impact: &Impact) -> ImpactJson {
-        let Impact { failure, lost, rejected, down_seconds, error, cause, .. } = impact.clone();
+        let Impact { failure, lost, rejected, down_seconds, error, .. } = impact.clone();
         ImpactJson {
             lost,
             rejected,
             down_seconds: crate::sweep::summary::round(down_seconds),
             last_error: error,
             failure,
-            cause,
+            cause: cause(impact),
         }
     }
 }

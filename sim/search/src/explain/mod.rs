@@ -3,13 +3,11 @@
 //!
 //! The first run records nothing for this purpose. If it has findings, the same seed is replayed, event for
 //! event and at the same cost, while a [`Recording`] keeps the events that concern them. [`explanation`]
-//! summarizes these in at most five sentences and a table. [`remedy`] lists changes that might have prevented
+//! summarizes these in at most five sentences and a table. `remedy` lists changes that might have prevented
 //! the finding, and `trial` runs the same seed with each change in turn until one does.
 
-pub mod change;
 mod effect;
 pub mod explanation;
-pub mod remedy;
 
 use checkers::evidence::settings::Settings;
 use checkers::suite::Finding;
@@ -73,7 +71,12 @@ pub fn explain(
         });
         // A remedy that was tried for another finding costs nothing, so it comes first.
         let mut remedies: Vec<_> = trials.tried().cloned().collect();
-        remedies.extend(remedy::candidates(scenario, finding, &report.steps, violation.at_seconds));
+        remedies.extend(crate::remedy::finding::candidates(
+            scenario,
+            finding,
+            &report.steps,
+            violation.at_seconds,
+        ));
         let helps = |trial: &RunReport| effect::prevents(scenario, violation, report, trial).then_some(());
         let remedy = trials.first_effective(remedies, helps);
         let remedy =

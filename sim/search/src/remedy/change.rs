@@ -1,0 +1,291 @@
+//! The changes that remedies consist of. Nothing else modifies a scenario for a remedy.
+
+use broker_core::config::{node_key, topic_key};
+use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC};
+use client::config::ClientKind::{Consumer, Producer};
+use scenario::mutants::Mutant;
+use scenario::{BOOTSTRAP_SERVERS, CONTROLLER_PORT, Cluster, NodeDef, RollUntil, Scenario, Step, Verb};
+use wire::sorted::ColdSort;
+
+/// A change to a scenario. Nodes and topics are those of the cluster from which the scenario is seen.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Change {
+    /// `None` removes the setting.
+    Set {
+        scope: Scope,
+        name: String,
+        value: Option<String>,
+    },
+    /// Gives each partition of a topic at least `count` replicas, in as many racks as possible.
+    Reassign {
+        topic: String,
+        count: usize,
+    },
+    /// Adds separate controllers until there are this many.
+    Controllers(usize),
+    Instances {
+        client: String,
+        count: u32,
+    },
+    WithoutMutant(Mutant),
+    /// `path` is that of [`reports::CausingStep`].
+    Step {
+        path: Vec<usize>,
+        label: String,
+        edit: StepEdit,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum Scope {
+    Nodes,
+    Topic(String),
+    Client(String),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum StepEdit {
+    Remove,
+    KeepSettings,
+    StopInsteadOfKill,
+    AwaitIsr,
+    /// Limits a reassignment to this many bytes a second.
+    Throttle(u64),
+}
+
+impl StepEdit {
+    pub fn of(self, step: &Step) -> Change {
+        Change::Step { path: vec![step.index], label: format!("step {}", step.index), edit: self }
+    }
+}
+
+/// The words for a change that had an effect.
+#[derive(Default)]
+pub struct Applied {
+    /// Such as `topic orders`.
+    pub subject: String,
+    /// Such as `3 replicas`, to follow "with".
+    pub new: String,
+    /// The subject as it follows `new`, after a space. It is empty for the only cluster.
+    pub place: String,
+    pub old: Option<String>,
+    /// How the change is made on an existing cluster, after a space. It is empty if that is obvious.
+    pub method: &'static str,
+}
+
+impl Applied {
+    fn new(new: String, preposition: &str, subject: String) -> Applied {
+        Applied { new, place: format!(" {preposition} {subject}"), subject, ..Applied::default() }
+    }
+
+    fn in_cluster(new: String, cluster: &Cluster) -> Applied {
+        let applied = Applied::new(new, "in", cluster.title());
+        if cluster.name.is_empty() { Applied { place: String::new(), ..applied } } else { applied }
+    }
+}
+
+impl Scope {
+    pub fn set(&self, name: &str, value: impl ToString) -> Change {
+        Change::Set { scope: self.clone(), name: name.to_owned(), value: Some(value.to_string()) }
+    }
+
+    /// Returns the default of Apache Kafka, which is not always that of a scenario.
+    pub fn kafka_default(&self, name: &str) -> Option<&'static str> {
+        match self {
+            Scope::Nodes => node_key(name)?.default,
+            Scope::Topic(_) => topic_key(name)?.default,
+            Scope::Client(_) => {
+                [Producer, Consumer].into_iter().find_map(|kind| client::config::setting(kind, name))?.default
+            }
+        }
+    }
+
+    /// Returns the value with which each node starts, those of brokers first. A client has the same value for all.
+    fn values(&self, scenario: &Scenario, name: &str) -> Vec<Option<String>> {
+        let on = |node: &NodeDef| match self {
+            Scope::Nodes => scenario::node_config(scenario, node).remove(name),
+            Scope::Topic(topic) => {
+                let own = scenario.topics.iter().find(|it| it.name == *topic)?.config.get(name).cloned();
+                own.or_else(|| scenario::node_config(scenario, node).remove(topic_key(name)?.server_synonym?))
+            }
+            Scope::Client(client) => {
+                scenario.clients.iter().find(|it| it.name == *client)?.config.get(name).cloned()
+            }
+        };
+        let mut nodes = Vec::from_iter(&scenario.cluster.nodes);
+        nodes.cold_sort_by_key(|node| !node.broker);
+        nodes
+            .into_iter()
+            .map(|node| on(node).or_else(|| self.kafka_default(name).map(str::to_owned)))
+            .collect()
+    }
+
+    pub fn number(&self, scenario: &Scenario, name: &str) -> Option<usize> {
+        self.values(scenario, name).swap_remove(0)?.parse().ok()
+    }
+}
+
+impl Change {
+    /// Returns `None`, and changes nothing, if the change is in effect already or does not fit the scenario.
+    pub fn apply(&self, scenario: &mut Scenario) -> Option<Applied> {
+        match self {
+            Change::Set { scope, name, value } => set(scenario, scope, name, value.as_deref()),
+            Change::Reassign { topic, count } => reassign(scenario, topic, *count),
+            Change::Controllers(count) => add_controllers(&mut scenario.cluster, *count),
+            Change::Instances { client, count } => {
+                scenario
+                    .clients
+                    .iter_mut()
+                    .find(|it| it.name == *client && it.instances < *count)?
+                    .instances = *count;
+                Some(Applied::new(format!("{count} instances"), "of", client.clone()))
+            }
+            Change::WithoutMutant(mutant) => {
+                // A mirror has the client mutants of all its clusters.
+                let others =
+                    scenario.other_clusters.iter_mut().filter(|_| matches!(mutant, Mutant::Client(_)));
+                for cluster in others.map(|(cluster, _)| cluster).chain([&mut scenario.cluster]) {
+                    cluster.mutants.retain(|other| other != mutant);
+                }
+                Some(Applied::in_cluster(format!("no mutant {mutant}"), &scenario.cluster))
+            }
+            Change::Step { path, label, edit } => {
+                Some(Applied::new(edit_step(&mut scenario.steps, path, *edit)?, "in", label.clone()))
+            }
+        }
+    }
+}
+
+fn set(scenario: &mut Scenario, scope: &Scope, name: &str, value: Option<&str>) -> Option<Applied> {
+    let canonical =
+        |text: &str| if (name, text) == ("acks", "-1") { "all".to_owned() } else { text.to_lowercase() };
+    let differs = |old: &Option<String>| old.as_deref().map(canonical) != value.map(canonical);
+    let old = scope.values(scenario, name).into_iter().find(differs)?;
+    let new = value.map_or_else(|| format!("no {name}"), |value| format!("{name}={value}"));
+    let Scenario { cluster, topics, clients, .. } = scenario;
+    let (applied, config) = match scope {
+        Scope::Nodes => {
+            cluster.nodes.iter_mut().for_each(|node| _ = node.config.remove(name));
+            // The first controller stores this one in the metadata, which hides later values of the files (KIP-966).
+            let method = if name == super::MIN_ISR { " (for all brokers, by kafka-configs)" } else { "" };
+            (Applied { method, ..Applied::in_cluster(new, cluster) }, &mut cluster.config)
+        }
+        Scope::Topic(topic) => {
+            let config = &mut topics.iter_mut().find(|it| it.name == *topic)?.config;
+            (Applied::new(new, "for", format!("topic {}", cluster.qualify(topic))), config)
+        }
+        Scope::Client(client) => {
+            let config = &mut clients.iter_mut().find(|it| it.name == *client)?.config;
+            (Applied::new(new, "for", client.clone()), config)
+        }
+    };
+    config.remove(name);
+    config.extend(value.map(|value| (name.to_owned(), value.to_owned())));
+    Some(Applied { old, ..applied })
+}
+
+/// Returns the setting with which an internal topic is created. It has no effect on a topic that exists.
+fn replication_setting(topic: &str) -> Option<&'static str> {
+    match topic {
+        GROUP_TOPIC => Some("offsets.topic.replication.factor"),
+        TRANSACTION_TOPIC => Some("transaction.state.log.replication.factor"),
+        _ => None,
+    }
+}
+
+/// Returns the number of replicas that every partition of a declared or an internal topic starts with.
+pub fn replicas(scenario: &Scenario, topic: &str) -> Option<usize> {
+    let Some(topic) = scenario.topics.iter().find(|it| it.name == topic) else {
+        return Scope::Nodes.number(scenario, replication_setting(topic)?);
+    };
+    topic.assignment.iter().flatten().map(Vec::len).min().or(Some(topic.replication_factor as usize))
+}
+
+/// The trial starts in the state in which the reassignment ends.
+fn reassign(scenario: &mut Scenario, name: &str, count: usize) -> Option<Applied> {
+    let old = replicas(scenario, name)?;
+    let count = count.min(scenario.cluster.initial_brokers().len()).max(old);
+    let mut has_changed = count > old;
+    if let Some(topic) = scenario.topics.iter_mut().find(|it| it.name == name) {
+        topic.replication_factor = topic.replication_factor.max(count as i16);
+        for ids in topic.assignment.iter_mut().flatten() {
+            let spread = spread(&scenario.cluster, ids, count.max(ids.len()));
+            has_changed |= spread != *ids;
+            *ids = spread;
+        }
+    } else if has_changed {
+        Scope::Nodes.set(replication_setting(name)?, count).apply(scenario);
+    }
+    let new = if count > old { format!("{count} replicas") } else { "rack-aware replicas".to_owned() };
+    let applied = Applied::new(new, "of", format!("topic {}", scenario.cluster.qualify(name)));
+    let old = (count > old).then(|| old.to_string());
+    has_changed.then_some(Applied { old, method: " (by kafka-reassign-partitions)", ..applied })
+}
+
+/// Chooses `count` brokers in as many racks as possible. It prefers the `old` ones, and keeps their order.
+fn spread(cluster: &Cluster, old: &[i32], count: usize) -> Vec<i32> {
+    let rack = |id: &i32| cluster.rack_of(cluster.nodes.iter().find(|node| node.id == *id)?);
+    let rank = |id: &i32| (old.iter().position(|it| it == id).unwrap_or(old.len()), *id < old[0]);
+    let mut chosen: Vec<i32> = Vec::new();
+    for _ in 0..count {
+        let free = old.iter().copied().chain(cluster.initial_brokers()).filter(|id| !chosen.contains(id));
+        let next = free.min_by_key(|id| (chosen.iter().filter(|it| rack(it) == rack(id)).count(), rank(id)));
+        chosen.extend(next);
+    }
+    chosen.cold_sort_by_key(rank);
+    chosen
+}
+
+fn add_controllers(cluster: &mut Cluster, count: usize) -> Option<Applied> {
+    let old = cluster.controllers().len();
+    if old >= count || cluster.nodes.iter().any(|node| node.controller && node.broker) {
+        return None;
+    }
+    let model = cluster.nodes.iter().find(|node| node.voter && !node.starts_later)?.clone();
+    for id in (cluster.nodes.last()?.id + 1..).take(count - old) {
+        let (name, config) = (format!("controller-{id}"), Default::default());
+        if let Some(servers) = cluster.config.get_mut(BOOTSTRAP_SERVERS) {
+            *servers = format!("{servers},{name}:{CONTROLLER_PORT}");
+        }
+        cluster.nodes.push(NodeDef { name, id, config, rack: None, address: None, ..model });
+    }
+    let method = " (by kafka-metadata-quorum add-controller, in a dynamic quorum)";
+    Some(Applied {
+        old: Some(old.to_string()),
+        method,
+        ..Applied::in_cluster(format!("{count} controllers"), cluster)
+    })
+}
+
+fn edit_step(steps: &mut Vec<Step>, path: &[usize], edit: StepEdit) -> Option<String> {
+    let (index, inner) = path.split_first()?;
+    let position = steps.iter().position(|step| step.index == *index)?;
+    let step = &mut steps[position];
+    match (edit, &mut step.verb) {
+        (_, Verb::Repeat(repeat)) if !inner.is_empty() => return edit_step(&mut repeat.steps, inner, edit),
+        (StepEdit::Remove, _) => _ = steps.remove(position),
+        (StepEdit::KeepSettings, _) => _ = step.setting_changes.take()?,
+        (StepEdit::StopInsteadOfKill, Verb::Kill(targets)) => {
+            step.verb = Verb::Stop(std::mem::take(targets), true)
+        }
+        (StepEdit::StopInsteadOfKill, Verb::Roll(roll)) if roll.kills => roll.kills = false,
+        (StepEdit::AwaitIsr, Verb::Roll(roll)) if roll.until != RollUntil::InSync => {
+            roll.until = RollUntil::InSync
+        }
+        (StepEdit::Throttle(rate), Verb::Command(command)) => {
+            let has = |option: &str| command.words.iter().any(|word| word == option);
+            if !has("kafka-reassign-partitions") || !has("--execute") || has("--throttle") {
+                return None;
+            }
+            command.words.extend(["--throttle".to_owned(), rate.to_string()]);
+        }
+        _ => return None,
+    }
+    Some(match edit {
+        StepEdit::Remove => "left out".to_owned(),
+        StepEdit::KeepSettings => "no new settings".to_owned(),
+        StepEdit::StopInsteadOfKill => "stop instead of kill".to_owned(),
+        StepEdit::AwaitIsr => "a roll that waits for the ISR".to_owned(),
+        StepEdit::Throttle(rate) => format!("--throttle {rate}"),
+    })
+}
