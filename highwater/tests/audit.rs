@@ -50,6 +50,20 @@ fn weak_topics_are_named_with_remedies_that_were_tried() {
     assert_eq!(topic("strict")["remedy"]["change"], "min.insync.replicas=2 instead of 3");
     assert!(std::fs::read_to_string(dir.path().join("audit.xml")).unwrap().contains("topic one-rack"));
 
+    // The figures of a finding are those of its replay.
+    let printed = highwater(dir.path(), "audit shop.json --max-outage 8s --replay wipe-broker-3 --print");
+    std::fs::write(dir.path().join("wipe.json"), printed.stdout).unwrap();
+    let run: Value =
+        serde_json::from_slice(&highwater(dir.path(), "run wipe.json --seed 1 --json").stdout).unwrap();
+    let impact = &topic("single")["impact"];
+    assert_eq!(impact["lost"], run["clients"]["to-single"]["lost"]);
+    let outage = run["outages"].as_array().unwrap().iter().find(|it| it["client"] == "to-single").unwrap();
+    let seconds = outage["to_seconds"].as_f64().unwrap() - outage["from_seconds"].as_f64().unwrap();
+    assert!(
+        seconds > 60.0 && (impact["down_seconds"].as_f64().unwrap() - seconds).abs() < 0.01,
+        "{impact} {outage}"
+    );
+
     let replay = topic("strict")["reproduce"].as_str().unwrap().strip_prefix("highwater ").unwrap();
     assert_eq!(highwater(dir.path(), replay).status.code(), Some(1));
 }

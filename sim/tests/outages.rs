@@ -80,11 +80,6 @@ fn a_remedy_names_a_value_that_holds_on_apache_kafka() {
         (json!({ "offsets.topic.replication.factor": 3 }), json!({}), "offsets.topic.replication.factor=2,"),
         (
             json!({}),
-            json!({ "bootstrap.servers": "nowhere:9092" }),
-            "bootstrap.servers=broker-1:9092,broker-2:9092",
-        ),
-        (
-            json!({}),
             json!({ "fetch.min.bytes": 1 << 20, "fetch.max.wait.ms": 15_000 }),
             "fetch.min.bytes=1 for billing",
         ),

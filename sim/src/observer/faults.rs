@@ -26,6 +26,20 @@ pub(crate) enum Effect {
     OnDisk(Vec<(u32, DiskFault)>),
 }
 
+impl super::Observer {
+    /// Returns the faults so far, without idle clients.
+    pub fn fault_scope(&self) -> Scope {
+        self.faults.scope(&self.intercepts)
+    }
+
+    /// Counts a command that has acted on real nodes without the runner, if it is a fault.
+    pub fn count_command(&mut self, verb: VerbKind) {
+        if verb.is_fault() {
+            self.faults.add(verb.word(), verb, Effect::Applied);
+        }
+    }
+}
+
 impl Faults {
     /// Adds a fault, and returns its index.
     pub fn add(&mut self, step: &str, verb: VerbKind, effect: Effect) -> usize {

@@ -30,7 +30,7 @@ impl ScenarioRunner {
 
     /// Returns the scope of a report whose other parts are complete.
     pub(super) fn scope(&self, report: &RunReport) -> Scope {
-        let mut scope = self.observer.faults.scope(&self.observer.intercepts);
+        let mut scope = self.observer.fault_scope();
         for planned in self.remaining_steps() {
             let verb = &planned.step.verb;
             if injects_fault(verb) || matches!(verb, Verb::Chaos(_)) {

@@ -25,6 +25,7 @@ pub(super) fn record<T>(engine: &Engine, words: &[&str], run: impl FnOnce() -> T
         let before = engine.cluster.network().faults();
         let result = run();
         if engine.cluster.network().faults() != before {
+            engine.real.lock_core().runner.observer.count_command(verb);
             engine.announce_step(verb, &words.join(" "));
         }
         return result;
@@ -56,6 +57,7 @@ fn begin(engine: &Engine, verb: VerbKind, action: ProcessAction, words: &[&str])
         return procs;
     }
     core.runner.observer.node_events.clear();
+    core.runner.observer.count_command(verb);
     engine.announce_step(verb, &words[..=procs.len()].join(" "));
     for proc in &procs {
         match action {

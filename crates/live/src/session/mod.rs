@@ -173,7 +173,8 @@ impl Session {
         let Engine { recording, cluster, real, .. } = &*self.engine;
         let fired = self.engine.real.current_core().runner.check_intercepts_fired();
         let unmet: Vec<String> = fired.err().iter().map(ToString::to_string).collect();
-        let mut outcome = check::check(recording, cluster, &real.scenario, options, &unmet, &|| {
+        let faults = real.current_core().runner.observer.fault_scope();
+        let mut outcome = check::check(recording, cluster, &real.scenario, options, &unmet, faults, &|| {
             self.engine.is_shut_down()
         })?;
         outcome.report.warnings.extend(self.absent_clients());

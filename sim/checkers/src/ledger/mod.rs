@@ -162,7 +162,7 @@ impl Book {
     }
 }
 
-fn add(balance: &mut Balance, count: u64, state: State) {
+pub(crate) fn add(balance: &mut Balance, count: u64, state: State) {
     match state {
         _ if count == 0 => {}
         State::Present => balance.present += count,

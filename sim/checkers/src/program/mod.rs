@@ -36,6 +36,7 @@ use std::sync::Arc;
 
 use client::WholeRecord;
 use reports::ProgramReport;
+use reports::ledger::Removal;
 use scenario::program::Delivery;
 use scenario::secrets::Secrets;
 use wire::TopicPartition;
@@ -104,6 +105,11 @@ pub trait ClusterEvidence {
     /// Returns true if compaction is known to have passed an offset.
     fn was_cleaned(&self, _partition: &TopicPartition, _offset: i64) -> bool {
         false
+    }
+
+    /// Returns what has removed an outside client's record on purpose, if that is known.
+    fn removal(&self, _partition: &TopicPartition, _offset: i64) -> Option<Removal> {
+        None
     }
 
     /// Returns true if a later leader is known to have lacked a record.

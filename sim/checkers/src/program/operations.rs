@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use reports::ClientReport;
+use reports::ledger::{Balance, Unchecked};
 use wire::{ErrorCode, TopicPartition};
 use world::SimTime;
 
@@ -11,6 +12,7 @@ use super::case::Case;
 use super::journal::{Answer, Attempt, Read};
 use super::log::{Fate, SendId, acked_offset};
 use crate::history::Message;
+use crate::ledger::{self, State};
 
 #[derive(Clone, Debug, Default)]
 pub struct Operations {
@@ -113,14 +115,19 @@ impl Operations {
 }
 
 impl Case<'_> {
-    /// Counts the program's operations without listing them.
-    pub(super) fn statistics(&self) -> ClientReport {
+    /// Counts the program's operations without listing them. Also returns its balance in each topic.
+    pub(super) fn statistics(&self) -> (ClientReport, BTreeMap<Arc<str>, Balance>) {
+        let mut balances = BTreeMap::<_, Balance>::new();
         let (mut client, mut latencies) = (ClientReport::default(), Vec::new());
-        for send in self.records().map(|sends| self.send_operation(&sends)) {
+        for sends in self.records() {
+            let send = self.send_operation(&sends);
             client.sent += 1;
-            client.lost += u64::from(send.is_lost);
             match send.outcome {
-                Outcome::Acknowledged => client.acked += 1,
+                Outcome::Acknowledged => {
+                    let balance = balances.entry(send.partition.topic.clone()).or_default();
+                    balance.acknowledged += 1;
+                    ledger::add(balance, 1, self.state(&send, &sends));
+                }
                 Outcome::Failed => client.failed += 1,
                 Outcome::Indefinite => client.indefinite += 1,
             }
@@ -136,7 +143,23 @@ impl Case<'_> {
             |last: usize| [50, 99, 100].map(|percent| latencies[last * percent / 100] as f64 / 1e6);
         client.latency_ms = latencies.len().checked_sub(1).map(percentiles);
         client.received = self.journal.reads.all.iter().map(|read| read.records.len() as u64).sum();
-        client
+        client.acked = balances.values().map(|balance| balance.acknowledged).sum();
+        client.lost = balances.values().map(|balance| balance.lost).sum();
+        (client, balances)
+    }
+
+    /// Returns what has become of an acknowledged record of an outside client.
+    fn state(&self, send: &SendOperation, sends: &[SendId]) -> State {
+        match self.placement.fate(sends[sends.len() - 1]) {
+            _ if !send.found_at.is_empty() => State::Present,
+            _ if send.is_lost => State::Lost,
+            _ if send.offset.is_none() => State::Unchecked(Unchecked::NoOffset),
+            Fate::Removed(offset) => self
+                .cluster
+                .removal(&send.partition, offset)
+                .map_or(State::Unchecked(Unchecked::RealNodes), State::Removed),
+            _ => State::Unchecked(Unchecked::Unreadable),
+        }
     }
 
     fn found_at(&self, id: SendId) -> Option<i64> {

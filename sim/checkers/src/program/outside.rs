@@ -8,6 +8,7 @@ use std::ops::RangeBounds;
 use std::sync::Arc;
 
 use client::WholeRecord;
+use reports::ledger::{Account, LedgerReport, Unchecked};
 use reports::{ClientReport, ProgramReport, ProgramWarning, condense};
 use scenario::program::{Delivery, Guarantee, InputFilter, Sink};
 use wire::sorted::SortedSet;
@@ -25,6 +26,7 @@ pub use super::stored::{Logs, PartitionRecords, StoredBatch};
 use super::writes::Anomaly;
 use super::{ClusterEvidence, Ending, Operations, Programs, reads};
 use crate::Checker;
+use crate::ledger::{self, State};
 use crate::mistake::Mistake;
 
 /// An entry of a recording.
@@ -87,6 +89,7 @@ pub struct ClientsVerdict {
     pub warnings: Vec<String>,
     /// The statistics of the clients that have sent or fetched records, by their names.
     pub clients: BTreeMap<String, ClientReport>,
+    pub ledger: LedgerReport,
     /// The offsets of the second copies that retries have written.
     retries: BTreeSet<(TopicPartition, i64)>,
 }
@@ -105,6 +108,8 @@ pub struct OutsideClients<'a> {
     programs: Programs,
     /// The `client.id` of each journal.
     clients: Vec<&'a Arc<str>>,
+    /// The acknowledged records by journal and topic, including those before a deletion. Empty without deletions.
+    ever_acknowledged: BTreeMap<(usize, Arc<str>), u64>,
 }
 
 /// Returns the name of a client in a report. A shortened id ends with a hash, because the ids of Kafka Streams
@@ -180,8 +185,21 @@ impl<'a> OutsideClients<'a> {
         let clients: Vec<&Arc<str>> = clients.into_iter().collect();
         let journals = clients.iter().map(|client| (display_name(client), None)).collect();
         let mut programs = Programs::with_names(MessageNames::outside(InputIds::default()), journals);
-        recorded.replay(&mut programs, |client| clients.binary_search(&client).ok());
-        OutsideClients { recorded, programs, clients }
+        let journal_of = |client: &Arc<str>| clients.binary_search(&client).ok();
+        let mut ever_acknowledged = BTreeMap::new();
+        if !recorded.deleted.is_empty() {
+            let mut all = programs.clone();
+            Recorded { deleted: BTreeMap::new(), ..recorded.clone() }.replay(&mut all, journal_of);
+            for (index, output) in all.journals.iter().map(|journal| &journal.output).enumerate() {
+                for attempt in output.attempts.iter().filter(|attempt| output.is_confirmed(attempt)) {
+                    let count =
+                        ever_acknowledged.entry((index, attempt.partition.topic.clone())).or_default();
+                    *count += attempt.records.len() as u64;
+                }
+            }
+        }
+        recorded.replay(&mut programs, journal_of);
+        OutsideClients { recorded, programs, clients, ever_acknowledged }
     }
 
     /// Returns the topics that clients have written to or fetched from.
@@ -203,7 +221,22 @@ impl<'a> OutsideClients<'a> {
         let cases: Vec<Case<'_>> = self.programs.cases(&placement, cluster).collect();
         let mut verdict = ClientsVerdict::default();
         for case in &cases {
-            verdict.add_writes(case, self.clients[case.index]);
+            let (statistics, mut balances) = case.statistics();
+            for ((_, topic), all) in
+                self.ever_acknowledged.iter().filter(|((index, _), _)| *index == case.index)
+            {
+                // The logs of a deleted topic cannot show whether its records were lost before.
+                let balance = balances.entry(topic.clone()).or_default();
+                let deleted = all.saturating_sub(balance.acknowledged);
+                balance.acknowledged += deleted;
+                ledger::add(balance, deleted, State::Unchecked(Unchecked::Unreadable));
+            }
+            for (topic, balance) in balances {
+                assert!(balance.adds_up(), "each message has one state: {balance:?}");
+                let (producer, topic) = (case.journal.name.clone(), topic.to_string());
+                verdict.ledger.accounts.push(Account { producer, topic, balance });
+            }
+            verdict.add_writes(case, self.clients[case.index], statistics);
         }
         reads::for_each_anomaly(&cases, &mut |anomaly| match anomaly.finding.violation.checker {
             // The reuse of a lost write's offset is the same event as that loss, unless a consumer has seen the record.
@@ -313,8 +346,8 @@ impl<'a> OutsideClients<'a> {
 }
 
 impl ClientsVerdict {
-    fn add_writes(&mut self, case: &Case<'_>, client: &Arc<str>) {
-        let (mut unacknowledged, mut statistics) = (0, case.statistics());
+    fn add_writes(&mut self, case: &Case<'_>, client: &Arc<str>, mut statistics: ClientReport) {
+        let mut unacknowledged = 0;
         let mut anomalies = case.write_anomalies(false);
         // The producers that share a client.id have no order among them.
         anomalies.retain(|anomaly| !matches!(anomaly, Anomaly::Overtaken { .. }));

@@ -36,7 +36,7 @@ pub struct Impact {
     pub failure: Option<String>,
     /// True if the metadata of the cluster is gone, and with it every topic and group.
     pub loses_metadata: bool,
-    /// Acknowledged messages that could not be read at the end.
+    /// Acknowledged messages that the run's ledger has as lost.
     pub lost: u64,
     /// Messages whose send ended with an error.
     pub rejected: u64,

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use crate::sweep::summary::failure_reason;
 use checkers::Checker;
+use reports::ledger::Unchecked;
 use reports::{Cause, RunReport, Verdict};
 use scenario::Scenario;
 use sim::runner::script::Script;
@@ -122,23 +123,24 @@ fn on_topic(topic: &str, report: &RunReport) -> Option<Impact> {
     let is_own = |partition: &str| partition.rsplit_once('-').is_some_and(|(name, _)| name == topic);
     let leaderless =
         report.partitions.iter().find(|state| state.leader.is_none() && is_own(&state.partition));
-    // The final read cannot confirm a loss in a partition without a leader, and calls its messages unseen.
-    let unseen = report
-        .violations
-        .iter()
-        .filter(|found| found.name == Checker::Unseen.name() && is_own(&found.subject));
+    let account = report.ledger.accounts.iter().find(|account| account.topic == topic);
+    let balance = account.map(|account| account.balance.clone()).unwrap_or_default();
+    let unchecked = balance.unchecked.iter().find(|(why, _)| **why != Unchecked::NotRead);
+    let unchecked =
+        unchecked.map(|(why, count)| format!("{count} messages were not checked, because {}.", why.reason()));
     // A message that is never acknowledged has no latency.
     let outages = report.outages.iter().filter(|outage| outage.client == writer(topic));
     let unanswered =
         outages.filter(|outage| !outage.ended || outage.failed > 0).map(|outage| outage.seconds());
     Some(Impact {
-        lost: client.lost + unseen.map(|found| found.count).sum::<u64>(),
+        lost: balance.lost,
         rejected: client.failed + client.indefinite,
         down_seconds: unanswered.fold(client.latency_ms.map_or(0.0, |[_, _, max]| max / 1e3), f64::max),
         error: client.last_error.clone(),
         causes: longest_outage_causes(report, &writer(topic)),
         loses_metadata: false,
         failure: leaderless
-            .map(|state| format!("{} has no leader although all nodes are back.", state.partition)),
+            .map(|state| format!("{} has no leader although all nodes are back.", state.partition))
+            .or(unchecked),
     })
 }

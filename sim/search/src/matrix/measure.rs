@@ -13,7 +13,7 @@ const MIN_OUTAGE_SECONDS: f64 = 1.0;
 pub struct Measurement {
     pub seed: u64,
     pub acked: u64,
-    /// Acknowledged messages that were in no log at the end.
+    /// Acknowledged messages that the run's ledger has as lost.
     pub lost: u64,
     /// Duration of the workload, in virtual seconds.
     pub seconds: f64,
@@ -48,11 +48,12 @@ pub fn measure(scenario: &Scenario, producer: &str, seed: u64) -> Result<Option<
     let Some(client) = report.clients.get(producer) else {
         return Err(MeasureError::NoProducer(producer.to_owned()));
     };
+    let balances = report.ledger.accounts.iter().filter(|it| it.producer == producer).map(|it| &it.balance);
     let seconds = report.steps.last().map_or(0.0, |step| step.at_seconds);
     Ok(Some(Measurement {
         seed,
-        acked: client.acked,
-        lost: client.lost,
+        acked: balances.clone().map(|it| it.acknowledged).sum(),
+        lost: balances.map(|it| it.lost).sum(),
         seconds,
         unwritable_seconds: outage_seconds(&outcome.ack_seconds, seconds),
         p99_ms: client.latency_ms.map(|[_, p99, _]| p99),

@@ -103,7 +103,7 @@ fn rule(scenario: &Scenario, name: &str, exemption: ExemptionKind) -> Option<(Ve
             vec![nodes.set("transaction.partition.verification.enable", true)],
             "a leader that asks the coordinator rejects batches of a transaction that has ended",
         ),
-        ProducerIdExpired => (
+        _ if exemption.is_producer_expiry() => (
             vec![nodes.set("producer.id.expiration.ms", 86_400_000)],
             "a leader that remembers producers for a day recognizes a batch that is sent again",
         ),

@@ -8,6 +8,7 @@ use checkers::history::FinalRead;
 use checkers::program::outside::{Logs, PartitionRecords};
 use checkers::program::{Acknowledgement, ClusterEvidence};
 use reports::condense;
+use reports::ledger::Removal;
 use server::Cluster;
 use wire::TopicPartition;
 use wire::sans_io::Nanos;
@@ -33,6 +34,8 @@ struct ReadPartition {
     /// The offsets that were written between the first start of the nodes and the end of the recording.
     observed: Range<i64>,
     cleaned: i64,
+    /// The log start offsets of all replicas in order, with what has moved them there.
+    starts: Vec<(i64, Removal)>,
     epochs: Vec<(Range<i64>, i32)>,
 }
 
@@ -97,7 +100,10 @@ impl<'a> Evidence<'a> {
         let stable_end =
             batches.iter().find(|batch| batch.is_undecided).map_or(offsets.end, |it| it.base_offset);
         let records = PartitionRecords { start: 0, batches };
-        (ReadPartition { broker, offsets, stable_end, observed, cleaned: 0, epochs }, records)
+        (
+            ReadPartition { broker, offsets, stable_end, observed, cleaned: 0, starts: Vec::new(), epochs },
+            records,
+        )
     }
 
     /// Applies what retention and compaction had done by the time of `later`, which is after the logs were read.
@@ -109,6 +115,11 @@ impl<'a> Evidence<'a> {
             is_unchanged &= now.leaders.terms == self.history.partitions[partition].leaders.terms;
             // A follower that was behind has copied what its leader had left of the log.
             read.cleaned = now.replicas.values().map(|replica| replica.cleaned).max().unwrap_or(0);
+            // Followers adopt the start offset without its reason, so retention sorts first among equal ones.
+            let starts = now.replicas.values().flat_map(|replica| &replica.starts);
+            let removal = |expired| if expired { Removal::Retention } else { Removal::Deletion };
+            read.starts = starts.map(|&(start, expired)| (start, removal(expired))).collect();
+            read.starts.sort_unstable();
             let start =
                 now.replicas.get(&read.broker).map_or(0, |replica| replica.start).max(read.offsets.start);
             read.offsets = start..read.offsets.end.max(start);
@@ -196,6 +207,13 @@ impl ClusterEvidence for Evidence<'_> {
 
     fn was_cleaned(&self, partition: &TopicPartition, offset: i64) -> bool {
         self.partition(partition).is_some_and(|read| offset < read.cleaned)
+    }
+
+    fn removal(&self, partition: &TopicPartition, offset: i64) -> Option<Removal> {
+        let ReadPartition { offsets, starts, cleaned, .. } = self.partition(partition)?;
+        let passed = starts.get(starts.partition_point(|(start, _)| *start <= offset));
+        let passed = passed.filter(|_| offset < offsets.start).map(|(_, removal)| *removal);
+        passed.or((*cleaned > 0).then_some(Removal::Compaction))
     }
 
     fn was_dropped(&self, record: &Acknowledgement) -> bool {

@@ -43,9 +43,11 @@ pub(super) struct PartitionHistory {
     pub replicas: BTreeMap<i32, Replica>,
 }
 
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Replica {
     pub start: i64,
+    /// Each later log start offset, and whether retention has moved it there.
+    pub starts: Vec<(i64, bool)>,
     pub end: i64,
     pub high_watermark: i64,
     /// Compaction may have removed records below this offset.
@@ -193,7 +195,10 @@ impl ClusterHistory {
                 replica.end = end
             }
             Event::HighWatermarkAdvanced { to, .. } => replica.high_watermark = to,
-            Event::LogStartOffsetAdvanced { to, .. } => replica.start = to,
+            Event::LogStartOffsetAdvanced { to, expired, .. } => {
+                replica.start = to;
+                replica.starts.push((to, expired));
+            }
             Event::LogCleaningBegan { up_to, .. } => replica.cleaned = replica.cleaned.max(up_to),
             Event::BecameLeader { start_offset: start, high_watermark, .. } => {
                 (replica.end, replica.high_watermark) = (start, high_watermark);

@@ -27,6 +27,7 @@ use checkers::Checker;
 use checkers::program::outside::{ClientsVerdict, DeliveryVerdict, Logs, OutsideClients, OutsideDelivery};
 use checkers::program::{ClusterEvidence, Operations};
 use reports::RunReport;
+use reports::ledger::{Account, Balance, Unchecked};
 use scenario::Scenario;
 use server::Cluster;
 
@@ -86,6 +87,7 @@ pub fn check(
     scenario: &Scenario,
     options: &CheckOptions,
     unmet: &[String],
+    faults: reports::scope::Scope,
     is_interrupted: &dyn Fn() -> bool,
 ) -> Result<CheckOutcome, CheckError> {
     recording.on_links(cluster.network());
@@ -94,7 +96,7 @@ pub fn check(
         Check { recording, cluster, scenario, options, is_interrupted, entries, history, input_ends };
     let mut round = check.run_rounds()?;
     round.problems.extend_from_slice(unmet);
-    Ok(report::write(&check, round))
+    Ok(report::write(&check, round, faults))
 }
 
 impl Round {
@@ -124,6 +126,12 @@ impl Check<'_> {
             }
             if !is_consistent && is_over && started > election_deadline {
                 (round.clients.findings, round.deliveries) = (Vec::new(), Vec::new());
+                round.clients.clients.values_mut().for_each(|client| client.lost = 0);
+                for Account { balance, .. } in &mut round.clients.ledger.accounts {
+                    let unchecked = [(Unchecked::Unreadable, balance.acknowledged)].into();
+                    *balance =
+                        Balance { acknowledged: balance.acknowledged, unchecked, ..Balance::default() };
+                }
                 round.problems.push(
                     "leaders or topics changed whenever the logs were read, so nothing was checked"
                         .to_owned(),

@@ -32,7 +32,7 @@ const SCENARIO_TEXT: &str = r#"{ "steps": [] }"#;
 /// The time within which the events of a controller count as one commit. A film finds causes among simultaneous events.
 const SAME_COMMIT: Nanos = Nanos::from_millis(5);
 
-pub(super) fn write(check: &Check<'_>, mut round: Round) -> CheckOutcome {
+pub(super) fn write(check: &Check<'_>, mut round: Round, scope: reports::scope::Scope) -> CheckOutcome {
     let (now, causes) = (check.recording.now(), &check.history);
     let findings = take_findings(check, &mut round, causes);
     let mut timeline = Timeline::new(check);
@@ -59,11 +59,11 @@ pub(super) fn write(check: &Check<'_>, mut round: Round) -> CheckOutcome {
         steps: Vec::new(),
         violations: findings.iter().map(|found| violation(found, now, causes)).collect(),
         outages: Vec::new(),
-        ledger: Default::default(),
+        ledger: round.clients.ledger.clone(),
         clients: round.clients.clients.clone(),
         programs: deliveries(check, &round),
         mirrors: Vec::new(),
-        scope: Default::default(),
+        scope,
         groups: BTreeMap::new(),
         options: sim::runner::effective_options(check.scenario),
         timeline: timeline.entries,

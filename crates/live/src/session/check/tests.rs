@@ -116,6 +116,7 @@ fn a_write_that_the_next_leader_lacks_is_lost() {
     let outcome = session.check(&CheckOptions { html: true, ..CheckOptions::default() }).unwrap();
     let (report, film) = (outcome.report, outcome.film.unwrap());
     assert_eq!((summary(&report), report.clients["shop"].lost), ("3 lost-write 2".to_owned(), 2));
+    assert_eq!(report.counts().summary(&[]), "3 acknowledged, 2 lost, 1 present; 2 of 2 faults applied");
     for text in
         ["The record \"same\" of shop is lost", "step \"cut ", "step \"kill broker-1\"", "Set acks=all."]
     {
@@ -251,6 +252,18 @@ fn records_of_an_earlier_start_or_of_a_deleted_topic_are_not_judged() {
     write(&session, "invoices", &["other"]);
     let report = check(&session, &format!(r#"{{ "delivery": {{ {DELIVERY} }} }}"#));
     assert_eq!((summary(&report), report.clients["shop"].acked), ("0".to_owned(), 3));
+}
+
+#[test]
+fn the_ledger_has_the_records_of_a_deleted_topic() {
+    let session = start(ClusterSpec::default(), &["orders", "invoices"]);
+    // This batch spans two of the windows in which offsets are compared.
+    write(&session, "orders", &vec!["same"; 20_000]);
+    write(&session, "invoices", &["a", "b"]);
+    let covered = || check(&session, "").counts().summary(&[]);
+    assert_eq!(covered(), "20,002 acknowledged, all present; no faults");
+    command(&session, "kafka-topics --delete --topic invoices");
+    assert_eq!(covered(), "20,002 acknowledged, 2 not checked, 20,000 present; no faults");
 }
 
 #[test]
