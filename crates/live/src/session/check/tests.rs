@@ -116,7 +116,7 @@ fn a_write_that_the_next_leader_lacks_is_lost() {
     let outcome = session.check(&CheckOptions { html: true, ..CheckOptions::default() }).unwrap();
     let (report, film) = (outcome.report, outcome.film.unwrap());
     assert_eq!((summary(&report), report.clients["shop"].lost), ("3 lost-write 2".to_owned(), 2));
-    assert_eq!(report.counts().summary(&[]), "3 acknowledged, 2 lost, 1 present; 2 of 2 faults applied");
+    assert_eq!(report.counts().summary(&[]), "3 acknowledged, 2 lost, 1 present; 3 of 3 faults applied");
     for text in
         ["The record \"same\" of shop is lost", "step \"cut ", "step \"kill broker-1\"", "Set acks=all."]
     {
