@@ -21,14 +21,14 @@ fn lab(name: &str) -> Value {
     read(&Path::new(SCENARIOS).join(format!("labs/{name}.json")))
 }
 
-fn parse(document: &Value) -> Scenario {
+fn parse(document: &Value) -> Result<Scenario, String> {
     let file = scenario::parse(&Path::new(SCENARIOS).join("labs/test.json"), document.to_string());
-    file.and_then(|file| file.variant(None)).unwrap_or_else(|error| panic!("{error}"))
+    file.and_then(|file| file.variant(None)).map_err(|error| error.to_string())
 }
 
 /// Returns `None` if a node has stopped on an assertion, as one with a mutant may.
 fn run(document: &Value, seed: u64) -> Option<(RunReport, Story)> {
-    let (scenario, options) = (parse(document), RunOptions::of_seed(seed));
+    let (scenario, options) = (parse(document).unwrap(), RunOptions::of_seed(seed));
     let mut outcome = runner::run(&scenario, &RunOptions { film: true, ..options.clone() }).ok()?;
     search::explain::explain(&scenario, &options, &outcome.findings, &mut outcome.report, false).unwrap();
     let story =
@@ -224,7 +224,7 @@ fn blame_on(index: usize, report: &RunReport, story: &Story) -> Vec<String> {
 
 /// Draws steps that are too small or too short to harm, or are on a path that nothing uses.
 fn harmless_steps(document: &Value, below: &mut impl FnMut(usize) -> usize) -> Vec<Value> {
-    let (scenario, text) = (parse(document), document.to_string());
+    let (scenario, text) = (parse(document).unwrap(), document.to_string());
     let nodes: Vec<_> = scenario.all_nodes().collect();
     let clients = scenario.clients.iter().filter(|it| !it.starts_later).flat_map(|it| it.processes());
     let clients: Vec<String> = clients.collect();
@@ -290,6 +290,8 @@ fn a_harmless_fault_is_never_a_cause_and_no_cause_follows_its_effect() {
         let (at, wait) =
             (below(steps.len() + 1), json!({ "wait": format!("{}ms", 1 + below(2) * below(12_000)) }));
         steps.splice(at..at, [wait].into_iter().chain(added.clone()));
+        // No step may come between a wait and the expectation that measures a rate over it.
+        parse(&document).ok()?;
         let (report, story) = run(&document, seed)?;
         let mut errors = late_causes(&report, &story);
         errors.extend((at + 1..=at + added.len()).flat_map(|index| blame_on(index, &report, &story)));
@@ -300,7 +302,8 @@ fn a_harmless_fault_is_never_a_cause_and_no_cause_follows_its_effect() {
         )
     };
     let results: Vec<Option<String>> = (0..draws).into_par_iter().filter_map(check).collect();
-    assert!(results.len() as u64 * 2 > draws, "most runs have ended on an assertion");
+    assert!(results.len() as u64 * 2 > draws, "most draws are invalid or end on an assertion");
+    println!("{} of {draws} draws were checked", results.len());
     let errors: Vec<String> = results.into_iter().flatten().collect();
     assert!(errors.is_empty(), "{}", errors.join("\n"));
 }
