@@ -36,7 +36,7 @@ fn only_faults_that_take_effect_are_applied() {
         (json!([wait, kill("shop"), kill("shop")]), 1, &[AlreadyDown]),
         (json!([{ "wipe": "broker-2" }, kill("broker-1")]), 0, &[Failed, NotReached]),
         (json!([{ "repeat": { "times": 3, "steps": pause } }, wait]), 3, &[]),
-        (json!([{ "roll": "brokers" }]), 1, &[]),
+        (json!([{ "roll": "brokers" }, { "stop": "shop" }]), 1, &[]),
     ];
     for (steps, applied, unapplied) in table {
         let scope = run(&steps).scope;

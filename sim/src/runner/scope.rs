@@ -2,7 +2,7 @@
 
 use reports::RunReport;
 use reports::scope::{IdleClient, Scope, Unapplied, UnappliedFault, Work};
-use scenario::{Client, ClientKind, Step, Target, Verb};
+use scenario::{Client, ClientKind, Scenario, Step, Target, Verb};
 
 use super::ScenarioRunner;
 use super::environment::ClusterProbe;
@@ -16,7 +16,7 @@ impl ScenarioRunner {
         let is_down =
             |target: &Target| self.resolve(probe, target).is_ok_and(|names| !names.iter().any(is_alive));
         let effect = match &step.verb {
-            verb if !injects_fault(verb) => return None,
+            verb if !injects_fault(&self.scenario, verb) => return None,
             Verb::Kill(targets) | Verb::Stop(targets, _) | Verb::Pause(targets)
                 if targets.iter().all(is_down) =>
             {
@@ -33,7 +33,7 @@ impl ScenarioRunner {
         let mut scope = self.observer.fault_scope();
         for planned in self.remaining_steps() {
             let verb = &planned.step.verb;
-            if injects_fault(verb) || matches!(verb, Verb::Chaos(_)) {
+            if injects_fault(&self.scenario, verb) || matches!(verb, Verb::Chaos(_)) {
                 let step = planned.label.clone();
                 scope.unapplied_faults.push(UnappliedFault {
                     step,
@@ -102,9 +102,15 @@ fn idle_mirror(flows: &[StartedFlow], report: &RunReport) -> Option<IdleClient> 
     Some(IdleClient { reason: Some(reason.to_owned()), name, work: Work::Copy })
 }
 
-/// Some verbs of faults also end them.
-fn injects_fault(verb: &Verb) -> bool {
+/// Some verbs of faults also end them, and to stop a producer only ends the workload.
+fn injects_fault(scenario: &Scenario, verb: &Verb) -> bool {
+    let is_producer = |target: &Target| {
+        let mut producers =
+            scenario.clients.iter().filter(|it| matches!(it.kind, ClientKind::Producer { .. }));
+        matches!(target, Target::Name(name) if producers.any(|it| it.name == *name || it.processes().contains(name)))
+    };
     match verb {
+        Verb::Stop(targets, _) => !targets.iter().all(is_producer),
         Verb::Link(link) => link.settings.is_some(),
         Verb::Names(fault) => !fault.resolved,
         Verb::Disk(fault) => fault.fault.is_some() || fault.size.is_some(),
