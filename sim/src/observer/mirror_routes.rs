@@ -94,7 +94,7 @@ impl Route<'_> {
         let established = mirrors.established.get(&self.key()).cloned().unwrap_or_default().violations;
         let others = defects.iter().filter(|defect| !established.contains_key(&defect.key()));
         let others = others.map(|defect| (evidence.violation(defect), evidence.exemption(defect)));
-        established.values().map(|violation| (violation.clone(), None)).chain(others).collect()
+        established.values().cloned().chain(others).collect()
     }
 
     fn evidence<'a>(&'a self, observer: &'a Observer, mirrors: &'a Mirrors) -> RouteEvidence<'a> {
@@ -142,7 +142,7 @@ pub(crate) fn stored_log(
 }
 
 impl Observer {
-    /// Keeps the broken guarantees that the logs of mirrored partitions show now, since retention or a step may remove
+    /// Keeps the findings that the logs of mirrored partitions show now, since retention or a step may remove
     /// the records. Logs without an irregularity since their last comparison are not read. `selects` is given the target.
     pub(crate) fn establish_mirror_violations(&mut self, world: &World, selects: impl Fn(&Place) -> bool) {
         let Some(mirrors) = &self.mirrors else { return };
@@ -160,9 +160,11 @@ impl Observer {
             }
             let evidence = route.evidence(self, mirrors);
             let mut defects = route.compare(self, mirrors, world, |comparison| comparison.defects());
-            defects.retain(|defect| journal.is_final(defect) && evidence.exemption(defect).is_none());
-            let found: Vec<_> =
-                defects.into_iter().map(|defect| (evidence.violation(&defect), defect)).collect();
+            defects.retain(|defect| journal.is_final(defect));
+            let found: Vec<_> = defects
+                .into_iter()
+                .map(|defect| (evidence.violation(&defect), evidence.exemption(&defect), defect))
+                .collect();
             results.push((route.key(), found));
         }
         let Some(mirrors) = &mut self.mirrors else { return };
@@ -170,11 +172,13 @@ impl Observer {
             let journal = mirrors.journals.get_mut(&key).expect("only routes with a journal were compared");
             let established = mirrors.established.entry(key).or_default();
             established.compared_at = journal.irregularities;
-            for (violation, defect) in found {
-                if let Defect::Skipped { origin, .. } = defect {
+            for (violation, exemption, defect) in found {
+                if let Defect::Skipped { origin, .. } = defect
+                    && exemption.is_none()
+                {
                     journal.backlog.passed_over(origin);
                 }
-                established.violations.entry(defect.key()).or_insert(violation);
+                established.violations.entry(defect.key()).or_insert((violation, exemption));
             }
         }
     }

@@ -40,12 +40,12 @@ pub struct StartedFlow {
     pub problem: Option<(Level, Arc<str>)>,
 }
 
-/// The broken guarantees that were found in a mirrored partition during the run.
+/// The findings that were made in a mirrored partition during the run.
 #[derive(Clone, Default)]
 pub struct Established {
     /// The journal's irregularities at the last comparison.
     pub compared_at: u64,
-    pub violations: BTreeMap<DefectKey, Violation>,
+    pub violations: BTreeMap<DefectKey, (Violation, Option<Exemption>)>,
 }
 
 impl StartedFlow {

@@ -76,7 +76,7 @@ pub(crate) struct Loss {
     /// The names of the records, as far as they have any, with their offsets.
     pub messages: Vec<(i64, Message)>,
     pub detail: Detail,
-    /// A sentence that says how the loss shows.
+    /// A clause that says how the loss shows.
     pub sign: String,
     pub exemption: Option<Exemption>,
 }

@@ -62,9 +62,13 @@ impl Checkers {
             _ => format!("A record of {}", writer.process),
         };
         let offset = Some(loss.entry.offsets.start).filter(|offset| *offset >= 0);
-        let event =
-            offset.map_or("sent to".to_owned(), |offset| format!("acknowledged at offset {offset} of"));
-        let text = format!("{record} was {event} {topic}-{partition}. {}", loss.sign);
+        let text = match offset {
+            Some(offset) => format!(
+                "{record} was acknowledged at offset {offset} of {topic}-{partition}, and {}.",
+                loss.sign
+            ),
+            None => format!("{record} was sent to {topic}-{partition}, and {}.", loss.sign),
+        };
         let observation =
             Observation { checker: Checker::LostWrite, offset, detail: loss.detail.clone(), text };
         let cause = if writer.kind == WriterKind::Tool { Cause::OfTool } else { Cause::Unknown };

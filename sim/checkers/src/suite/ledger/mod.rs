@@ -222,7 +222,7 @@ impl Checkers {
         let (topic, partition) = self.history.name(at);
         let (new_epoch, leader) =
             self.model(at).and_then(Partition::newest).expect("a drop has a new leader");
-        let sign = format!("broker-{leader} became the leader of epoch {new_epoch} without it.");
+        let sign = format!("broker-{leader} became the leader of epoch {new_epoch} without it");
         let (view, writer) = (self.view(&topic, partition), &self.ledger.writers[&entry.writer].process);
         let judge = |offset| view.dropped_write(offset, epoch, writer, entry.acks);
         for loss in self.losses(at, &entry, names, &sign, judge) {
@@ -361,7 +361,7 @@ impl Checkers {
         for entry in self.ledger.book_mut(at).entries.take(offsets) {
             let (view, writer) = (self.view(&topic, partition), &self.ledger.writers[&entry.writer].process);
             let judge = |offset| view.destroyed_write(offset, writer, entry.acks);
-            for loss in self.losses(at, &entry, &names, "No replica has it any more.", judge) {
+            for loss in self.losses(at, &entry, &names, "no replica has it any more", judge) {
                 self.ledger.lose(at, loss);
             }
         }

@@ -12,7 +12,7 @@ use crate::ledger::{Entry, Loss, Offsets, State, Unplaced, WriterKind};
 use crate::program::ProgramWrites;
 use crate::suite::clients::NOT_READ;
 
-pub(super) const NOT_IN_LOG: &str = "The leader's log does not have it.";
+pub(super) const NOT_IN_LOG: &str = "the leader's log does not have it";
 
 /// What is known about a partition, besides the final read.
 #[derive(Clone, Debug)]
