@@ -9,7 +9,6 @@ use std::sync::Arc;
 use scenario::ScenarioFile;
 use scenario::program::ProgramHost;
 use scenario::text::{shell_quote, shell_quote_path};
-use search::explain;
 use serde_json::Value;
 use sim::runner::{self, Outcome, RunOptions};
 use world::program::function::Function;
@@ -239,10 +238,10 @@ impl Prepared {
 
     pub(crate) fn report(&self, seed: u64) -> Result<Report, Error> {
         let options = self.options(seed);
-        let Outcome { mut report, findings, .. } = self.simulate(&options)?;
-        explain::explain(&self.scenario, &options, &findings, &mut report, false)
+        let mut outcome = self.simulate(&options)?;
+        search::investigate(&self.scenario, &options, &mut outcome, search::Effort::Causes)
             .map_err(|error| Error::from_run(&error, &options.reproduce))?;
-        Ok(Report::new(report))
+        Ok(Report::new(outcome.report))
     }
 
     fn simulate(&self, options: &RunOptions) -> Result<Outcome, Error> {

@@ -299,6 +299,31 @@ fn an_interrupted_sweep_prints_partial_results() {
 }
 
 #[test]
+fn a_failed_run_proves_its_cause_and_keeps_its_verdict_if_the_trials_are_interrupted() {
+    let steps = r#"{ "kill": "broker-2" }, { "wait": "10m" }, { "expect": { "topic": "t", "isr_size": 2 } }"#;
+    let scenario = small("proved", steps);
+    let output = stdout(&highwater(&["run", &scenario, "--seed", "1"]));
+    assert!(output.contains("Proved with this seed: it does not happen without step 0"), "{output}");
+
+    // The disks are written between the run and its trials.
+    let dir = tempfile::tempdir().unwrap();
+    let disks = dir.path().join("disks");
+    let mut child = Command::new(env!("CARGO_BIN_EXE_highwater"))
+        .args(["run", &scenario, "--seed", "1", "--keep-disks", disks.to_str().unwrap()])
+        .stdout(std::process::Stdio::piped())
+        .spawn()
+        .unwrap();
+    while !disks.join("broker-1").exists() {
+        assert!(child.try_wait().unwrap().is_none() || disks.join("broker-1").exists());
+        std::thread::yield_now();
+    }
+    Command::new("kill").args(["-TERM", &child.id().to_string()]).status().unwrap();
+    let output = child.wait_with_output().unwrap();
+    assert_eq!(output.status.code(), Some(1));
+    assert!(stdout(&output).contains("EXPECTATION NOT MET"), "{}", stdout(&output));
+}
+
+#[test]
 fn a_budget_ends_a_sweep() {
     let scenario = small("budget", r#"{ "wait": "10s" }"#);
     let output = highwater(&[

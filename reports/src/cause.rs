@@ -13,6 +13,8 @@ pub struct Cause {
     pub step: Option<CausingStep>,
     /// The setting that decides it, as `name=value`.
     pub setting: Option<String>,
+    /// True for a step that is in a [`Proof`]. Any other step is only a likely cause.
+    pub is_proved: bool,
 }
 
 impl Cause {
@@ -52,4 +54,28 @@ pub struct Proof {
     /// A smallest set of steps without which the symptom did not occur, in the order of their times. Empty if it also
     /// occurred without any fault.
     pub faults: Vec<Cause>,
+    /// The part of an outage in which its client waited without these faults too.
+    pub remaining_seconds: f64,
+}
+
+impl Proof {
+    /// Returns the result of the experiments as a sentence.
+    pub fn sentence(&self) -> String {
+        let faults: Vec<String> = self.faults.iter().map(crate::outage::describe).collect();
+        match faults.as_slice() {
+            [] => "With this seed, it happens without any fault.".to_owned(),
+            [fault] => self.sentence_without(fault),
+            _ => self
+                .sentence_without(&format!("all of these, each of which is enough: {}", faults.join("; "))),
+        }
+    }
+
+    pub(crate) fn sentence_without(&self, faults: &str) -> String {
+        match self.remaining_seconds {
+            ..0.05 => format!("Proved with this seed: it does not happen without {faults}"),
+            seconds => {
+                format!("Proved with this seed: only a wait of {seconds:.1} s remains without {faults}")
+            }
+        }
+    }
 }

@@ -105,6 +105,8 @@ pub struct RunReport {
     /// The reason for a verdict other than `pass`, unless a violation explains it. One sentence or a few
     /// lines.
     pub reason: Option<String>,
+    /// The cause of an unmet expectation, or of a cluster that did not recover.
+    pub proof: Option<Proof>,
     /// Virtual duration of the run.
     pub virtual_seconds: f64,
     /// Wall-clock duration of the run.

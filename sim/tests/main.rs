@@ -27,6 +27,7 @@ mod nodes;
 mod operations;
 mod outages;
 mod pinned_digest;
+mod proofs;
 mod quotas;
 mod remove_member;
 mod resources;

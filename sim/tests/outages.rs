@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
 
 /// Returns a scenario with two brokers and a producer. Objects in `changes` are merged into it.
-fn load(changes: Value) -> Scenario {
+pub fn load(changes: Value) -> Scenario {
     fn merge(into: &mut Value, changes: Value) {
         match changes {
             Value::Object(keys) if into.is_object() => {

@@ -151,7 +151,7 @@ fn explained_run(
 ) -> Result<(scenario::Scenario, runner::Outcome), String> {
     let scenario = file.variant(None).map_err(|error| error.to_string())?;
     let mut outcome = runner::run(&scenario, options).map_err(|error| format!("error: {error}"))?;
-    search::explain::explain(&scenario, options, &outcome.findings, &mut outcome.report, false)
+    search::investigate(&scenario, options, &mut outcome, search::Effort::Causes)
         .map_err(|error| format!("error: {error}"))?;
     Ok((scenario, outcome))
 }

@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 
 use super::{files, film, load, out};
-use search::explain;
 use sim::runner::{self, RunOptions};
 use wire::{Codecs, Compression};
 
@@ -110,7 +109,6 @@ fn record_film(path: &Path, args: &PageArgs) -> Result<String, String> {
     let options = RunOptions { film: true, reproduce, ..RunOptions::of_seed(seed) };
     let run_error = |error: runner::RunError| format!("error: {}: {error}", path.display());
     let mut outcome = runner::run(&scenario, &options).map_err(run_error)?;
-    explain::explain(&scenario, &options, &outcome.findings, &mut outcome.report, false)
-        .map_err(run_error)?;
+    search::investigate(&scenario, &options, &mut outcome, search::Effort::Causes).map_err(run_error)?;
     film::text(&scenario, &file.text, &[], &outcome)
 }

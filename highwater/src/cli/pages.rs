@@ -4,7 +4,6 @@ use std::path::{Path, PathBuf};
 
 use reports::ci::{Outcome, Suite};
 use scenario::ScenarioFile;
-use search::explain;
 use search::sweep::plan::Plan;
 use search::sweep::summary::RunSummary;
 use search::sweep::totals::SweepTotals;
@@ -61,8 +60,8 @@ pub fn write(
             Err(RunError::Crash(_)) => Err("a run that stops on an assertion has no film".to_owned()),
             Err(error) => return Err(run_error(error)),
             Ok(mut outcome) => {
-                let (findings, report) = (&outcome.findings, &mut outcome.report);
-                explain::explain(&scenario, &options, findings, report, false).map_err(run_error)?;
+                search::investigate(&scenario, &options, &mut outcome, search::Effort::Causes)
+                    .map_err(run_error)?;
                 let path = dir.join(name);
                 film::save(
                     &path,

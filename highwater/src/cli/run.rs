@@ -15,7 +15,7 @@ use crate::{Error, source};
 use render::svg;
 use scenario::Scenario;
 use scenario::text::shell_quote_path;
-use search::explain;
+use search::Effort;
 use sim::runner::handle::Handle;
 use sim::runner::{self, Outcome, RunError, RunOptions};
 
@@ -69,7 +69,7 @@ pub struct RunArgs {
     /// Run the seed twice, and name the first event or system call that differs (exits with 5)
     #[arg(long)]
     pub check_determinism: bool,
-    /// Try remedies for all violations and outages with the same seed, however long that takes
+    /// Prove the causes of all violations and outages and try remedies with the same seed, however long that takes
     #[arg(long)]
     pub verify_remedy: bool,
     #[command(flatten)]
@@ -154,30 +154,27 @@ fn publish_report(args: &RunArgs, path: &Path, report: &RunReport, answer: Optio
     report.verdict.exit_code()
 }
 
-/// Runs the scenario and adds explanations of any violations to the report.
+/// Runs the scenario and adds causes and remedies to the report.
 fn run_and_explain(args: &RunArgs, scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunError> {
     let mut outcome = runner::run(scenario, options)?;
     if args.check_determinism && outcome.report.verdict != Verdict::Interrupted {
         check_determinism(scenario, options, &mut outcome)?;
     }
-    if !matches!(outcome.report.verdict, Verdict::Interrupted | Verdict::Nondeterministic) {
-        let (findings, report) = (&outcome.findings, &mut outcome.report);
-        explain::explain(scenario, options, findings, report, args.verify_remedy)?;
-        if args.verify_remedy || wants_outage_remedies(args, report) {
-            search::try_remedies(scenario, options, report, args.verify_remedy)?;
-        }
-    }
+    search::investigate(scenario, options, &mut outcome, effort(args))?;
     Ok(outcome)
 }
 
-/// Returns true if remedies for outages are worth their runs without being asked for: a person reads the result, and is
-/// either waiting at a terminal or hardly delayed. Nobody can replace the faults of `chaos`.
-fn wants_outage_remedies(args: &RunArgs, report: &RunReport) -> bool {
-    const SMALL_RUN_FRAMES: u64 = 50_000;
-    let is_read = !args.json || args.html.is_some();
-    let is_affordable = report.frames <= SMALL_RUN_FRAMES || report.verdict != Verdict::Pass;
-    let is_plain = report.schedule.is_empty() && report.programs.is_empty();
-    is_read && is_plain && (is_affordable || std::io::IsTerminal::is_terminal(&std::io::stdout()))
+/// Remedies for outages are worth their runs without being asked for only if a person reads the result.
+fn effort(args: &RunArgs) -> Effort {
+    if args.verify_remedy {
+        Effort::Unlimited
+    } else if args.json && args.html.is_none() {
+        Effort::Causes
+    } else if std::io::IsTerminal::is_terminal(&std::io::stdout()) {
+        Effort::Interactive
+    } else {
+        Effort::Remedies
+    }
 }
 
 /// Runs the seed again, and changes the verdict if the two runs differ.

@@ -44,11 +44,18 @@ pub fn for_run<T: Send>(handle: &Arc<Handle>, quiet: bool, run: impl FnOnce() ->
                 bar.set_style(
                     indicatif::ProgressStyle::with_template("{msg}").expect("the progress template is valid"),
                 );
-                bar.set_message(format!(
-                    "{:.0} virtual seconds so far; ^C stops the run and prints the results so far",
-                    handle.seconds()
-                ));
+                bar.set_message(progress(handle));
             }
         }
     })
+}
+
+fn progress(handle: &Handle) -> String {
+    let seconds = handle.seconds();
+    match handle.trial() {
+        0 => format!("{seconds:.0} virtual seconds so far; ^C stops the run and prints the results so far"),
+        trial => format!(
+            "looking for causes and remedies: trial {trial}, at {seconds:.0} s; ^C prints the verdict"
+        ),
+    }
 }

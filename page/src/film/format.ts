@@ -146,6 +146,7 @@ export interface FilmViolation {
   readonly reason?: string | null;
   readonly explanation: string;
   readonly count: number;
+  readonly proof?: { readonly text: string | null };
   readonly remedy?: { readonly text: string; readonly helps?: boolean } | null;
 }
 

@@ -149,6 +149,7 @@ function readViolation(found: FilmViolation, at: Micros): Violation {
     reason: found.reason ?? "",
     explanation: found.explanation,
     count: found.count,
+    proof: found.proof?.text ?? null,
     remedy: found.remedy?.text ?? null,
   };
 }

@@ -99,6 +99,7 @@ export interface Violation {
   readonly reason: string;
   readonly explanation: string;
   readonly count: number;
+  readonly proof: string | null;
   readonly remedy: string | null;
 }
 

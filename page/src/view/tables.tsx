@@ -107,6 +107,7 @@ function Findings({ run }: { run: Run }) {
           {found.count > 1 && `, ${formatCount(found.count)} times`}, at <Moment at={found.at} />{" "}
           {found.promised ? "The configuration promised that this cannot happen." : `Not promised: ${found.reason}.`}
           <p>{found.explanation}</p>
+          {found.proof !== null && <p>{found.proof}</p>}
           {found.remedy !== null && <p>What would have prevented it: {found.remedy}.</p>}
         </li>
       ))}

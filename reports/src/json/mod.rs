@@ -40,6 +40,8 @@ struct Document<'a> {
     digest: Option<&'a str>,
     verdict: &'static str,
     why: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    proof: Option<outage::Proof<'a>>,
     virtual_seconds: f64,
     wall_seconds: f64,
     events: u64,
@@ -111,6 +113,7 @@ struct Violation<'a> {
     explanation: &'a str,
     count: u64,
     events: Option<Vec<KeyEvent<'a>>>,
+    proof: outage::Proof<'a>,
     remedy: Option<Remedy<'a>>,
 }
 
@@ -231,6 +234,8 @@ impl<'a> Document<'a> {
             digest: simulated.then_some(&report.digest),
             verdict: report.verdict.name(),
             why: report.reason.as_deref(),
+            proof: matches!(report.verdict, crate::Verdict::Expectation | crate::Verdict::Liveness)
+                .then(|| outage::proof(report.proof.as_ref())),
             virtual_seconds: round(report.virtual_seconds, 3),
             wall_seconds: round(report.wall_seconds, 4),
             events: report.events,
@@ -307,6 +312,7 @@ fn violation(violation: &ViolationReport) -> Violation<'_> {
         subject: &violation.subject,
         cluster: violation.cluster.as_deref(),
         explanation: &violation.explanation,
+        proof: outage::proof(violation.proof.as_ref()),
         count: violation.count,
         events,
         remedy: remedy.map(|r| Remedy { text: &r.text, settings: &r.settings, helps: r.helps }),

@@ -23,6 +23,7 @@ pub struct Outage<'a> {
     error: Option<&'a str>,
     summary: String,
     explained: bool,
+    proof: Proof<'a>,
     causes: Vec<Cause<'a>>,
     /// Those besides the one that `causes` belongs to.
     other_phases: Vec<Phase<'a>>,
@@ -57,6 +58,22 @@ struct Step<'a> {
     at_seconds: f64,
 }
 
+/// See [`crate::Proof`].
+#[derive(Serialize)]
+pub(super) struct Proof<'a> {
+    certainty: &'static str,
+    faults: Vec<Cause<'a>>,
+    text: Option<String>,
+}
+
+pub(super) fn proof(proof: Option<&crate::Proof>) -> Proof<'_> {
+    Proof {
+        certainty: if proof.is_some() { "proved" } else { "likely" },
+        faults: proof.iter().flat_map(|proof| &proof.faults).map(cause).collect(),
+        text: proof.map(crate::Proof::sentence),
+    }
+}
+
 pub fn outages(outages: &[OutageReport]) -> Vec<Outage<'_>> {
     outages.iter().map(one).collect()
 }
@@ -79,6 +96,7 @@ fn one(outage: &OutageReport) -> Outage<'_> {
         error: outage.error.as_deref(),
         summary: outage::summary(outage),
         explained: outage.is_explained(),
+        proof: proof(outage.proof.as_ref()),
         causes: outage.causes().iter().map(cause).collect(),
         other_phases: outage.phases.iter().filter(is_other).map(phase).collect(),
         remedy: outage.remedy.as_ref().map(|it| Remedy {

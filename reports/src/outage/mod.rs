@@ -2,9 +2,12 @@
 
 mod text;
 
-pub use text::{because, clauses, describe, grouped, others, subject, summary};
+pub use text::{because, clauses, describe, grouped, others, proof, subject, summary};
 
 use crate::{Cause, Proof, RemedyReport};
+
+/// The number of groups of outages that a report shows in full.
+pub const MAX_SHOWN: usize = 5;
 
 /// An interval in which a producer, a group or a consumer without one did not get its work done.
 #[derive(Clone, Debug, PartialEq, Default)]
@@ -58,12 +61,13 @@ impl OutageReport {
         self.failed - refused + self.main_phase().map_or(0, |phase| phase.refused)
     }
 
-    /// Returns the phase that explains the errors of most messages, or else the longest one that has a cause.
+    /// Returns the phase that explains the errors of most messages, or else the longest one with the most certain cause.
     pub fn main_phase(&self) -> Option<&OutagePhase> {
         if let Some(phase) = self.phases.iter().find(|phase| 2 * phase.refused > self.unsuccessful()) {
             return Some(phase);
         }
-        let key = |phase: &&OutagePhase| (phase.is_explained(), phase.total_seconds);
+        let is_proved = |phase: &OutagePhase| phase.causes.last().is_some_and(|root| root.is_proved);
+        let key = |phase: &&OutagePhase| ((is_proved(phase), phase.is_explained()), phase.total_seconds);
         self.phases.iter().rev().max_by(|a, b| key(a).0.cmp(&key(b).0).then(key(a).1.total_cmp(&key(b).1)))
     }
 

@@ -130,9 +130,17 @@ pub fn clauses(causes: &[Cause]) -> impl Iterator<Item = String> {
     causes.iter().enumerate().map(|(index, cause)| match (index, &cause.step) {
         (0, _) => describe(cause),
         _ if cause.is_unknown() => format!("and {}", cause.text),
+        (_, Some(_)) if !cause.is_proved => format!("likely because of {}", describe(cause)),
         (_, Some(_)) => format!("because of {}", describe(cause)),
         (_, None) => format!("because {}", describe(cause)),
     })
+}
+
+/// Returns the sentence about the experiments that follows the chain of an outage.
+pub fn proof(outage: &OutageReport) -> Option<String> {
+    let proof = outage.proof.as_ref()?;
+    let is_in_chain = proof.faults.len() == 1 && !outage.causes().is_empty();
+    Some(if is_in_chain { proof.sentence_without("that step.") } else { proof.sentence() })
 }
 
 /// Describes a chain of causes in one sentence, without a full stop.

@@ -36,6 +36,9 @@ fn findings(page: &mut Page, violations: &[ViolationReport]) {
             let evidence = first.map_or_else(|| evidence.clone(), |first| reference_to(first));
             wrapped(page, "  ", "  ", &format!("Why this is allowed: {evidence}"), Style::new());
         }
+        if let Some(proof) = &v.proof {
+            wrapped(page, "  ", "    ", &proof.sentence(), Style::new());
+        }
         let Some(analysis) = &v.analysis else { continue };
         let mut explanations = above.iter().filter_map(|v| v.analysis.as_ref());
         if !explanations.any(|printed| contains_all(&printed.rows, &analysis.rows)) {

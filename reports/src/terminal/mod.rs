@@ -339,6 +339,9 @@ fn footer(page: &mut Page, report: &RunReport) {
     if let Some(reason) = &report.reason {
         wrapped(page, "  ", "  ", reason, Style::new());
     }
+    if let Some(proof) = &report.proof {
+        wrapped(page, "  ", "    ", &proof.sentence(), Style::new());
+    }
     if report.verdict == Verdict::Pass {
         allowed::sentences(report).iter().for_each(|sentence| wrapped(page, "  ", "  ", sentence, CAUTION));
     }
@@ -448,6 +451,7 @@ mod tests {
             digest: format!("b3{}", "0".repeat(32)),
             verdict: Verdict::Violation,
             reason: Some(long.into()),
+            proof: None,
             virtual_seconds: 61.2,
             wall_seconds: 0.11,
             events: 1,

@@ -5,19 +5,17 @@ use std::fmt::Write;
 use super::{BOLD, CAUTION, DIM, GOOD, Page, Style, wrapped};
 use crate::outage::{self, OutagePhase, OutageReport};
 
-/// The number of causes that are shown in full.
-const MAX_GROUPS: usize = 5;
 /// The number of phases that are shown besides the main one, and the share of the outage that they must have.
 const MAX_OTHER_PHASES: usize = 2;
 const MIN_PHASE_SHARE: f64 = 0.15;
 
 pub(super) fn outages(page: &mut Page, outages: &[OutageReport]) {
     let groups = outage::grouped(outages);
-    for group in groups.iter().take(MAX_GROUPS) {
+    for group in groups.iter().take(outage::MAX_SHOWN) {
         let _ = writeln!(page);
         block(page, group);
     }
-    let omitted: Vec<&OutageReport> = groups.iter().skip(MAX_GROUPS).flatten().copied().collect();
+    let omitted: Vec<&OutageReport> = groups.iter().skip(outage::MAX_SHOWN).flatten().copied().collect();
     if let Some(longest) = omitted.iter().map(|outage| outage.seconds()).reduce(f64::max) {
         let _ = writeln!(page);
         let text = format!(
@@ -39,6 +37,9 @@ fn block(page: &mut Page, group: &[&OutageReport]) {
     );
     for (index, clause) in outage::clauses(worst.causes()).enumerate() {
         wrapped(page, if index == 0 { "  Why: " } else { "       " }, "         ", &clause, Style::new());
+    }
+    if let Some(proof) = outage::proof(worst) {
+        wrapped(page, "  ", "    ", &proof, Style::new());
     }
     for phase in other_phases(worst) {
         let refused =

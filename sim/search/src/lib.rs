@@ -9,15 +9,19 @@ mod trial;
 mod remedy;
 
 pub mod explain;
+mod proof;
 pub mod sweep;
 
 pub mod audit;
 #[cfg(feature = "mutants")]
 pub mod hunt;
 pub mod matrix;
-mod outage_remedy;
 pub mod shrink;
 
 pub mod explore;
+mod outage_trials;
 
-pub use outage_remedy::try_remedies;
+mod investigate;
+
+pub use investigate::{Effort, investigate};
+pub use outage_trials::try_remedies;

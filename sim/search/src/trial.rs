@@ -1,13 +1,13 @@
-//! Verifies remedies for findings and outages before they are reported, by rerunning the same seed with the change.
+//! Runs the seed of a run again with a change: without some faults to prove a cause, or with a remedy to verify it.
 //!
-//! A trial counts only if it is comparable to the original run: it finished, the same faults occurred, and no checker
-//! found anything new. The caller then judges whether the remedy has helped.
+//! All trials have a budget, publish their progress, and end when the run's handle is stopped. None is run twice.
 
 use std::collections::BTreeMap;
 
 use reports::{RunReport, StepReport};
 use scenario::{Duration, Scenario, VerbKind};
-use sim::runner::{self, RunOptions};
+use sim::runner::experiment::Experiment;
+use sim::runner::{self, RunFailure, RunOptions};
 
 /// The virtual time for one trial, as a multiple of the original run's length.
 pub const TRIAL_RATIO: f64 = 2.0;
@@ -29,6 +29,7 @@ pub enum Budget {
     VirtualSeconds(f64),
     /// Each run may take a minute more than [`TRIAL_RATIO`] allows.
     Runs(usize),
+    Unlimited,
 }
 
 impl Budget {
@@ -38,6 +39,7 @@ impl Budget {
         match self {
             Budget::VirtualSeconds(left) => (left >= original_seconds).then_some(longest.min(left)),
             Budget::Runs(left) => (left > 0).then_some(longest + 60.0),
+            Budget::Unlimited => Some(longest + 60.0),
         }
     }
 
@@ -45,11 +47,18 @@ impl Budget {
         match self {
             Budget::VirtualSeconds(left) => *left -= virtual_seconds,
             Budget::Runs(left) => *left -= 1,
+            Budget::Unlimited => {}
         }
     }
 }
 
-/// The remedies that have been tried for one run.
+/// The result of running the seed again.
+pub struct Trial {
+    pub report: RunReport,
+    pub failure: Option<RunFailure>,
+}
+
+/// The trials for one run.
 pub struct Trials<'a> {
     /// Trials use its seed and its handle.
     options: &'a RunOptions,
@@ -57,11 +66,57 @@ pub struct Trials<'a> {
     budget: Budget,
     /// Each with the report of its trial, if that is comparable.
     tried: Vec<(Remedy, Option<RunReport>)>,
+    /// The omitted steps of each experiment, the seconds at which it was cut off, and its result.
+    experiments: Vec<(Vec<usize>, f64, Trial)>,
 }
 
 impl<'a> Trials<'a> {
     pub fn new(options: &'a RunOptions, original: &'a RunReport, budget: Budget) -> Trials<'a> {
-        Trials { options, original, budget, tried: Vec::new() }
+        Trials { options, original, budget, tried: Vec::new(), experiments: Vec::new() }
+    }
+
+    /// Returns `None` if the budget is spent, the handle is stopped, or the change has made the scenario invalid.
+    fn run(&mut self, scenario: &Scenario, options: RunOptions, until_seconds: f64) -> Option<Trial> {
+        let limit = self.budget.time_limit(self.original.virtual_seconds)?.min(until_seconds);
+        let handle = self.options.handle.clone();
+        if handle.as_ref().is_some_and(|handle| handle.is_stopped()) {
+            return None;
+        }
+        handle.iter().for_each(|handle| handle.begin_trial());
+        let time_limit = Some(Duration((limit * 1e9) as u64));
+        let outcome =
+            runner::run(scenario, &RunOptions { seed: self.options.seed, time_limit, handle, ..options })
+                .ok();
+        self.budget.spend(outcome.as_ref().map_or(0.0, |outcome| outcome.report.virtual_seconds));
+        outcome.map(|outcome| Trial { report: outcome.report, failure: outcome.failure })
+    }
+
+    /// Leaves only the trials that have run already, unless there is no budget.
+    pub(crate) fn stop_unless_unlimited(&mut self) {
+        if !matches!(self.budget, Budget::Unlimited) {
+            self.budget = Budget::Runs(0);
+        }
+    }
+
+    /// Returns the result of an experiment. With `until`, nothing is needed after that many seconds.
+    pub(crate) fn without(
+        &mut self,
+        scenario: &Scenario,
+        mut experiment: Experiment,
+        until: Option<f64>,
+    ) -> Option<&Trial> {
+        experiment.omitted.sort_unstable();
+        let omitted = experiment.omitted.clone();
+        let until = until.unwrap_or(f64::INFINITY);
+        if let Some(known) =
+            self.experiments.iter().position(|(known, end, _)| *known == omitted && *end >= until)
+        {
+            return Some(&self.experiments[known].2);
+        }
+        let trial =
+            self.run(scenario, RunOptions { experiment: Some(experiment), ..RunOptions::default() }, until)?;
+        self.experiments.push((omitted, until, trial));
+        self.experiments.last().map(|(.., trial)| trial)
     }
 
     /// Returns the remedies that had a comparable trial, in the order in which they were tried.
@@ -86,21 +141,14 @@ impl<'a> Trials<'a> {
         if let Some(known) = self.tried.iter().position(|(known, _)| known.settings == remedy.settings) {
             return self.tried[known].1.as_ref();
         }
-        let limit = self.budget.time_limit(self.original.virtual_seconds)?;
-        let options = RunOptions {
-            time_limit: Some(Duration((limit * 1e9) as u64)),
-            ignore_failed_expectations: true,
-            handle: self.options.handle.clone(),
-            ..RunOptions::of_seed(self.options.seed)
-        };
-        // A remedy that makes the scenario invalid does not help.
-        let outcome = runner::run(&paced(remedy.scenario.clone(), &self.original.steps), &options).ok();
-        self.budget.spend(outcome.as_ref().map_or(0.0, |outcome| outcome.report.virtual_seconds));
-        let report = outcome.filter(|outcome| outcome.failure.is_none()).map(|outcome| outcome.report);
+        let options = RunOptions { ignore_failed_expectations: true, ..RunOptions::default() };
+        let trial = self.run(&paced(remedy.scenario.clone(), &self.original.steps), options, f64::INFINITY);
+        let report = trial.filter(|trial| trial.failure.is_none()).map(|trial| trial.report);
         self.tried.push((remedy.clone(), report.filter(|report| self.is_comparable(report))));
         self.tried.last()?.1.as_ref()
     }
 
+    /// The trial of a remedy counts only if the same faults occurred, and no checker found anything new.
     fn is_comparable(&self, trial: &RunReport) -> bool {
         let is_known = |name: &str| self.original.violations.iter().any(|known| known.name == name);
         trial.violations.iter().all(|found| is_known(&found.name))

@@ -55,6 +55,8 @@ pub enum FactKind {
     Read,
     /// Another change of a log or of its leader.
     Log,
+    /// A member has taken the partition.
+    Owned,
     Group,
 }
 
@@ -162,7 +164,7 @@ impl Watch {
                 (FactKind::Read, "reads it".to_owned(), record.offset.to_string())
             }
             PartitionsAssigned { owned, .. } if has(owned) => {
-                (FactKind::Group, "owns the partition".to_owned(), String::new())
+                (FactKind::Owned, "owns the partition".to_owned(), String::new())
             }
             PartitionsRevoked { partitions, .. } | PartitionsLost { partitions, .. } if has(partitions) => {
                 (FactKind::Group, "gives the partition up".to_owned(), String::new())

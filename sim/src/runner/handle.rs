@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 #[derive(Debug, Default)]
 pub struct Handle {
     now: AtomicU64,
+    trials: AtomicU64,
     stop_requested: AtomicBool,
 }
 
@@ -20,9 +21,23 @@ impl Handle {
         self.stop_requested.store(true, Ordering::Relaxed);
     }
 
+    pub fn is_stopped(&self) -> bool {
+        self.stop_requested.load(Ordering::Relaxed)
+    }
+
+    /// Counts a further run of the same seed, which looks for a cause or a remedy.
+    pub fn begin_trial(&self) {
+        self.trials.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Returns the number of the current trial, or 0 during the run itself.
+    pub fn trial(&self) -> u64 {
+        self.trials.load(Ordering::Relaxed)
+    }
+
     /// Publishes the run's current time. Returns whether a stop was requested.
     pub(super) fn update(&self, nanos: u64) -> bool {
         self.now.store(nanos, Ordering::Relaxed);
-        self.stop_requested.load(Ordering::Relaxed)
+        self.is_stopped()
     }
 }

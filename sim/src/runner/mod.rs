@@ -10,6 +10,7 @@
 mod clusters;
 pub mod determinism;
 pub mod environment;
+pub mod experiment;
 mod failure;
 pub mod finish;
 mod halts;
@@ -70,6 +71,8 @@ pub struct RunOptions {
     pub time_limit: Option<Duration>,
     /// Continues after steps and final expectations that do not hold.
     pub ignore_failed_expectations: bool,
+    /// Omits some steps of an earlier run.
+    pub experiment: Option<experiment::Experiment>,
     /// Turns all checkers off, so that a benchmark can measure their cost.
     pub skip_checkers: bool,
     /// The runtime that executes the processes. It does not affect the result.
@@ -107,6 +110,8 @@ pub struct Outcome {
     pub origin: SimTime,
     /// The findings of the checkers, in the order of the report's violations.
     pub findings: Vec<Finding>,
+    /// The steps that were executed, for [`RunOptions::experiment`].
+    pub steps: experiment::StepLog,
     /// The reason why the run ended early, or a final expectation that did not hold.
     pub failure: Option<RunFailure>,
     /// The conditions that the cluster was still waiting for, if an expectation or a liveness check failed.
@@ -206,6 +211,7 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
         only_lacks_progress: result.is_ok()
             && !runner.stalled_clients.is_empty()
             && runner.violation_mismatch().is_none(),
+        steps: std::mem::take(&mut runner.replay.log),
         failure: result.err(),
         film: runner.observer.finish_film(&mut world),
         ack_seconds: runner.observer.ack_seconds(),

@@ -13,6 +13,7 @@ use world::SimTime;
 use world::rng::{SimRng, derive};
 
 use super::environment::{ConditionInputs, Environment};
+use super::experiment::{Ending, Replay};
 use super::halts::Halts;
 use super::handle::Handle;
 use super::script::{NoScript, Script};
@@ -63,6 +64,7 @@ pub struct ScenarioRunner {
     pub reports: Vec<StepReport>,
     pub step_listener: Option<StepListener>,
     pub(super) halts: Halts,
+    pub(super) replay: Replay,
     plan: Arc<Vec<PlannedStep>>,
     next_step: usize,
     /// The label and the path of the current step.
@@ -122,6 +124,7 @@ impl ScenarioRunner {
             reports: Vec::new(),
             step_listener: None,
             halts: Halts::default(),
+            replay: Replay::default(),
             plan: Arc::new(plan),
             next_step: 0,
             label: String::new(),
@@ -149,6 +152,7 @@ impl ScenarioRunner {
     pub fn with_options(scenario: Arc<Scenario>, options: &RunOptions) -> ScenarioRunner {
         let mut runner = ScenarioRunner::new(scenario, options.seed);
         runner.handle.clone_from(&options.handle);
+        runner.replay.experiment.clone_from(&options.experiment);
         runner.ignore_failed_expectations = options.ignore_failed_expectations;
         runner.observer.start_recordings(options.recordings.clone());
         if options.history {
@@ -227,16 +231,14 @@ impl ScenarioRunner {
         script: &mut dyn Script<E::Probe>,
     ) -> Result<(), RunFailure> {
         self.begin(env).await?;
-        loop {
-            match self.step(env).await {
-                Ok(true) => {}
-                Ok(false) if script.add_steps(self, env.probe()) => {}
-                Ok(false) => break,
-                Err(RunFailure::Expectation(_))
-                    if self.ignore_failed_expectations || script.tolerates_failure(self, env.probe()) => {}
-                Err(failure) => return Err(failure),
-            }
+        let stepped = self.run_steps(env, script).await;
+        self.replay.end_steps(env.now());
+        if !self.replay.has_diverged {
+            stepped?;
+        } else if !Box::pin(self.replay_rest(env)).await? {
+            return Ok(());
         }
+        self.replay.log.ending = Ending::Finish;
         let finished = self.finish(env).await;
         // A program that has not worked explains the findings and the failures of the last phase.
         let problem = self.observer.programs.final_problem(env.simulator().is_some());
@@ -247,6 +249,23 @@ impl ScenarioRunner {
         match problem.filter(|_| !matches!(finished, Err(RunFailure::Interrupted | RunFailure::Crash(_)))) {
             Some(problem) => Err(RunFailure::expectation(problem)),
             None => self.tolerate(finished),
+        }
+    }
+
+    async fn run_steps<E: Environment>(
+        &mut self,
+        env: &mut E,
+        script: &mut dyn Script<E::Probe>,
+    ) -> Result<(), RunFailure> {
+        loop {
+            match self.step(env).await {
+                Ok(true) => {}
+                Ok(false) if script.add_steps(self, env.probe()) => {}
+                Ok(false) => return Ok(()),
+                Err(RunFailure::Expectation(_))
+                    if self.ignore_failed_expectations || script.tolerates_failure(self, env.probe()) => {}
+                Err(failure) => return Err(failure),
+            }
         }
     }
 
@@ -295,6 +314,12 @@ impl ScenarioRunner {
         if let Some(section) = &step.section {
             self.observer.add_entry(now, "", section.clone(), Tone::Section);
         }
+        self.mark_change(now, step);
+        StepReport { note: step.note.clone(), section: step.section.clone(), ..empty_report(step) }
+    }
+
+    /// Keeps later expectations from seeing what happened before this step.
+    pub(super) fn mark_change(&mut self, now: SimTime, step: &Step) {
         if !matches!(step.verb, Verb::Expect(_)) {
             self.observer.node_events.clear();
         }
@@ -302,7 +327,6 @@ impl ScenarioRunner {
             self.changed_at = now;
             self.observer.forget_warnings();
         }
-        StepReport { note: step.note.clone(), section: step.section.clone(), ..empty_report(step) }
     }
 
     fn end_step(
@@ -340,6 +364,18 @@ impl ScenarioRunner {
         self.remaining_steps().iter().map(|planned| empty_report(&planned.step))
     }
 
+    /// Returns the name of the current step in the timeline, and its [path](reports::CausingStep::path).
+    pub(super) fn current_step(&self) -> (String, Vec<usize>) {
+        if self.in_chaos {
+            return ("chaos".to_owned(), Vec::new());
+        }
+        (format!("step {}", self.label), self.path.clone())
+    }
+
+    pub(super) fn is_in_roll(&self) -> bool {
+        self.plan[..self.next_step].last().is_some_and(|planned| matches!(planned.step.verb, Verb::Roll(_)))
+    }
+
     /// Adds the line of the current step to the timeline.
     pub(super) fn log_step(&mut self, now: SimTime, step: &Step, text: String) {
         let text = if matches!(step.verb, Verb::Command(_) | Verb::Type(_)) {
@@ -353,9 +389,9 @@ impl ScenarioRunner {
         if let Some(listener) = &self.step_listener {
             listener(step.verb.kind(), &text);
         }
-        let source = if self.in_chaos { "chaos".to_owned() } else { format!("step {}", self.label) };
-        let path = if self.in_chaos { &[] } else { self.path.as_slice() };
-        self.observer.outages.history.add_step(now, step, path, &source, &text);
+        let (source, path) = self.current_step();
+        self.replay.describe_step(&text);
+        self.observer.outages.history.add_step(now, step, &path, &source, &text);
         self.observer.add_entry_of_kind(EntryKind::Step(step.verb.kind()), now, &source, text, Tone::Step);
         if let Some(note) = step.note.as_ref().filter(|_| !note_follows(&step.verb)) {
             self.observer.add_entry(now, "", note.clone(), Tone::Note);

@@ -246,7 +246,7 @@ fn outage(outage: &OutageReport) -> format::Outage {
         from: micros(outage.from_seconds),
         to: micros(outage.to_seconds),
         summary: reports::outage::summary(outage),
-        causes: reports::outage::clauses(outage.causes()).collect(),
+        causes: reports::outage::clauses(outage.causes()).chain(reports::outage::proof(outage)).collect(),
         remedy: outage.remedy.as_ref().map(|remedy| remedy.text.clone()),
     }
 }

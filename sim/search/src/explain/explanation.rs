@@ -47,7 +47,7 @@ pub fn build(context: &Context<'_>) -> Explanation {
             faults.filter(|it| it.from <= context.found_at && (it.is_harmful() || it.destroys_data()));
         let shown = facts.iter().filter(|it| it.at >= context.origin || violation.subject == Subject::Quorum);
         return Explanation {
-            text: violation.text.clone(),
+            text: violation.text.clone() + &last_owners(context, facts).unwrap_or_default(),
             rows: context.rows(shown.collect(), faults.collect(), 0),
         };
     };
@@ -73,6 +73,19 @@ pub fn build(context: &Context<'_>) -> Explanation {
     shown.retain(|fact| fact.at <= context.found_at);
     shown.cold_sort_by_key(|fact| fact.at);
     Explanation { text: sentences.join(" "), rows: context.rows(shown, faults, MAX_ROWS / 2) }
+}
+
+/// Returns a further sentence for a partition with two owners: who took it last, and when.
+fn last_owners(context: &Context<'_>, facts: &[Fact]) -> Option<String> {
+    if context.violation.checker != Checker::SingleOwnerPerGeneration {
+        return None;
+    }
+    let mut owners = facts.iter().rev().filter(|fact| fact.kind == FactKind::Owned);
+    let last = owners.next()?;
+    let previous = owners.find(|fact| fact.proc != last.proc)?;
+    let [previous, last] =
+        [previous, last].map(|it| format!("{} at {}", context.name(it), context.time(it.at)));
+    Some(format!(" It was assigned to {previous}, and to {last}."))
 }
 
 /// The decisive facts about a record.

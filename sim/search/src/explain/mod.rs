@@ -55,10 +55,15 @@ pub fn explain(
     let recordings = recordings
         .map(|(finding, violation)| Recording::new(watched(finding)).in_cluster(cluster_of(violation)))
         .collect();
-    let replay = runner::run(scenario, &RunOptions { recordings, ..RunOptions::of_seed(options.seed) })?;
+    let handle = options.handle.clone();
+    handle.iter().for_each(|handle| handle.begin_trial());
+    let replay =
+        runner::run(scenario, &RunOptions { recordings, handle, ..RunOptions::of_seed(options.seed) })?;
+    if replay.report.verdict == reports::Verdict::Interrupted {
+        return Ok(());
+    }
     let mut explanations = Vec::new();
-    let seed_only = RunOptions::of_seed(options.seed);
-    let mut trials = Trials::new(&seed_only, report, budget(scenario, report, unlimited));
+    let mut trials = Trials::new(options, report, budget(scenario, report, unlimited));
     for ((finding, recording), violation) in explained.iter().zip(&replay.recordings).zip(&report.violations)
     {
         let scenario = &scenario.seen_from(recording.cluster);
@@ -92,7 +97,7 @@ pub fn explain(
 fn budget(scenario: &Scenario, report: &RunReport, unlimited: bool) -> Budget {
     // A virtual second of a program costs hundreds of times as much as one of the cluster.
     let ratio = if scenario.programs().next().is_some() { TRIAL_RATIO } else { TOTAL_RATIO };
-    Budget::VirtualSeconds(if unlimited { f64::INFINITY } else { ratio * report.virtual_seconds })
+    if unlimited { Budget::Unlimited } else { Budget::VirtualSeconds(ratio * report.virtual_seconds) }
 }
 
 /// Returns the `acks` of the producer of a finding's message, or of the topic's producers if they all have the same.

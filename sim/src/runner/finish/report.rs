@@ -49,6 +49,7 @@ impl ScenarioRunner {
             digest: String::new(),
             verdict,
             reason: why,
+            proof: None,
             virtual_seconds: self.observer.seconds(probe.now()).max(0.0),
             wall_seconds: 0.0,
             events: 0,

@@ -6,6 +6,7 @@ use wire::sans_io::Nanos;
 
 use super::evaluate::{self, View};
 use crate::runner::environment::{ClusterProbe, ConditionInputs, Environment, TimeDependence};
+use crate::runner::experiment::Ending;
 use crate::runner::failure::StepFailure;
 use crate::runner::{RunFailure, ScenarioRunner, TargetError};
 
@@ -61,12 +62,18 @@ impl ScenarioRunner {
     }
 
     pub(crate) fn check_final_expectations<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
-        for expect in &self.scenario.clone().finally.expect {
+        for (index, expect) in self.scenario.clone().finally.expect.iter().enumerate() {
+            if !self.replay.checks_final_expectation(index) {
+                continue;
+            }
             let (cluster, local) = self.localize(expect);
             env.refresh(self, &inputs_of(&local));
             let result =
                 self.in_cluster(cluster, |runner| evaluate::holds(&local, &env.probe().view(runner)));
-            result.map_err(|found| unmet(format!("finally: expected {expect}"), found))?;
+            if let Err(found) = result {
+                self.replay.log.ending = Ending::FinalExpectation(index);
+                return Err(unmet(format!("finally: expected {expect}"), found));
+            }
         }
         Ok(())
     }

@@ -99,6 +99,10 @@ impl ScenarioRunner {
 
     /// Fails if an intercept has never fired: the run has then not tested what the scenario says.
     pub fn check_intercepts_fired(&self) -> Result<(), RunFailure> {
+        if self.replay.has_diverged {
+            // Its requests may have been the consequence of an omitted fault.
+            return Ok(());
+        }
         let mut entries = self.observer.intercepts.0.iter();
         let Some(entry) = entries.find(|entry| entry.hits == 0 && !entry.optional) else { return Ok(()) };
         let name = entry.name.as_ref().map_or(String::new(), |name| format!(" {name}"));

@@ -32,7 +32,7 @@ const LAUNCH_TIMEOUT: u64 = 180_000_000_000;
 
 impl ScenarioRunner {
     /// Executes a step of the scenario or of chaos, and counts its fault.
-    pub(super) async fn execute<E: Environment>(
+    pub(super) async fn count_and_apply<E: Environment>(
         &mut self,
         env: &mut E,
         step: &Step,
@@ -180,6 +180,9 @@ impl ScenarioRunner {
         for name in self.resolve_step(env.probe(), step, &action, targets, report)? {
             let alive = env.probe().process(&name).is_some_and(|proc| env.probe().is_alive(proc));
             let client = scenario.clients.iter().find(|client| client.processes().contains(&name));
+            if alive && self.replay.has_diverged {
+                continue;
+            }
             if let Some(placement) = &step.placement {
                 if alive {
                     return Err(RunFailure::in_verb(
@@ -250,6 +253,9 @@ impl ScenarioRunner {
             }
             if !self.has_failed(name, env.probe().process_state(proc)) {
                 let result = env.control(proc, action).await;
+                if result.is_err() && self.replay.has_diverged {
+                    continue;
+                }
                 result.map_err(|error| RunFailure::in_verb(step.verb.word(), error))?;
                 procs.push(proc);
             }

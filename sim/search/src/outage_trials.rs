@@ -1,21 +1,15 @@
-//! Proposes changes that should shorten an outage, and runs the same seed with each until one does.
-//!
-//! A change is reported only if the outage is at most half as bad with it, the same faults have occurred, and no checker
-//! finds anything new.
+//! Runs the same seed with each remedy for an outage, until the outage is at most half as bad.
 
 use reports::{OutageKind, OutageReport, RemedyReport, RunReport, Verdict};
 use scenario::Scenario;
 use sim::runner::{self, RunError, RunOptions};
 
+use crate::proof::symptom::is_near;
 use crate::remedy::outage::candidates;
 use crate::trial::{Budget, Remedy, Trials};
 
 /// The number of runs for all outages together, unless the effort is unlimited.
 const MAX_TRIALS: usize = 4;
-/// The number of causes for which remedies are tried.
-const MAX_GROUPS: usize = 5;
-/// The seconds by which an outage may move in another run and still be the same one.
-const SLACK: f64 = 5.0;
 
 /// Adds a remedy to the worst outage of each of the worst causes. `unlimited` removes the limit on the number of runs.
 pub fn try_remedies(
@@ -31,9 +25,10 @@ pub fn try_remedies(
     let index_of =
         |outage: &OutageReport| report.outages.iter().position(|known| std::ptr::eq(known, outage));
     let groups = reports::outage::grouped(&report.outages);
-    let worst: Vec<usize> = groups.iter().take(MAX_GROUPS).filter_map(|group| index_of(group[0])).collect();
+    let worst: Vec<usize> =
+        groups.iter().take(reports::outage::MAX_SHOWN).filter_map(|group| index_of(group[0])).collect();
     let mut trials =
-        Trials::new(options, report, Budget::Runs(if unlimited { usize::MAX } else { MAX_TRIALS }));
+        Trials::new(options, report, if unlimited { Budget::Unlimited } else { Budget::Runs(MAX_TRIALS) });
     let try_for = |index: &usize| {
         let outage = &report.outages[*index];
         let (Remedy { text, settings, .. }, result) =
@@ -49,20 +44,14 @@ pub fn try_remedies(
 
 /// Describes what has become of an outage in another run, if it is at most half as bad.
 fn improvement(outage: &OutageReport, after: &RunReport) -> Option<String> {
-    let parent = |name: &str| name.rsplit_once('.').map_or(name, |(parent, _)| parent).to_owned();
     let is_same = |other: &&OutageReport| {
-        let has_subject = parent(&other.client) == parent(&outage.client)
-            || (other.group.is_some() && other.group == outage.group);
         // A consumer may be behind for a reason of its own, which a remedy for its stall does not address.
         let is_related = other.kind != OutageKind::Behind || outage.kind == OutageKind::Behind;
         let is_related = is_related
             && (outage.kind != OutageKind::Reset
                 || other.kind == OutageKind::Reset
                 || other.kind == OutageKind::Crashed);
-        has_subject
-            && is_related
-            && other.from_seconds <= outage.to_seconds + SLACK
-            && outage.from_seconds <= other.to_seconds + SLACK
+        is_related && is_near(outage, other)
     };
     let remaining: Vec<&OutageReport> = after.outages.iter().filter(is_same).collect();
     let seconds = remaining.iter().map(|other| other.seconds()).fold(0.0, f64::max);

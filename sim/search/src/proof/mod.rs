@@ -1,0 +1,140 @@
+//! Proves causes by experiment: runs the same seed without some faults, and sees whether a symptom is still there.
+//!
+//! `suspects` orders the faults, `smallest` chooses the sets to omit, and `symptom` judges each run. The chain that rules
+//! have found for an outage only supplies the first suspect, and is corrected if the experiments contradict it.
+
+mod smallest;
+mod suspects;
+pub(crate) mod symptom;
+
+use std::sync::Arc;
+
+use checkers::Checker;
+use reports::{Cause, OutageReport, Proof, RunReport, ViolationReport};
+use scenario::Scenario;
+use sim::runner::experiment::{Ending, Experiment, StepLog};
+use sim::runner::{Outcome, RunFailure, RunOptions};
+
+use crate::trial::{Budget, Trial, Trials};
+use suspects::is_same_step;
+use symptom::{SLACK, Symptom};
+
+struct Prover<'a> {
+    scenario: &'a Scenario,
+    log: Arc<StepLog>,
+    trials: Trials<'a>,
+}
+
+/// Adds a proof to the findings, the failure and the outages of a run, as far as the budget allows.
+pub(crate) fn prove(scenario: &Scenario, options: &RunOptions, outcome: &mut Outcome, budget: Budget) {
+    let original = outcome.report.clone();
+    let log = Arc::new(outcome.steps.clone());
+    let mut prover = Prover { scenario, log, trials: Trials::new(options, &original, budget) };
+    let report = &mut outcome.report;
+    // What has failed the run gets the budget first. Most findings are consequences of a loss, and share its experiments.
+    let is_loss = |finding: &ViolationReport| finding.name == Checker::LostWrite.name();
+    prover.prove_findings(report, &|finding| finding.guaranteed && is_loss(finding));
+    prover.prove_findings(report, &|finding| finding.guaranteed);
+    let failure = outcome.failure.as_ref().filter(|failure| is_repeatable(failure, outcome.steps.ending));
+    if let Some(failure) = failure {
+        report.proof = prover.prove(Symptom::Failure(failure), report, None);
+    }
+    prover.prove_findings(report, &is_loss);
+    prover.prove_shown_outages(report);
+    prover.prove_findings(report, &|_| true);
+    prover.trials.stop_unless_unlimited();
+    for index in 0..report.outages.len() {
+        prover.prove_outage(report, index, report.outages[index].to_seconds);
+    }
+}
+
+/// Returns true if an experiment makes the check that has failed.
+fn is_repeatable(failure: &RunFailure, ending: Ending) -> bool {
+    matches!(
+        (failure, ending),
+        (RunFailure::Expectation(_), Ending::FailedStep | Ending::FinalExpectation(_))
+            | (RunFailure::Liveness(_), Ending::Finish)
+    )
+}
+
+impl Prover<'_> {
+    /// Experiments may end at `until`, in seconds.
+    fn prove(&mut self, symptom: Symptom<'_>, report: &RunReport, until: Option<f64>) -> Option<Proof> {
+        let suspects = suspects::ranked(&self.log, &symptom.clues(report));
+        let mut faults = smallest::smallest_set(&suspects, &mut |omitted| {
+            symptom.occurs_in(self.without(omitted, until)?, report).map(|occurs| !occurs)
+        })?;
+        faults.sort_unstable();
+        let remaining_seconds = match symptom {
+            Symptom::Outage(outage) if !faults.is_empty() => {
+                symptom::remaining_seconds(outage, &self.without(&faults, until)?.report.outages)
+            }
+            _ => 0.0,
+        };
+        let proved = |index: usize| Cause { is_proved: true, ..self.log.steps[index].cause.clone() };
+        Some(Proof { faults: faults.into_iter().map(proved).collect(), remaining_seconds })
+    }
+
+    fn without(&mut self, omitted: &[usize], until: Option<f64>) -> Option<&Trial> {
+        let experiment = Experiment { original: self.log.clone(), omitted: omitted.to_vec() };
+        self.trials.without(self.scenario, experiment, until)
+    }
+
+    fn prove_findings(&mut self, report: &mut RunReport, selects: &dyn Fn(&ViolationReport) -> bool) {
+        for index in 0..report.violations.len() {
+            let finding = &report.violations[index];
+            if finding.proof.is_none() && selects(finding) {
+                report.violations[index].proof = self.prove(Symptom::Finding(finding), report, None);
+            }
+        }
+    }
+
+    fn prove_shown_outages(&mut self, report: &mut RunReport) {
+        let mut is_tried = vec![false; report.outages.len()];
+        // A corrected chain changes the groups, and so which outages are shown.
+        while let Some((index, until)) = next_shown(&report.outages, &is_tried) {
+            is_tried[index] = true;
+            self.prove_outage(report, index, until);
+        }
+    }
+
+    fn prove_outage(&mut self, report: &mut RunReport, index: usize, until: f64) {
+        let outage = &report.outages[index];
+        if outage.proof.is_none()
+            && let Some(proof) = self.prove(Symptom::Outage(outage), report, Some(until + SLACK))
+        {
+            adopt(&mut report.outages[index], proof);
+        }
+    }
+}
+
+/// Returns the worst outage that the report shows in full and that has not been tried, with the end of its group.
+fn next_shown(outages: &[OutageReport], is_tried: &[bool]) -> Option<(usize, f64)> {
+    reports::outage::grouped(outages).iter().take(reports::outage::MAX_SHOWN).find_map(|group| {
+        let index = outages.iter().position(|known| std::ptr::eq(known, group[0]))?;
+        let end = group.iter().map(|outage| outage.to_seconds).fold(0.0, f64::max);
+        (!is_tried[index]).then_some((index, end))
+    })
+}
+
+/// Makes the main chain of an outage end at a proved fault.
+fn adopt(outage: &mut OutageReport, proof: Proof) {
+    let is_fault = |root: &Cause, fault: &Cause| {
+        root.text == fault.text
+            && root.step.as_ref().zip(fault.step.as_ref()).is_some_and(|(a, b)| is_same_step(a, b))
+    };
+    for root in outage.phases.iter_mut().filter_map(|phase| phase.causes.last_mut()) {
+        root.is_proved = proof.faults.iter().any(|fault| is_fault(root, fault));
+    }
+    let main =
+        outage.main_phase().and_then(|main| outage.phases.iter().position(|it| std::ptr::eq(it, main)));
+    let chain = main.map(|main| &mut outage.phases[main].causes);
+    if let Some(chain) = chain.filter(|chain| !chain.last().is_some_and(|root| root.is_proved)) {
+        if chain.pop_if(|root| root.step.is_some()).is_some() {
+            // The rules have followed the wrong fault. Only what the client waited for was observed directly.
+            chain.truncate(1);
+        }
+        chain.extend(proof.faults.first().cloned());
+    }
+    outage.proof = Some(proof);
+}

@@ -1,0 +1,233 @@
+//! Records the steps of a run, and runs the same seed again without some of them.
+//!
+//! Deleting a step from the scenario would change more than that step: expectations would end at other times, roles
+//! such as `leader_of` would select other nodes, and chaos would draw other faults. An experiment therefore follows the
+//! scenario only up to the first omitted step, and so is identical to the original until then. From there on it takes
+//! the recorded steps, at their recorded times and on their recorded nodes.
+
+use std::sync::Arc;
+
+use reports::{Cause, CausingStep, StepReport};
+use scenario::{Step, Target, Verb};
+use wire::sorted::SortedMap;
+use world::SimTime;
+
+use super::environment::{ClusterProbe, Environment};
+use super::{RunFailure, ScenarioRunner};
+
+/// The steps that a simulated run has executed, with `repeat`, `roll` and `chaos` expanded, and without `wait`.
+#[derive(Clone, Debug, Default)]
+pub struct StepLog {
+    pub steps: Vec<Arc<ExecutedStep>>,
+    pub ending: Ending,
+    /// The end of the last step.
+    ended_at: SimTime,
+}
+
+/// The place at which a run has ended.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Ending {
+    /// At its start, or while it waited between two recorded steps.
+    #[default]
+    Aborted,
+    /// In the last recorded step, which did not hold.
+    FailedStep,
+    /// In the phase after the last step.
+    Finish,
+    /// At the expectation with this index in `finally.expect`.
+    FinalExpectation(usize),
+}
+
+#[derive(Clone, Debug)]
+pub struct ExecutedStep {
+    pub step: Step,
+    /// The step as the end of a chain of causes.
+    pub cause: Cause,
+    /// The processes that each of its targets selected.
+    pub targets: Vec<(Target, Vec<String>)>,
+    at: SimTime,
+    aliases: SortedMap<String, Vec<String>>,
+    /// The number of commands before it, which names a command's process and thereby its random stream.
+    commands: u32,
+    in_chaos: bool,
+    in_roll: bool,
+}
+
+impl ExecutedStep {
+    pub fn place(&self) -> &CausingStep {
+        self.cause.step.as_ref().expect("the cause of an executed step is that step")
+    }
+
+    /// Returns true for a `start` that also changes settings or an address. Omitting it leaves the plain start.
+    pub fn reconfigures(&self) -> bool {
+        self.step.setting_changes.is_some() || self.step.address.is_some()
+    }
+}
+
+/// A run without some steps of an earlier one, which had the same scenario and seed.
+#[derive(Clone, Debug)]
+pub struct Experiment {
+    pub original: Arc<StepLog>,
+    /// Indexes in [`StepLog::steps`].
+    pub omitted: Vec<usize>,
+}
+
+#[derive(Clone, Default)]
+pub(super) struct Replay {
+    pub log: StepLog,
+    pub experiment: Option<Experiment>,
+    /// True from the first omitted step on. A step may then find its process in another state than it did.
+    pub has_diverged: bool,
+    /// The recorded step that is being taken in place of the scenario's.
+    current: Option<Arc<ExecutedStep>>,
+}
+
+impl Replay {
+    /// Returns the processes that a target of the current step selected in the original.
+    pub fn recorded_names(&self, target: &Target) -> Option<&Vec<String>> {
+        self.current.as_ref()?.targets.iter().find(|(known, _)| known == target).map(|(_, names)| names)
+    }
+
+    /// An experiment checks only the expectation that the original did not meet. Others may expect an omitted fault.
+    pub fn checks_final_expectation(&self, index: usize) -> bool {
+        self.experiment.as_ref().is_none_or(|it| it.original.ending == Ending::FinalExpectation(index))
+    }
+
+    /// Names the step that has just been recorded by its first line in the timeline.
+    pub fn describe_step(&mut self, text: &str) {
+        if let Some(last) = self.log.steps.last_mut().filter(|last| last.cause.text.is_empty()) {
+            text.clone_into(&mut Arc::make_mut(last).cause.text);
+        }
+    }
+
+    pub fn end_steps(&mut self, now: SimTime) {
+        self.log.ended_at = now;
+    }
+}
+
+impl ScenarioRunner {
+    /// Executes and records a step. At the first one that an experiment omits, it unwinds to [`Self::replay_rest`].
+    pub(super) async fn execute<E: Environment>(
+        &mut self,
+        env: &mut E,
+        step: &Step,
+        report: &mut StepReport,
+    ) -> Result<(), RunFailure> {
+        let is_recorded = env.simulator().is_some()
+            && !matches!(step.verb, Verb::Wait(_) | Verb::Repeat(_) | Verb::Roll(_) | Verb::Chaos(_));
+        if is_recorded {
+            let index = self.replay.log.steps.len();
+            if self.replay.experiment.as_ref().is_some_and(|it| it.omitted.contains(&index)) {
+                self.replay.has_diverged = true;
+                return Err(RunFailure::Interrupted);
+            }
+            let executed = self.executed_step(env.probe(), step);
+            self.replay.log.steps.push(Arc::new(executed));
+        }
+        let result = self.count_and_apply(env, step, report).await;
+        if is_recorded && matches!(result, Err(RunFailure::Expectation(_))) {
+            self.replay.log.ending = Ending::FailedStep;
+        }
+        result
+    }
+
+    fn executed_step(&self, probe: &impl ClusterProbe, step: &Step) -> ExecutedStep {
+        let (label, path) = self.current_step();
+        let at = probe.now();
+        let place = CausingStep { index: step.index, label, path, at_seconds: self.observer.seconds(at) };
+        let resolved = |target: &Target| Some((target.clone(), self.resolve_all(probe, target).ok()?));
+        ExecutedStep {
+            step: step.clone(),
+            cause: Cause { kind: "step", step: Some(place), ..Cause::default() },
+            targets: targets_of(&step.verb).into_iter().flatten().filter_map(resolved).collect(),
+            at,
+            aliases: self.aliases.clone(),
+            commands: self.commands,
+            in_chaos: self.in_chaos,
+            in_roll: self.is_in_roll(),
+        }
+    }
+
+    /// Takes the remaining steps of an experiment. Returns whether the original went on to the phase after its steps.
+    pub(super) async fn replay_rest<E: Environment>(&mut self, env: &mut E) -> Result<bool, RunFailure> {
+        let Experiment { original, omitted } =
+            self.replay.experiment.clone().expect("only an experiment diverges");
+        for (index, executed) in original.steps.iter().enumerate().skip(self.replay.log.steps.len()) {
+            let has_failed = original.ending == Ending::FailedStep && index + 1 == original.steps.len();
+            let mut step = executed.step.clone();
+            let is_omitted = omitted.contains(&index);
+            if is_omitted {
+                (step.setting_changes, step.address) = (None, None);
+            }
+            if matches!(step.verb, Verb::Expect(_)) && !has_failed {
+                continue;
+            }
+            self.wait_until(env, executed.at)?;
+            // An omitted step still begins the windows of later expectations.
+            self.mark_change(env.now(), &step);
+            if is_omitted && !executed.reconfigures() {
+                continue;
+            }
+            match self.replay_step(env, executed, &step).await {
+                // It needed an omitted step, as the wipe of a disk needs the kill before it.
+                Err(RunFailure::Expectation(_)) if !has_failed => {}
+                result => result?,
+            }
+        }
+        self.wait_until(env, original.ended_at)?;
+        Ok(matches!(original.ending, Ending::Finish | Ending::FinalExpectation(_)))
+    }
+
+    fn wait_until<E: Environment>(&mut self, env: &mut E, at: SimTime) -> Result<(), RunFailure> {
+        if at <= env.now() {
+            return Ok(());
+        }
+        self.run_for(env, at.since(env.now()).0)
+    }
+
+    async fn replay_step<E: Environment>(
+        &mut self,
+        env: &mut E,
+        executed: &Arc<ExecutedStep>,
+        step: &Step,
+    ) -> Result<(), RunFailure> {
+        self.replay.current = Some(executed.clone());
+        self.aliases.clone_from(&executed.aliases);
+        self.commands = executed.commands;
+        self.in_chaos = executed.in_chaos;
+        let result = self.count_and_apply(env, step, &mut StepReport::default()).await;
+        self.in_chaos = false;
+        self.select(scenario::ClusterId::FIRST);
+        if executed.in_roll {
+            // A roll starts its processes itself.
+            for name in executed.targets.iter().flat_map(|(_, names)| names) {
+                self.observer.restarts.cancel(name);
+            }
+        }
+        self.replay.current = None;
+        result
+    }
+}
+
+/// Returns the processes and hosts that a step acts on.
+fn targets_of(verb: &Verb) -> [&[Target]; 2] {
+    use std::slice::from_ref;
+    match verb {
+        Verb::Kill(targets)
+        | Verb::Stop(targets, _)
+        | Verb::PowerOff(targets, _)
+        | Verb::Pause(targets)
+        | Verb::Resume(targets)
+        | Verb::Start(targets) => [targets, &[]],
+        Verb::Cut(cut) | Verb::Reset(cut) | Verb::Heal(scenario::Heal::Between(cut)) => [&cut.a, &cut.b],
+        Verb::Link(link) => [&link.from, &link.to],
+        Verb::Names(fault) => [&fault.at, &fault.of],
+        Verb::Intercept(intercept) => [&intercept.from, &intercept.to],
+        Verb::Wipe(node) => [from_ref(node), &[]],
+        Verb::Snapshot(snapshot) => [from_ref(&snapshot.node), &[]],
+        Verb::Restore(restore) => [from_ref(&restore.node), &[]],
+        Verb::Disk(fault) => [from_ref(&fault.node), &[]],
+        Verb::Clock(clock) => [from_ref(&clock.node), &[]],
+        _ => [&[], &[]],
+    }
+}

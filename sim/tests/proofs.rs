@@ -1,0 +1,134 @@
+//! Causes that are proved by running the same seed without faults.
+
+use std::sync::Arc;
+
+use reports::{Proof, RunReport, Verdict};
+use scenario::{Scenario, Verb};
+use search::Effort;
+use serde_json::{Value, json};
+use sim::runner::experiment::Experiment;
+use sim::runner::handle::Handle;
+use sim::runner::{self, Outcome, RunOptions};
+
+use crate::outages::load;
+
+fn run(scenario: &Scenario) -> Outcome {
+    runner::run(scenario, &RunOptions::of_seed(1)).unwrap()
+}
+
+fn investigated(changes: Value) -> RunReport {
+    let scenario = load(changes);
+    let mut outcome = run(&scenario);
+    search::investigate(&scenario, &RunOptions::of_seed(1), &mut outcome, Effort::Causes).unwrap();
+    outcome.report
+}
+
+fn faults(proof: &Option<Proof>) -> Vec<&str> {
+    proof.as_ref().expect("there is a proof").faults.iter().map(|fault| fault.text.as_str()).collect()
+}
+
+fn without(scenario: &Scenario, original: &Outcome, omitted: usize) -> RunReport {
+    let experiment = Experiment { original: Arc::new(original.steps.clone()), omitted: vec![omitted] };
+    runner::run(scenario, &RunOptions { experiment: Some(experiment), ..RunOptions::of_seed(1) })
+        .unwrap()
+        .report
+}
+
+#[test]
+fn omitting_a_step_without_an_effect_repeats_the_run() {
+    let steps = json!([
+        { "expect": { "partition": "orders-0", "leader": 1 } },
+        { "wait": "1s" },
+        { "command": "kafka-topics --bootstrap-server broker-1:9092 --list" },
+        { "chaos": { "for": "10s", "every": "200ms..1s" } },
+    ]);
+    let topics = json!([{ "name": "orders", "assignment": [[1, 2, 3]] }]);
+    let scenario = load(json!({ "cluster": { "brokers": 3 }, "topics": topics, "steps": steps }));
+    let original = run(&scenario);
+    assert!(original.steps.steps.len() > 4);
+    assert_eq!(without(&scenario, &original, 0).digest, original.report.digest);
+}
+
+#[test]
+fn later_steps_keep_their_times_and_nodes() {
+    let scenario = load(json!({ "steps": [
+        { "kill": { "leader_of": "orders-0" }, "as": "old" },
+        { "expect": { "partition": "orders-0", "leader": 2 }, "within": "60s" },
+        { "pause": { "leader_of": "orders-0" } },
+        { "start": "old" },
+        { "resume": "broker-2" },
+    ] }));
+    let original = run(&scenario);
+    assert!(matches!(original.steps.steps[0].step.verb, Verb::Kill(_)));
+    let pause = |report: &RunReport| {
+        let entry = report.timeline.iter().find(|entry| entry.text.starts_with("pause ")).unwrap();
+        (entry.at_seconds, entry.text.clone())
+    };
+    let trial = without(&scenario, &original, 0);
+    assert_eq!(pause(&trial), pause(&original.report));
+    assert_eq!((trial.verdict, trial.partitions[0].leader), (Verdict::Pass, Some(1)));
+}
+
+#[test]
+fn two_faults_that_are_each_enough_are_both_named() {
+    let report = investigated(json!({ "steps": [
+        { "wait": "1s" }, { "pause": "broker-1" }, { "pause": "broker-2" }, { "wait": "5s" }, { "resume": "brokers" },
+    ] }));
+    assert_eq!(faults(&report.outages[0].proof), ["pause broker-1", "pause broker-2"]);
+}
+
+#[test]
+fn a_loss_is_not_put_down_to_the_nearest_fault() {
+    let clients =
+        json!({ "shop": { "producer": { "config": { "acks": "1", "enable.idempotence": false } } } });
+    let cluster = json!({ "brokers": 3, "config": { "unclean.leader.election.enable": true } });
+    let report = investigated(json!({ "cluster": cluster, "clients": clients, "steps": [
+        { "wait": "1s" }, { "kill": "broker-2" }, { "wait": "2s" }, { "kill": "broker-1" },
+        { "power_off": "broker-3" }, { "start": "broker-2" }, { "wait": "30s" },
+    ] }));
+    let loss = report.violations.iter().find(|finding| finding.name == "lost-write").unwrap();
+    assert_eq!(faults(&loss.proof), ["kill broker-1"]);
+}
+
+#[test]
+fn an_unmet_expectation_gets_its_fault_or_none() {
+    let kills = [json!({ "kill": "broker-2" }), json!({ "kill": "broker-3" }), json!({ "wait": "12s" })];
+    for (isr_size, expected) in [(2, &["kill broker-2"][..]), (3, &[])] {
+        let condition = json!({ "partition": "orders-0", "isr_size": isr_size });
+        let steps = [&kills[..], &[json!({ "expect": condition })]].concat();
+        let report = investigated(json!({ "cluster": { "brokers": 3 }, "steps": steps }));
+        assert_eq!((report.verdict, &faults(&report.proof)[..]), (Verdict::Expectation, expected));
+
+        // The first expectation holds only with the fault.
+        let finally = json!({ "expect": [{ "partition": "orders-0", "isr": [1] }, condition] });
+        let report = investigated(json!({ "cluster": { "brokers": 3 }, "steps": kills, "finally": finally }));
+        assert_eq!((report.verdict, &faults(&report.proof)[..]), (Verdict::Expectation, expected));
+    }
+}
+
+#[test]
+fn experiments_overrule_a_chain_that_blames_the_wrong_step() {
+    let steps = json!([{ "kill": "broker-3" }, { "wait": "2s" }, { "kill": "broker-1" }, { "wait": "12s" }]);
+    let scenario = load(json!({ "cluster": { "brokers": 3 }, "steps": steps }));
+    let mut outcome = run(&scenario);
+    for phase in outcome.report.outages.iter_mut().flat_map(|outage| &mut outage.phases) {
+        *phase.causes.last_mut().unwrap() = outcome.steps.steps[0].cause.clone();
+    }
+    search::investigate(&scenario, &RunOptions::of_seed(1), &mut outcome, Effort::Causes).unwrap();
+    let chain = reports::outage::because(outcome.report.outages.last().unwrap().causes());
+    assert!(chain.ends_with(", because of step 2 at 2.0 s: kill broker-1"), "{chain}");
+}
+
+#[test]
+fn an_interruption_keeps_the_verdict_and_leaves_the_cause_likely() {
+    let scenario = load(json!({ "steps": [{ "wait": "2s" }, { "kill": "broker-1" }, { "wait": "12s" }] }));
+    let mut outcome = run(&scenario);
+    let before = outcome.report.clone();
+    let handle = Arc::new(Handle::default());
+    handle.stop();
+    let options = RunOptions { handle: Some(handle), ..RunOptions::of_seed(1) };
+    search::investigate(&scenario, &options, &mut outcome, Effort::Unlimited).unwrap();
+    assert_eq!(outcome.report, before);
+    assert!(reports::terminal::render(&before).contains("likely because of step 1"));
+    assert_eq!(reports::json::document(&before)["outages"][0]["proof"]["certainty"], "likely");
+}
