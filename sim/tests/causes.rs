@@ -83,6 +83,12 @@ fn a_partition_without_its_only_replica_does_not_blame_min_isr() {
     let topic = json!({ "name": "t", "assignment": [[1]], "config": { "min.insync.replicas": 2 } });
     let config = json!({ "delivery.timeout.ms": 3000, "request.timeout.ms": 2000 });
     let steps = json!([{ "wait": "2s" }, { "kill": "broker-1" }, { "wipe": "broker-1" }, { "wait": "20s" }]);
+    let (_, story) = run(&shop(topic.clone(), config.clone(), steps), 1).unwrap();
+    // The loss takes the place of the failures as the question.
+    let told = chains(&story, "Why are acknowledged messages gone?");
+    assert!(told[0].contains("wipe") && !told[0].contains("min.insync.replicas"), "{told:?}");
+
+    let steps = json!([{ "wait": "2s" }, { "kill": "broker-1" }, { "wait": "20s" }]);
     let (_, story) = run(&shop(topic, config, steps), 1).unwrap();
     assert_eq!(
         chains(&story, "Why do messages fail?")[0],

@@ -46,10 +46,16 @@ pub fn build(context: &Context<'_>) -> Explanation {
         let faults =
             faults.filter(|it| it.from <= context.found_at && (it.is_harmful() || it.destroys_data()));
         let shown = facts.iter().filter(|it| it.at >= context.origin || violation.subject == Subject::Quorum);
-        return Explanation {
-            text: violation.text.clone() + &last_owners(context, facts).unwrap_or_default(),
-            rows: context.rows(shown.collect(), faults.collect(), 0),
+        let mut faults: Vec<Fault> = faults.collect();
+        faults.cold_sort_by_key(|fault| fault.from);
+        let sequel = match violation.checker {
+            // With `acks=0`, no broker may ever have appended the message.
+            Checker::LostWrite => context.describe(&faults),
+            Checker::SingleOwnerPerGeneration => last_owners(context, facts),
+            _ => None,
         };
+        let text = sequel.map_or_else(|| violation.text.clone(), |it| format!("{} {it}", violation.text));
+        return Explanation { text, rows: context.rows(shown.collect(), faults, 0) };
     };
     // The record's life is more informative than the checker's statement that it is missing.
     let own =
@@ -77,15 +83,12 @@ pub fn build(context: &Context<'_>) -> Explanation {
 
 /// Returns a further sentence for a partition with two owners: who took it last, and when.
 fn last_owners(context: &Context<'_>, facts: &[Fact]) -> Option<String> {
-    if context.violation.checker != Checker::SingleOwnerPerGeneration {
-        return None;
-    }
     let mut owners = facts.iter().rev().filter(|fact| fact.kind == FactKind::Owned);
     let last = owners.next()?;
     let previous = owners.find(|fact| fact.proc != last.proc)?;
     let [previous, last] =
         [previous, last].map(|it| format!("{} at {}", context.name(it), context.time(it.at)));
-    Some(format!(" It was assigned to {previous}, and to {last}."))
+    Some(format!("It was assigned to {previous}, and to {last}."))
 }
 
 /// The decisive facts about a record.
