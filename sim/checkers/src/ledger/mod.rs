@@ -1,7 +1,7 @@
 //! The ledger: what has become of every acknowledged message, whoever produced it.
 //!
-//! An acknowledgement is counted, and opens an [`Entry`] for its offsets. A message leaves its entry once, for a final
-//! [`State`]. The count and the entries are kept apart, so a message that is closed twice or never fails the assertion
+//! An acknowledgement is counted, and opens an `Entry` for its offsets. A message leaves its entry once, for a final
+//! `State`. The count and the entries are kept apart, so a message that is closed twice or never fails the assertion
 //! in [`Ledger::balances`]. Closed messages are only counts: memory follows the logs and not the time.
 //!
 //! This module keeps the books. `suite/ledger` decides on the states.
