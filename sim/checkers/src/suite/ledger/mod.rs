@@ -186,12 +186,28 @@ impl Checkers {
         let drops = self.replicas.drops_mut(partition).filter(|_| has_dropped);
         if let Some(dropped) = drops.and_then(|drops| drops.newest_first().next()) {
             let (offsets, epochs) = (dropped.offsets.clone(), dropped.epochs.clone());
+            let offsets = self.without_copied_tail(at, offsets, &epochs);
             self.on_drop(at, offsets, &epochs);
         }
         let new = std::mem::take(&mut self.ledger.book_mut(at).stranded);
         earlier.into_iter().for_each(|loss| self.restore_if_back(at, loss));
         self.ledger.book_mut(at).stranded.extend(new);
         self.lose_stranded_without_copy(at);
+    }
+
+    /// A drop reaches from the first difference to the end of the old log. A follower that has failed to truncate has
+    /// copied the records above its own, and these are not lost (`scenarios/anomalies/A02.json`).
+    fn without_copied_tail(
+        &self,
+        at: PartitionIndex,
+        offsets: Range<i64>,
+        epochs: &[(i32, i64)],
+    ) -> Range<i64> {
+        let log = &self.model(at).expect("a drop has a new leader").leader_log;
+        let is_copied =
+            |offset: i64| offset < log.end && epoch_at(&log.epochs, offset) == epoch_at(epochs, offset);
+        let last_missing = offsets.clone().rfind(|offset| !is_copied(*offset));
+        offsets.start..last_missing.map_or(offsets.end, |last| last + 1)
     }
 
     fn on_drop(&mut self, at: PartitionIndex, offsets: Range<i64>, epochs: &[(i32, i64)]) {
