@@ -165,33 +165,6 @@ fn the_format_reference_is_up_to_date() {
 }
 
 #[test]
-fn the_table_of_labs_is_complete() {
-    let page = read("docs/labs.md");
-    let row = regex(r"(?m)^\| `([\w-]+)` \|(.*)$");
-    let rows: Vec<(String, String)> =
-        row.captures_iter(&page).map(|c| (c[1].to_owned(), c[2].to_owned())).collect();
-    let files: BTreeSet<String> = std::fs::read_dir(root().join("scenarios/labs"))
-        .expect("the labs directory is readable")
-        .map(|e| {
-            e.expect("the directory entry is readable")
-                .path()
-                .file_stem()
-                .expect("the path has a file name")
-                .to_string_lossy()
-                .into_owned()
-        })
-        .collect();
-    assert_eq!(rows.iter().map(|(name, _)| name.clone()).collect::<BTreeSet<_>>(), files);
-    let variant = regex(r"Variant `([\w-]+)`");
-    for (name, text) in &rows {
-        let file =
-            scenario::load(&root().join(format!("scenarios/labs/{name}.json"))).expect("the lab loads");
-        let printed: Vec<String> = variant.captures_iter(text).map(|c| c[1].to_owned()).collect();
-        assert_eq!(printed, file.variants, "{name}");
-    }
-}
-
-#[test]
 fn all_commands_are_documented() {
     let named: BTreeSet<String> = mentions(&read("docs/kafka.md"))
         .into_iter()

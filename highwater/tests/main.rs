@@ -14,6 +14,7 @@ mod environments;
 mod files_and_output;
 mod film;
 mod functions;
+mod generated_docs;
 mod golden;
 mod histories;
 mod import;
