@@ -6,7 +6,19 @@ import java.util.List;
 import java.util.Map;
 import org.apache.kafka.common.TopicPartition;
 
-/** A replica that a reassignment removed stays an eligible leader replica (ELR), and is later elected with an empty log. */
+/**
+ * A replica that a reassignment removed stays an eligible leader replica (ELR), and is later elected with an empty log.
+ *
+ * <p>A topic has {@code min.insync.replicas=2}. A reassignment leaves partition 1 with one replica. The removed replica
+ * deletes its log, but stays an eligible leader replica (ELR). A second reassignment adds it again, and the leader dies
+ * before anything is copied. The controller elects the empty replica, although unclean elections are off. When the old
+ * leader returns, all messages are gone.
+ *
+ * <p>Cause: {@code PartitionChangeBuilder.maybePopulateTargetElr} moves replicas that leave the ISR into the ELR, even
+ * if they leave the partition. It clears the ELR once the ISR has the effective minimum size. But
+ * {@code ReplicationControlManager.getTopicEffectiveMinIsr} caps that size by the number of replicas of partition 0,
+ * for every partition. So the same steps are harmless on partition 0.
+ */
 final class A51 implements Reproduction {
     private static final int MESSAGES = 200;
 

@@ -10,7 +10,20 @@ import java.util.concurrent.Future;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
 
-/** A restarted broker knows only a producer's last batch, so the producer writes the batches in flight a second time. */
+/**
+ * A restarted broker knows only a producer's last batch, so the producer writes the batches in flight a second time.
+ *
+ * <p>An idempotent producer has five batches in flight. The broker appends them, its responses are lost, and it is
+ * restarted cleanly. It then refuses the producer's retry, and the producer writes all five batches again. Every send
+ * succeeds.
+ *
+ * <p>Cause: A running broker recognises a producer's last five batches, but {@code ProducerStateManager.writeSnapshot}
+ * stores only the last one. After the restart, {@code ProducerAppendInfo.checkSequence} rejects the retry of an earlier
+ * batch as out of order. {@code TransactionManager.canRetry} treats this as a gap: the producer bumps its epoch and
+ * numbers its batches from 0 again.
+ *
+ * <p>The scenario has three replicas and pauses the producer; this reproduction has one replica and loses responses.
+ */
 final class A52 implements Reproduction {
     private static final int BATCHES = 5;
 

@@ -7,7 +7,17 @@ import java.util.List;
 import java.util.Map;
 import org.apache.kafka.common.TopicPartition;
 
-/** A static group leader that returns skips the assignment, and so never assigns partitions that were added meanwhile. */
+/**
+ * A static group leader that returns skips the assignment, and so never assigns partitions that were added meanwhile.
+ *
+ * <p>The leader of a classic group has a {@code group.instance.id}. It is restarted within its session timeout, and its
+ * topic gets more partitions meanwhile. It returns to its old assignment. The group is stable, and the new partitions
+ * have no consumer, although the member refreshes its metadata every 3 seconds.
+ *
+ * <p>Cause: {@code GroupMetadataManager.updateStaticMemberThenRebalanceOrCompleteJoin} lets a returning static leader
+ * skip the assignment. {@code ConsumerCoordinator.onLeaderElected} then records the current metadata as the basis of
+ * the old assignment, so {@code rejoinNeededOrPending} finds no change.
+ */
 final class A53 implements Reproduction {
     private static final int PARTITIONS = 4;
     private static final int MESSAGES_EACH = 10;

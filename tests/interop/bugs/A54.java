@@ -10,7 +10,23 @@ import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.requests.AbstractResponse;
 import org.apache.kafka.common.requests.ConsumerGroupHeartbeatResponse;
 
-/** A consumer applies an assignment after its automatic commit, although the coordinator has replaced it meanwhile. */
+/**
+ * A consumer applies an assignment after its automatic commit, although the coordinator has replaced it meanwhile.
+ *
+ * <p>A member with {@code group.protocol=consumer} and automatic commits is assigned a partition. It commits first, and
+ * that request and its next heartbeat are lost. A second member joins, and the coordinator moves the partition to it.
+ * The first member's next poll still calls {@code onPartitionsAssigned} with the partition, while the second one owns
+ * it.
+ *
+ * <p>The first member gives the partition up again without having received a message from it. So this reproduction
+ * shows two owners, which matters to a rebalance listener that takes a lock or opens a state store. It does not show
+ * messages that are processed twice.
+ *
+ * <p>Cause: {@code AbstractMembershipManager.maybeReconcile} fixes the assignment before the commit and applies it
+ * afterwards. {@code maybeAbortReconciliation} does not check whether the target assignment has changed meanwhile. The
+ * heartbeat that follows the lost one does not list the partition yet, so {@code CurrentAssignmentBuilder} counts it as
+ * revoked.
+ */
 final class A54 implements Reproduction {
     private static final int MESSAGES = 10;
 

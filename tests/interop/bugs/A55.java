@@ -7,7 +7,18 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 
-/** A group leader that closes its idle connection to the only broker forgets its metadata, and rejoins because of that. */
+/**
+ * A group leader that closes its idle connection to the only broker forgets its metadata, and rejoins because of that.
+ *
+ * <p>The leader of a classic group has no partition, and the cluster has one broker. The leader's
+ * {@code connections.max.idle.ms}, here 8 seconds, is shorter than its {@code metadata.max.age.ms}. It closes its idle
+ * connection, forgets its metadata, and starts a rebalance because its topic seems to have changed. This repeats.
+ *
+ * <p>Cause: After the close, the only broker is in its reconnect backoff.
+ * {@code NetworkClient.DefaultMetadataUpdater.maybeUpdate} finds no available node and calls
+ * {@code Metadata.rebootstrap}, which drops all topics. {@code ConsumerCoordinator.rejoinNeededOrPending} compares this
+ * empty metadata with that of the last assignment.
+ */
 final class A55 implements Reproduction {
     private static final int REBALANCES = 3;
     /** Not every idle timeout causes a rebalance, so this leaves room for many. */

@@ -11,7 +11,17 @@ import org.apache.kafka.common.ElectionType;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.config.ConfigResource;
 
-/** Setting min.insync.replicas clears the eligible leader replicas (ELR) of a partition that has no other candidate. */
+/**
+ * Setting min.insync.replicas clears the eligible leader replicas (ELR) of a partition that has no other candidate.
+ *
+ * <p>The only replica of a partition is stopped cleanly. Meanwhile {@code min.insync.replicas} is set on the topic,
+ * here to the value that it already has by default. The broker returns with all messages, and is not elected. An
+ * unclean election brings the partition back.
+ *
+ * <p>Cause: {@code ConfigurationControlManager.createClearElrRecordsAsNeeded} writes a {@code ClearElrRecord} whenever
+ * this setting is written. {@code ReplicationControlManager.removeTopicElrs} then clears the ELR and the last known
+ * leader, even where the ISR is empty. That leaves {@code PartitionChangeBuilder.electAnyLeader} without a candidate.
+ */
 final class A56 implements Reproduction {
     private static final int MESSAGES = 10;
 

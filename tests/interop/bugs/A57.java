@@ -7,7 +7,18 @@ import java.util.Map;
 import org.apache.kafka.common.GroupState;
 import org.apache.kafka.common.TopicPartition;
 
-/** The rebalance after a downgrade to the classic protocol is not stored, so a coordinator that loads the group skips it. */
+/**
+ * The rebalance after a downgrade to the classic protocol is not stored, so a coordinator that loads the group skips it.
+ *
+ * <p>A group has one member of each protocol. The member with {@code group.protocol=consumer} leaves, so the group
+ * becomes a classic one and begins a rebalance. The coordinator is restarted before the other member's next heartbeat
+ * arrives. Afterwards the group is stable, and the partition of the member that left has no consumer.
+ *
+ * <p>Cause: {@code GroupMetadataManager.convertToClassicGroup} stores the group as a stable one, with the old
+ * assignment of the remaining members. The rebalance that it then begins exists only in memory.
+ *
+ * <p>The scenario moves the coordinator to another broker; this reproduction restarts the only broker.
+ */
 final class A57 implements Reproduction {
     private static final int MESSAGES_EACH = 10;
 

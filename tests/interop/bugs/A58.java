@@ -11,7 +11,21 @@ import java.util.concurrent.FutureTask;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
 
-/** The coordinator tracks ownership by topic id and the consumer by name, so a topic that is created again has two owners. */
+/**
+ * The coordinator tracks ownership by topic id and the consumer by name, so a topic that is created again has two owners.
+ *
+ * <p>Members with {@code group.protocol=consumer} copy a topic in transactions, with {@code sendOffsetsToTransaction}.
+ * The topic, still empty, is deleted and created again. A second member joins and gets one of the new partitions at
+ * once, while the first one reads both until its next heartbeat. The transactions of both commit.
+ *
+ * <p>All of this must happen between two heartbeats, and the second member must join at least
+ * {@code group.consumer.assignment.interval.ms} (one second) after the last assignment. This reproduction and the
+ * scenario raise {@code group.consumer.heartbeat.interval.ms} from 5 to 15 seconds.
+ *
+ * <p>Cause: {@code ConsumerGroup.currentPartitionEpoch} tracks owners by topic id, so the new partitions have none. The
+ * consumer's {@code SubscriptionState} holds its assignment by topic name, so it reads the new topic.
+ * {@code ConsumerGroup.validateOffsetCommit} accepts any partition from a member whose epoch is current.
+ */
 final class A58 implements Reproduction {
     private static final int MESSAGES_EACH = 10;
     /** The default of group.consumer.assignment.interval.ms. */

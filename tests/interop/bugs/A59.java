@@ -7,7 +7,17 @@ import java.util.List;
 import java.util.Map;
 import org.apache.kafka.common.TopicPartition;
 
-/** Each member of a classic group delays a rebalance by max.poll.interval.ms, retrying commits for deleted partitions. */
+/**
+ * Each member of a classic group delays a rebalance by max.poll.interval.ms, retrying commits for deleted partitions.
+ *
+ * <p>A classic group with automatic commits reads a topic that is deleted and created again with fewer partitions. The
+ * leader waits for {@code max.poll.interval.ms} before it starts the rebalance. Then the other member waits just as
+ * long. With the default of five minutes, the rebalance would take ten.
+ *
+ * <p>Cause: {@code ConsumerCoordinator.onJoinPrepare} commits the positions of all assigned partitions before the
+ * member joins again. The missing partitions get {@code UNKNOWN_TOPIC_OR_PARTITION}, which is retriable, so the commit
+ * is repeated until the rebalance timeout expires.
+ */
 final class A59 implements Reproduction {
     private static final Duration MAX_POLL_INTERVAL = Duration.ofSeconds(20);
     private static final int PARTITIONS = 4;

@@ -14,7 +14,18 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.TimeoutException;
 import org.apache.kafka.common.protocol.ApiKeys;
 
-/** A leader without state for a producer accepts any sequence number, so a later batch overtakes one that then never fits. */
+/**
+ * A leader without state for a producer accepts any sequence number, so a later batch overtakes one that then never fits.
+ *
+ * <p>An idempotent producer has a batch in flight to a broker that does not answer. The topic is deleted and created
+ * again on another broker, which accepts the producer's next batch. From then on it refuses the earlier batch. The
+ * producer repeats it until {@code delivery.timeout.ms} has passed, and the send fails, although the cluster is
+ * healthy.
+ *
+ * <p>Cause: {@code ProducerAppendInfo.checkSequence} accepts any sequence number from a producer for which the leader
+ * has no state. {@code TransactionManager.canRetry} takes OUT_OF_ORDER_SEQUENCE_NUMBER for a batch that does not follow
+ * the last acknowledged one to mean that an earlier batch is still on its way.
+ */
 final class A60 implements Reproduction {
     @Override
     public String control() {

@@ -8,7 +8,17 @@ import java.util.Set;
 import org.apache.kafka.common.ElectionType;
 import org.apache.kafka.common.TopicPartition;
 
-/** A removed replica that stays an eligible leader replica (ELR) keeps the last known leader from being elected. */
+/**
+ * A removed replica that stays an eligible leader replica (ELR) keeps the last known leader from being elected.
+ *
+ * <p>A reassignment leaves a partition with fewer replicas than {@code min.insync.replicas}, so a removed replica stays
+ * in the ELR, as in A51. The only replica crashes and returns with its log. It is not elected. An unclean election
+ * brings the partition back.
+ *
+ * <p>Cause: A broker leaves the ELR when it registers after an unclean shutdown.
+ * {@code PartitionChangeBuilder.canElectLastKnownLeader} would elect it all the same, but only if the ELR is empty. The
+ * removed replica is still there, and cannot lead.
+ */
 final class A61 implements Reproduction {
     private static final int MESSAGES = 10;
 
