@@ -74,7 +74,7 @@ fn named(name: &str) -> scenario::ScenarioFile {
 
 /// Returns the commands that a page asks the reader to type, and the scenario for them.
 fn typed(page: &str) -> Option<(&str, &str)> {
-    let (_, rest) = page.split_once("start `highwater shell ")?;
+    let (_, rest) = page.split_once("In `highwater shell ")?;
     let (name, rest) = rest.split_once(" --seed 1`")?;
     let lines = rest.split_once("```text\n")?.1.split_once("```")?.0;
     Some((name, lines))

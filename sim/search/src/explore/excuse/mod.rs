@@ -2,7 +2,27 @@
 //!
 //! An exemption applies to one client, group or partition, and needs evidence from the run for that one. For a known bug
 //! of Kafka the evidence is the bug's sequence of events ([`GroupHistory`]), and for lost data it is [`Damage`]. A
-//! configuration in which a bug could happen is never enough.
+//! configuration in which a bug could happen is never enough. Each exemption needs this evidence:
+//!
+//! - **A partition does not recover without an operator.** It has no leader, ISR or ELR, and its last known
+//!   leader lost its disk and has not been in the ISR since, or `min.insync.replicas` was set meanwhile
+//!   (A56). Or only replicas that a reassignment removed are left in its ELR (A61). Or a transaction in it
+//!   cannot end, because its marker or its coordinator's records were lost. Or the controllers lost its
+//!   committed state. Each loss must be one that the configuration allows.
+//! - **Committed offsets were lost.** The group's own partition of `__consumer_offsets` lost records, and a
+//!   commit of everything had been acknowledged.
+//! - **A53.** The partition was added, then the static leader returned with `skipAssignment`, and no member
+//!   has the partition in that generation.
+//! - **A55.** The group's leader, which has a rack, rebootstrapped at most 10 s before the rebalance, and it
+//!   closes idle connections to the only broker.
+//! - **A57.** The last member of the consumer protocol left, the coordinator moved before the rebalance was
+//!   complete, and no member has the partition.
+//! - **A59.** A member is retrying its commit before a rebalance, and owns a partition that no longer exists.
+//!   The group must still read everything: its deadline is extended once.
+//! - **An unreliable network.** Packets are lost or delayed, and at most 10 s before the rebalance a session
+//!   expired, such a member or broker returned, the leader rebootstrapped or the coordinator moved.
+//! - **A topic changed.** It is compacted now and the messages have no keys, or it was created again and the
+//!   consumer's position is beyond its end.
 
 mod lag;
 
