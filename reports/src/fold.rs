@@ -55,7 +55,7 @@ fn fold_block(block: &[TimelineEntry]) -> Vec<Line<'_>> {
 
 /// Returns `text` with its numbers masked. Lines with the same template differ only in partitions, nodes and
 /// offsets.
-fn template(text: &str) -> String {
+pub fn template(text: &str) -> String {
     let mut template = String::with_capacity(text.len());
     for c in text.chars() {
         let c = if c.is_ascii_digit() || c == ',' { '#' } else { c };

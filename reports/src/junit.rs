@@ -64,7 +64,7 @@ fn attribute(text: &str) -> String {
 }
 
 /// Escapes markup, and makes the characters that XML forbids visible.
-fn escape(text: &str) -> String {
+pub fn escape(text: &str) -> String {
     let entities = [('&', "&amp;"), ('<', "&lt;"), ('>', "&gt;"), ('\'', "&apos;"), ('"', "&quot;")];
     entities.iter().fold(sanitize(text).into_owned(), |text, (c, entity)| text.replace(*c, entity))
 }

@@ -21,6 +21,7 @@ mod mirror;
 pub mod outage;
 pub mod plain;
 mod program;
+mod related;
 pub mod sarif;
 pub mod scope;
 pub mod terminal;
@@ -73,6 +74,19 @@ impl Verdict {
     /// Returns the verdict's name in the JSON document.
     pub fn name(self) -> &'static str {
         self.into()
+    }
+
+    /// Returns the verdict as a report prints it.
+    pub fn label(self) -> &'static str {
+        match self {
+            Verdict::Pass => "PASS",
+            Verdict::Expectation => "EXPECTATION NOT MET",
+            Verdict::Violation => "VIOLATION",
+            Verdict::Liveness => "NOT CONVERGED",
+            Verdict::Nondeterministic => "NOT DETERMINISTIC",
+            Verdict::Crash => "ASSERTION FAILED",
+            Verdict::Interrupted => "INTERRUPTED",
+        }
     }
 
     /// Returns the process exit code for the verdict.
@@ -323,6 +337,7 @@ pub struct TimelineEntry {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EntryKind {
     Step(VerbKind),
+    FailedStep,
     Node(NodeChange),
     /// A change of one partition, or of several of an internal topic.
     Partition {
@@ -330,6 +345,12 @@ pub enum EntryKind {
         changes_leader_or_isr: bool,
         cause: Option<NodeChange>,
     },
+    /// The state of a cluster, topic, group or transaction that the text names, whichever node reports it.
+    Cluster,
+    /// A line that a client logs while it keeps trying.
+    ClientWarning,
+    /// A detail of the protocol, a line that a program prints, or what a step implies.
+    Routine,
     Other,
 }
 

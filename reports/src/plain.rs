@@ -88,6 +88,11 @@ pub fn thousands(count: u64) -> String {
     }
 }
 
+/// Returns `1 run` or `1,000 runs`.
+pub fn counted(count: u64, noun: &str) -> String {
+    format!("{} {noun}{}", thousands(count), if count == 1 { "" } else { "s" })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

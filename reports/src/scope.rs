@@ -1,5 +1,7 @@
 //! What a verdict covers: the messages that were checked, the faults that took effect, and what was not tested.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use crate::RunReport;
@@ -11,6 +13,8 @@ use crate::plain::thousands;
 pub struct Scope {
     /// The number of faults that took effect. Each round of `repeat` and each fault of `chaos` counts.
     pub applied_faults: u64,
+    /// The verbs of those faults.
+    pub applied_verbs: BTreeSet<&'static str>,
     pub unapplied_faults: Vec<UnappliedFault>,
     pub idle: Vec<IdleClient>,
 }

@@ -1,5 +1,6 @@
 //! Finds the answer to a scenario's question, for the terminal.
 
+use reports::terminal::Verbosity;
 use reports::{Answer, Verdict};
 use scenario::Scenario;
 use sim::runner::{self, Outcome, RunOptions};
@@ -8,13 +9,15 @@ use story::Story;
 /// A larger run gets no answer, since filming it would delay its report.
 const MAX_FRAMES: u64 = 100_000;
 
-/// Returns the answer if `about` asks a question. It comes from a film, for which the seed is run again if necessary.
-pub(super) fn of_run(scenario: &Scenario, outcome: &Outcome) -> Option<Answer> {
+/// Returns the answer if `about` asks a question or an ISR has changed. It comes from a film, for which
+/// the seed is run again if necessary.
+pub(super) fn of_run(scenario: &Scenario, outcome: &Outcome, verbosity: Verbosity) -> Option<Answer> {
     let report = &outcome.report;
     let has_ended =
         !matches!(report.verdict, Verdict::Interrupted | Verdict::Nondeterministic | Verdict::Crash);
     let has_question = report.about.as_ref().is_some_and(|about| about.contains('?'));
-    if !has_question || !has_ended || report.frames > MAX_FRAMES || !report.programs.is_empty() {
+    let is_wanted = verbosity != Verbosity::Quiet && (has_question || report.changes_leader_or_isr());
+    if !is_wanted || !has_ended || report.frames > MAX_FRAMES || !report.programs.is_empty() {
         return None;
     }
     let drawn = scenario.drawn(report.seed).ok()?;

@@ -7,17 +7,22 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use reports::{Verdict, terminal::WIDTH};
+use reports::Verdict;
+use reports::plain::counted;
+use reports::terminal::{Verbosity, WIDTH};
 
 use super::shrink::shrink_generated;
-use super::sweep::{Seeds, parse_budget, parse_seeds};
+use super::sweep::{DEFAULT_SEEDS, Seeds, parse_budget, parse_seeds};
+use super::verbosity::VerbosityArgs;
 use super::{INTERRUPTED, json};
 use scenario::text::shell_quote_path;
 use search::explore::findings::{self, Finding, Findings, Run};
 use search::explore::name;
 use search::explore::size::LARGE;
 use search::shrink::{Limits, Progress};
+use search::sweep::failures::SeedList;
 use search::sweep::pool::{self, StopReason};
+use search::sweep::show::{MAX_SEED_RANGES, Status};
 use search::sweep::totals::severity;
 use sim::runner;
 
@@ -25,7 +30,7 @@ use sim::runner;
 #[derive(Args, Debug)]
 pub struct ExploreArgs {
     /// Range of seeds, inclusive: 1..1000 generates a thousand scenarios
-    #[arg(long, value_name = "A..B", value_parser = parse_seeds)]
+    #[arg(long, value_name = "A..B", value_parser = parse_seeds, default_value = DEFAULT_SEEDS)]
     pub seeds: Seeds,
     /// Number of parallel runs [default: the number of cores]
     #[arg(long, default_value_t = 0, hide_default_value = true)]
@@ -45,6 +50,8 @@ pub struct ExploreArgs {
     /// Do not shrink findings
     #[arg(long, conflicts_with = "shrink_budget")]
     pub no_shrink: bool,
+    #[command(flatten)]
+    pub verbosity: VerbosityArgs,
 }
 
 /// Running totals of an exploration.
@@ -91,15 +98,20 @@ pub fn explore(args: &ExploreArgs) -> Result<u8, String> {
     );
     failed.map_or(Ok(()), Err)?;
     let ended = ended.map_err(|error| error.to_string())?;
-    let (summary, findings) = (totals.summary(count, ended, elapsed()), totals.findings.all());
+    let statistics = totals.statistics(count, elapsed());
+    let findings = totals.findings.all();
     for (cause, found) in &findings {
-        super::print(&format!(
-            "{}{}\n",
-            describe_finding(cause, found),
-            shrink_finding(args, found, findings.len())
-        ));
+        let shrunk = shrink_finding(args, found, findings.len());
+        if args.verbosity.quiet {
+            super::print(&format!("{}\n", findings::reproduce(found.first.seed)));
+        } else {
+            super::print(&format!("{}{shrunk}\n", describe_finding(cause, found)));
+        }
     }
-    super::print(&summary);
+    if args.verbosity.level() == Verbosity::Verbose {
+        super::print(&statistics);
+    }
+    super::print(&totals.footer(count, ended));
     match ended {
         StopReason::Interrupted => Ok(INTERRUPTED),
         _ => Ok(totals.worst().exit_code()),
@@ -109,11 +121,8 @@ pub fn explore(args: &ExploreArgs) -> Result<u8, String> {
 /// Describes a finding, with the command that reproduces it.
 fn describe_finding(cause: &str, found: &Finding) -> String {
     let mut page = String::new();
-    let more = match found.seeds.len() {
-        1 => String::new(),
-        n => format!(", and {} more", n - 1),
-    };
-    let _ = writeln!(page, "seed {}{more}: {}", found.first.seed, found.first.verdict.name());
+    let seeds = SeedList::from_iter(found.seeds.iter().copied()).describe(MAX_SEED_RANGES);
+    let _ = writeln!(page, "{seeds}: {}", found.first.verdict.name());
     for text in [cause, &found.first.reason] {
         for line in textwrap::wrap(text, WIDTH - 2) {
             let _ = writeln!(page, "  {line}");
@@ -200,7 +209,7 @@ impl Totals {
         self.verdicts.keys().copied().max_by_key(|verdict| severity(*verdict)).unwrap_or(Verdict::Pass)
     }
 
-    fn summary(&self, planned: u64, ended: StopReason, wall: f64) -> String {
+    fn statistics(&self, planned: u64, wall: f64) -> String {
         let mut page = self.outages() + &self.shares();
         let verdicts: Vec<String> =
             self.verdicts.iter().map(|(v, count)| format!("{count} {}", v.name())).collect();
@@ -214,9 +223,31 @@ impl Totals {
             if self.runs < planned { format!("{} of {planned}", self.runs) } else { planned.to_string() };
         let noun = if planned == 1 { "scenario" } else { "scenarios" };
         let _ = writeln!(page, "{done} {noun}, {seconds:.0} virtual seconds in {wall:.1} s ({rate:.0}x)");
+        page
+    }
+
+    /// Returns what the verdict does not cover, and the verdict as the last line.
+    fn footer(&self, planned: u64, ended: StopReason) -> String {
+        let mut page = String::new();
+        if self.exempted > 0 {
+            let _ = writeln!(
+                page,
+                "{} had a loss, anomaly or stall that Kafka allows",
+                counted(self.exempted, "scenario")
+            );
+        }
         if ended == StopReason::OutOfTime {
             let _ = writeln!(page, "stopped early: the time budget (--budget) ran out");
         }
+        let scenarios = counted(self.runs, "scenario");
+        let mut result = match self.runs - self.verdicts.get(&Verdict::Pass).unwrap_or(&0) {
+            0 => format!("{scenarios} passed"),
+            failed => format!("{failed} of {scenarios} failed"),
+        };
+        if self.runs < planned {
+            let _ = write!(result, ", {} not run", planned - self.runs);
+        }
+        let _ = writeln!(page, "{}  {result}", Status::of(self.worst(), ended, self.runs == 0).word());
         page
     }
 }
@@ -292,6 +323,7 @@ mod tests {
             write,
             shrink_budget: 600.0,
             no_shrink: false,
+            verbosity: VerbosityArgs::default(),
         };
         let output = shrink_finding(&args, &found, 1);
         assert!(

@@ -40,6 +40,7 @@ mod sweep;
 mod test;
 mod ui;
 mod up;
+mod verbosity;
 mod wait;
 
 use std::io::IsTerminal;

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use reports::Verdict;
 
+use super::verbosity::VerbosityArgs;
 use super::{programs::Permission, record::Record, run::show};
 use scenario::text;
 use sim::runner::{self, RunOptions};
@@ -15,8 +16,10 @@ pub struct ReplayArgs {
     /// A record written by `highwater run --record`
     pub record: PathBuf,
     /// Print only a JSON document
-    #[arg(long)]
+    #[arg(long, conflicts_with_all = ["verbose", "quiet"])]
     pub json: bool,
+    #[command(flatten)]
+    pub verbosity: VerbosityArgs,
     #[command(flatten)]
     pub programs: Permission,
 }
@@ -72,10 +75,17 @@ pub fn replay(args: &ReplayArgs) -> Result<u8, String> {
         outcome.report.reason =
             Some(format!("The recorded digest is {}. {location}{hint}", record.trail.end));
     }
-    show(&outcome.report, None, args.json);
-    if !args.json && !differs {
+    let verbosity = args.verbosity.level();
+    let mut answer = None;
+    if !args.json {
+        search::investigate(&scenario, &options, &mut outcome, search::Effort::Causes)
+            .map_err(|error| format!("error: {error}"))?;
+        answer = super::answer::of_run(&scenario, &outcome, verbosity);
+    }
+    show(&outcome.report, answer.as_ref(), args.json, verbosity);
+    if !args.json && !args.verbosity.quiet && !differs {
         super::out::eprintln("the digest matches the record");
-    } else if !args.json && !same_build {
+    } else if !args.json && differs && !same_build {
         super::out::eprintln(&format!(
             "The other build recorded the digest {}.\nThe verdict above applies to this run.",
             record.trail.end

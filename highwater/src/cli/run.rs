@@ -5,11 +5,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use clap::Args;
+use reports::terminal::Verbosity;
 use reports::{Answer, RunReport, Verdict};
 
 use super::changes::Changes;
 use super::ci::CiArgs;
 use super::live::{self, LiveArgs};
+use super::verbosity::VerbosityArgs;
 use super::{files, film, load_file, out, record, wait};
 use crate::{Error, source};
 use render::svg;
@@ -33,8 +35,10 @@ pub struct RunArgs {
     #[command(flatten)]
     pub changes: Changes,
     /// Print only a JSON document
-    #[arg(long)]
+    #[arg(long, conflicts_with_all = ["verbose", "quiet"])]
     pub json: bool,
+    #[command(flatten)]
+    pub verbosity: VerbosityArgs,
     /// Write a record of the run, for `highwater replay`
     #[arg(long, value_name = "FILE")]
     pub record: Option<PathBuf>,
@@ -107,7 +111,7 @@ pub fn run(args: &RunArgs) -> u8 {
     }
     if !args.json {
         match scenario.drawn(seed) {
-            Ok(scenario) => announce(&scenario, seed),
+            Ok(scenario) => announce(&scenario, seed, args.verbosity.level()),
             Err(problem) => return refuse(&format!("error: with seed {seed}: {problem}")),
         }
     }
@@ -138,13 +142,14 @@ pub fn run(args: &RunArgs) -> u8 {
     if let Err(error) = written.and_then(|()| write_files(args, &scenario, &file.text, overrides, &outcome)) {
         return refuse(&error);
     }
-    let answer = if args.json { None } else { super::answer::of_run(&scenario, &outcome) };
+    let answer =
+        if args.json { None } else { super::answer::of_run(&scenario, &outcome, args.verbosity.level()) };
     publish_report(args, &file.path, &outcome.report, answer.as_ref())
 }
 
 /// Prints the report, writes the CI output, and returns the exit code.
 fn publish_report(args: &RunArgs, path: &Path, report: &RunReport, answer: Option<&Answer>) -> u8 {
-    show(report, answer, args.json);
+    show(report, answer, args.json, args.verbosity.level());
     if args.ci.any() {
         let suite = reports::ci::run_suite(report, path.display().to_string());
         if let Err(error) = args.ci.write(&suite, args.json) {
@@ -168,7 +173,7 @@ fn run_and_explain(args: &RunArgs, scenario: &Scenario, options: &RunOptions) ->
 fn effort(args: &RunArgs) -> Effort {
     if args.verify_remedy {
         Effort::Unlimited
-    } else if args.json && args.html.is_none() {
+    } else if (args.json || args.verbosity.quiet) && args.html.is_none() {
         Effort::Causes
     } else if std::io::IsTerminal::is_terminal(&std::io::stdout()) {
         Effort::Interactive
@@ -225,14 +230,19 @@ fn reproduce(args: &RunArgs, scenario: &Scenario, seed: u64) -> String {
     line
 }
 
-/// Prints the seed and all options that differ from their defaults.
-fn announce(scenario: &Scenario, seed: u64) {
+/// Prints the seed and, if verbose, all options that differ from their defaults.
+fn announce(scenario: &Scenario, seed: u64, verbosity: Verbosity) {
+    if verbosity == Verbosity::Quiet {
+        return;
+    }
     let variant = scenario.variant.as_ref().map_or(String::new(), |v| format!(", variant {v}"));
     let mut page = format!("seed {seed}{variant}\n");
-    for line in super::options::lines(scenario) {
-        let _ = writeln!(page, "  {line}");
+    if verbosity == Verbosity::Verbose {
+        for line in super::options::lines(scenario) {
+            let _ = writeln!(page, "  {line}");
+        }
+        page.push('\n');
     }
-    page.push('\n');
     out::plain(&page);
 }
 
@@ -270,12 +280,12 @@ fn write_files(
 }
 
 /// Prints a report as JSON or for the terminal.
-pub fn show(report: &RunReport, answer: Option<&Answer>, json: bool) {
+pub fn show(report: &RunReport, answer: Option<&Answer>, json: bool, verbosity: Verbosity) {
     if json {
         let text =
             serde_json::to_string(&reports::json::document(report)).expect("a JSON value always serializes");
         out::json(&(text + "\n"));
     } else {
-        out::styled(&reports::terminal::render_with_answer(report, answer, out::width()));
+        out::styled(&reports::terminal::render_at(verbosity, report, answer, out::width()));
     }
 }

@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use super::changes::Changes;
 use super::ci::CiArgs;
 use super::pages::{self, Page};
+use super::verbosity::VerbosityArgs;
 use super::{INTERRUPTED, UNFINISHED, files, load_file, out};
 use crate::{Error, ErrorKind, source};
 use scenario::text::shell_quote;
@@ -25,13 +26,15 @@ use search::sweep::summary::RunSummary;
 use search::sweep::totals::SweepTotals;
 use sim::runner;
 
+pub const DEFAULT_SEEDS: &str = "1..100";
+
 /// Options of `highwater sweep`.
 #[derive(Args, Debug)]
 pub struct SweepArgs {
     /// A scenario file or the name of a built-in scenario
     pub scenario: PathBuf,
     /// Range of seeds, inclusive: 1..1000 is a thousand seeds
-    #[arg(long, value_name = "A..B", value_parser = parse_seeds)]
+    #[arg(long, value_name = "A..B", value_parser = parse_seeds, default_value = DEFAULT_SEEDS)]
     pub seeds: Seeds,
     /// Number of parallel runs [default: the number of cores]
     #[arg(long, default_value_t = 0, hide_default_value = true)]
@@ -67,8 +70,10 @@ pub struct SweepArgs {
     #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["shard", "jsonl", "until_violation", "budget"])]
     pub merge: Vec<PathBuf>,
     /// Print only a JSON document
-    #[arg(long)]
+    #[arg(long, conflicts_with_all = ["verbose", "quiet"])]
     pub json: bool,
+    #[command(flatten)]
+    pub verbosity: VerbosityArgs,
     #[command(flatten)]
     ci: CiArgs,
 }
@@ -170,7 +175,7 @@ fn build_plan(args: &SweepArgs, scenario_file: &ScenarioFile) -> Result<Plan, Er
 
 fn run(args: &SweepArgs, scenario_file: &ScenarioFile, plan: &Arc<Plan>, file: String) -> Result<u8, String> {
     let mut lines = RunWriter::open(args.jsonl.as_deref(), args.json, plan)?;
-    let (bar, elapsed) = (progress_bar(args.json, plan.len()), runner::stopwatch());
+    let (bar, elapsed) = (progress_bar(args.json || args.verbosity.quiet, plan.len()), runner::stopwatch());
     let (mut totals, mut failed) = (SweepTotals::default(), None);
     let work = plan.clone();
     let ended = pool::run(
@@ -314,7 +319,12 @@ fn report(
     pages: &[Page],
     file: String,
 ) -> Result<(), String> {
-    let page = show::page(plan, totals, info) + &pages::list(pages);
+    let verbosity = args.verbosity.level();
+    let mut page = show::page(verbosity, plan, totals, info);
+    if !args.verbosity.quiet {
+        page += &pages::list(pages);
+    }
+    page += &show::footer(verbosity, plan, totals, info);
     if args.jsonl.as_deref() == Some(Path::new("-")) {
         out::eprintln(&reports::plain::sanitize(&page));
     } else if !args.json {

@@ -20,7 +20,7 @@ const MAX_COLUMNS: usize = 100;
 const MIN_COLUMNS: usize = 20;
 
 pub(super) fn answer(page: &mut Page, answer: &Answer) {
-    let _ = writeln!(page);
+    page.end_paragraph();
     let headline = format!("{} at {:.1} s: {}", answer.subject, answer.at_seconds, answer.headline);
     wrapped(page, "", "  ", &headline, BOLD);
     wrapped(page, "  ", "  ", &answer.detail, Style::new());

@@ -6,7 +6,59 @@ use std::fmt::Write;
 use super::{BAD, BOLD, DIM, GOOD, Page, Style, wrap_lines, wrapped};
 use crate::condense;
 use crate::plain::{self, sanitize};
-use crate::{KeyEventRow, RemedyReport, RunReport, ViolationReport};
+use crate::related::{self, Related};
+use crate::{KeyEventRow, RemedyReport, RunReport, Verdict, ViolationReport};
+
+/// The most groups of findings that the default report explains. It only names the others.
+const MAX_EXPLAINED: usize = 3;
+const UNPROVED: &str = "Causes that no experiment has proved are only likely.";
+
+/// Renders each group of related findings as one, without key events.
+pub(super) fn each_once(page: &mut Page, report: &RunReport) {
+    let groups = related::grouped(report);
+    for (index, group) in groups.iter().enumerate() {
+        let first = group.findings[0];
+        let subjects = match group.findings.len() - 1 {
+            0 => first.subject.clone(),
+            others => format!("{} and {others} more", first.subject),
+        };
+        title(page, first, &subjects, group.findings.iter().map(|finding| finding.count).sum());
+        if index < MAX_EXPLAINED {
+            explain(page, report, group);
+        }
+    }
+    if groups.len() > MAX_EXPLAINED {
+        wrapped(page, "", "", "-v explains the other findings.", DIM);
+    }
+}
+
+fn explain(page: &mut Page, report: &RunReport, group: &Related<'_>) {
+    let first = group.findings[0];
+    let has_passed = report.verdict == Verdict::Pass;
+    // The evidence for an allowed loss is its cause in short.
+    let evidence = first.evidence.as_ref().filter(|_| has_passed && first.is_loss());
+    wrapped(page, "  ", "  ", evidence.unwrap_or(&first.explanation), Style::new());
+    // The verdict may name any of these, and `finally.violations` needs them all.
+    if !has_passed && !group.other_checkers.is_empty() {
+        wrapped(page, "  ", "    ", &format!("Also reported as {}.", group.other_checkers.join(", ")), DIM);
+    }
+    // Only the first findings of a run are investigated, and the most direct one is often detected last.
+    let all = &report.violations;
+    let same_event =
+        all.iter().filter(|it| it.subject == first.subject && std::ptr::eq(it.primary(all), first));
+    let mut same_event = [first].into_iter().chain(same_event);
+    let proof = first.proof.as_ref().map_or(UNPROVED.to_owned(), crate::Proof::sentence);
+    wrapped(page, "  ", "    ", &proof, Style::new());
+    if let Some(remedy) = same_event.find_map(|it| it.analysis.as_ref()?.remedy.as_ref()) {
+        render_remedy(page, remedy);
+    }
+}
+
+fn title(page: &mut Page, finding: &ViolationReport, subjects: &str, count: u64) {
+    let times = if count > 1 { format!(" ({count} times)") } else { String::new() };
+    let title = format!("{} on {subjects}{times}, {}", finding.name, guarantee(finding));
+    wrapped(page, "", "  ", &title, if finding.guaranteed { BAD.bold() } else { BOLD });
+}
 
 pub(super) fn violations(page: &mut Page, report: &RunReport) {
     if report.violations.is_empty() {
@@ -26,10 +78,7 @@ fn findings(page: &mut Page, violations: &[ViolationReport]) {
     let findings = condense::findings(violations);
     for (i, v) in findings.shown.iter().enumerate() {
         let above = &findings.shown[..i];
-        let qualifier = guarantee(v);
-        let times = if v.count > 1 { format!(" ({} times)", v.count) } else { String::new() };
-        let title = format!("{} on {}{times}, {qualifier}", v.name, v.subject);
-        wrapped(page, "", "  ", &title, if v.guaranteed { BAD.bold() } else { BOLD });
+        title(page, v, &v.subject, v.count);
         wrapped(page, "  ", "  ", &new_sentences(v, above), Style::new());
         if let Some(evidence) = &v.evidence {
             let first = above.iter().find(|other| other.evidence == v.evidence);
@@ -67,7 +116,7 @@ fn findings(page: &mut Page, violations: &[ViolationReport]) {
         wrapped(page, "  ", "  ", &format!("{subjects} (--json describes each)"), Style::new());
     }
     if findings.shown.iter().any(|finding| finding.proof.is_none()) {
-        wrapped(page, "", "", "Causes that no experiment has proved are only likely.", Style::new());
+        wrapped(page, "", "", UNPROVED, Style::new());
     }
 }
 

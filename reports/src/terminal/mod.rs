@@ -13,15 +13,18 @@ use anstyle::{AnsiColor, Style};
 use crate::chart;
 use crate::condense::{self, Line};
 use crate::plain::{self, sanitize};
-use crate::{ClientReport, PartitionReport, RunReport, Tone, Verdict};
+use crate::{Answer, ClientReport, PartitionReport, RunReport, Tone, Verdict};
 
 mod allowed;
 mod answer;
+mod brief;
+mod changes;
 mod found;
 mod gaps;
 mod mirror;
 mod outages;
 mod tidy;
+mod verdict;
 
 /// Page width in columns when the output is not a terminal.
 pub const WIDTH: usize = 80;
@@ -33,10 +36,28 @@ const BAD: Style = AnsiColor::Red.on_default();
 const CAUTION: Style = AnsiColor::Yellow.on_default();
 const STEP: Style = AnsiColor::Cyan.on_default().bold();
 
+/// How much a command prints.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verbosity {
+    /// The verdict, what it does not cover, and how to repeat a failure.
+    Quiet,
+    Normal,
+    Verbose,
+}
+
 /// The report being rendered, and its width in columns.
 struct Page {
     text: String,
     width: usize,
+}
+
+impl Page {
+    /// Adds an empty line, unless the page is empty or ends with one.
+    fn end_paragraph(&mut self) {
+        if self.text.lines().next_back().is_some_and(|last| !last.is_empty()) {
+            self.text.push('\n');
+        }
+    }
 }
 
 impl Write for Page {
@@ -46,18 +67,37 @@ impl Write for Page {
     }
 }
 
-/// Renders the report at 80 columns, with ANSI styles.
+/// Renders the full report at 80 columns, with ANSI styles.
 pub fn render(report: &RunReport) -> String {
     render_with_width(report, WIDTH)
 }
 
-/// Renders the report for a terminal of `width` columns.
+/// Renders the full report for a terminal of `width` columns.
 pub fn render_with_width(report: &RunReport, width: usize) -> String {
-    render_with_answer(report, None, width)
+    render_at(Verbosity::Verbose, report, None, width)
 }
 
-/// Like [`render_with_width`], with the answer to the scenario's question above the verdict.
-pub fn render_with_answer(report: &RunReport, answer: Option<&crate::Answer>, width: usize) -> String {
+/// Renders as much of the report as `verbosity` asks for, with the answer to the scenario's question above the verdict.
+pub fn render_at(verbosity: Verbosity, report: &RunReport, answer: Option<&Answer>, width: usize) -> String {
+    let page = match verbosity {
+        Verbosity::Quiet => quiet(report, width),
+        Verbosity::Normal => brief::render(report, answer, width),
+        Verbosity::Verbose => verbose(report, answer, width),
+    };
+    plain::escape_workflow_commands(&page.text).into_owned()
+}
+
+fn quiet(report: &RunReport, width: usize) -> Page {
+    let mut page = Page { text: String::new(), width };
+    verdict::verdict(&mut page, report);
+    warnings(&mut page, report);
+    if report.verdict != Verdict::Pass {
+        verdict::command(&mut page, report);
+    }
+    page
+}
+
+fn verbose(report: &RunReport, answer: Option<&Answer>, width: usize) -> Page {
     let mut page = Page { text: String::new(), width };
     header(&mut page, report);
     let named = condense::named(report);
@@ -68,12 +108,15 @@ pub fn render_with_answer(report: &RunReport, answer: Option<&crate::Answer>, wi
     mirror::mirrors(&mut page, &report.mirrors);
     programs(&mut page, report);
     found::violations(&mut page, report);
-    outages::outages(&mut page, &report.outages);
+    outages::worst(&mut page, &report.outages, crate::outage::MAX_SHOWN);
     if let Some(answer) = answer {
         answer::answer(&mut page, answer);
     }
-    footer(&mut page, report);
-    plain::escape_workflow_commands(&page.text).into_owned()
+    verdict::verdict(&mut page, report);
+    outages::conclude(&mut page, &report.outages);
+    verdict::speed_and_digest(&mut page, report);
+    verdict::command(&mut page, report);
+    page
 }
 
 /// Renders only the figures of mirrors, at 80 columns and without styles.
@@ -86,8 +129,8 @@ pub fn render_mirrors(mirrors: &[crate::MirrorReport]) -> String {
 
 /// Renders only outages, at 80 columns and without styles.
 pub fn render_outages(outages: &[crate::OutageReport]) -> String {
-    let mut page = Page { text: String::new(), width: WIDTH };
-    outages::outages(&mut page, outages);
+    let mut page = Page { text: String::from(if outages.is_empty() { "" } else { "\n" }), width: WIDTH };
+    outages::worst(&mut page, outages, crate::outage::MAX_SHOWN);
     let styles = [BOLD, DIM, GOOD, CAUTION.bold()].map(|style| style.render().to_string());
     styles.iter().rev().fold(page.text.replace(&BOLD.render_reset().to_string(), ""), |text, escape| {
         text.replace(escape, "")
@@ -99,10 +142,14 @@ fn header(page: &mut Page, report: &RunReport) {
     if let Some(about) = &report.about {
         wrapped(page, "", "", about, DIM);
     }
+    warnings(page, report);
+    let _ = writeln!(page);
+}
+
+fn warnings(page: &mut Page, report: &RunReport) {
     for warning in &report.warnings {
         wrapped(page, "warning: ", "         ", warning, BAD);
     }
-    let _ = writeln!(page);
 }
 
 /// The most that the column of actors grows for the name of a cluster.
@@ -137,14 +184,7 @@ fn timeline(page: &mut Page, report: &RunReport, named: &BTreeSet<&str>) {
                 continue;
             }
         };
-        let style = match entry.tone {
-            Tone::Step => STEP,
-            Tone::Note | Tone::Closing => DIM,
-            Tone::Section => BOLD,
-            Tone::Plain | Tone::Output => Style::new(),
-            Tone::Good => GOOD,
-            Tone::Bad => BAD,
-        };
+        let style = style_of(entry.tone);
         let rest = " ".repeat(indent);
         match entry.tone {
             Tone::Note => wrapped(page, &format!("{rest}| "), &format!("{rest}| "), &entry.text, style),
@@ -161,6 +201,17 @@ fn timeline(page: &mut Page, report: &RunReport, named: &BTreeSet<&str>) {
     }
     command_output(page, &output);
     let _ = writeln!(page);
+}
+
+fn style_of(tone: Tone) -> Style {
+    match tone {
+        Tone::Step => STEP,
+        Tone::Note | Tone::Closing => DIM,
+        Tone::Section => BOLD,
+        Tone::Plain | Tone::Output => Style::new(),
+        Tone::Good => GOOD,
+        Tone::Bad => BAD,
+    }
 }
 
 /// Writes consecutive lines that commands have printed.
@@ -314,53 +365,6 @@ fn producer_row(name: &str, client: &ClientReport) -> [String; 9] {
         latency(1),
         latency(2),
     ]
-}
-
-fn footer(page: &mut Page, report: &RunReport) {
-    let _ = writeln!(page);
-    let gaps = gaps::sentences(report);
-    let (style, word) = match report.verdict {
-        Verdict::Pass if report.violations.is_empty() && gaps.is_empty() => (GOOD.bold(), "PASS"),
-        Verdict::Pass => (CAUTION.bold(), "PASS"),
-        Verdict::Expectation => (BAD.bold(), "EXPECTATION NOT MET"),
-        Verdict::Violation => (BAD.bold(), "VIOLATION"),
-        Verdict::Liveness => (BAD.bold(), "NOT CONVERGED"),
-        Verdict::Nondeterministic => (BAD.bold(), "NOT DETERMINISTIC"),
-        Verdict::Crash => (BAD.bold(), "ASSERTION FAILED"),
-        Verdict::Interrupted => (BAD.bold(), "INTERRUPTED"),
-    };
-    wrapped(
-        page,
-        &format!("{style}{word}{style:#}  "),
-        &" ".repeat(word.len() + 2),
-        &report.summary(),
-        Style::new(),
-    );
-    if let Some(reason) = &report.reason {
-        wrapped(page, "  ", "  ", reason, Style::new());
-    }
-    if let Some(proof) = &report.proof {
-        wrapped(page, "  ", "    ", &proof.sentence(), Style::new());
-    }
-    if report.verdict == Verdict::Pass {
-        allowed::sentences(report).iter().for_each(|sentence| wrapped(page, "  ", "  ", sentence, CAUTION));
-    }
-    gaps.iter().for_each(|sentence| wrapped(page, "  ", "    ", sentence, CAUTION));
-    if let Some(conclusion) = outages::conclusion(&report.outages) {
-        wrapped(page, "  ", "    ", &conclusion, CAUTION);
-    }
-    if report.is_live() {
-        let _ = writeln!(page, "{DIM}{:.1} seconds on real nodes{DIM:#}", report.wall_seconds);
-    } else {
-        let RunReport { virtual_seconds, wall_seconds, frames, .. } = report;
-        let (ms, speed) = (wall_seconds * 1e3, virtual_seconds / wall_seconds.max(1e-9));
-        let _ = writeln!(
-            page,
-            "{DIM}{virtual_seconds:.1} virtual seconds in {ms:.0} ms ({speed:.0}x), {frames} frames{DIM:#}"
-        );
-        let _ = writeln!(page, "{DIM}digest {}{DIM:#}", report.digest);
-    }
-    let _ = writeln!(page, "{}", plain::sanitize_line(&report.reproduce));
 }
 
 /// Wraps `text` to `columns`. Breaks only at spaces, so that commands and names can be copied intact.
@@ -550,8 +554,9 @@ mod tests {
 
     #[test]
     fn no_line_is_wider_than_the_page() {
-        for width in [60, 200] {
-            let page = anstream::adapter::strip_str(&render_with_width(&report(), width)).to_string();
+        let levels = [Verbosity::Quiet, Verbosity::Normal, Verbosity::Verbose];
+        for (level, width) in levels.into_iter().flat_map(|level| [(level, 60), (level, 200)]) {
+            let page = anstream::adapter::strip_str(&render_at(level, &report(), None, width)).to_string();
             let widest = page.lines().map(|line| line.chars().count()).max();
             assert!(widest <= Some(width), "{widest:?} of {width} columns: {page}");
         }

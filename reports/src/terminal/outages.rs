@@ -1,7 +1,5 @@
 //! Renders the outages of a run, one block for each cause.
 
-use std::fmt::Write;
-
 use super::{BOLD, CAUTION, DIM, GOOD, Page, Style, wrapped};
 use crate::outage::{self, OutagePhase, OutageReport};
 
@@ -9,19 +7,19 @@ use crate::outage::{self, OutagePhase, OutageReport};
 const MAX_OTHER_PHASES: usize = 2;
 const MIN_PHASE_SHARE: f64 = 0.15;
 
-pub(super) fn outages(page: &mut Page, outages: &[OutageReport]) {
+/// Renders the outages of at most `limit` causes, and counts the others.
+pub(super) fn worst(page: &mut Page, outages: &[OutageReport], limit: usize) {
     let groups = outage::grouped(outages);
-    for group in groups.iter().take(outage::MAX_SHOWN) {
-        let _ = writeln!(page);
+    for group in groups.iter().take(limit) {
+        page.end_paragraph();
         block(page, group);
     }
-    let omitted: Vec<&OutageReport> = groups.iter().skip(outage::MAX_SHOWN).flatten().copied().collect();
+    let omitted: Vec<&OutageReport> = groups.iter().skip(limit).flatten().copied().collect();
     if let Some(longest) = omitted.iter().map(|outage| outage.seconds()).reduce(f64::max) {
-        let _ = writeln!(page);
-        let text = format!(
-            "{} more with other causes, the longest of {longest:.1} s (--json lists them)",
-            omitted.len()
-        );
+        page.end_paragraph();
+        let hint = if limit < outage::MAX_SHOWN { "-v shows more" } else { "--json lists them" };
+        let text =
+            format!("{} more with other causes, the longest of {longest:.1} s ({hint})", omitted.len());
         wrapped(page, "... ", "    ", &text, DIM);
     }
 }
@@ -75,8 +73,25 @@ fn other_phases(outage: &OutageReport) -> Vec<&OutagePhase> {
     phases
 }
 
-/// Returns the line of the footer: the worst outage and the end of its chain.
-pub(super) fn conclusion(outages: &[OutageReport]) -> Option<String> {
+/// Writes the line below the verdict: the worst outage and the end of its chain.
+pub(super) fn conclude(page: &mut Page, outages: &[OutageReport]) {
+    if let Some(conclusion) = conclusion(outages) {
+        wrapped(page, "  ", "    ", &conclusion, CAUTION);
+    }
+}
+
+/// Writes the chain of the worst outage, without the step that [`conclude`] names.
+pub(super) fn cause_of_worst(page: &mut Page, outages: &[OutageReport]) {
+    let causes = match outage::grouped(outages).first().map(|group| group[0].causes()) {
+        Some([causes @ .., root]) if root.step.is_some() => causes,
+        causes => causes.unwrap_or_default(),
+    };
+    if !causes.is_empty() {
+        wrapped(page, "  ", "    ", &format!("Why: {}.", outage::because(causes)), Style::new());
+    }
+}
+
+fn conclusion(outages: &[OutageReport]) -> Option<String> {
     let groups = outage::grouped(outages);
     let worst = *groups.first()?.first()?;
     let count = if outages.len() == 1 {

@@ -34,7 +34,7 @@ fn with_one_closing_line(timeline: &[TimelineEntry]) -> Vec<TimelineEntry> {
 }
 
 /// The controller writes the changes of partitions before the record that fences their broker, in one batch.
-fn move_fencing_before_its_effects(entries: &mut [TimelineEntry]) {
+pub(super) fn move_fencing_before_its_effects(entries: &mut [TimelineEntry]) {
     let mut start = 0;
     for index in 0..entries.len() {
         let cause = &entries[index];

@@ -89,6 +89,8 @@ impl Faults {
         };
         let unapplied_faults: Vec<_> = self.0.iter().filter_map(unapplied).collect();
         let applied_faults = (self.0.len() - unapplied_faults.len()) as u64;
-        Scope { applied_faults, unapplied_faults, idle: Vec::new() }
+        let applied = self.0.iter().filter(|fault| unapplied(fault).is_none());
+        let applied_verbs = applied.map(|fault| fault.verb.word()).collect();
+        Scope { applied_faults, applied_verbs, unapplied_faults, idle: Vec::new() }
     }
 }

@@ -188,8 +188,29 @@ pub fn entry_kind(event: &Event) -> EntryKind {
             };
             EntryKind::Partition { changes_leader_or_isr, cause }
         }
+        Event::TopicCreated { topic, .. } if is_bookkeeping(topic) => EntryKind::Routine,
+        Event::TopicCreated { .. }
+        | Event::TopicDeleted { .. }
+        | Event::VotersChanged { .. }
+        | Event::GroupAssigned { .. }
+        | Event::GroupMemberLeft { .. }
+        | Event::GroupDeleted { .. }
+        | Event::OffsetsRemoved { .. }
+        | Event::TransactionStateChanged { .. } => EntryKind::Cluster,
+        Event::GroupStateChanged { .. }
+        | Event::GroupMemberJoined { .. }
+        | Event::ConfigChanged { .. }
+        | Event::SnapshotLoaded { .. }
+        | Event::ControllerActivated { .. }
+        | Event::ControllerResigned { .. } => EntryKind::Routine,
         _ => EntryKind::Other,
     }
+}
+
+/// Returns true for the topics that Kafka and MirrorMaker create for themselves.
+fn is_bookkeeping(topic: &str) -> bool {
+    wire::topic_name::is_internal(topic)
+        || matches!(topic.rsplit('.').next(), Some("internal" | "heartbeats"))
 }
 
 /// Describes the removal of the member with the `client.id` `name`.

@@ -32,7 +32,10 @@ impl Observer {
                 narrator::describe_partition_change(&partition.to_string(), before, after)
             });
             if let Some((text, tone)) = entry.filter(|_| write_timeline && !key.0.starts_with("__")) {
-                self.add_entry(now, "cluster", text, tone);
+                let changes_leader_or_isr =
+                    before.is_some_and(|it| (it.leader, &it.isr) != (after.leader, &after.isr));
+                let kind = reports::EntryKind::Partition { changes_leader_or_isr, cause: None };
+                self.add_entry_of_kind(kind, now, "cluster", text, tone);
             }
             self.cluster.partition_changes += 1;
             self.cluster.partitions.insert(key.clone(), after.clone());

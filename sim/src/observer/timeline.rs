@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 use std::sync::Arc;
 
 use broker_core::event::{Event, TopicPartition};
+use client::ClientEvent;
 use reports::{EntryKind, TimelineEntry, Tone};
 use scenario::Scenario;
 use wire::sorted::{SortedMap, SortedSet};
@@ -107,8 +108,19 @@ impl Subscriber for Timeline {
             _ => None,
         };
         if let Some((text, tone)) = entry {
-            self.push(at, name, text, tone);
+            self.push_of_kind(entry_kind(&event.sim_event.kind), at, name, text, tone);
         }
+    }
+}
+
+/// Returns the kind of the entry for an event that is not a node's.
+fn entry_kind(event: &SimEventKind) -> EntryKind {
+    match event {
+        SimEventKind::Client(ClientEvent::Warning { .. }) => EntryKind::ClientWarning,
+        SimEventKind::Proc(ProcEvent::Exited { code }) if *code != 0 => EntryKind::Other,
+        SimEventKind::Proc(ProcEvent::Halted { .. } | ProcEvent::OpenFailed { .. }) => EntryKind::Other,
+        SimEventKind::Proc(_) | SimEventKind::Stdout(_) | SimEventKind::Stderr(_) => EntryKind::Routine,
+        _ => EntryKind::Other,
     }
 }
 

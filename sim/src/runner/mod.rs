@@ -39,7 +39,7 @@ use world::{DigestTrail, ProgramError, Runtime, SimTime, World, WorldError};
 
 use crate::build::BuildError;
 use crate::observer::recording::Recording;
-pub use failure::{RunFailure, StepFailure};
+pub use failure::{Mismatch, RunFailure, StepFailure};
 pub use finish::report::effective_options;
 use handle::Handle;
 pub use scenario_runner::{PlannedStep, ScenarioRunner, StepListener};
@@ -114,6 +114,8 @@ pub struct Outcome {
     pub steps: experiment::StepLog,
     /// The reason why the run ended early, or a final expectation that did not hold.
     pub failure: Option<RunFailure>,
+    /// Decides the verdict unless the run has a `failure`.
+    pub mismatch: Option<Mismatch>,
     /// The conditions that the cluster was still waiting for, if an expectation or a liveness check failed.
     pub waits: Vec<String>,
     /// Whether the only reason for a failed verdict is a client that made no progress.
@@ -211,6 +213,7 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
         only_lacks_progress: result.is_ok()
             && !runner.stalled_clients.is_empty()
             && runner.violation_mismatch().is_none(),
+        mismatch: runner.violation_mismatch().map(|(mismatch, _)| mismatch),
         steps: std::mem::take(&mut runner.replay.log),
         failure: result.err(),
         film: runner.observer.finish_film(&mut world),

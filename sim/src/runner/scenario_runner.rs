@@ -348,7 +348,13 @@ impl ScenarioRunner {
             (Err(RunFailure::Expectation(reason)), _) => {
                 report.detail = reason.to_string();
                 let source = format!("step {}", self.label);
-                self.observer.add_entry(now, &source, format!("did not hold: {reason}"), Tone::Bad);
+                self.observer.add_entry_of_kind(
+                    EntryKind::FailedStep,
+                    now,
+                    &source,
+                    format!("did not hold: {reason}"),
+                    Tone::Bad,
+                );
             }
             _ => {}
         }

@@ -57,6 +57,9 @@ pub struct UpArgs {
     /// Local port of that page and of the control API [default: a free one]
     #[arg(long, value_name = "PORT", requires = "ui")]
     pub ui_port: Option<u16>,
+    /// Also print the events of internal topics, such as __consumer_offsets; HIGHWATER_VERBOSE=1 does the same
+    #[arg(long, short, conflicts_with_all = ["quiet", "json"])]
+    pub verbose: bool,
     /// Print only the list of nodes, not their events
     #[arg(long, short)]
     pub quiet: bool,

@@ -19,12 +19,14 @@ use broker_core::event::Event;
 use control::registry::{Entry, Registration, Registry};
 use control::{Server, Token};
 use live::session::{Session, SessionError, SessionSpec, StepErrorKind};
+use reports::terminal::Verbosity;
 use scenario::Scenario;
 use serde_json::json;
 use server::{Clock, ClusterSpec, Observer, Phase};
 use sim::observer::narrator;
 
 use super::printer::{self, Printer};
+use super::verbosity::VerbosityArgs;
 use super::{USAGE, monitoring, out};
 use args::TopicArg;
 pub use args::UpArgs;
@@ -202,7 +204,11 @@ impl Up<'_> {
     /// `--json`, it prints only warnings.
     fn observer(&self) -> Observer {
         let (log, is_ready, json) = (self.log(), self.is_ready.clone(), self.args.json);
+        let verbosity = VerbosityArgs { verbose: self.args.verbose, quiet: self.args.quiet }.level();
         Arc::new(move |node: &str, event: &Event| {
+            if verbosity != Verbosity::Verbose && is_about_internal_partition(event) {
+                return;
+            }
             let is_shown =
                 matches!(event, Event::Warning { .. }) || (!json && is_ready.load(Ordering::Relaxed));
             if is_shown && let Some(text) = describe_event(event) {
@@ -376,6 +382,10 @@ fn wait_until_started(session: &Session, topics: &[TopicArg]) -> Result<(), Fail
         })?;
     }
     Ok(())
+}
+
+fn is_about_internal_partition(event: &Event) -> bool {
+    matches!(narrator::event_name(event), Some((_, Some(partition))) if wire::topic_name::is_internal(&partition.topic))
 }
 
 /// Describes an event as the timeline does. Returns `None` for events that are not shown.

@@ -125,6 +125,7 @@ fn add(
         }
         merged.repeated += 1;
         summary.verdict = Verdict::Nondeterministic;
+        summary.failure = None;
         summary.reason = "Two files have this run with different digests.".to_owned();
     }
     *known = hash | index;

@@ -9,6 +9,7 @@ use scenario::{Scenario, ScenarioFile};
 use serde_json::{Map, Value};
 use sim::runner::{self, RunError, RunOptions};
 
+use super::failures::FailureKind;
 use super::summary::RunSummary;
 
 /// The runs of a sweep, numbered from 0: by seed, then by case.
@@ -210,7 +211,10 @@ impl Plan {
         let reproduce = self.reproduce(seed, case);
         let options = RunOptions { reproduce, ..RunOptions::of_seed(seed) };
         match runner::run(&self.cases[case].scenario, &options) {
-            Ok(outcome) => Ok(RunSummary::from_report(case, &outcome.report)),
+            Ok(outcome) => Ok(RunSummary {
+                failure: FailureKind::of(&outcome),
+                ..RunSummary::from_report(case, &outcome.report)
+            }),
             Err(RunError::Crash(crash)) => {
                 Ok(RunSummary::failed(case, seed, Verdict::Crash, crash.to_string()))
             }

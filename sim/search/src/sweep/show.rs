@@ -2,14 +2,49 @@
 
 use std::fmt::Write;
 
+use reports::Verdict;
 use reports::ci::{Case as CiCase, Failure, Outcome, Suite};
-use reports::{Verdict, terminal::WIDTH};
+use reports::plain::{counted, thousands};
+use reports::terminal::{Verbosity, WIDTH};
 use scenario::event_names;
 
 use super::plan::Plan;
 use super::pool::StopReason;
 use super::summary::RunSummary;
 use super::totals::{MAX_FAILURES_SHOWN, SweepTotals};
+
+/// The most ranges of seeds that the terminal lists for one failure.
+pub const MAX_SEED_RANGES: usize = 10;
+
+/// The verdict on many runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Status {
+    Pass,
+    Fail,
+    Unfinished,
+    Interrupted,
+}
+
+impl Status {
+    /// A failure counts however the runs have ended.
+    pub fn of(worst: Verdict, ended: StopReason, lacks_runs: bool) -> Status {
+        match ended {
+            _ if worst != Verdict::Pass => Status::Fail,
+            StopReason::Interrupted => Status::Interrupted,
+            _ if lacks_runs => Status::Unfinished,
+            _ => Status::Pass,
+        }
+    }
+
+    pub fn word(self) -> &'static str {
+        match self {
+            Status::Pass => "PASS",
+            Status::Fail => "FAIL",
+            Status::Unfinished => "UNFINISHED",
+            Status::Interrupted => "INTERRUPTED",
+        }
+    }
+}
 
 /// The information about a sweep besides its totals.
 #[derive(Clone, Copy, Debug)]
@@ -24,6 +59,12 @@ pub struct SweepInfo {
 }
 
 impl SweepInfo {
+    pub fn status(&self, totals: &SweepTotals) -> Status {
+        let is_cut_short = matches!(self.ended, StopReason::Stopped | StopReason::OutputClosed)
+            && totals.runs < self.planned;
+        Status::of(totals.worst(), self.ended, is_cut_short || self.lacks_runs(totals))
+    }
+
     /// Returns true if runs are missing that should have been executed.
     pub fn lacks_runs(&self, totals: &SweepTotals) -> bool {
         let wanted = match self.ended {
@@ -38,7 +79,10 @@ impl SweepInfo {
     fn stop_reason(&self) -> Option<&'static str> {
         match self.ended {
             StopReason::Done => None,
-            StopReason::Stopped => Some("stopped at the first run that did not pass (--until-violation)"),
+            StopReason::Stopped if self.search => {
+                Some("stopped at the first run that did not pass (--until-violation)")
+            }
+            StopReason::Stopped => Some("stopped at the first failure"),
             StopReason::OutOfTime => Some("stopped early: the time budget (--budget) ran out"),
             StopReason::Interrupted => Some("interrupted"),
             StopReason::OutputClosed => Some("the output was closed"),
@@ -46,16 +90,57 @@ impl SweepInfo {
     }
 }
 
-/// Renders the summary for the terminal.
-pub fn page(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> String {
+/// Renders the summary for the terminal, up to its [`footer`].
+pub fn page(verbosity: Verbosity, plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> String {
     let mut page = String::new();
-    verdicts(&mut page, plan, totals);
-    findings(&mut page, plan, totals);
-    outages(&mut page, plan, totals);
-    coverage(&mut page, plan, totals);
-    failing(&mut page, plan, totals);
-    footer(&mut page, totals, info);
+    match verbosity {
+        Verbosity::Quiet => {}
+        Verbosity::Normal => {
+            verdicts(&mut page, plan, totals);
+            outages(&mut page, plan, totals);
+            failure_groups(&mut page, plan, totals, MAX_FAILURES_SHOWN);
+        }
+        Verbosity::Verbose => {
+            verdicts(&mut page, plan, totals);
+            findings(&mut page, plan, totals);
+            outages(&mut page, plan, totals);
+            coverage(&mut page, totals);
+            failing(&mut page, plan, totals);
+            failure_groups(&mut page, plan, totals, usize::MAX);
+            speed_and_digest(&mut page, totals, info);
+        }
+    }
     page
+}
+
+/// Renders what the verdict covers, and the verdict as the last line.
+pub fn footer(verbosity: Verbosity, plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> String {
+    let mut page = String::new();
+    if verbosity != Verbosity::Quiet {
+        page.push('\n');
+    } else if let Some((seed, case)) = totals.failing.keys().next() {
+        let _ = writeln!(page, "{}", plan.reproduce(*seed, *case));
+    }
+    scope(plan, totals, info).iter().for_each(|line| wrapped(&mut page, "", line));
+    let _ = writeln!(page, "{}  {}", info.status(totals).word(), result(plan, totals, info));
+    page
+}
+
+/// Returns the text beside the verdict, such as `3 of 100 runs failed, seeds 1..100`.
+pub fn result(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> String {
+    let runs = counted(totals.runs, "run");
+    let mut text = match totals.runs - totals.count(Verdict::Pass) {
+        0 => format!("{runs} passed"),
+        failed => format!("{} of {runs} failed", thousands(failed)),
+    };
+    if totals.runs < info.planned {
+        let _ = write!(text, ", {} not run", thousands(info.planned - totals.runs));
+    }
+    let _ = write!(text, ", seeds {}..{}", plan.seeds.0, plan.seeds.1);
+    if let (index, shards @ 2..) = plan.shard {
+        let _ = write!(text, ", shard {index}/{shards}");
+    }
+    text
 }
 
 fn wrapped(page: &mut String, indent: &str, text: &str) {
@@ -128,7 +213,7 @@ fn outages(page: &mut String, plan: &Plan, totals: &SweepTotals) {
     }
 }
 
-fn coverage(page: &mut String, plan: &Plan, totals: &SweepTotals) {
+fn coverage(page: &mut String, totals: &SweepTotals) {
     let all = event_names();
     let unseen: Vec<&str> = all.iter().copied().filter(|name| !totals.events.contains_key(*name)).collect();
     let seen = all.len() - unseen.len();
@@ -139,12 +224,17 @@ fn coverage(page: &mut String, plan: &Plan, totals: &SweepTotals) {
         totals.states.count()
     );
     if !unseen.is_empty() && totals.runs > 0 {
-        wrapped(page, "  ", &format!("never seen: {}", unseen.join(", ")));
+        wrapped(page, "  ", &format!("never seen: {}", event_list(&unseen)));
     }
-    let missed = totals.sometimes_missed(plan);
-    if !missed.is_empty() {
-        wrapped(page, "", &format!("expected by \"sometimes\", but never reached: {}", missed.join(", ")));
-    }
+}
+
+/// Joins the names of events that did not occur. Like Kafka's `IsrShrinksPerSec`, `IsrShrunk` does not count every shrink.
+fn event_list(names: &[impl AsRef<str>]) -> String {
+    let names = names.iter().map(|name| match name.as_ref() {
+        "IsrShrunk" => "IsrShrunk (by a leader; a shrink by the controller is PartitionChanged)",
+        name => name,
+    });
+    names.collect::<Vec<_>>().join(", ")
 }
 
 fn failing(page: &mut String, plan: &Plan, totals: &SweepTotals) {
@@ -162,7 +252,28 @@ fn failing(page: &mut String, plan: &Plan, totals: &SweepTotals) {
     }
 }
 
-fn footer(page: &mut String, totals: &SweepTotals, info: &SweepInfo) {
+fn failure_groups(page: &mut String, plan: &Plan, totals: &SweepTotals, limit: usize) {
+    let mut omitted = totals.runs - totals.count(Verdict::Pass);
+    for group in totals.failures.groups().into_iter().take(limit) {
+        omitted -= group.runs();
+        page.push('\n');
+        wrapped(page, "", &group.title());
+        if group.runs() > 1 {
+            group.seed_lines(plan, MAX_SEED_RANGES).iter().for_each(|line| wrapped(page, "  ", line));
+        }
+        wrapped(page, "  ", &format!("With seed {}: {}", group.first.seed, group.first.reason));
+        let _ = writeln!(page, "  {}", plan.reproduce(group.first.seed, group.first.case));
+    }
+    if omitted > 0 {
+        let _ = writeln!(
+            page,
+            "\n{} failed in other ways; --jsonl FILE writes them all",
+            counted(omitted, "run")
+        );
+    }
+}
+
+fn speed_and_digest(page: &mut String, totals: &SweepTotals, info: &SweepInfo) {
     let done = if totals.runs < info.planned {
         format!("{} of {}", totals.runs, info.planned)
     } else {
@@ -174,29 +285,41 @@ fn footer(page: &mut String, totals: &SweepTotals, info: &SweepInfo) {
         "\n{done} runs, {seconds:.0} virtual seconds in {wall:.1} s ({:.0}x)",
         seconds / wall.max(1e-9)
     );
-    if let Some(reason) = info.stop_reason().filter(|_| totals.runs < info.planned) {
-        let _ = writeln!(page, "{reason}: the digest covers only the runs that were made");
+    if totals.runs < info.planned {
+        let _ = writeln!(page, "the digest covers only the runs that were made");
     }
-    if let Some(summary) = summary_of_counts(totals) {
-        wrapped(page, "", &summary);
-    }
+    let _ = writeln!(page, "digest of all {}", totals.digest());
+}
+
+/// Returns the lines that say what the verdict covers, and what it does not.
+pub fn scope(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> Vec<String> {
+    let mut lines = Vec::new();
+    lines.extend(info.stop_reason().filter(|_| totals.runs < info.planned).map(str::to_owned));
+    lines.extend(summary_of_counts(totals));
     let passed = totals.count(Verdict::Pass);
     for (runs, outcome) in [
         (totals.passed_with_loss, "lost acknowledged messages"),
         (totals.passed_with_duplicates, "wrote duplicates"),
     ] {
         if runs > 0 {
-            wrapped(
-                page,
-                "",
-                &format!("{runs} of the {passed} runs that passed {outcome}, as the scenario allows"),
-            );
+            lines.push(format!("{runs} of the {passed} runs that passed {outcome}, as the scenario allows"));
         }
     }
-    for (text, (runs, seed)) in &totals.warnings {
-        wrapped(page, "", &format!("warning in {runs} of the runs, first with seed {seed}: {text}"));
+    if passed == totals.runs
+        && totals.passed_with_loss + totals.passed_with_duplicates == 0
+        && !totals.violations.is_empty()
+    {
+        let names = reports::condense::list(totals.violations.keys(), ", ");
+        lines.push(format!("the checkers found {names}, as the scenario allows"));
     }
-    let _ = writeln!(page, "digest of all {}", totals.digest());
+    let missed = totals.sometimes_missed(plan);
+    if !missed.is_empty() {
+        lines.push(format!("expected by \"sometimes\", but never reached: {}", event_list(&missed)));
+    }
+    for (text, (runs, seed)) in &totals.warnings {
+        lines.push(format!("warning in {runs} of the runs, first with seed {seed}: {text}"));
+    }
+    lines
 }
 
 fn summary_of_counts(totals: &SweepTotals) -> Option<String> {

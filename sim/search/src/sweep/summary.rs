@@ -9,6 +9,7 @@ use reports::{RunReport, Verdict};
 use serde::Serialize;
 use serde_json::{Map, Value};
 
+use super::failures::FailureKind;
 use super::plan::Plan;
 
 /// The result of one run.
@@ -38,6 +39,9 @@ pub struct RunSummary {
     pub source_line: usize,
     /// The first line of each warning of a run with programs, such as that it may not repeat.
     pub warnings: BTreeSet<String>,
+    /// The kinds of faults that took effect.
+    pub faults: BTreeSet<String>,
+    pub failure: Option<FailureKind>,
 }
 
 /// The reason why a line cannot be merged into a sweep.
@@ -91,6 +95,10 @@ struct LineJson<'a> {
     reproduce: Option<String>,
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     warnings: &'a BTreeSet<String>,
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    faults: &'a BTreeSet<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    failure: Option<&'a FailureKind>,
 }
 
 #[derive(Serialize)]
@@ -139,6 +147,8 @@ impl RunSummary {
             states: report.coverage.states.clone(),
             source_line: reports::ci::failure_line(report),
             warnings: warnings.filter_map(|text| text.lines().next()).map(str::to_owned).collect(),
+            faults: report.scope.applied_verbs.iter().map(|verb| (*verb).to_owned()).collect(),
+            failure: None,
         }
     }
 
@@ -159,6 +169,8 @@ impl RunSummary {
             states: Sketch::default(),
             source_line: 1,
             warnings: BTreeSet::new(),
+            faults: BTreeSet::new(),
+            failure: None,
         }
     }
 
@@ -185,6 +197,8 @@ impl RunSummary {
             line: self.source_line,
             reproduce,
             warnings: &self.warnings,
+            faults: &self.faults,
+            failure: self.failure.as_ref(),
         };
         reports::json::to_value(&json)
     }
@@ -240,6 +254,8 @@ impl RunSummary {
             states: Sketch::parse(&string("sketch")?).ok_or_else(|| lacks("sketch"))?,
             source_line: number("line")? as usize,
             warnings: if value["warnings"].is_null() { BTreeSet::new() } else { strings("warnings")? },
+            faults: if value["faults"].is_null() { BTreeSet::new() } else { strings("faults")? },
+            failure: serde_json::from_value(value["failure"].clone()).map_err(|_| lacks("failure"))?,
         })
     }
 }

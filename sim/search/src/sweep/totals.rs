@@ -7,6 +7,7 @@ use reports::Verdict;
 use reports::coverage::Sketch;
 use reports::scope::Counts;
 
+use super::failures::Failures;
 use super::outages::OutageDistribution;
 use super::plan::Plan;
 use super::summary::RunSummary;
@@ -37,6 +38,10 @@ pub struct SweepTotals {
     pub outages: BTreeMap<usize, OutageDistribution>,
     /// The first runs that did not pass, by seed and case.
     pub failing: BTreeMap<(u64, usize), RunSummary>,
+    /// All runs that did not pass, in groups.
+    pub failures: Failures,
+    /// The number of runs for each kind of fault and verdict.
+    pub faults: BTreeMap<String, BTreeMap<Verdict, u64>>,
     /// The number of runs in which each kind of domain event occurred.
     pub events: BTreeMap<String, u64>,
     /// The number of runs with each warning, and the lowest seed of those.
@@ -104,7 +109,11 @@ impl SweepTotals {
         }
         self.frames += summary.frames;
         self.add_to_digest(plan, summary);
+        for fault in &summary.faults {
+            *self.faults.entry(fault.clone()).or_default().entry(summary.verdict).or_default() += 1;
+        }
         if summary.verdict != Verdict::Pass {
+            self.failures.add(summary);
             self.failing.insert(at, summary.clone());
             if self.failing.len() > MAX_FAILURES_SHOWN {
                 self.failing.pop_last();

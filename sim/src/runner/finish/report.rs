@@ -11,7 +11,7 @@ use super::liveness;
 use crate::runner::environment::ClusterProbe;
 use crate::runner::steps::chaos::Scheduled;
 use crate::runner::steps::evaluate::View;
-use crate::runner::{RunFailure, ScenarioRunner};
+use crate::runner::{Mismatch, RunFailure, ScenarioRunner};
 
 impl ScenarioRunner {
     /// Returns the report of a run that ended with `result`. The digest, the real time and the counts of events and
@@ -92,8 +92,8 @@ impl ScenarioRunner {
 
     /// Returns the verdict of a run that reached its end, with the reason unless it passed.
     fn final_verdict(&self) -> (Verdict, Option<String>) {
-        if let Some(mismatch) = self.violation_mismatch() {
-            return (Verdict::Violation, Some(mismatch));
+        if let Some((_, reason)) = self.violation_mismatch() {
+            return (Verdict::Violation, Some(reason));
         }
         if !self.stalled_clients.is_empty() {
             return (Verdict::Expectation, Some(condense::list(self.stalled_clients.iter(), "; ")));
@@ -103,7 +103,7 @@ impl ScenarioRunner {
 
     /// Describes the first difference between the findings and `finally.violations`. Without that key, only exempt
     /// findings are allowed.
-    pub fn violation_mismatch(&self) -> Option<String> {
+    pub fn violation_mismatch(&self) -> Option<(Mismatch, String)> {
         type Found<'a> = (ClusterId, &'a Finding);
         let findings = self.observer.findings();
         let matches = |wanted: &ExpectedViolation, (cluster, finding): &Found<'_>| {
@@ -118,28 +118,33 @@ impl ScenarioRunner {
             |list: &[ExpectedViolation], found: &Found<'_>| list.iter().any(|w| matches(w, found));
         let missing = |required: &[ExpectedViolation]| {
             let missing = required.iter().find(|wanted| !findings.iter().any(|f| matches(wanted, f)))?;
-            Some(format!("{} was expected and not found", missing.name))
+            Some((
+                Mismatch::Missing(missing.name.clone()),
+                format!("{} was expected and not found", missing.name),
+            ))
         };
-        let describe = |found: Option<&Found<'_>>, problem: &str| {
-            let (cluster, Finding { violation, .. }) = found?;
+        let describe = |index: Option<usize>, problem: &str| {
+            let (cluster, Finding { violation, .. }) = &findings[index?];
             let subject = describe_subject(self.scenario.cluster_by_id(*cluster), &violation.subject);
-            Some(format!("{} on {subject} {problem}", violation.checker))
+            Some((Mismatch::Unexpected(index?), format!("{} on {subject} {problem}", violation.checker)))
         };
-        let mut restricted = findings.iter().filter(|(_, finding)| !finding.is_always_tolerated());
+        let mut restricted = (0..findings.len()).filter(|index| !findings[*index].1.is_always_tolerated());
         match &self.scenario.finally.violations {
             None => {
-                let violation = findings.iter().find(|(_, finding)| finding.exemption_kind.is_none());
-                match violation.map(|(_, finding)| &finding.violation.detail) {
-                    Some(Detail::Program { summary, .. }) => Some(summary.clone()),
+                let violation = findings.iter().position(|(_, finding)| finding.exemption_kind.is_none());
+                match violation.map(|index| &findings[index].1.violation.detail) {
+                    Some(Detail::Program { summary, .. }) => {
+                        Some((Mismatch::Unexpected(violation?), summary.clone()))
+                    }
                     _ => describe(violation, "violates a guarantee of this configuration"),
                 }
             }
             Some(ExpectedViolations::Exactly(allowed)) => {
-                let extra = restricted.find(|finding| !is_listed(allowed, finding));
+                let extra = restricted.find(|index| !is_listed(allowed, &findings[*index]));
                 describe(extra, "is not listed in finally.violations").or_else(|| missing(allowed))
             }
             Some(ExpectedViolations::HasLacks(required, forbidden)) => {
-                let forbidden = restricted.find(|finding| is_listed(forbidden, finding));
+                let forbidden = restricted.find(|index| is_listed(forbidden, &findings[*index]));
                 describe(forbidden, "is ruled out by finally.violations").or_else(|| missing(required))
             }
         }

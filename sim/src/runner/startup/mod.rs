@@ -44,7 +44,13 @@ impl ScenarioRunner {
         self.for_each_cluster(|runner| {
             runner.update_features(env);
             let summary = runner.scenario.cluster.label(&runner.cluster_summary());
-            runner.observer.add_entry(origin, "cluster", summary, Tone::Plain);
+            runner.observer.add_entry_of_kind(
+                reports::EntryKind::Cluster,
+                origin,
+                "cluster",
+                summary,
+                Tone::Plain,
+            );
         });
         for client in &scenario.clients {
             for process in client.processes() {

@@ -1,0 +1,197 @@
+//! The timeline of the default report: the steps with their notes and output, and the changes between them.
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+
+use super::{DIM, Page, command_output, style_of, tidy, wrapped};
+use crate::fold::{self, is_event};
+use crate::{CHECKER, EntryKind, NodeChange, RunReport, TimelineEntry, Tone, VerbKind, Verdict};
+
+const INDENT: &str = "         ";
+/// The most lines of one command's output, of the changes between two steps, and of the whole timeline.
+const MAX_OUTPUT_LINES: usize = 16;
+const MAX_CHANGE_LINES: usize = 16;
+const MAX_LINES: usize = 150;
+/// Equal changes of different partitions share a line if they are at most this many seconds apart.
+const SAME_TIME_SECONDS: f64 = 1.0;
+/// Other changes that differ only in their numbers share a line from this many on.
+const MIN_SIMILAR: usize = 4;
+
+pub(super) fn timeline(page: &mut Page, report: &RunReport) {
+    let _ = writeln!(page, "{DIM}seconds  what happened (-v shows more){DIM:#}");
+    let has_failed = report.verdict != Verdict::Pass;
+    let mut entries = report.timeline.clone();
+    tidy::move_fencing_before_its_effects(&mut entries);
+    entries.retain(|entry| is_shown(entry, has_failed));
+    let is_same_block = |a: &TimelineEntry, b: &TimelineEntry| {
+        is_change(a) && is_change(b) || a.tone == Tone::Output && b.tone == Tone::Output
+    };
+    let blocks = entries.chunk_by(is_same_block).map(|entries| block(report, entries, page.width));
+    let text = without_middle(blocks.collect(), MAX_LINES);
+    page.text += &text;
+    page.end_paragraph();
+}
+
+fn is_change(entry: &TimelineEntry) -> bool {
+    is_event(entry) && entry.kind != EntryKind::FailedStep
+}
+
+fn is_shown(entry: &TimelineEntry, has_failed: bool) -> bool {
+    match entry.kind {
+        _ if entry.tone == Tone::Closing || entry.actor == CHECKER => false,
+        EntryKind::Routine => false,
+        EntryKind::ClientWarning => has_failed,
+        // The step tells that a node starts or stops, and the ISR that it is back.
+        EntryKind::Node(_) => entry.tone == Tone::Bad,
+        // Only the changes of internal topics are neither good nor bad.
+        EntryKind::Partition { .. } => entry.tone != Tone::Plain,
+        EntryKind::Step(_) | EntryKind::FailedStep | EntryKind::Cluster | EntryKind::Other => true,
+    }
+}
+
+/// Renders a step, a note, the output of a command, or the changes between two steps.
+fn block(report: &RunReport, entries: &[TimelineEntry], width: usize) -> String {
+    if entries[0].tone != Tone::Output {
+        let rows = merged(entries).into_iter().map(|entry| row(report, &entry, width));
+        return without_middle(rows.collect(), MAX_CHANGE_LINES);
+    }
+    let mut page = Page { text: String::new(), width };
+    command_output(&mut page, &Vec::from_iter(entries.iter().map(|entry| entry.text.clone())));
+    without_middle(page.text.split_inclusive('\n').map(str::to_owned).collect(), MAX_OUTPUT_LINES)
+}
+
+fn row(report: &RunReport, entry: &TimelineEntry, width: usize) -> String {
+    let mut page = Page { text: String::new(), width };
+    let style = style_of(entry.tone);
+    match entry.tone {
+        Tone::Note => wrapped(&mut page, "       | ", "       | ", &entry.text, style),
+        Tone::Section => wrapped(&mut page, "\n", "", &entry.text, style),
+        _ => {
+            let time = format!("{:>7.1}  ", entry.at_seconds);
+            let text = text(report, entry, width.saturating_sub(time.len()));
+            wrapped(&mut page, &time, &" ".repeat(time.len()), &text, style);
+        }
+    }
+    page.text
+}
+
+/// Returns the text of an entry, after its source unless the text names its own subject.
+fn text(report: &RunReport, entry: &TimelineEntry, columns: usize) -> String {
+    let full = format!("{}: {}", entry.actor, entry.text);
+    match entry.kind {
+        // Only the names of nodes tell clusters apart.
+        _ if !report.clusters.is_empty() => full,
+        EntryKind::Cluster | EntryKind::Partition { .. } | EntryKind::Node(NodeChange::Fenced) => {
+            entry.text.clone()
+        }
+        EntryKind::Step(VerbKind::Command) if report.verdict == Verdict::Pass && full.len() > columns => {
+            without_bootstrap_server(&full).unwrap_or(full)
+        }
+        _ => full,
+    }
+}
+
+fn without_bootstrap_server(command: &str) -> Option<String> {
+    let (before, rest) = command.split_once(" --bootstrap-server ")?;
+    let (_, after) = rest.split_once(' ')?;
+    Some(format!("{before} … {after}"))
+}
+
+/// Returns the partition that an entry is about, and its change.
+fn partition_change(entry: &TimelineEntry) -> Option<(&str, &str)> {
+    entry.text.split_once(": ").filter(|_| matches!(entry.kind, EntryKind::Partition { .. }))
+}
+
+/// Replaces each set of similar changes by its first one, with their number.
+fn merged(entries: &[TimelineEntry]) -> Vec<TimelineEntry> {
+    let mut lines: Vec<Option<TimelineEntry>> = entries.iter().cloned().map(Some).collect();
+    for set in similar(entries) {
+        let (first, others) = (&entries[set[0]], set.len() - 1);
+        let text = match partition_change(first) {
+            Some((partition, change)) if others > 0 => format!("{partition} and {others} more: {change}"),
+            None if set.len() >= MIN_SIMILAR => {
+                format!(
+                    "{} ({} like this, until {:.1})",
+                    first.text,
+                    set.len(),
+                    entries[set[others]].at_seconds
+                )
+            }
+            _ => continue,
+        };
+        set.iter().for_each(|index| lines[*index] = None);
+        lines[set[0]] = Some(TimelineEntry { text, ..first.clone() });
+    }
+    lines.into_iter().flatten().collect()
+}
+
+/// Returns the indexes of each set of similar entries.
+fn similar(entries: &[TimelineEntry]) -> Vec<Vec<usize>> {
+    let mut sets: Vec<Vec<usize>> = Vec::new();
+    let mut latest: BTreeMap<(String, String), usize> = BTreeMap::new();
+    for (index, entry) in entries.iter().enumerate() {
+        let (key, max_seconds) = match partition_change(entry) {
+            Some((_, change)) => ((entry.actor.clone(), change.to_owned()), SAME_TIME_SECONDS),
+            None => ((fold::template(&entry.actor), fold::template(&entry.text)), f64::INFINITY),
+        };
+        let is_recent = |set: &usize| entry.at_seconds - entries[sets[*set][0]].at_seconds <= max_seconds;
+        match latest.get(&key).copied().filter(is_recent) {
+            Some(set) => sets[set].push(index),
+            None => {
+                latest.insert(key, sets.len());
+                sets.push(vec![index]);
+            }
+        }
+    }
+    sets
+}
+
+/// Joins parts that consist of whole lines. If they exceed `max_lines`, a count replaces those in the middle. The first and
+/// the last part always stay.
+fn without_middle(parts: Vec<String>, max_lines: usize) -> String {
+    let heights: Vec<usize> = parts.iter().map(|part| part.lines().count()).collect();
+    if parts.len() <= 2 || heights.iter().sum::<usize>() <= max_lines {
+        return parts.concat();
+    }
+    let fits = |heights: &[usize]| heights.iter().sum::<usize>() <= max_lines / 3;
+    let last = parts.len() - 1;
+    let start = (1..last).take_while(|start| fits(&heights[..*start])).last().unwrap_or(1);
+    let end = (start + 1..last).rev().take_while(|end| fits(&heights[*end..])).last().unwrap_or(last);
+    let omitted: usize = heights[start..end].iter().sum();
+    let (head, tail) = (parts[..start].concat(), parts[end..].concat());
+    format!("{head}{INDENT}{DIM}... {omitted} more lines (-v shows them){DIM:#}\n{tail}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn output_is_complete_up_to_its_limit() {
+        let shown = |count: usize| {
+            let text = without_middle((1..=count).map(|n| format!("{n}\n")).collect(), 6);
+            anstream::adapter::strip_str(&text).to_string()
+        };
+        assert_eq!(shown(6), "1\n2\n3\n4\n5\n6\n");
+        assert_eq!(shown(7), "1\n2\n         ... 3 more lines (-v shows them)\n6\n7\n");
+    }
+
+    #[test]
+    fn only_equal_changes_at_the_same_time_share_a_line() {
+        let changes = [
+            (1.0, "t-0: ISR 1,2 -> 1"),
+            (1.0, "t-1: ISR 2,3 -> 3"),
+            (1.5, "u-0: ISR 1,2 -> 1"),
+            (9.0, "t-2: ISR 1,2 -> 1"),
+        ];
+        let entries = changes.map(|(at_seconds, text)| TimelineEntry {
+            at_seconds,
+            actor: "controller-101".to_owned(),
+            text: text.to_owned(),
+            tone: Tone::Bad,
+            kind: EntryKind::Partition { changes_leader_or_isr: true, cause: None },
+        });
+        let texts: Vec<String> = merged(&entries).into_iter().map(|entry| entry.text).collect();
+        assert_eq!(texts, ["t-0 and 1 more: ISR 1,2 -> 1", changes[1].1, changes[3].1]);
+    }
+}

@@ -1,0 +1,52 @@
+//! The end of a report: the verdict with what it covers, and how to repeat the run.
+
+use std::fmt::Write;
+
+use super::{BAD, CAUTION, DIM, GOOD, Page, Style, allowed, gaps, wrapped};
+use crate::{RunReport, Verdict, plain};
+
+pub(super) fn verdict(page: &mut Page, report: &RunReport) {
+    page.end_paragraph();
+    let gaps = gaps::sentences(report);
+    let word = report.verdict.label();
+    let style = match report.verdict {
+        Verdict::Pass if report.violations.is_empty() && gaps.is_empty() => GOOD.bold(),
+        Verdict::Pass => CAUTION.bold(),
+        _ => BAD.bold(),
+    };
+    wrapped(
+        page,
+        &format!("{style}{word}{style:#}  "),
+        &" ".repeat(word.len() + 2),
+        &report.summary(),
+        Style::new(),
+    );
+    if let Some(reason) = &report.reason {
+        wrapped(page, "  ", "  ", reason, Style::new());
+    }
+    if let Some(proof) = &report.proof {
+        wrapped(page, "  ", "    ", &proof.sentence(), Style::new());
+    }
+    if report.verdict == Verdict::Pass {
+        allowed::sentences(report).iter().for_each(|sentence| wrapped(page, "  ", "  ", sentence, CAUTION));
+    }
+    gaps.iter().for_each(|sentence| wrapped(page, "  ", "    ", sentence, CAUTION));
+}
+
+pub(super) fn speed_and_digest(page: &mut Page, report: &RunReport) {
+    if report.is_live() {
+        let _ = writeln!(page, "{DIM}{:.1} seconds on real nodes{DIM:#}", report.wall_seconds);
+    } else {
+        let RunReport { virtual_seconds, wall_seconds, frames, .. } = report;
+        let (ms, speed) = (wall_seconds * 1e3, virtual_seconds / wall_seconds.max(1e-9));
+        let _ = writeln!(
+            page,
+            "{DIM}{virtual_seconds:.1} virtual seconds in {ms:.0} ms ({speed:.0}x), {frames} frames{DIM:#}"
+        );
+        let _ = writeln!(page, "{DIM}digest {}{DIM:#}", report.digest);
+    }
+}
+
+pub(super) fn command(page: &mut Page, report: &RunReport) {
+    let _ = writeln!(page, "{}", plain::sanitize_line(&report.reproduce));
+}
