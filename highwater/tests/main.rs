@@ -16,6 +16,7 @@ mod film;
 mod functions;
 mod generated_docs;
 mod golden;
+mod help;
 mod histories;
 mod import;
 mod keep_disks;

@@ -28,17 +28,16 @@ pub struct AuditArgs {
     /// A scenario, or the files that `import` takes; only the cluster, its topics and its groups count
     #[arg(required = true, value_name = "FILE")]
     pub files: Vec<PathBuf>,
-    /// The longest time for which a topic or a group may be down
+    /// The longest time for which a topic or a group may be down, from 2s to 10m
     #[arg(long, value_name = "TIME", value_parser = parse_max_outage, default_value = DEFAULT_MAX_OUTAGE)]
     pub max_outage: Duration,
     /// Range of seeds for every fault, inclusive
     #[arg(long, value_name = "A..B", value_parser = parse_seeds, default_value = "1..1")]
     pub seeds: Seeds,
-    /// Override a value in the scenario, such as /topics/0/config/min.insync.replicas=1
-    #[arg(long = "set", value_name = "POINTER=VALUE")]
+    #[arg(long = "set", value_name = "KEY=VALUE", help = super::changes::SET_HELP)]
     pub overrides: Vec<String>,
     /// Leave out a fault whose risk you accept, such as wipe-controller-101; may be repeated
-    #[arg(long, value_name = "FAULT")]
+    #[arg(long, value_name = "FAULT,…", alias = "without")]
     pub skip: Vec<String>,
     /// Run only this fault with the first seed, and show the run
     #[arg(long, value_name = "FAULT", conflicts_with_all = ["skip", "json", "html", "budget", "junit", "sarif", "github"])]
@@ -47,7 +46,7 @@ pub struct AuditArgs {
     #[arg(long, requires = "replay")]
     pub print: bool,
     /// Number of parallel runs [default: the number of cores]
-    #[arg(long, default_value_t = 0, hide_default_value = true)]
+    #[arg(long, value_name = "N", default_value_t = 0, hide_default_value = true)]
     pub jobs: usize,
     /// Start no new run after this much real time, such as 30s, 10m or 2h
     #[arg(long, value_name = "TIME", value_parser = parse_budget)]
@@ -83,8 +82,12 @@ fn prepare(args: &AuditArgs) -> Result<(Audit, String), String> {
     args.html.as_ref().map_or(Ok(()), |dir| pages::prepare(dir))?;
     let (file, text) = read(&args.files)?;
     let mut audit = Audit::new(&file, &args.overrides, args.max_outage).map_err(|error| error.to_string())?;
-    let skipped =
-        args.skip.iter().map(|name| find_fault(&audit, name).cloned()).collect::<Result<Vec<_>, _>>()?;
+    // The name of a rack may contain a comma.
+    let names = args.skip.iter().flat_map(|list| match find_fault(&audit, list) {
+        Ok(_) => vec![list.as_str()],
+        Err(_) => list.split(',').collect(),
+    });
+    let skipped = names.map(|name| find_fault(&audit, name).cloned()).collect::<Result<Vec<_>, _>>()?;
     audit.faults.retain(|fault| !skipped.contains(fault));
     if audit.faults.is_empty() {
         return Err("error: --skip leaves no fault to run\n  = help: skip fewer faults".to_owned());
@@ -111,7 +114,8 @@ fn read(paths: &[PathBuf]) -> Result<(ScenarioFile, String), String> {
 }
 
 fn find_fault<'a>(audit: &'a Audit, name: &str) -> Result<&'a Fault, String> {
-    audit.faults.iter().find(|fault| fault.name() == name).ok_or_else(|| {
+    let named = |name: &str| audit.faults.iter().find(|fault| fault.name() == name);
+    named(name).or_else(|| named(&name.replace('_', "-"))).ok_or_else(|| {
         let names: Vec<String> = audit.faults.iter().map(Fault::name).collect();
         format!(
             "error: there is no fault \"{name}\"\n  = help: the faults of this cluster are {}",

@@ -16,7 +16,7 @@ const FAILED: u8 = 1;
 #[derive(clap::Args, Debug)]
 pub struct BrokerArgs {
     /// Kafka's server.properties
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, short, value_name = "FILE")]
     config: PathBuf,
     /// Allow listeners without authentication on addresses that other machines can reach
     #[arg(long)]
@@ -51,6 +51,8 @@ pub struct FormatArgs {
     #[arg(long, short = 't', value_name = "ID", allow_hyphen_values = true)]
     cluster_id: String,
     /// Skip directories that are already formatted, instead of failing
+    ///
+    /// Use it after adding a directory to log.dirs.
     #[arg(long, short = 'g')]
     ignore_formatted: bool,
     /// Initialize this controller as the only voter of a new quorum
@@ -62,7 +64,9 @@ pub struct FormatArgs {
     /// Initialize this controller to join an existing quorum
     #[arg(long, short = 'N', group = "voters")]
     no_initial_controllers: bool,
-    /// A SCRAM user of the new cluster, such as 'SCRAM-SHA-256=[name=alice,password=secret]'; may be repeated
+    /// A SCRAM user of the new cluster, such as `SCRAM-SHA-256=[name=alice,password=secret]`; may be repeated
+    ///
+    /// Give it to the controllers. It also takes iterations, salt and saltedpassword.
     #[arg(long, short = 'S', value_name = "CREDENTIAL")]
     add_scram: Vec<String>,
 }

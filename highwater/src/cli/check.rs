@@ -22,14 +22,14 @@ const MAX_OPERATION_CHARS: usize = 160;
 pub struct CheckArgs {
     /// A history in EDN, as written by `highwater run --edn` or Jepsen
     pub file: PathBuf,
-    /// How partitions were assigned to consumers [default: taken from each consumer's operations]
+    /// How partitions were assigned to consumers, as in Jepsen [default: taken from each consumer's operations]
     #[arg(long, value_enum)]
     pub sub_via: Option<Via>,
-    /// Whether offsets imply write-write dependencies [default: check both without and with them]
-    #[arg(long, value_name = "BOOL", action = clap::ArgAction::Set)]
+    /// Whether offsets imply write-write dependencies, as in Jepsen [default: check both without and with them]
+    #[arg(long, value_name = "BOOL", value_parser = clap::builder::BoolishValueParser::new())]
     pub ww_deps: Option<bool>,
     /// Allow an anomaly in addition to those that Kafka always allows
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME,…", value_delimiter = ',')]
     pub allow: Vec<String>,
     /// Allow no anomalies, not even those that Kafka allows
     #[arg(long)]

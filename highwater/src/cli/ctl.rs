@@ -20,7 +20,6 @@ const TOKEN_VARIABLE: &str = "HIGHWATER_TOKEN";
 
 /// Options of `highwater ctl`.
 #[derive(clap::Args, Debug)]
-#[command(disable_help_subcommand = true)]
 pub struct CtlArgs {
     /// The port of the cluster's first broker [default: 9092]
     #[arg(long, value_name = "PORT", global = true)]
@@ -39,6 +38,7 @@ enum Verb {
     /// End nodes like kill -9
     Kill(Words),
     /// Kill nodes, and discard what they have not synced
+    #[command(alias = "power_off")]
     PowerOff(Words),
     /// Shut nodes down in order, like SIGTERM
     Stop(Words),
@@ -55,6 +55,9 @@ enum Verb {
     /// Restore the links from the first node to the others, or all links
     Heal(Words),
     /// Run a step of the scenario language, or an array of steps
+    ///
+    /// Exits with 1 if a step fails or an expectation does not hold, and with 2 if a step is invalid or refused, or
+    /// there is no cluster.
     Step {
         /// For example '{"kill": {"leader_of": "orders-0"}}'; `-` reads standard input
         #[arg(value_name = "JSON")]
@@ -64,6 +67,9 @@ enum Verb {
         json: bool,
     },
     /// Check everything that clients have done so far for lost and duplicated messages
+    ///
+    /// Exits with 0 for a pass, 3 for a violation, 1 if clients did nothing that could be checked or an intercept
+    /// never fired, and 2 if there is no verdict.
     Check(CheckArgs),
     /// Print the nodes, topics, groups and faults as JSON
     State,
@@ -86,8 +92,8 @@ struct CheckArgs {
     /// The topic that must have a result for each message of --from
     #[arg(long, value_name = "TOPIC", requires = "from")]
     to: Option<String>,
-    /// The guarantee of the delivery [default: at_least_once]
-    #[arg(long, requires = "from", value_parser = ["at_most_once", "at_least_once", "exactly_once"])]
+    /// The guarantee of the delivery [default: at-least-once]
+    #[arg(long, requires = "from", value_parser = super::spelling::guarantee())]
     guarantee: Option<String>,
     /// Also require that the results for each key are in the order of their inputs
     #[arg(long, requires = "from")]
@@ -105,7 +111,7 @@ struct CheckArgs {
     #[arg(long, value_name = "TIME")]
     within: Option<String>,
     /// Do not fail on this kind of finding, such as duplicate; may be repeated
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME,…", value_delimiter = ',')]
     allow: Vec<String>,
     /// Print only a JSON document
     #[arg(long)]

@@ -33,7 +33,7 @@ pub struct ExploreArgs {
     #[arg(long, value_name = "A..B", value_parser = parse_seeds, default_value = DEFAULT_SEEDS)]
     pub seeds: Seeds,
     /// Number of parallel runs [default: the number of cores]
-    #[arg(long, default_value_t = 0, hide_default_value = true)]
+    #[arg(long, value_name = "N", default_value_t = 0, hide_default_value = true)]
     pub jobs: usize,
     /// Start no new run after this much real time, such as 30s, 10m or 2h
     #[arg(long, value_name = "TIME", value_parser = parse_budget)]
@@ -42,9 +42,9 @@ pub struct ExploreArgs {
     #[arg(long, value_name = "FILE")]
     pub jsonl: Option<PathBuf>,
     /// Write each generated scenario to this directory
-    #[arg(long, value_name = "DIR")]
-    pub write: Option<PathBuf>,
-    /// Total real time for shrinking findings; the results go to the --write directory or the current one
+    #[arg(long, value_name = "DIR", alias = "write")]
+    pub out: Option<PathBuf>,
+    /// Total real time for shrinking findings; the results go to the --out directory or the current one
     #[arg(long, value_name = "TIME", value_parser = parse_budget, default_value = "60s")]
     pub shrink_budget: f64,
     /// Do not shrink findings
@@ -139,7 +139,7 @@ fn shrink_finding(args: &ExploreArgs, found: &Finding, findings: usize) -> Strin
         return String::new();
     }
     let seed = found.first.seed;
-    let path = args.write.clone().unwrap_or_default().join(name(seed) + "-shrunk.json");
+    let path = args.out.clone().unwrap_or_default().join(name(seed) + "-shrunk.json");
     let limits = Limits { seconds: args.shrink_budget / findings as f64, jobs: args.jobs };
     match shrink_generated(seed, &found.text, &path, limits) {
         Ok(Progress { steps, nodes, clients, .. }) => format!(
@@ -252,7 +252,7 @@ impl Totals {
     }
 }
 
-/// The destinations of `--jsonl` and `--write`.
+/// The destinations of `--jsonl` and `--out`.
 struct Outputs {
     lines: Option<(PathBuf, BufWriter<File>)>,
     dir: Option<PathBuf>,
@@ -260,7 +260,7 @@ struct Outputs {
 
 impl Outputs {
     fn open(args: &ExploreArgs) -> Result<Outputs, String> {
-        if let Some(dir) = &args.write {
+        if let Some(dir) = &args.out {
             std::fs::create_dir_all(dir).map_err(|e| cannot_write(dir, &e))?;
         }
         let lines = match &args.jsonl {
@@ -269,7 +269,7 @@ impl Outputs {
             }
             None => None,
         };
-        Ok(Outputs { lines, dir: args.write.clone() })
+        Ok(Outputs { lines, dir: args.out.clone() })
     }
 
     fn write_run(&mut self, run: &Run) -> Result<(), String> {
@@ -314,13 +314,13 @@ mod tests {
             seeds: vec![7],
         };
         let dir = tempfile::tempdir().unwrap();
-        let (seeds, write) = (parse_seeds("7..7").unwrap(), Some(dir.path().to_owned()));
+        let (seeds, out) = (parse_seeds("7..7").unwrap(), Some(dir.path().to_owned()));
         let args = ExploreArgs {
             seeds,
             jobs: 1,
             budget: None,
             jsonl: None,
-            write,
+            out,
             shrink_budget: 600.0,
             no_shrink: false,
             verbosity: VerbosityArgs::default(),

@@ -30,8 +30,13 @@ fn is_command(name: &str) -> bool {
     client::names().any(|known| known == name)
 }
 
-/// Returns the command line if it is a `kafka-*` command that needs a cluster.
+/// Returns the command line if it is a `kafka-*` command that needs a cluster, or asks for the help of one.
 pub fn cluster_command(arguments: &[OsString]) -> Option<Vec<String>> {
+    if let [program, help, name] = arguments
+        && help == "help"
+    {
+        return cluster_command(&[program.clone(), name.clone(), "--help".into()]);
+    }
     let name = arguments.get(1)?.to_str()?;
     let words = || arguments[1..].iter().map(|word| word.to_string_lossy().into_owned()).collect();
     (is_command(name) && name != DUMP_LOG).then(words)

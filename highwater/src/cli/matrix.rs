@@ -29,22 +29,22 @@ pub struct MatrixArgs {
     /// Values of acks
     #[arg(long, value_enum, value_delimiter = ',', default_values = ["1", "all"])]
     pub acks: Vec<AcksValue>,
-    /// Values of min.insync.replicas
+    /// Values of min.insync.replicas, each from 1 to 100
     #[arg(long, value_name = "N", value_delimiter = ',', default_values = ["1", "2", "3"], value_parser = clap::value_parser!(u32).range(1..=100))]
     pub min_isr: Vec<u32>,
-    /// Replication factors
+    /// Replication factors, each from 1 to 100
     #[arg(long, value_name = "N", value_delimiter = ',', default_values = ["1", "3"], value_parser = clap::value_parser!(u32).range(1..=100))]
     pub replicas: Vec<u32>,
-    /// Whether unclean leader elections are enabled
+    /// Whether unclean leader elections are enabled (unclean.leader.election.enable)
     #[arg(long, value_enum, value_delimiter = ',', default_values = ["no", "yes"])]
     pub unclean: Vec<YesNo>,
-    /// Whether each message is flushed to disk before it is acknowledged
+    /// Whether each message is flushed to disk before it is acknowledged (flush.messages=1)
     #[arg(long, value_enum, value_delimiter = ',', default_values = ["no", "yes"])]
     pub flush: Vec<YesNo>,
     /// Number of parallel runs [default: the number of cores]
-    #[arg(long, default_value_t = 0, hide_default_value = true)]
+    #[arg(long, value_name = "N", default_value_t = 0, hide_default_value = true)]
     pub jobs: usize,
-    /// Start no new run after this much real time, such as 30s, 10m or 2h
+    /// Start no new run after this much real time, such as 30s, 10m or 2h (exits with 7 if runs remain)
     #[arg(long, value_name = "TIME", value_parser = parse_budget)]
     pub budget: Option<f64>,
     /// Print only a JSON document
@@ -69,8 +69,10 @@ pub enum AcksValue {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum YesNo {
     /// No
+    #[value(alias = "false")]
     No,
     /// Yes
+    #[value(alias = "true")]
     Yes,
 }
 

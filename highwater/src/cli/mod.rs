@@ -16,12 +16,12 @@ mod files;
 mod film;
 mod grade;
 mod hangup;
+mod help;
 mod import;
 mod json;
 mod kafka;
 mod list;
 mod live;
-mod manual;
 mod matrix;
 mod monitoring;
 mod new;
@@ -36,6 +36,7 @@ mod replay;
 mod run;
 mod shell;
 mod shrink;
+mod spelling;
 mod sweep;
 mod test;
 mod ui;
@@ -47,7 +48,7 @@ use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use clap::{CommandFactory, Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use scenario::{LoadError, Scenario, ScenarioFile};
 
@@ -62,7 +63,7 @@ pub const INTERRUPTED: u8 = 130;
 
 /// A Kafka cluster that you can break on purpose, and get the very same break back from a seed.
 #[derive(Parser, Debug)]
-#[command(name = "highwater", version = record::VERSION, disable_help_subcommand = true, after_help = KAFKA_COMMANDS)]
+#[command(name = "highwater", version = record::VERSION)]
 struct Cli {
     #[command(subcommand)]
     command: Option<Command>,
@@ -73,12 +74,19 @@ enum Command {
     /// Run a scenario once and show what happened
     Run(run::RunArgs),
     /// Test your own Kafka program under faults, without a scenario file
+    ///
+    /// Starts three brokers and topics with three partitions and three replicas, and injects one to three faults
+    /// with each seed. So that runs are short, a broker's session lasts 5 s, its heartbeat interval is 1 s, and the
+    /// first rebalance of a group waits 0.5 s. The test stops at the first seed that fails, shrinks it for at most
+    /// a minute, and saves its scenario in the current directory.
     Test(test::TestArgs),
     /// Replay a recorded run and compare it with the record
     Replay(replay::ReplayArgs),
     /// Run a scenario and all its variants over many seeds
     Sweep(sweep::SweepArgs),
     /// Find what your cluster loses, and how long it is down, when one part fails
+    ///
+    /// Exits with 0 without findings, with 1 with findings, and with 7 if --budget ended it early.
     Audit(audit::AuditArgs),
     /// Measure the cost and benefit of durability settings over many seeds
     Matrix(matrix::MatrixArgs),
@@ -130,7 +138,11 @@ enum Command {
         shell: clap_complete::Shell,
     },
     /// Print the manual page, for `man -l -`
-    Man,
+    Man {
+        /// Print the reference of all commands as Markdown instead
+        #[arg(long)]
+        markdown: bool,
+    },
     /// Dump a log segment, index or snapshot, like Kafka's tool of the same name
     #[command(name = "kafka-dump-log", disable_help_flag = true)]
     KafkaDumpLog {
@@ -139,10 +151,6 @@ enum Command {
         args: Vec<String>,
     },
 }
-
-const KAFKA_COMMANDS: &str = "\
-Every kafka-* command works as well, on any cluster:
-  highwater kafka-topics --bootstrap-server localhost:9092 --list";
 
 const GUIDE: &str = "\
 Highwater: a Kafka cluster that you can break on purpose, and get the very same
@@ -166,6 +174,11 @@ Then:
   highwater --help                                 all commands
 ";
 
+/// Returns the definition of all commands, with their help.
+pub fn command() -> clap::Command {
+    help::complete(Cli::command())
+}
+
 /// Runs the command line of this process.
 pub fn main() -> ExitCode {
     let arguments = kafka::arguments();
@@ -176,7 +189,8 @@ pub fn main() -> ExitCode {
     if let Some(words) = kafka::cluster_command(&arguments) {
         return ExitCode::from(out::finish(kafka::run(words)));
     }
-    let cli = match Cli::try_parse_from(arguments) {
+    let matches = command().try_get_matches_from(arguments);
+    let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
         Err(e) if e.use_stderr() => e.exit(),
         Err(help) => {
@@ -219,7 +233,10 @@ fn run_command(command: Option<Command>) -> Result<u8, String> {
             clap_complete::generate(shell, &mut Cli::command(), "highwater", &mut script);
             print(&String::from_utf8_lossy(&script))
         }
-        Some(Command::Man) => print(&String::from_utf8_lossy(&manual::page(Cli::command()))),
+        Some(Command::Man { markdown: true }) => print(&help::markdown::page(Cli::command())),
+        Some(Command::Man { markdown: false }) => {
+            print(&String::from_utf8_lossy(&help::manual::page(Cli::command())))
+        }
         Some(Command::Schema { markdown: true }) => print(&scenario::reference::markdown()),
         Some(Command::Schema { markdown: false }) => print(
             &(serde_json::to_string_pretty(&scenario::format::schema())

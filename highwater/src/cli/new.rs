@@ -16,14 +16,14 @@ pub struct NewArgs {
     /// The file to write
     #[arg(default_value = "my-scenario.json")]
     pub file: PathBuf,
-    /// Number of brokers [default: prompt, or 3]
+    /// Number of brokers, from 2 to 20 [default: prompt, or 3]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(2..=20))]
     pub brokers: Option<u8>,
     /// Number of controllers: 1, 3 or 5 [default: prompt, or 1]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=5))]
     pub controllers: Option<u8>,
     /// The fault to inject into the partition's leader [default: prompt, or kill]
-    #[arg(long, value_enum)]
+    #[arg(long, value_parser = super::spelling::one_of::<Fault>())]
     pub fault: Option<Fault>,
 }
 

@@ -59,6 +59,9 @@ pub struct RunArgs {
     pub svg: Option<PathBuf>,
     /// Subject of the picture: orders-0 for the ISR, logs:orders-0 for the replicas' logs, group:billing for
     /// a group's assignments [default: the most informative]
+    ///
+    /// transactions:orders-0 adds the last stable offset to the logs, and quorum:controllers shows the quorum's
+    /// leader, voters and observers. program:billing follows an input through a program.
     #[arg(long, value_name = "WHAT", requires = "svg", value_parser = svg::parse_selection)]
     pub svg_of: Option<svg::Selection>,
     /// The time that the picture shows, such as 19.3s [default: the turning point of the run]

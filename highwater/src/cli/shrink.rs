@@ -47,7 +47,7 @@ pub struct ShrinkArgs {
     #[arg(long, value_name = "TIME", value_parser = parse_budget, default_value = "110s")]
     pub budget: f64,
     /// Number of candidates to run in parallel [default: the number of cores]
-    #[arg(long, default_value_t = 0, hide_default_value = true)]
+    #[arg(long, value_name = "N", default_value_t = 0, hide_default_value = true)]
     pub jobs: usize,
     /// Print only a JSON document
     #[arg(long)]

@@ -37,7 +37,7 @@ pub struct SweepArgs {
     #[arg(long, value_name = "A..B", value_parser = parse_seeds, default_value = DEFAULT_SEEDS)]
     pub seeds: Seeds,
     /// Number of parallel runs [default: the number of cores]
-    #[arg(long, default_value_t = 0, hide_default_value = true)]
+    #[arg(long, value_name = "N", default_value_t = 0, hide_default_value = true)]
     pub jobs: usize,
     /// Run only this variant; `none` is the scenario without a variant
     #[arg(long)]
@@ -63,7 +63,7 @@ pub struct SweepArgs {
     /// Write an HTML page for each of the first failed runs to this directory
     #[arg(long, value_name = "DIR")]
     pub html: Option<PathBuf>,
-    /// Maximum number of pages for --html
+    /// Maximum number of pages for --html, from 1 to 10
     #[arg(long, value_name = "N", requires = "html", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=10))]
     pub html_runs: u8,
     /// Run nothing; merge the --jsonl files of all shards of this sweep

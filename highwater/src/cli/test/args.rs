@@ -7,19 +7,26 @@ use scenario::program::InputFilter;
 
 use super::faults::FaultKind;
 use crate::cli::ci::CiArgs;
+use crate::cli::spelling;
 use crate::cli::sweep::{Seeds, parse_budget, parse_seeds};
 
 /// Options of `highwater test`.
 #[derive(Args, Debug)]
 pub struct TestArgs {
     /// The topic that the program reads; Highwater writes its input
+    ///
+    /// Without it, the program is tested as a producer, and is not killed.
     #[arg(long, value_name = "TOPIC")]
     pub from: Option<String>,
     /// The topic that the program writes, or `stdout` if it prints its results [default with --from: stdout]
+    ///
+    /// With neither topic, only the program's requests are checked.
     #[arg(long, value_name = "TOPIC")]
     pub to: Option<String>,
-    /// The program's delivery guarantee [default: at_least_once]
-    #[arg(long, value_parser = ["at_most_once", "at_least_once", "exactly_once"])]
+    /// The program's delivery guarantee [default: at-least-once]
+    ///
+    /// Repeated results fail only at-most-once and exactly-once.
+    #[arg(long, value_parser = spelling::guarantee())]
     pub guarantee: Option<String>,
     /// Also require that the results for each key are in the order of their inputs
     #[arg(long, requires = "from")]
@@ -27,7 +34,10 @@ pub struct TestArgs {
     /// Require a result only for the inputs whose value contains a match of this regular expression
     #[arg(long, value_name = "REGEX", requires = "from", value_parser = parse_filter)]
     pub only: Option<String>,
-    /// Number of processes of the program
+    /// Number of processes of the program, from 1 to 10
+    ///
+    /// With two or more, partitions move between them. Derive a transactional.id from the variable
+    /// HIGHWATER_INSTANCE.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=10))]
     pub instances: u32,
     /// Range of seeds, inclusive [default: 1..50; with --live, one seed for each kind of fault]
@@ -35,29 +45,35 @@ pub struct TestArgs {
     pub seeds: Option<Seeds>,
     /// The text of each input; {message} is its name, {number} its number and {key} its key
     /// [default: {"id":"{message}","key":"{key}","amount":{number}}]
+    ///
+    /// Each template needs {message}, which ties a result to its input.
     #[arg(long, value_name = "TEMPLATE", requires = "from")]
     pub value: Option<String>,
     /// A file with one template for the input on each line, used in turn
     #[arg(long, value_name = "FILE", requires = "from", conflicts_with = "value")]
     pub values: Option<PathBuf>,
-    /// Inputs per second [default: 20]
+    /// Inputs per second, from 1 to 10000 [default: 20]
     #[arg(long, value_name = "N", requires = "from", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub rate: Option<u32>,
     /// Set an environment variable of the program; may be repeated
+    ///
+    /// Reports hide its value, but the saved scenario of a failure keeps it.
     #[arg(long, value_name = "NAME=VALUE", value_parser = parse_variable)]
     pub env: Vec<(String, String)>,
     /// Inject only these kinds of faults [default: all that apply]
-    #[arg(long, value_name = "KIND,…", value_delimiter = ',')]
+    #[arg(long, alias = "fault", value_name = "KIND,…", value_delimiter = ',', value_parser = spelling::one_of::<FaultKind>())]
     pub faults: Vec<FaultKind>,
     /// Do not inject these kinds of faults
     #[arg(
         long,
         value_name = "KIND,…",
         value_delimiter = ',',
+        alias = "without",
+        value_parser = spelling::one_of::<FaultKind>(),
         conflicts_with = "faults",
         hide_possible_values = true
     )]
-    pub without: Vec<FaultKind>,
+    pub skip: Vec<FaultKind>,
     /// Run nothing; print the scenario of this seed
     #[arg(
         long,
@@ -66,10 +82,12 @@ pub struct TestArgs {
     )]
     pub print: Option<u64>,
     /// Run on real nodes on this machine, in real time
+    ///
+    /// A failure is not shrunk, and a seed repeats the faults but not their timing.
     #[arg(long, conflicts_with = "html")]
     pub live: bool,
     /// Number of parallel runs [default: the number of cores; with --live, 1]
-    #[arg(long)]
+    #[arg(long, value_name = "N")]
     pub jobs: Option<usize>,
     /// Start no new run after this much real time, such as 30s, 10m or 2h (exits with 7 if runs remain)
     #[arg(long, value_name = "TIME", value_parser = parse_budget)]
@@ -86,6 +104,9 @@ pub struct TestArgs {
     #[command(flatten)]
     pub ci: CiArgs,
     /// The program and its arguments. It runs with your rights and without a sandbox
+    ///
+    /// It starts in the current directory, finds the brokers in KAFKA_BOOTSTRAP_SERVERS, and is started again a
+    /// second after a kill or an exit code other than 0.
     #[arg(last = true, required = true, value_name = "COMMAND")]
     pub command: Vec<String>,
 }

@@ -58,7 +58,7 @@ pub enum SetupError {
     NoTopics(&'static str),
     #[error("--faults {}: this kind of fault needs {option}", kind.name())]
     FaultNeeds { kind: FaultKind, option: &'static str },
-    #[error("--without leaves no kind of fault\n  = help: `highwater test --help` lists them")]
+    #[error("--skip leaves no kind of fault\n  = help: `highwater test --help` lists them")]
     NoFaults,
 }
 
@@ -97,7 +97,7 @@ impl Setup {
                 .map_or(Ok(()), |option| Err(SetupError::FaultNeeds { kind, option }))?;
         }
         let is_chosen = |kind: &FaultKind| match args.faults.is_empty() {
-            true => kind.is_default(&setup) && !args.without.contains(kind),
+            true => kind.is_default(&setup) && !args.skip.contains(kind),
             false => args.faults.contains(kind),
         };
         setup.kinds = FaultKind::value_variants().iter().copied().filter(is_chosen).collect();

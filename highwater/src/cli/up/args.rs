@@ -9,6 +9,8 @@ use server::SecuritySpec;
 #[derive(clap::Args, Debug)]
 pub struct UpArgs {
     /// A scenario, by file or name, whose cluster and topics are used; its clients and steps do not run
+    ///
+    /// --set wins over the file, and the file over --fast.
     #[arg(value_name = "SCENARIO")]
     pub scenario: Option<PathBuf>,
     /// The cluster to start, if the scenario has several
@@ -21,31 +23,48 @@ pub struct UpArgs {
     #[arg(long, value_name = "N")]
     pub controllers: Option<u32>,
     /// Directory for the cluster's files [default: a temporary one, removed on exit]
+    ///
+    /// Each node has a directory in it. The next `up` with the same DIR continues with the same messages and
+    /// security options. Without --dir, a cluster never waits for the disk.
     #[arg(long, value_name = "DIR")]
     pub dir: Option<PathBuf>,
     /// Port of the first broker; the other nodes use the following ports, and 0 picks free ones
     #[arg(long, value_name = "PORT", default_value_t = 9092)]
     pub port: u16,
-    /// A server.properties setting for all nodes; may be repeated
-    #[arg(long = "set", value_name = "NAME=VALUE")]
+    #[arg(long = "set", value_name = "KEY=VALUE", help = crate::cli::changes::SET_HELP)]
     pub settings: Vec<String>,
     /// Create a topic, such as orders:3:3; may be repeated
+    ///
+    /// Counts that are left out are the cluster's defaults.
     #[arg(long = "topic", value_name = "NAME[:PARTITIONS[:REPLICAS]]", value_parser = parse_topic)]
     pub topics: Vec<TopicArg>,
     /// Require a login with PLAIN or SCRAM, and add this user; may be repeated. A NAME alone takes its
     /// password from a line NAME:PASSWORD of the variable HIGHWATER_PASSWORDS
+    ///
+    /// The mechanisms are PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512. Prefer the variable: other users of the machine
+    /// can read command lines.
     #[arg(long = "user", value_name = "NAME[:PASSWORD]")]
     pub users: Vec<String>,
     /// Require TLS, with generated certificates
+    ///
+    /// They are valid for localhost. Without --user, a client may show the certificate CN=client, and must with
+    /// `--set ssl.client.auth=required`.
     #[arg(long)]
     pub tls: bool,
     /// Apply ACLs; the first user may do everything
+    ///
+    /// It needs --user or --tls. The first user, or else CN=client, is a super user, unless `--set super.users=…`
+    /// names others.
     #[arg(long)]
     pub authorizer: bool,
     /// Shorten the timers of sessions, elections and rebalances, for tests
+    ///
+    /// A broker is then fenced one second after its last heartbeat.
     #[arg(long)]
     pub fast: bool,
     /// Memory for the clients' requests that `ctl check` needs; 0 records nothing
+    ///
+    /// Above the limit the recording is freed, and a check is refused.
     #[arg(long, value_name = "SIZE", default_value = "128MiB", value_parser = parse_size)]
     pub history_limit: u64,
     /// Serve /metrics for Prometheus and /health on this local port; 0 picks a free one
@@ -64,9 +83,13 @@ pub struct UpArgs {
     #[arg(long, short)]
     pub quiet: bool,
     /// Print only one line of JSON when ready, with the bootstrap servers and the control API's URL and token
+    ///
+    /// Warnings go to standard error.
     #[arg(long)]
     pub json: bool,
     /// End when the process that started this one has ended, even if it was killed
+    ///
+    /// A parent that ended before `up` began to run is not noticed; --exit-on-stdin-close has no such gap.
     #[arg(long)]
     pub exit_with_parent: bool,
     /// End when standard input is closed

@@ -168,14 +168,21 @@ impl Up<'_> {
             collects_metrics: args.metrics.is_some(),
             ..ClusterSpec::default()
         };
-        for setting in &args.settings {
+        let (overrides, settings): (Vec<String>, Vec<String>) =
+            args.settings.iter().cloned().partition(|setting| setting.starts_with('/'));
+        if !overrides.is_empty() && args.scenario.is_none() {
+            let help = "name a scenario, or give a setting such as num.partitions=3";
+            return Err(usage(format!("error: --set: a JSON pointer needs a scenario\n  = help: {help}")));
+        }
+        for setting in &settings {
             let expected =
                 || usage(format!("error: --set {setting}: expected NAME=VALUE, such as num.partitions=3"));
             let (name, value) = setting.split_once('=').ok_or_else(expected)?;
             cluster.settings.insert(name.trim().to_owned(), value.trim().to_owned());
         }
         server::single::setting_warnings(&cluster.settings).into_iter().for_each(|text| self.warn(text));
-        let scenario = args.scenario.as_deref().map(|path| self.load(path)).transpose().map_err(usage)?;
+        let scenario =
+            args.scenario.as_deref().map(|path| self.load(path, &overrides)).transpose().map_err(usage)?;
         Ok(SessionSpec {
             cluster,
             scenario,
@@ -186,8 +193,8 @@ impl Up<'_> {
     }
 
     /// Loads a scenario, as it is seen from the cluster that is to be started.
-    fn load(&self, path: &Path) -> Result<Scenario, String> {
-        let (scenario, _) = super::apply(&super::load(path)?, None, &[], &[])?;
+    fn load(&self, path: &Path, overrides: &[String]) -> Result<Scenario, String> {
+        let (scenario, _) = super::apply(&super::load(path)?, None, overrides, &[])?;
         let names: Vec<&str> = scenario.clusters().map(|cluster| &*cluster.name).collect();
         let problem = match (&self.args.cluster, &names[..]) {
             (None, [_]) => return Ok(scenario),

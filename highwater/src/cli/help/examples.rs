@@ -1,0 +1,82 @@
+//! The examples of each command.
+
+/// A command, the purpose of an example, and its arguments. clap reads a help template up to each `}`, so braces must
+/// not be nested.
+#[rustfmt::skip]
+const EXAMPLES: &[(&str, &str, &str)] = &[
+    ("", "Run a first lab", "run kill-broker-1"),
+    ("", "Show the options and examples of a command", "help test"),
+    ("", "List the topics of a real cluster", "kafka-topics --bootstrap-server localhost:9092 --list"),
+    ("run", "Run a lab; the same seed gives the same run", "kill-broker-1 --seed 7"),
+    ("run", "Write the run as a page", "min-isr --html run.html"),
+    ("run", "Change a value of the scenario", "min-isr --set /topics/0/config/min.insync.replicas=1"),
+    ("scenarios", "List the labs, exercises and incidents", ""),
+    ("scenarios", "Print one, as a start for your own", "kill-broker-1"),
+    ("ui", "Serve all labs and free play", ""),
+    ("ui", "Open your own scenario, at a fixed port", "my-scenario.json --port 8080"),
+    ("shell", "Start with three brokers and a controller", ""),
+    ("shell", "Run a lab sheet on the cluster of its compose file", "docker-compose.yml lab.md --seed 7"),
+    ("page", "Write two labs to one file for a class", "kill-broker-1 min-isr --out class.html --films-only"),
+    ("grade", "Grade a session that was saved with `save homework.json`", "exercise-4 homework.json"),
+    ("test", "Check that each order gets an invoice", "--from orders --to invoices -- python3 billing.py"),
+    ("test", "Also fail on repeated results", "--from in --to out --guarantee exactly-once -- ./service"),
+    ("test", "Test a producer, without one kind of fault", "--to orders --skip rolling-restart -- node shop.js"),
+    ("audit", "Audit the cluster of a compose file", "docker-compose.yml"),
+    ("audit", "Accept one risk, and allow outages of a minute", "kafka.yaml --skip wipe-controller-101 --max-outage 1m"),
+    ("audit", "Show the run of one fault", "kafka.yaml --replay kill-broker-1"),
+    ("matrix", "Compare acks=1 and acks=all on three replicas", "--replicas 3 --min-isr 2 --flush no --seeds 1..20"),
+    ("check", "Check a history that `run --edn` or Jepsen wrote", "history.edn"),
+    ("check", "Accept duplicates", "history.edn --allow duplicate"),
+    ("new", "Answer three questions, and get my-scenario.json", ""),
+    ("new", "Give the answers as options", "outage.json --brokers 5 --controllers 3 --fault power-off"),
+    ("import", "Convert a compose file", "docker-compose.yml --out cluster.json"),
+    ("import", "Read a running cluster", "--bootstrap-server localhost:9092 --out cluster.json"),
+    ("schema", "Print the schema for an editor", ""),
+    ("schema", "Print the reference of all keys", "--markdown"),
+    ("sweep", "Run a lab with a hundred seeds", "kill-broker-1 --seeds 1..100"),
+    ("sweep", "Search for a failure for ten minutes", "mine.json --seeds 1..100000 --until-violation --budget 10m"),
+    ("sweep", "Write a report and pages in CI", "mine.json --seeds 1..200 --junit report.xml --html pages"),
+    ("explore", "Run twenty random scenarios, and keep their files", "--seeds 1..20 --out generated"),
+    ("shrink", "Reduce the run of a seed that failed", "my-scenario.json --seed 17 --out small.json"),
+    ("shrink", "Reduce a recorded run", "run.rec"),
+    ("replay", "Repeat a run that `run --record run.rec` wrote", "run.rec"),
+    ("up", "Start three brokers, the first at localhost:9092", ""),
+    ("up", "Create a topic, and serve the live page", "--topic orders:3:3 --set min.insync.replicas=2 --ui"),
+    ("up", "Start a cluster for a test, on free ports", "--fast --port 0 --json --exit-with-parent"),
+    ("ctl", "Kill a broker of the cluster at port 9092", "kill broker-1"),
+    ("ctl", "Inspect another cluster", "--port 19092 status"),
+    ("ctl status", "See which nodes run", ""),
+    ("ctl kill", "Kill two brokers", "broker-1 broker-2"),
+    ("ctl power-off", "Cut the power of a broker", "broker-1"),
+    ("ctl stop", "Let a broker hand over its leadership and exit", "broker-1"),
+    ("ctl start", "Start a broker with the files that it had", "broker-1"),
+    ("ctl pause", "Freeze a broker; its connections stay open", "broker-2"),
+    ("ctl resume", "Let it continue", "broker-2"),
+    ("ctl cut", "Isolate a broker", "broker-1"),
+    ("ctl cut", "Cut only its link to the controller", "broker-1 controller-101"),
+    ("ctl slow", "Delay the link between two brokers", "broker-1 broker-2 200ms"),
+    ("ctl heal", "Restore all links", ""),
+    ("ctl step", "Pause a broker", r#"'{"pause": "broker-1"}'"#),
+    ("ctl step", "Read steps from standard input", "-"),
+    ("ctl check", "Look for lost and duplicated messages", ""),
+    ("ctl check", "Also require an invoice for each order", "--from orders --to invoices --id key --within 5s"),
+    ("ctl state", "Print the state of the cluster at port 9092", ""),
+    ("ctl events", "Follow elections, rebalances and faults", ""),
+    ("broker", "Start a node whose directories are formatted", "--config server.properties"),
+    ("storage", "Generate the ID that `storage format` needs", "random-uuid"),
+    ("storage format", "Format the only controller of a new cluster", "-c node.properties -t MkU3OEVBNTcwNTJENDM2Qg -s"),
+    ("storage info", "See whether a node is formatted", "--config server.properties"),
+    ("storage random-uuid", "Print a new ID", ""),
+    ("kafka-dump-log", "Print the records of a segment", "--files 00000000000000000000.log --print-data-log"),
+    ("man", "Print the manual page", ""),
+    ("man", "Print the same reference as Markdown", "--markdown"),
+    ("completions", "Print the script for bash", "bash"),
+];
+
+/// Returns the examples of a command such as `highwater ctl check`, each below a comment.
+pub fn script(path: &str) -> String {
+    let name = path.split_once(' ').map_or("", |(_, name)| name);
+    let own = EXAMPLES.iter().filter(|(command, ..)| *command == name);
+    own.map(|(_, purpose, arguments)| format!("# {purpose}\n{path} {arguments}").trim_end().to_owned() + "\n")
+        .collect()
+}
