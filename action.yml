@@ -19,7 +19,9 @@ inputs:
     description: Additional options for `highwater sweep` or `highwater test`
     default: ""
   wheel:
-    description: Path or URL of a wheel of Highwater. Without it, Highwater is built with cargo and cached.
+    description: >-
+      Path or URL of a wheel of Highwater. Without it, the action downloads the binary of the release
+      that its ref names, or else builds Highwater with cargo and caches it.
     default: ""
   sarif:
     description: Name of the SARIF file
@@ -46,9 +48,18 @@ runs:
       shell: bash
       run: '"$GITHUB_ACTION_PATH/tools/package/action.sh" prepare'
 
+    - name: Download the release's binary
+      id: release
+      if: inputs.wheel == ''
+      shell: bash
+      env:
+        ACTION_REPOSITORY: ${{ github.action_repository }}
+        ACTION_REF: ${{ github.action_ref }}
+      run: '"$GITHUB_ACTION_PATH/tools/package/action.sh" download'
+
     - name: Get the binary from the cache
       id: cache
-      if: inputs.wheel == ''
+      if: inputs.wheel == '' && steps.release.outputs.found != 'true'
       uses: actions/cache/restore@v5
       with:
         path: ${{ steps.binary.outputs.program }}
@@ -62,7 +73,7 @@ runs:
 
     # Save before the sweep, so that a failed sweep does not force a rebuild next time.
     - name: Keep the binary in the cache
-      if: inputs.wheel == '' && steps.cache.outputs.cache-hit != 'true'
+      if: inputs.wheel == '' && steps.release.outputs.found != 'true' && steps.cache.outputs.cache-hit != 'true'
       uses: actions/cache/save@v5
       with:
         path: ${{ steps.binary.outputs.program }}

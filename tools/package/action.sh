@@ -2,10 +2,13 @@
 # Implements the steps of action.yml. Inputs are environment variables, so it also works outside GitHub.
 #
 #   tools/package/action.sh prepare    print the binary's path and its cache key
+#   tools/package/action.sh download   install the binary of the release ACTION_REF of ACTION_REPOSITORY, if there is one
 #   tools/package/action.sh install    install the binary from WHEEL, or build it from this checkout
 #   tools/package/action.sh sweep      test COMMAND, or run each SCENARIO; the exit code is that of the first failure
 set -euo pipefail
 here=$(cd "$(dirname "$0")/../.." && pwd)
+# shellcheck source=tools/package/platform.sh
+. "$here/tools/package/platform.sh"
 folder=${RUNNER_TEMP:-/tmp}/highwater
 program=$folder/bin/highwater
 
@@ -21,12 +24,38 @@ prepare() {
   local sources libc
   rm -f "$program" # An earlier step may have installed another wheel.
   sources=$(cd "$here" && find . -type d \( -name 'target*' -o -name .git \) -prune -o -type f -print0 |
-    LC_ALL=C sort -z | xargs -0 sha256sum | sha256sum | cut -c 1-16)
+    LC_ALL=C sort -z | xargs -0 "${sha256_command[@]}" | sha256 - | cut -c 1-16)
   # A binary that was built with a newer libc may not start with an older one.
   libc=$(getconf GNU_LIBC_VERSION 2>/dev/null | tr ' ' - || true)
   output program "$program"
   output key "highwater-$(uname -s)-$(uname -m)-${libc:-other}-$sources"
 }
+
+download() {
+  local version release name expected actual
+  version=$(version_of "$here")
+  # A branch has the version of the last release too, but other code.
+  [[ ${ACTION_REF:-} == "v$version" || ${ACTION_REF:-} =~ ^[0-9a-f]{40}$ ]] || return 0
+  release=$GITHUB_SERVER_URL/$ACTION_REPOSITORY/releases/download/v$version
+  name=highwater-$version-$(platform)
+  if [ "$ACTION_REF" != "v$version" ] && [ "$(fetch "$release/COMMIT")" != "$ACTION_REF" ]; then
+    echo "No release of this commit was found, so Highwater is built from source."
+    return 0
+  fi
+  mkdir -p "$folder/bin"
+  expected=$(fetch "$release/SHA256SUMS" | awk -v file="$name.tar.gz" '$2 == file { print $1 }') || expected=""
+  if [ -z "$expected" ] || ! fetch "$release/$name.tar.gz" --output "$folder/release.tar.gz"; then
+    echo "::notice title=Highwater::$name.tar.gz or its checksum is not available at $release, so Highwater is built from source."
+    return 0
+  fi
+  actual=$(sha256 - <"$folder/release.tar.gz" | cut -d ' ' -f 1)
+  [ "$actual" = "$expected" ] ||
+    fail "$release/$name.tar.gz has the checksum $actual, but SHA256SUMS has $expected: run the job again, and report it if it stays"
+  tar -xzf "$folder/release.tar.gz" -C "$folder/bin" --strip-components 1 "$name/highwater"
+  output found true
+}
+
+fetch() { curl --fail --silent --show-error --location --retry 2 --connect-timeout 20 --max-time 300 "$@"; }
 
 install() {
   if [ -n "${WHEEL:-}" ]; then
@@ -43,15 +72,15 @@ install() {
 }
 
 # Prints the words of a text, one on each line. It splits at whitespace and honours quotes, without evaluating anything.
-split_words() { xargs -rn 1 printf '%s\n' <<<"$1"; }
+split_words() { xargs -n 1 printf '%s\n' <<<"$1"; }
 
 sweep() {
-  local words scenario code=0 this count=0 reports pages names="/" args=() scenarios=() command=()
+  local word words scenario code=0 this count=0 reports pages names="/" args=() scenarios=() command=()
   words=$(split_words "${ARGS:-}") || fail "a quotation mark in args is not closed"
-  [ -z "$words" ] || mapfile -t args <<<"$words"
+  [ -z "$words" ] || while IFS= read -r word; do args+=("$word"); done <<<"$words"
   # shellcheck disable=SC2153 # COMMAND is an input.
   words=$(split_words "${COMMAND:-}") || fail "a quotation mark in command is not closed"
-  [ -z "$words" ] || mapfile -t command <<<"$words"
+  [ -z "$words" ] || while IFS= read -r word; do command+=("$word"); done <<<"$words"
   # shellcheck disable=SC2153 # SCENARIO is an input.
   while read -r scenario; do
     [ -z "$scenario" ] || scenarios+=("$scenario")
@@ -63,13 +92,14 @@ sweep() {
   if [ ${#command[@]} -gt 0 ]; then
     # A run on real nodes has no page.
     # shellcheck disable=SC2153 # PAGES is an input.
-    [[ " ${args[*]} " == *" --live "* ]] || args+=(--html "$PAGES")
+    [[ " ${args[*]:-} " == *" --live "* ]] || args+=(--html "$PAGES")
     [ -z "${SEEDS:-}" ] || args+=(--seeds "$SEEDS")
     "$program" test --budget "$BUDGET" --github --sarif "$reports/1.sarif" --junit "$reports/1.xml" \
       --jsonl "$reports/runs" "${args[@]}" -- "${command[@]}" || code=$?
     keep_failed_scenario "$reports/runs"
   fi
-  for scenario in "${scenarios[@]}"; do
+  # Before bash 4.4, an empty array counts as unset.
+  for scenario in ${scenarios[@]+"${scenarios[@]}"}; do
     count=$((count + 1))
     echo "== $scenario"
     this=0
@@ -79,7 +109,7 @@ sweep() {
     [[ "$names" != *"/$(basename "$scenario")/"* ]] || pages=$PAGES/$count
     names+="$(basename "$scenario")/"
     "$program" sweep --seeds "${SEEDS:-1..200}" --budget "$BUDGET" --github --sarif "$reports/$count.sarif" \
-      --junit "$reports/$count.xml" --html "$pages" "${args[@]}" -- "$scenario" || this=$?
+      --junit "$reports/$count.xml" --html "$pages" ${args[@]+"${args[@]}"} -- "$scenario" || this=$?
     # Any other failure takes precedence over an incomplete sweep (7).
     if [ "$code" = 0 ] || { [ "$code" = 7 ] && [ "$this" != 0 ]; }; then code=$this; fi
     [ "$this" != 130 ] || break
@@ -100,7 +130,7 @@ report_name() {
   if [[ $1 =~ ^[A-Za-z0-9_.-]+\.xml$ ]]; then
     printf '%s' "${1%.xml}"
   else
-    printf '%s-%s' "$(printf '%s' "$(basename -- "$1" .xml)" | tr -c 'A-Za-z0-9_.-' _)" "$(sha256sum <<<"$1" | cut -c 1-8)"
+    printf '%s-%s' "$(printf '%s' "$(basename -- "$1" .xml)" | tr -c 'A-Za-z0-9_.-' _)" "$(sha256 - <<<"$1" | cut -c 1-8)"
   fi
 }
 
@@ -122,6 +152,6 @@ collect() {
 }
 
 case ${1:-} in
-  prepare | install | sweep) "$1" ;;
-  *) echo "usage: tools/package/action.sh prepare|install|sweep" >&2 && exit 2 ;;
+  prepare | download | install | sweep) "$1" ;;
+  *) echo "usage: tools/package/action.sh prepare|download|install|sweep" >&2 && exit 2 ;;
 esac
