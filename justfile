@@ -86,12 +86,14 @@ fuzz TARGET *SEEDS:
     mkdir -p tests/fuzz/corpus/{{TARGET}}
     cargo +nightly fuzz run --fuzz-dir tests/fuzz --dev --sanitizer none {{TARGET}} tests/fuzz/corpus/{{TARGET}} {{SEEDS}} -- -max_total_time=600
 
-# Build and test a wheel, a tarball and a Debian package in target/package
+# Build and test a wheel, a tarball and, on Linux, a Debian package in target/package
 package:
-    tools/package/static --guided
     rm -rf target/package
-    tools/package/build target/guided/highwater target/package
-    tools/package/check target/package
+    tools/package/release packages target/package
+
+# Build the manual, all labs and free play as static files in target/site
+site *ARGS:
+    tools/site/build {{ARGS}}
 
 # Run everything that CI runs
 ci:

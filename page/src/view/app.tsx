@@ -6,6 +6,7 @@ import { Share } from "../lesson/share.tsx";
 import { isSession, openFreePlay } from "../play/session.ts";
 import { formatCount } from "../run/format.ts";
 import type { Run } from "../run/run.ts";
+import { ManualLink } from "./manual-link.tsx";
 import { runner } from "./rerun.ts";
 import { RunList, runList } from "./run-list.tsx";
 import { save } from "./save.ts";
@@ -58,6 +59,7 @@ function Losses({ run }: { run: Run }) {
 function Tools({ run }: { run: Run }) {
   return (
     <>
+      <ManualLink />
       <span class="soft desktop-only">seed {run.lab.seed}</span>
       <button type="button" class="main" onClick={() => showTab("what-if")}>
         Break something
