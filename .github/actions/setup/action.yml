@@ -1,0 +1,40 @@
+name: Set up
+description: Install the toolchains that the scripts expect on a hosted runner
+
+inputs:
+  checks:
+    description: true also installs what the tests and the site need, on Ubuntu
+    default: "true"
+
+runs:
+  using: composite
+  steps:
+    # Another compiler has other lints, and other instruction counts than .ci/budget*.txt.
+    - shell: bash
+      env:
+        RUST: 1.95.0
+      run: |
+        rustup toolchain install "$RUST" --profile minimal --component rust-src --no-self-update
+        rustup default "$RUST"
+    - uses: actions/setup-python@v6
+      with: { python-version: "3.11" }
+
+    - if: inputs.checks == 'true'
+      uses: actions/setup-node@v6
+      with: { node-version: 20 }
+    - if: inputs.checks == 'true'
+      uses: actions/setup-go@v6
+      with: { go-version: "1.26", cache: false }
+    - if: inputs.checks == 'true'
+      uses: actions/setup-java@v5
+      with: { distribution: temurin, java-version: 17 }
+    # Ubuntu's own Chromium is a snap. The runner's image has Chrome.
+    - if: inputs.checks == 'true'
+      shell: bash
+      run: echo CHROMIUM=/usr/bin/google-chrome >>"$GITHUB_ENV"
+    # The runner has no micromamba, so .ci/install builds these tools from source.
+    - if: inputs.checks == 'true'
+      uses: actions/cache@v5
+      with:
+        path: target/tools
+        key: tools-${{ github.job }}-${{ hashFiles('.ci/install') }}

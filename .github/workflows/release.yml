@@ -1,0 +1,69 @@
+# A tag publishes a release. A manual run builds and tests the same packages, and publishes nothing.
+name: Release
+
+on:
+  push:
+    tags: ["v*.*.*"]
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  ci:
+    uses: ./.github/workflows/ci.yml
+
+  # All platforms embed the same WebAssembly module.
+  simulator:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+        with: { persist-credentials: false }
+      - if: github.event_name == 'push'
+        run: tools/package/release check-tag "$GITHUB_REF_NAME"
+      - uses: ./.github/actions/setup
+        with: { checks: "false" }
+      - run: page/build-wasm
+      - uses: actions/upload-artifact@v7
+        with: { name: simulator, path: page/highwater.wasm.xz, if-no-files-found: error }
+
+  packages:
+    needs: simulator
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm, macos-15, macos-15-intel]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v6
+        with: { persist-credentials: false }
+      - uses: ./.github/actions/setup
+        with: { checks: "false" }
+      - if: runner.os == 'Linux'
+        run: .ci/install musl-gcc groff
+      - uses: actions/download-artifact@v7
+        with: { name: simulator, path: target/simulator }
+      - run: tools/package/release packages target/package
+        env:
+          HIGHWATER_WASM: target/simulator/highwater.wasm.xz
+      - uses: actions/upload-artifact@v7
+        with: { name: "packages-${{ matrix.runner }}", path: target/package, if-no-files-found: error }
+
+  release:
+    needs: [ci, packages]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/checkout@v6
+        with: { persist-credentials: false }
+      - uses: actions/download-artifact@v7
+        with: { pattern: packages-*, merge-multiple: true, path: target/package }
+      - run: tools/package/release checksums target/package
+      - if: github.event_name == 'push'
+        run: tools/package/release publish target/package
+        env:
+          GH_TOKEN: ${{ github.token }}
