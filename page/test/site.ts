@@ -132,7 +132,7 @@ test("the simulator links back to the manual", async () => {
 
 test("every lab has a link that runs it", async () => {
   const page = await visit(`${base}browser.html`);
-  const links = await targets(page, "main td:first-child a");
+  const links = await targets(page, "main h2 ~ p strong a");
   const names = links.map((link) => link.split("#lab=")[1]);
   assert.deepEqual(names.map((name) => `${name}.json`).sort(), readdirSync("../scenarios/labs").sort());
   for (const [at, link] of links.entries()) {

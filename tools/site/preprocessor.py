@@ -109,13 +109,19 @@ def labs_page() -> str:
     lines = [
         "# Labs in the browser\n",
         'The simulator runs in your browser. "Copy a link" gives an address that repeats your run on any device.\n',
-        f"**[Free play]({SIMULATOR}#lab=free-play)** starts three brokers that you [break with clicks or commands](play.md).",
-        f"If you are new to Kafka, begin with [the first lab]({SIMULATOR}#lab=kill-broker-1).\n",
-        "| lab | question |\n| --- | --- |",
+        f"**[Free play]({SIMULATOR}#lab=free-play)** starts three brokers that you [break with clicks or commands](page.md#free-play).",
+        f"If you are new to Kafka, begin with [the first lab]({SIMULATOR}#lab=kill-broker-1).",
+        "Each lab is a file in [`scenarios/labs`](../scenarios/labs).",
     ]
-    for name, path in labs().items():
-        title, question = scenario_text(path, "title"), scenario_text(path, "about")
-        lines.append(f"| [{title}]({SIMULATOR}#lab={name}) | {question} [Answer](labs.md#{name}), [scenario](../{path}) |")
+    paths = labs()
+    # The page of answers has the labs in teaching order, under their topics.
+    for level, name in re.findall(r"^(###?) (.+)$", (ROOT / "docs/labs.md").read_text("utf-8"), re.MULTILINE):
+        if level == "##":
+            lines.append(f"\n## {name}")
+        elif path := paths.get(name):
+            title, question = scenario_text(path, "title"), scenario_text(path, "about")
+            lines.append(f"\n**[{title}]({SIMULATOR}#lab={name})**\\")
+            lines.append(f"{question} [Answer](labs.md#{name}), [scenario](../{path})")
     return "\n".join(lines)
 
 
