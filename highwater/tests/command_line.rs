@@ -29,7 +29,7 @@ fn no_arguments_prints_the_guide() {
 
 #[test]
 fn the_first_lab_report_fits_80_columns() {
-    let output = highwater(&["run", "kill-broker-1", "--seed", "7"]);
+    let output = highwater(&["run", "kill-broker-1", "--seed", "7", "-v"]);
     let page = stdout(&output);
     assert_eq!(output.status.code(), Some(0), "{page}");
     for line in page.lines() {
@@ -253,6 +253,7 @@ fn a_sweep_stops_at_the_first_run_that_does_not_pass() {
             "stop-broker-1",
             "--seeds",
             "3..9",
+            "-v",
             "--until-violation",
             "--jobs",
             jobs,
@@ -282,7 +283,7 @@ fn an_interrupted_sweep_prints_partial_results() {
     // Lines left by an earlier test run would be mistaken for this one's.
     let _ = std::fs::remove_file(&file);
     let child = Command::new(env!("CARGO_BIN_EXE_highwater"))
-        .args(["sweep", &scenario, "--seeds", "1..1000000", "--jsonl", &file, "--jobs", "1"])
+        .args(["sweep", &scenario, "--seeds", "1..1000000", "--jsonl", &file, "--jobs", "1", "-v"])
         .stdout(std::process::Stdio::piped())
         .stderr(std::process::Stdio::piped())
         .spawn()
@@ -296,6 +297,7 @@ fn an_interrupted_sweep_prints_partial_results() {
     assert_eq!(output.status.code(), Some(130));
     assert!(stdout(&output).contains("of 2000000 runs"), "{}", stdout(&output));
     assert!(stdout(&output).contains("interrupted: the digest covers only the runs that were made"));
+    assert!(stdout(&output).lines().last().unwrap().starts_with("INTERRUPTED  "));
 }
 
 #[test]

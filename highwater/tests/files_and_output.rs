@@ -191,7 +191,7 @@ fn a_command_runs_in_the_background_again() {
 fn an_incident_is_listed_and_its_question_is_answered() {
     let folder = folder("incident");
     assert!(code_and_output(&highwater(&folder, &["list"])).1.contains("  hasty-roll  "));
-    let (code, text) = code_and_output(&highwater(&folder, &["run", "hasty-roll", "--seed", "1"]));
+    let (code, text) = code_and_output(&highwater(&folder, &["run", "hasty-roll", "--seed", "1", "-v"]));
     assert_eq!(code, Some(0), "{text}");
     for part in ["\norders-0 at ", "\n  broker-1  ━", "\n  seconds   0.0 ", "the clients are stopped"] {
         assert!(text.contains(part), "{part} is not in {text}");

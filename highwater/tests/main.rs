@@ -32,6 +32,7 @@ mod secrets;
 mod sheets;
 mod shell;
 mod shrink;
+mod terminal;
 mod test_cluster;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod test_command;

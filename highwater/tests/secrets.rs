@@ -49,6 +49,7 @@ fn highwater(folder: &Path, args: &str) -> Option<i32> {
 /// Also returns both streams. The words of `more` may have spaces.
 fn output_of(folder: &Path, args: &str, more: &[&str]) -> (Option<i32>, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_highwater"));
+    command.env("HIGHWATER_VERBOSE", "1");
     let done = command.args(args.split(' ')).args(more).current_dir(folder).output().unwrap();
     let output = [done.stdout, done.stderr].concat();
     assert_clean(args, &output);

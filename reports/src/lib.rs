@@ -345,7 +345,9 @@ pub enum EntryKind {
         changes_leader_or_isr: bool,
         cause: Option<NodeChange>,
     },
-    /// The state of a cluster, topic, group or transaction that the text names, whichever node reports it.
+    /// The nodes and topics with which a cluster starts.
+    Layout,
+    /// A change of the quorum, topic, group or transaction that the text names, whichever node reports it.
     Cluster,
     /// A line that a client logs while it keeps trying.
     ClientWarning,

@@ -49,6 +49,10 @@ fn render_sections(report: &RunReport, answer: Option<&Answer>, width: usize, se
         answer
             .outcome
             .retain(|sentence| !answer.headline.contains(sentence) && !answer.detail.contains(sentence));
+        // The verdict follows with its reason.
+        if report.reason.as_ref().is_some_and(|reason| answer.detail.ends_with(reason)) {
+            answer.detail.clear();
+        }
         answer::answer(&mut page, &answer);
     }
     verdict::verdict(&mut page, report);

@@ -1,21 +1,23 @@
 //! The timeline of the default report: the steps with their notes and output, and the changes between them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
 use super::{DIM, Page, command_output, style_of, tidy, wrapped};
 use crate::fold::{self, is_event};
+use crate::plain::counted;
 use crate::{CHECKER, EntryKind, NodeChange, RunReport, TimelineEntry, Tone, VerbKind, Verdict};
 
 const INDENT: &str = "         ";
 /// The most lines of one command's output, of the changes between two steps, and of the whole timeline.
-const MAX_OUTPUT_LINES: usize = 16;
-const MAX_CHANGE_LINES: usize = 16;
+const MAX_OUTPUT_LINES: usize = 24;
+const MAX_CHANGE_LINES: usize = 20;
 const MAX_LINES: usize = 150;
 /// Equal changes of different partitions share a line if they are at most this many seconds apart.
 const SAME_TIME_SECONDS: f64 = 1.0;
-/// Other changes that differ only in their numbers share a line from this many on.
+/// Other changes that differ only in their numbers share a line from this many on. Equal ones need fewer.
 const MIN_SIMILAR: usize = 4;
+const MIN_EQUAL: usize = 3;
 
 pub(super) fn timeline(page: &mut Page, report: &RunReport) {
     let _ = writeln!(page, "{DIM}seconds  what happened (-v shows more){DIM:#}");
@@ -45,7 +47,11 @@ fn is_shown(entry: &TimelineEntry, has_failed: bool) -> bool {
         EntryKind::Node(_) => entry.tone == Tone::Bad,
         // Only the changes of internal topics are neither good nor bad.
         EntryKind::Partition { .. } => entry.tone != Tone::Plain,
-        EntryKind::Step(_) | EntryKind::FailedStep | EntryKind::Cluster | EntryKind::Other => true,
+        EntryKind::Step(_)
+        | EntryKind::FailedStep
+        | EntryKind::Layout
+        | EntryKind::Cluster
+        | EntryKind::Other => true,
     }
 }
 
@@ -79,6 +85,7 @@ fn row(report: &RunReport, entry: &TimelineEntry, width: usize) -> String {
 fn text(report: &RunReport, entry: &TimelineEntry, columns: usize) -> String {
     let full = format!("{}: {}", entry.actor, entry.text);
     match entry.kind {
+        EntryKind::Layout => entry.text.clone(),
         // Only the names of nodes tell clusters apart.
         _ if !report.clusters.is_empty() => full,
         EntryKind::Cluster | EntryKind::Partition { .. } | EntryKind::Node(NodeChange::Fenced) => {
@@ -107,9 +114,14 @@ fn merged(entries: &[TimelineEntry]) -> Vec<TimelineEntry> {
     let mut lines: Vec<Option<TimelineEntry>> = entries.iter().cloned().map(Some).collect();
     for set in similar(entries) {
         let (first, others) = (&entries[set[0]], set.len() - 1);
+        let are_equal = set.iter().all(|index| entries[*index].text == first.text);
+        let min_count = if are_equal { MIN_EQUAL } else { MIN_SIMILAR };
         let text = match partition_change(first) {
-            Some((partition, change)) if others > 0 => format!("{partition} and {others} more: {change}"),
-            None if set.len() >= MIN_SIMILAR => {
+            Some((_, change)) if others > 0 => {
+                let names = set.iter().filter_map(|index| Some(partition_change(&entries[*index])?.0));
+                format!("{}: {change}", describe_partitions(&names.collect()))
+            }
+            None if set.len() >= min_count => {
                 format!(
                     "{} ({} like this, until {:.1})",
                     first.text,
@@ -123,6 +135,15 @@ fn merged(entries: &[TimelineEntry]) -> Vec<TimelineEntry> {
         lines[set[0]] = Some(TimelineEntry { text, ..first.clone() });
     }
     lines.into_iter().flatten().collect()
+}
+
+fn describe_partitions(names: &BTreeSet<&str>) -> String {
+    let topics: BTreeSet<&str> = names.iter().filter_map(|name| Some(name.rsplit_once('-')?.0)).collect();
+    let partitions = counted(names.len() as u64, "partition");
+    match topics.first() {
+        Some(topic) if topics.len() == 1 => format!("{partitions} of {topic}"),
+        _ => format!("{partitions} of {} topics", topics.len()),
+    }
 }
 
 /// Returns the indexes of each set of similar entries.
@@ -192,6 +213,6 @@ mod tests {
             kind: EntryKind::Partition { changes_leader_or_isr: true, cause: None },
         });
         let texts: Vec<String> = merged(&entries).into_iter().map(|entry| entry.text).collect();
-        assert_eq!(texts, ["t-0 and 1 more: ISR 1,2 -> 1", changes[1].1, changes[3].1]);
+        assert_eq!(texts, ["2 partitions of 2 topics: ISR 1,2 -> 1", changes[1].1, changes[3].1]);
     }
 }

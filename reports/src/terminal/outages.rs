@@ -87,7 +87,7 @@ pub(super) fn cause_of_worst(page: &mut Page, outages: &[OutageReport]) {
         causes => causes.unwrap_or_default(),
     };
     if !causes.is_empty() {
-        wrapped(page, "  ", "    ", &format!("Why: {}.", outage::because(causes)), Style::new());
+        wrapped(page, "    ", "    ", &format!("Why: {}.", outage::because(causes)), Style::new());
     }
 }
 

@@ -23,6 +23,8 @@ pub struct Timeline {
     origin: Option<SimTime>,
     /// Groups and transactional ids whose coordinator changes appear in the timeline.
     coordinator_keys: CoordinatorKeys,
+    /// The texts of those entries so far. A repetition means that a coordinator has moved.
+    coordinated: SortedSet<String>,
     internal: Vec<InternalChanges>,
     /// Warnings of each client since the last step that changed something, so that repeats appear only once.
     warned: SortedSet<(String, String)>,
@@ -152,6 +154,7 @@ impl Timeline {
             entries: Vec::new(),
             origin: None,
             coordinator_keys: CoordinatorKeys::new(scenario),
+            coordinated: SortedSet::new(),
             internal: Vec::new(),
             warned: SortedSet::new(),
             commits: SortedMap::new(),
@@ -271,7 +274,9 @@ impl Timeline {
             let count =
                 observed.cluster.partitions.range((topic.clone(), 0)..=(topic, i32::MAX)).len() as i32;
             for text in self.coordinator_keys.describe_for(partition, count) {
-                self.push(at, name, text, Tone::Plain);
+                let is_first = self.coordinated.insert(text.clone());
+                let kind = if is_first { EntryKind::Routine } else { EntryKind::Other };
+                self.push_of_kind(kind, at, name, text, Tone::Plain);
             }
         }
         // Events without a name are too frequent for the timeline.

@@ -285,8 +285,8 @@ fn speed_and_digest(page: &mut String, totals: &SweepTotals, info: &SweepInfo) {
         "\n{done} runs, {seconds:.0} virtual seconds in {wall:.1} s ({:.0}x)",
         seconds / wall.max(1e-9)
     );
-    if totals.runs < info.planned {
-        let _ = writeln!(page, "the digest covers only the runs that were made");
+    if let Some(reason) = info.stop_reason().filter(|_| totals.runs < info.planned) {
+        let _ = writeln!(page, "{reason}: the digest covers only the runs that were made");
     }
     let _ = writeln!(page, "digest of all {}", totals.digest());
 }

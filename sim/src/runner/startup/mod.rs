@@ -45,7 +45,7 @@ impl ScenarioRunner {
             runner.update_features(env);
             let summary = runner.scenario.cluster.label(&runner.cluster_summary());
             runner.observer.add_entry_of_kind(
-                reports::EntryKind::Cluster,
+                reports::EntryKind::Layout,
                 origin,
                 "cluster",
                 summary,

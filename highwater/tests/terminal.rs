@@ -1,0 +1,112 @@
+//! What runs and sweeps print by default, with `-v` and with `-q`.
+
+use std::process::Command;
+
+fn output(line: &str, verbose: &str) -> (Option<i32>, String) {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_highwater"));
+    let output = command
+        .args(line.split(' '))
+        .env("HIGHWATER_VERBOSE", verbose)
+        .env("NO_COLOR", "1")
+        .output()
+        .unwrap();
+    (output.status.code(), String::from_utf8(output.stdout).unwrap())
+}
+
+fn printed(line: &str) -> String {
+    output(line, "0").1
+}
+
+/// Removes what wrapping adds.
+fn unwrapped(text: &str) -> String {
+    text.replace([' ', '\n', '|'], "")
+}
+
+#[test]
+fn labs_are_short_and_keep_their_notes() {
+    let mut lengths = Vec::new();
+    for entry in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/labs")).unwrap() {
+        let path = entry.unwrap().path();
+        if path.extension().is_none_or(|extension| extension != "json") {
+            continue;
+        }
+        let file = scenario::parse(&path, std::fs::read_to_string(&path).unwrap()).unwrap();
+        let page = printed(&format!("run {} --seed 7", file.name));
+        assert!(page.contains("\nPASS  ") && page.lines().all(|line| line.chars().count() <= 80), "{page}");
+        for note in file.variant(None).unwrap().steps.iter().filter_map(|step| step.note.as_ref()) {
+            assert!(unwrapped(&page).contains(&unwrapped(note)), "{note} is not in\n{page}");
+        }
+        lengths.push(page.lines().count());
+    }
+    lengths.sort_unstable();
+    assert!(lengths[lengths.len() / 2] <= 60, "{lengths:?}");
+}
+
+#[test]
+fn the_first_lab_shows_its_point_in_70_lines() {
+    for seed in 1..=5 {
+        let page = printed(&format!("run kill-broker-1 --seed {seed}"));
+        assert!(page.lines().count() <= 70, "{page}");
+        for part in ["kill broker-1", "ISR 1,2,3 -> 2,3", "Isr: 2,3", "ISR 2,3 -> 1,2,3", "\n  broker-1  ━"]
+        {
+            assert!(page.contains(part), "{part} is not in\n{page}");
+        }
+    }
+}
+
+#[test]
+fn one_loss_is_reported_once() {
+    assert_eq!(printed("run power-loss --seed 1").matches(", not promised: ").count(), 1);
+    assert_eq!(printed("run power-loss --seed 1 -v").matches(", not promised: ").count(), 4);
+}
+
+#[test]
+fn a_failure_has_its_finding_its_cause_and_its_command() {
+    let page = printed("run acks-1-loses --seed 1 --set /finally/violations=[]");
+    for part in [
+        "\nlost-write on purchases-0",
+        "without step 5",
+        "\nVIOLATION",
+        "\nhighwater run acks-1-loses --seed 1 --set",
+    ] {
+        assert!(page.contains(part), "{part} is not in\n{page}");
+    }
+}
+
+#[test]
+fn quiet_takes_precedence_over_the_environment() {
+    let run = "run sticky-partitioner --seed 1";
+    assert!(output(run, "1").1.contains("\ndigest b3") && !printed(run).contains("\ndigest b3"));
+    assert_eq!(output(&format!("{run} -q"), "1").1, "PASS  80 acknowledged, all present; no faults\n");
+    assert_eq!(output(&format!("{run} --json"), "1").0, Some(0));
+    for conflict in ["-v -q", "-v --json", "-q --json"] {
+        assert_eq!(output(&format!("{run} {conflict}"), "").0, Some(2), "{conflict}");
+    }
+}
+
+#[test]
+fn a_quiet_verdict_names_a_fault_without_effect() {
+    let page = printed(
+        r#"run sticky-partitioner --seed 1 -q --set /steps/1={"intercept":{"api":"EndTxn","do":{"error":"NOT_COORDINATOR"}}}"#,
+    );
+    assert!(page.starts_with("PASS") && page.contains("Never fired: intercept in step 1."), "{page}");
+}
+
+#[test]
+fn a_sweep_has_default_seeds_and_ends_in_its_verdict() {
+    let page = printed("sweep sticky-partitioner --variant none");
+    assert!(
+        page.ends_with("\nPASS  100 runs passed, seeds 1..100\n") && !page.contains("never seen"),
+        "{page}"
+    );
+    assert!(printed("sweep sticky-partitioner --seeds 1..1 -v").contains("never seen"));
+    assert!(printed("explore --seeds 1..1").ends_with("PASS  1 scenario passed\n"));
+}
+
+#[test]
+fn a_sweep_reports_equal_failures_once() {
+    let page = printed("sweep acks-1-loses --seeds 1..3 --set /finally/violations=[]");
+    assert!(page.contains("\n3 runs failed: lost-write (acks=1)\n  (no variant): seeds 1..3\n"), "{page}");
+    assert_eq!(page.matches("highwater run").count(), 1, "{page}");
+    assert!(page.ends_with("\nFAIL  3 of 6 runs failed, seeds 1..3\n"), "{page}");
+}
