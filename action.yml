@@ -30,7 +30,7 @@ inputs:
     description: Name of the JUnit file
     default: highwater.xml
   pages:
-    description: Folder for HTML pages of the first failed runs
+    description: Folder for the HTML overview and the pages of failed runs
     default: highwater-pages
   upload:
     description: >-

@@ -26,6 +26,7 @@ mod library;
 mod live;
 mod live_programs;
 mod matrix;
+mod overview;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod programs;
 mod secrets;

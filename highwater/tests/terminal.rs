@@ -87,7 +87,7 @@ fn quiet_takes_precedence_over_the_environment() {
 #[test]
 fn a_quiet_verdict_names_a_fault_without_effect() {
     let page = printed(
-        r#"run sticky-partitioner --seed 1 -q --set /steps/1={"intercept":{"api":"EndTxn","do":{"error":"NOT_COORDINATOR"}}}"#,
+        r#"run sticky-partitioner --seed 1 -q --set /steps/1={"intercept":{"api":"EndTxn","optional":true,"do":{"error":"NOT_COORDINATOR"}}}"#,
     );
     assert!(page.starts_with("PASS") && page.contains("Never fired: intercept in step 1."), "{page}");
 }

@@ -33,6 +33,8 @@ fn the_first_failure_is_shrunk_saved_and_reported() {
     assert_eq!(document["file"], "sh-seed-7.json");
 
     let read = |name: &str| std::fs::read_to_string(dir.path().join(name)).unwrap();
+    let overview = read("pages/index.html");
+    assert!(overview.contains("broken 3") && overview.contains("href=\"sh-seed-7.html\""), "{overview}");
     let saved = read("sh-seed-7.json");
     assert!(!saved.contains("intercept"), "{saved}");
     let reproduce = run["reproduce"].as_str().unwrap();

@@ -110,6 +110,10 @@ sweep() {
     names+="$(basename "$scenario")/"
     "$program" sweep --seeds "${SEEDS:-1..200}" --budget "$BUDGET" --github --sarif "$reports/$count.sarif" \
       --junit "$reports/$count.xml" --html "$pages" ${args[@]+"${args[@]}"} -- "$scenario" || this=$?
+    # The next sweep would replace this overview.
+    if [ ${#scenarios[@]} -gt 1 ] && grep -qsx -e '<!--highwater:overview-->' -- "$pages/index.html"; then
+      mv -- "$pages/index.html" "$pages/index-$(basename -- "$scenario" .json).html"
+    fi
     # Any other failure takes precedence over an incomplete sweep (7).
     if [ "$code" = 0 ] || { [ "$code" = 7 ] && [ "$this" != 0 ]; }; then code=$this; fi
     [ "$this" != 130 ] || break
@@ -119,7 +123,7 @@ sweep() {
   collect sarif "$SARIF" "$reports"/*.sarif
   collect junit "$JUNIT" "$reports"/*.xml
   rm -rf "$reports"
-  # Pages are only written for failures.
+  # An invalid scenario leaves no page.
   find "$PAGES" -type d -empty -delete 2>/dev/null || true
   [ ! -d "$PAGES" ] || output pages "$PAGES"
   return "$code"

@@ -15,7 +15,9 @@ use search::sweep::pool::{self, StopReason};
 use sim::runner::{self, RunOptions};
 
 use super::ci::CiArgs;
+use super::overview::audit::{Pages, overview};
 use super::sweep::{Seeds, parse_budget, parse_seeds, progress_bar};
+use super::verbosity::VerbosityArgs;
 use super::{INTERRUPTED, UNFINISHED, files, film, import, load, out, pages};
 
 /// The most findings for which `--html` writes a page.
@@ -43,7 +45,7 @@ pub struct AuditArgs {
     #[arg(long, value_name = "FAULT", conflicts_with_all = ["skip", "json", "html", "budget", "junit", "sarif", "github"])]
     pub replay: Option<String>,
     /// With --replay, print the fault's scenario instead of running it
-    #[arg(long, requires = "replay")]
+    #[arg(long, requires = "replay", conflicts_with_all = ["verbose", "quiet"])]
     pub print: bool,
     /// Number of parallel runs [default: the number of cores]
     #[arg(long, value_name = "N", default_value_t = 0, hide_default_value = true)]
@@ -51,12 +53,14 @@ pub struct AuditArgs {
     /// Start no new run after this much real time, such as 30s, 10m or 2h
     #[arg(long, value_name = "TIME", value_parser = parse_budget)]
     pub budget: Option<f64>,
-    /// Write an HTML page for each of the worst findings to this directory
+    /// Write an overview, index.html, and a page for each of the worst findings to this directory
     #[arg(long, value_name = "DIR")]
     pub html: Option<PathBuf>,
     /// Print only a JSON document
-    #[arg(long)]
+    #[arg(long, conflicts_with_all = ["verbose", "quiet"])]
     pub json: bool,
+    #[command(flatten)]
+    pub verbosity: VerbosityArgs,
     #[command(flatten)]
     ci: CiArgs,
 }
@@ -145,7 +149,7 @@ fn replay(args: &AuditArgs, audit: &Audit, fault: &Fault) -> Result<u8, String> 
     let reproduce =
         format!("{} --seeds {seed}..{seed} --replay {}", command(args), shell_quote(&fault.name()));
     let report = explained_run(&file, &RunOptions { reproduce, ..RunOptions::of_seed(seed) })?.1.report;
-    out::styled(&reports::terminal::render_with_width(&report, out::width()));
+    out::styled(&reports::terminal::render_at(args.verbosity.level(), &report, None, out::width()));
     Ok(report.verdict.exit_code())
 }
 
@@ -168,13 +172,19 @@ fn run(args: &AuditArgs, audit: Audit, text: &str) -> Result<u8, String> {
         try_remedies(args, &audit, &mut findings, time_left)?;
     }
     let planned = run_count(args, audit.faults.len());
-    let summary = Summary { audit: &audit, findings: &findings, command: command(args), planned };
+    let summary =
+        Summary { audit: &audit, findings: &findings, command: command(args), planned, skipped: &args.skip };
     match args.json {
         true => out::json(&format!("{}\n", summary.json())),
-        false => out::plain(&summary.terminal()),
+        false => out::plain(&summary.terminal(args.verbosity.level())),
     }
-    if let Some(dir) = args.html.as_ref().filter(|_| ended != StopReason::Interrupted) {
-        write_pages(dir, &summary)?;
+    if let Some(dir) = &args.html {
+        let pages = if ended == StopReason::Interrupted { Pages::new() } else { write_pages(dir, &summary)? };
+        let index = overview(&summary, ended, &pages).save(dir)?;
+        if !args.verbosity.quiet {
+            pages.values().for_each(|path| out::eprintln(&format!("page: {}", path.display())));
+            out::eprintln(&format!("overview: {}", index.display()));
+        }
     }
     let suite =
         summary.suite(args.files[0].display().to_string(), elapsed(), |subject| line_of(subject, text));
@@ -206,7 +216,10 @@ fn run_faults(
         let measured = search::audit::measure(&shared, &scenario.map_err(|error| error.to_string())?, seed);
         measured.map(|run| (fault, seed, run)).map_err(|error| format!("error: {error}"))
     };
-    let (mut findings, bar) = (Findings::new(audit.max_outage.as_secs_f64()), progress_bar(args.json, count));
+    let (mut findings, bar) = (
+        Findings::new(audit.max_outage.as_secs_f64()),
+        progress_bar(args.json || args.verbosity.quiet, count),
+    );
     let ended = pool::run(count, run_one, args.jobs, budget, |(fault, seed, run)| {
         bar.inc(1);
         findings.add(fault, seed, run);
@@ -234,11 +247,13 @@ fn try_remedies(
     Ok(())
 }
 
-fn write_pages(dir: &Path, summary: &Summary<'_>) -> Result<(), String> {
-    let mut written = BTreeSet::new();
-    for finding in summary.findings.failing() {
+/// Writes the pages of the worst findings. Each cause gets one before any gets a second.
+fn write_pages(dir: &Path, summary: &Summary<'_>) -> Result<Pages, String> {
+    let mut written = Pages::new();
+    let firsts = summary.findings.by_cause(summary.audit).into_iter().map(|group| group[0]);
+    for finding in firsts.chain(summary.findings.failing()) {
         let (_, fault, seed) = finding.worst;
-        if written.len() == MAX_PAGES || !written.insert((fault, seed)) {
+        if written.len() == MAX_PAGES || written.contains_key(&(fault, seed)) {
             continue;
         }
         let file = summary.audit.file(&summary.audit.faults[fault]).map_err(|error| error.to_string())?;
@@ -247,9 +262,9 @@ fn write_pages(dir: &Path, summary: &Summary<'_>) -> Result<(), String> {
         let (scenario, mut outcome) = explained_run(&file, &options)?;
         let path = dir.join(format!("{}-seed-{seed}.html", file.name));
         film::save(&path, pages::render_page(&scenario, &file.text, &[], &mut outcome)?.as_bytes())?;
-        out::eprintln(&format!("page: {}", path.display()));
+        written.insert((fault, seed), path);
     }
-    Ok(())
+    Ok(written)
 }
 
 /// Returns the first line of the user's file that has a subject's name as a word, for annotations.

@@ -27,6 +27,7 @@ mod monitoring;
 mod new;
 mod options;
 mod out;
+mod overview;
 mod page;
 mod pages;
 mod printer;

@@ -1,14 +1,14 @@
-//! `highwater sweep --html`: repeats the first failed runs and writes an HTML page for each.
+//! `highwater sweep --html`: repeats some of the failed runs and writes an HTML page for each.
 
 use std::path::{Path, PathBuf};
 
 use reports::ci::{Outcome, Suite};
+use reports::{Proof, RunReport, outage};
 use scenario::ScenarioFile;
 use search::sweep::plan::Plan;
-use search::sweep::summary::RunSummary;
 use search::sweep::totals::SweepTotals;
 use serde_json::{Value, json};
-use sim::runner::{self, RunError, RunOptions};
+use sim::runner::{self, Mismatch, RunError, RunOptions};
 use wire::sorted::SortedSet;
 
 use super::{apply, film};
@@ -19,15 +19,17 @@ const MAX_PAGE_BYTES: usize = 1_000_000;
 
 /// A failed run and its page.
 pub struct Page {
-    seed: u64,
-    case: usize,
+    pub seed: u64,
+    pub case: usize,
     /// The command that reproduces the run, which also identifies it in reports.
     reproduce: String,
     /// The path of the page, or the reason why there is none.
-    file: Result<PathBuf, String>,
+    pub file: Result<PathBuf, String>,
+    /// Paragraphs on why the run failed.
+    pub cause: Vec<String>,
 }
 
-/// Creates the directory for the pages, even if it stays empty: CI systems upload it unconditionally.
+/// Creates the directory for the pages before the first run.
 pub fn prepare(dir: &Path) -> Result<(), String> {
     std::fs::create_dir_all(dir).map_err(|error| {
         format!(
@@ -37,7 +39,7 @@ pub fn prepare(dir: &Path) -> Result<(), String> {
     })
 }
 
-/// Writes pages for at most `limit` failed runs, starting with the lowest seed.
+/// Writes pages for at most `limit` failed runs. Each kind of failure gets one before any gets a second.
 pub fn write(
     dir: &Path,
     limit: usize,
@@ -46,22 +48,22 @@ pub fn write(
     totals: &SweepTotals,
 ) -> Result<Vec<Page>, String> {
     let mut names = SortedSet::new();
-    let failing = totals.failing.values().take(limit);
-    let page = |line: &RunSummary| {
-        let name = name(plan, line, &mut names);
-        let case = &plan.cases[line.case];
+    let page = |(seed, index): (u64, usize)| {
+        let name = name(plan, seed, index, &mut names);
+        let case = &plan.cases[index];
         let set = [overrides, &case.cell].concat();
         let (scenario, set) = apply(scenario_file, case.variant.as_deref(), &set, mutants)?;
-        let reproduce = plan.reproduce(line.seed, line.case);
-        let options =
-            RunOptions { film: true, reproduce: reproduce.clone(), ..RunOptions::of_seed(line.seed) };
-        let run_error = |error: RunError| format!("error: seed {}: {error}", line.seed);
+        let reproduce = plan.reproduce(seed, index);
+        let options = RunOptions { film: true, reproduce: reproduce.clone(), ..RunOptions::of_seed(seed) };
+        let run_error = |error: RunError| format!("error: seed {seed}: {error}");
+        let mut cause = Vec::new();
         let file = match runner::run(&scenario, &options) {
             Err(RunError::Crash(_)) => Err("a run that stops on an assertion has no film".to_owned()),
             Err(error) => return Err(run_error(error)),
             Ok(mut outcome) => {
                 search::investigate(&scenario, &options, &mut outcome, search::Effort::Causes)
                     .map_err(run_error)?;
+                cause = describe_cause(&outcome.report, outcome.mismatch.as_ref());
                 let path = dir.join(name);
                 film::save(
                     &path,
@@ -70,9 +72,23 @@ pub fn write(
                 Ok(path)
             }
         };
-        Ok(Page { seed: line.seed, case: line.case, reproduce, file })
+        Ok(Page { seed, case: index, reproduce, file, cause })
     };
-    failing.map(page).collect()
+    totals.failures.examples(limit).into_iter().map(page).collect()
+}
+
+/// Explains the finding that is not allowed, or else the outage during which the run failed.
+fn describe_cause(report: &RunReport, mismatch: Option<&Mismatch>) -> Vec<String> {
+    if let Some(Mismatch::Unexpected(index)) = mismatch {
+        let finding = report.violations[*index].primary(&report.violations);
+        return [finding.explanation.clone()]
+            .into_iter()
+            .chain(finding.proof.as_ref().map(Proof::sentence))
+            .collect();
+    }
+    let open = report.outages.iter().find(|it| !it.ended && !it.causes().is_empty());
+    let open = open.map(|it| format!("{}. Why: {}.", outage::summary(it), outage::because(it.causes())));
+    open.into_iter().chain(report.proof.as_ref().map(Proof::sentence)).collect()
 }
 
 /// Renders the page of a run. If it is too large, the frames, which make up half of a film, are omitted.
@@ -94,19 +110,19 @@ pub fn render_page(
 }
 
 /// Returns a file name such as `orders-seed-17.html`, with the name of the case if the sweep has several.
-fn name(plan: &Plan, line: &RunSummary, taken: &mut SortedSet<String>) -> String {
-    let case = &plan.cases[line.case];
+fn name(plan: &Plan, seed: u64, index: usize, taken: &mut SortedSet<String>) -> String {
+    let case = &plan.cases[index];
     let plain = |text: &str| {
         let chars = text.chars().map(|c| if c.is_ascii_alphanumeric() || c == '.' { c } else { '-' });
         chars.collect::<String>().split('-').filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-")
     };
-    let mut name = format!("{}-seed-{}", plain(&case.scenario.name), line.seed);
+    let mut name = format!("{}-seed-{seed}", plain(&case.scenario.name));
     if plan.cases.len() > 1 {
         name.extend(["-", &plain(&case.name())]);
         name.truncate(120);
     }
     if !taken.insert(name.clone()) {
-        name.push_str(&format!("-case-{}", line.case + 1));
+        name.push_str(&format!("-case-{}", index + 1));
         taken.insert(name.clone());
     }
     name + ".html"
@@ -126,13 +142,14 @@ impl Page {
 }
 
 /// Renders the list of pages for the terminal.
-pub fn list(pages: &[Page]) -> String {
-    if pages.is_empty() {
+pub fn list(pages: &[Page], overview: Option<&Path>) -> String {
+    if pages.is_empty() && overview.is_none() {
         return String::new();
     }
     let rows: String =
         pages.iter().map(|page| format!("  seed {}: {}\n", page.seed, page.describe())).collect();
-    format!("\npages for a browser\n{rows}")
+    let overview = overview.map_or(String::new(), |path| format!("  overview: {}\n", path.display()));
+    format!("\npages for a browser\n{overview}{rows}")
 }
 
 /// Adds the path of each page to the corresponding failure in the CI report.

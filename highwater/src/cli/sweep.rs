@@ -14,7 +14,7 @@ use super::changes::Changes;
 use super::ci::CiArgs;
 use super::pages::{self, Page};
 use super::verbosity::VerbosityArgs;
-use super::{INTERRUPTED, UNFINISHED, files, load_file, out};
+use super::{INTERRUPTED, UNFINISHED, files, load_file, out, overview};
 use crate::{Error, ErrorKind, source};
 use scenario::text::shell_quote;
 use scenario::{ScenarioFile, units};
@@ -60,10 +60,10 @@ pub struct SweepArgs {
     /// Write one line of JSON per run, in seed order; `-` is standard output
     #[arg(long, value_name = "FILE")]
     pub jsonl: Option<PathBuf>,
-    /// Write an HTML page for each of the first failed runs to this directory
+    /// Write an overview, index.html, and pages of failed runs to this directory
     #[arg(long, value_name = "DIR")]
     pub html: Option<PathBuf>,
-    /// Maximum number of pages for --html, from 1 to 10
+    /// Maximum number of pages of runs for --html, from 1 to 10; each kind of failure gets one first
     #[arg(long, value_name = "N", requires = "html", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=10))]
     pub html_runs: u8,
     /// Run nothing; merge the --jsonl files of all shards of this sweep
@@ -310,7 +310,7 @@ fn json_on_stdout(args: &SweepArgs) -> bool {
     args.json || args.jsonl.as_deref() == Some(Path::new("-"))
 }
 
-/// Prints the summary and writes the CI output.
+/// Prints the summary, and writes the overview and the CI output.
 fn report(
     args: &SweepArgs,
     plan: &Plan,
@@ -319,10 +319,12 @@ fn report(
     pages: &[Page],
     file: String,
 ) -> Result<(), String> {
+    let save = |dir| overview::sweep::overview(plan, totals, info, pages).save(dir);
+    let index = args.html.as_deref().map(save).transpose();
     let verbosity = args.verbosity.level();
     let mut page = show::page(verbosity, plan, totals, info);
     if !args.verbosity.quiet {
-        page += &pages::list(pages);
+        page += &pages::list(pages, index.as_ref().ok().and_then(Option::as_deref));
     }
     page += &show::footer(verbosity, plan, totals, info);
     if args.jsonl.as_deref() == Some(Path::new("-")) {
@@ -335,7 +337,7 @@ fn report(
         pages::link_from_failures(pages, &mut suite);
         args.ci.write(&suite, json_on_stdout(args))?;
     }
-    Ok(())
+    index.map(drop)
 }
 
 /// Returns the opening fields of the JSON document.

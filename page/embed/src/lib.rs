@@ -14,6 +14,8 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 
 const PAGE: &str = include_str!("../../dist/page.html");
+/// The colours, the font and the plain elements of the page, for other HTML files in its look.
+pub const STYLE: &str = include_str!("../../src/style.css");
 /// The simulator as a WebAssembly module, if this build has it.
 pub const SIMULATOR: Option<&[u8]> = simulator();
 

@@ -12,7 +12,7 @@ const INDENT: &str = "         ";
 /// The most lines of one command's output, of the changes between two steps, and of the whole timeline.
 const MAX_OUTPUT_LINES: usize = 24;
 const MAX_CHANGE_LINES: usize = 20;
-const MAX_LINES: usize = 150;
+const MAX_LINES: usize = 250;
 /// Equal changes of different partitions share a line if they are at most this many seconds apart.
 const SAME_TIME_SECONDS: f64 = 1.0;
 /// Other changes that differ only in their numbers share a line from this many on. Equal ones need fewer.

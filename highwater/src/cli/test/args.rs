@@ -9,6 +9,7 @@ use super::faults::FaultKind;
 use crate::cli::ci::CiArgs;
 use crate::cli::spelling;
 use crate::cli::sweep::{Seeds, parse_budget, parse_seeds};
+use crate::cli::verbosity::VerbosityArgs;
 
 /// Options of `highwater test`.
 #[derive(Args, Debug)]
@@ -78,7 +79,7 @@ pub struct TestArgs {
     #[arg(
         long,
         value_name = "SEED",
-        conflicts_with_all = ["seeds", "jobs", "budget", "live", "html", "json", "jsonl", "junit", "sarif", "github"]
+        conflicts_with_all = ["seeds", "jobs", "budget", "live", "html", "json", "jsonl", "junit", "sarif", "github", "verbose", "quiet"]
     )]
     pub print: Option<u64>,
     /// Run on real nodes on this machine, in real time
@@ -92,15 +93,17 @@ pub struct TestArgs {
     /// Start no new run after this much real time, such as 30s, 10m or 2h (exits with 7 if runs remain)
     #[arg(long, value_name = "TIME", value_parser = parse_budget)]
     pub budget: Option<f64>,
-    /// Write an HTML page of the failed run to this directory
+    /// Write an overview, index.html, and a page of the failed run to this directory
     #[arg(long, value_name = "DIR")]
     pub html: Option<PathBuf>,
     /// Write one line of JSON per run to this file, in seed order; `-` is standard output
     #[arg(long, value_name = "FILE")]
     pub jsonl: Option<PathBuf>,
     /// Print only a JSON document
-    #[arg(long)]
+    #[arg(long, conflicts_with_all = ["verbose", "quiet"])]
     pub json: bool,
+    #[command(flatten)]
+    pub verbosity: VerbosityArgs,
     #[command(flatten)]
     pub ci: CiArgs,
     /// The program and its arguments. It runs with your rights and without a sandbox

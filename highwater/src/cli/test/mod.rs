@@ -10,10 +10,11 @@ mod setup;
 mod summary;
 
 use std::ops::ControlFlow;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use reports::Verdict;
+use reports::terminal::Verbosity;
 use scenario::{Scenario, ScenarioFile};
 use search::sweep::plan::{Case, Plan};
 use search::sweep::pool::{self, PoolError, StopReason};
@@ -24,7 +25,7 @@ use serde_json::Map;
 use sim::runner;
 
 use super::sweep::{RunWriter, exit_code, progress_bar};
-use super::{files, out, pages};
+use super::{files, out, overview, pages};
 pub use args::TestArgs;
 use runs::{ExecuteError, Executor, Run};
 use setup::Setup;
@@ -120,7 +121,7 @@ impl<'a> Test<'a> {
             let seed = first + number;
             executor.run(&setup, setup.faults(seed), seed).map_err(|error| (seed, Box::new(error)))
         };
-        let bar = progress_bar(args.json, count);
+        let bar = progress_bar(args.json || args.verbosity.quiet, count);
         bar.tick();
         let (mut failed, mut write_error) = (None, None);
         let jobs = args.jobs.unwrap_or(usize::from(args.live));
@@ -163,7 +164,8 @@ impl<'a> Test<'a> {
     }
 
     fn add(&mut self, run: &Run, lines: &mut RunWriter) -> Result<(), String> {
-        let line = RunSummary::from_report(0, &run.result.report);
+        let faults = run.faults.iter().map(|fault| fault.kind.name()).collect();
+        let line = RunSummary { faults, ..RunSummary::from_report(0, &run.result.report) };
         self.totals.add(&self.plan, &line);
         self.seen.add(&run.result.report);
         lines.write(&self.plan, &line)
@@ -211,13 +213,11 @@ impl<'a> Test<'a> {
         tail.insert("warnings".to_owned(), self.seen.warnings_json());
         lines.end(tail);
 
-        let mut text = self.seen.warnings_text();
-        if let Some(Failure { run, .. }) = failure {
-            text +=
-                &summary::failure(run, file.map(|_| plan.reproduce(run.result.report.seed, 0)).as_deref());
+        let index = args.html.as_ref().map(|dir| self.save_overview(dir, failure, info, &pages)).transpose();
+        let mut text = self.text(failure, info);
+        if !args.verbosity.quiet {
+            text += &pages::list(&pages, index.as_ref().ok().and_then(Option::as_deref));
         }
-        text += &summary::footer(&self.setup, &self.seen, totals, info);
-        text += &pages::list(&pages);
         if !args.json_on_stdout() {
             out::plain(&text);
         } else if !args.json {
@@ -230,6 +230,44 @@ impl<'a> Test<'a> {
             pages::link_from_failures(&pages, &mut suite);
             args.ci.write(&suite, args.json_on_stdout())?;
         }
-        page_error
+        page_error.and(index.map(drop))
+    }
+
+    /// Returns the text for the terminal, up to the verdict.
+    fn text(&self, failure: Option<&Failure>, info: &SweepInfo) -> String {
+        let verbosity = self.args.verbosity.level();
+        let mut text = self.seen.warnings_text();
+        if let Some(Failure { run, file }) = failure {
+            let report = &run.result.report;
+            let reproduce = file.is_ok().then(|| self.plan.reproduce(report.seed, 0));
+            if verbosity == Verbosity::Verbose {
+                let styled = reports::terminal::render_with_width(report, out::width());
+                text.extend(anstream::adapter::strip_str(&styled));
+            }
+            match verbosity {
+                Verbosity::Quiet => text.extend(reproduce.map(|command| command + "\n")),
+                _ => text += &summary::failure(run, reproduce.as_deref()),
+            }
+        }
+        text + &summary::footer(&self.setup, &self.seen, &self.totals, info)
+    }
+
+    fn save_overview(
+        &self,
+        dir: &Path,
+        failure: Option<&Failure>,
+        info: &SweepInfo,
+        pages: &[pages::Page],
+    ) -> Result<PathBuf, String> {
+        let mut overview = overview::sweep::overview(&self.plan, &self.totals, info, pages);
+        overview.title = format!("Test of {}: {}", self.setup.name, self.setup.promise());
+        overview.scope.extend(summary::scope(&self.setup, &self.seen));
+        if let Some((group, failure)) = overview.groups.first_mut().zip(failure) {
+            group.title = summary::title(&failure.run);
+            if failure.file.is_err() {
+                group.runs.clear();
+            }
+        }
+        overview.save(dir)
     }
 }

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use reports::{RunReport, Verdict};
 use search::sweep::pool::StopReason;
-use search::sweep::show::SweepInfo;
+use search::sweep::show::{Status, SweepInfo};
 use search::sweep::summary::failure_reason;
 use search::sweep::totals::SweepTotals;
 use serde_json::{Value, json};
@@ -15,6 +15,7 @@ use crate::cli::out;
 
 /// The number of different warnings that are kept.
 const MAX_WARNINGS: usize = 20;
+const UNCHECKED: &str = "No results were checked: name the topics with --from and --to.";
 const MAX_QUOTED_LINES: usize = 5;
 /// The name for warnings about the run itself, which have none in a report.
 const RUN_WARNING: &str = "run";
@@ -51,6 +52,11 @@ impl Observations {
         }
     }
 
+    fn counts(&self) -> Option<String> {
+        let Observations { inputs, missing, duplicates, .. } = self;
+        (*inputs > 0).then(|| format!("{inputs} messages, {missing} missing, {duplicates} repeated"))
+    }
+
     pub fn warnings_json(&self) -> Value {
         self.warnings
             .iter()
@@ -76,36 +82,51 @@ pub fn failure(run: &Run, reproduce: Option<&str>) -> String {
         None => failure_reason(report),
     };
     let mut text = hanging(&format!("seed {}: ", report.seed), &reason);
-    let kinds: Vec<String> = run.faults.iter().map(|fault| fault.kind.name()).collect();
-    let _ =
-        writeln!(text, "  faults: {}", if kinds.is_empty() { "none".to_owned() } else { kinds.join(", ") });
+    let _ = writeln!(text, "  faults: {}", faults(run));
     if let Some(reproduce) = reproduce {
         let _ = writeln!(text, "  {reproduce}");
     }
     text + "\n"
 }
 
+fn faults(run: &Run) -> String {
+    let kinds: Vec<String> = run.faults.iter().map(|fault| fault.kind.name()).collect();
+    if kinds.is_empty() { "none".to_owned() } else { kinds.join(", ") }
+}
+
+/// Names a failure, and the faults that remain after shrinking.
+pub fn title(run: &Run) -> String {
+    let report = &run.result.report;
+    let finding = report.violations.iter().find(|violation| violation.guaranteed);
+    let name = finding.map_or_else(|| report.verdict.label().to_lowercase(), |finding| finding.name.clone());
+    format!("{name} (faults: {})", faults(run))
+}
+
+/// Returns what the verdict covers besides the scope of a sweep, which has the warnings about the runs themselves.
+pub fn scope(setup: &Setup, seen: &Observations) -> Vec<String> {
+    let unchecked = (!setup.has_delivery()).then(|| UNCHECKED.to_owned());
+    let habits = seen.warnings.iter().filter(|(name, ..)| name != RUN_WARNING);
+    let habits = habits.map(|(_, text, seed)| format!("warning, seed {seed}: {text}"));
+    seen.counts().into_iter().chain(unchecked).chain(habits).collect()
+}
+
 /// Renders the last lines.
 pub fn footer(setup: &Setup, seen: &Observations, totals: &SweepTotals, info: &SweepInfo) -> String {
-    let (word, note) = match info.ended {
-        _ if totals.worst() != Verdict::Pass => ("FAIL", ""),
-        StopReason::Interrupted => ("INTERRUPTED", ""),
-        StopReason::OutOfTime => ("UNFINISHED", "The time budget (--budget) ran out.\n"),
-        _ if totals.runs < info.planned => ("UNFINISHED", ""),
-        _ if !setup.has_delivery() => {
-            ("PASS", "No results were checked: name the topics with --from and --to.\n")
+    let status = info.status(totals);
+    let word = status.word();
+    let note = match status {
+        Status::Unfinished if info.ended == StopReason::OutOfTime => {
+            "The time budget (--budget) ran out.\n".to_owned()
         }
-        _ => ("PASS", ""),
+        Status::Pass if !setup.has_delivery() => format!("{UNCHECKED}\n"),
+        _ => String::new(),
     };
     let seeds = match totals.runs {
         runs if runs < info.planned => format!("{runs} of {} seeds", info.planned),
         1 => "1 seed".to_owned(),
         runs => format!("{runs} seeds"),
     };
-    let counts = match seen.inputs {
-        0 => String::new(),
-        inputs => format!("{inputs} messages, {} missing, {} repeated\n", seen.missing, seen.duplicates),
-    };
+    let counts = seen.counts().map_or(String::new(), |line| line + "\n");
     let scope = hanging("", &totals.counts.summary(&[]));
     let (name, promise, seconds) = (&setup.name, setup.promise(), totals.virtual_ms / 1000);
     format!(

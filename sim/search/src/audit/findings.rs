@@ -3,9 +3,11 @@
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::mem::discriminant;
 
 use wire::sorted::ColdSort;
 
+use crate::audit::plan::Audit;
 use crate::sweep::totals::severity;
 use reports::{Cause, Verdict};
 
@@ -49,7 +51,27 @@ pub struct Impact {
     pub causes: Vec<Cause>,
 }
 
+/// The kind of an impact, from harmless to worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Effect {
+    Unharmed,
+    LongOutage,
+    FailedSends,
+    NoRecovery,
+    Loss,
+}
+
 impl Impact {
+    fn effect(&self, max_outage_seconds: f64) -> Effect {
+        match self {
+            _ if !self.exceeds(max_outage_seconds) => Effect::Unharmed,
+            Impact { lost: 1.., .. } | Impact { loses_metadata: true, .. } => Effect::Loss,
+            Impact { failure: Some(_), .. } => Effect::NoRecovery,
+            Impact { rejected: 1.., .. } => Effect::FailedSends,
+            _ => Effect::LongOutage,
+        }
+    }
+
     /// Returns true if the impact fails the audit.
     pub(crate) fn exceeds(&self, max_outage_seconds: f64) -> bool {
         self.failure.is_some() || self.lost > 0 || self.rejected > 0 || self.down_seconds > max_outage_seconds
@@ -90,18 +112,32 @@ pub struct Findings {
     max_outage_seconds: f64,
     subjects: BTreeMap<Subject, Finding>,
     defect: Option<Verdict>,
+    /// The worst effect on each subject, by the index of the fault. The cluster is listed only if it is harmed.
+    pub effects: BTreeMap<usize, BTreeMap<Subject, Effect>>,
     pub runs: u64,
 }
 
 impl Findings {
     pub fn new(max_outage_seconds: f64) -> Findings {
-        Findings { max_outage_seconds, subjects: BTreeMap::new(), defect: None, runs: 0 }
+        Findings {
+            max_outage_seconds,
+            subjects: BTreeMap::new(),
+            defect: None,
+            effects: BTreeMap::new(),
+            runs: 0,
+        }
     }
 
     pub fn add(&mut self, fault: usize, seed: u64, run: Measurement) {
         self.runs += 1;
         self.defect = self.defect.into_iter().chain(run.defect).max_by_key(|verdict| severity(*verdict));
+        let effects = self.effects.entry(fault).or_default();
         for (subject, impact) in run.impacts {
+            let effect = impact.effect(self.max_outage_seconds);
+            if subject != Subject::Cluster || effect != Effect::Unharmed {
+                let worst = effects.entry(subject.clone()).or_insert(effect);
+                *worst = effect.max(*worst);
+            }
             let finding = self.subjects.entry(subject.clone()).or_insert_with(|| Finding {
                 subject,
                 worst: (impact.clone(), fault, seed),
@@ -140,6 +176,28 @@ impl Findings {
     /// Returns the subjects that fail the audit, worst first.
     pub fn failing(&self) -> Vec<&Finding> {
         self.all().into_iter().filter(|finding| !finding.faults.is_empty()).collect()
+    }
+
+    /// Groups the failing subjects that one kind of fault harms in the same way and for the same reason, worst first.
+    pub fn by_cause(&self, audit: &Audit) -> Vec<Vec<&Finding>> {
+        let key = |finding: &Finding| {
+            let (impact, fault, _) = &finding.worst;
+            let cause = impact.causes.first().map(|cause| (cause.kind, cause.setting.clone()));
+            (
+                discriminant(&finding.subject),
+                discriminant(&audit.faults[*fault]),
+                impact.effect(self.max_outage_seconds),
+                cause,
+            )
+        };
+        let mut groups: Vec<Vec<&Finding>> = Vec::new();
+        for finding in self.failing() {
+            match groups.iter_mut().find(|group| key(group[0]) == key(finding)) {
+                Some(group) => group.push(finding),
+                None => groups.push(vec![finding]),
+            }
+        }
+        groups
     }
 
     pub fn verdict(&self) -> Verdict {

@@ -15,6 +15,6 @@ pub mod show;
 mod traffic;
 
 pub use faults::Fault;
-pub use findings::{Finding, Findings, Impact, Subject, TriedRemedy};
+pub use findings::{Effect, Finding, Findings, Impact, Subject, TriedRemedy};
 pub use measure::{Measurement, measure};
 pub use plan::{Audit, AuditError};

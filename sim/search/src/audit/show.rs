@@ -4,6 +4,7 @@ use std::fmt::Write;
 
 use reports::Verdict;
 use reports::ci::{Case, Failure, Outcome, Suite};
+use reports::terminal::Verbosity;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -22,6 +23,8 @@ pub struct Summary<'a> {
     pub command: String,
     /// The number of runs that were planned.
     pub planned: u64,
+    /// The faults that the user has left out.
+    pub skipped: &'a [String],
 }
 
 impl Summary<'_> {
@@ -37,7 +40,7 @@ impl Summary<'_> {
     }
 
     /// Describes the worst impact on a subject in one sentence.
-    fn headline(&self, finding: &Finding) -> String {
+    pub fn headline(&self, finding: &Finding) -> String {
         let (impact, fault, _) = &finding.worst;
         let fault = self.audit.faults[*fault].description();
         format!("{} {} when {fault}", finding.subject, self.effect(&finding.subject, impact))
@@ -60,7 +63,7 @@ impl Summary<'_> {
     }
 
     /// Returns the lines below the headline.
-    fn details(&self, finding: &Finding) -> Vec<String> {
+    pub fn details(&self, finding: &Finding) -> Vec<String> {
         let (impact, worst, _) = &finding.worst;
         let mut lines: Vec<String> = impact.failure.iter().cloned().collect();
         let (seconds, longest) = finding.longest;
@@ -98,15 +101,30 @@ impl Summary<'_> {
         lines
     }
 
-    pub fn terminal(&self) -> String {
+    pub fn terminal(&self, verbosity: Verbosity) -> String {
+        let mut text = match verbosity {
+            Verbosity::Quiet => String::new(),
+            Verbosity::Normal => self.describe_findings(MAX_FINDINGS),
+            Verbosity::Verbose => self.describe_findings(usize::MAX),
+        };
+        text.extend(self.skipped_faults().map(|line| line + "\n"));
+        text + &self.verdict()
+    }
+
+    pub fn skipped_faults(&self) -> Option<String> {
+        (!self.skipped.is_empty()).then(|| format!("Not tested (--skip): {}", self.skipped.join(", ")))
+    }
+
+    fn describe_findings(&self, limit: usize) -> String {
         let (failing, mut text) = (self.findings.failing(), self.introduction());
-        for finding in failing.iter().take(MAX_FINDINGS) {
+        for finding in failing.iter().take(limit) {
             let _ = writeln!(text, "\n{}", self.headline(finding));
             text.extend(self.details(finding).iter().map(|line| format!("  {line}\n")));
             let _ = writeln!(text, "  {}", self.replay(finding));
         }
-        if failing.len() > MAX_FINDINGS {
-            let _ = writeln!(text, "\n{} more findings are in --json.", failing.len() - MAX_FINDINGS);
+        if failing.len() > limit {
+            let _ =
+                writeln!(text, "\n{} more findings are in --json, and -v shows them.", failing.len() - limit);
         }
         let passing = self.findings.all().into_iter().filter(|finding| finding.faults.is_empty());
         let passing: Vec<&Finding> = passing.filter(|finding| finding.subject != Subject::Cluster).collect();
@@ -121,18 +139,19 @@ impl Summary<'_> {
                 worst.subject
             );
         }
-        let _ = match (failing.len(), self.findings.runs) {
-            (0, runs) if runs < self.planned => {
-                writeln!(text, "\nINCOMPLETE: {runs} of {} runs", self.planned)
-            }
-            (0, runs) => writeln!(text, "\nPASS: {runs} runs"),
-            (1, runs) => writeln!(text, "\nFAIL: 1 finding in {runs} of {} runs", self.planned),
-            (count, runs) => writeln!(text, "\nFAIL: {count} findings in {runs} of {} runs", self.planned),
-        };
-        text
+        text + "\n"
     }
 
-    fn introduction(&self) -> String {
+    fn verdict(&self) -> String {
+        match (self.findings.failing().len(), self.findings.runs) {
+            (0, runs) if runs < self.planned => format!("INCOMPLETE: {runs} of {} runs\n", self.planned),
+            (0, runs) => format!("PASS: {runs} runs\n"),
+            (1, runs) => format!("FAIL: 1 finding in {runs} of {} runs\n", self.planned),
+            (count, runs) => format!("FAIL: {count} findings in {runs} of {} runs\n", self.planned),
+        }
+    }
+
+    pub fn introduction(&self) -> String {
         let Audit { scenario, groups, faults, max_outage, .. } = self.audit;
         let partitions: i32 = scenario.topics.iter().map(|topic| topic.partitions).sum();
         format!(

@@ -1,0 +1,91 @@
+//! The overview of a sweep. `highwater test` is a sweep that stops at its first failure.
+
+use reports::Verdict;
+use reports::plain::counted;
+use search::sweep::failures::FailureGroup;
+use search::sweep::plan::Plan;
+use search::sweep::show::{self, SweepInfo};
+use search::sweep::totals::SweepTotals;
+
+use super::{Cell, Column, Grid, Group, Overview, Run};
+use crate::cli::pages::Page;
+
+const MAX_SEED_RANGES: usize = 40;
+
+pub fn overview(plan: &Plan, totals: &SweepTotals, info: &SweepInfo, pages: &[Page]) -> Overview {
+    let groups = totals.failures.groups();
+    let mut scope = show::scope(plan, totals, info);
+    let grouped: u64 = groups.iter().map(|group| group.runs()).sum();
+    let omitted = totals.runs - totals.count(Verdict::Pass) - grouped;
+    if omitted > 0 {
+        scope.push(format!("{} failed in other ways than those below", counted(omitted, "run")));
+    }
+    Overview {
+        title: format!("Sweep of {}", plan.scenario),
+        status: info.status(totals),
+        result: show::result(plan, totals, info),
+        scope,
+        groups: groups.iter().map(|failures| group(plan, failures, pages)).collect(),
+        grids: grids(plan, totals, &groups),
+    }
+}
+
+fn group(plan: &Plan, failures: &FailureGroup, pages: &[Page]) -> Group {
+    let run = |seed: u64, case: usize, page| {
+        let name = match plan.cases.len() {
+            1 => format!("seed {seed}"),
+            _ => format!("seed {seed}, {}", plan.cases[case].name()),
+        };
+        Run { name, page, command: plan.reproduce(seed, case) }
+    };
+    let first = &failures.first;
+    let pages: Vec<&Page> = pages.iter().filter(|page| failures.contains(page.seed, page.case)).collect();
+    let mut runs: Vec<Run> =
+        pages.iter().map(|page| run(page.seed, page.case, page.file.clone().ok())).collect();
+    if runs.is_empty() {
+        runs.push(run(first.seed, first.case, None));
+    }
+    let mut paragraphs = pages.first().map_or(Vec::new(), |page| page.cause.clone());
+    // The explanation of a program's mistake repeats the reason, and adds advice.
+    if !paragraphs.first().is_some_and(|cause| cause.starts_with(&first.reason)) {
+        paragraphs.insert(0, first.reason.clone());
+    }
+    paragraphs[0].insert_str(0, &format!("Seed {}: ", first.seed));
+    let affected = if failures.runs() > 1 { failures.seed_lines(plan, MAX_SEED_RANGES) } else { Vec::new() };
+    Group { title: failures.title(), affected, paragraphs, runs }
+}
+
+fn grids(plan: &Plan, totals: &SweepTotals, groups: &[&FailureGroup]) -> Vec<Grid> {
+    let verdicts = Verdict::ALL.into_iter().filter(|it| *it == Verdict::Pass || totals.count(*it) > 0);
+    let column = |it: Verdict| Column { heading: it.label().to_lowercase(), is_failure: it != Verdict::Pass };
+    let cell = |verdict: Verdict, count: Option<&u64>, is_in_row: &dyn Fn(&FailureGroup) -> bool| Cell {
+        count: count.copied().unwrap_or(0),
+        group: groups.iter().position(|group| group.first.verdict == verdict && is_in_row(group)),
+    };
+    let faults = totals.faults.iter().map(|(fault, counts)| {
+        let cell = |verdict| cell(verdict, counts.get(&verdict), &|group| group.faults.contains(fault));
+        (fault.clone(), verdicts.clone().map(cell).collect())
+    });
+    let mut grids = vec![Grid {
+        title: "Faults and outcomes",
+        caption: "Number of runs. A run counts for each kind of fault that it had.",
+        row_heading: "fault",
+        columns: verdicts.clone().map(column).collect(),
+        rows: faults.collect(),
+    }];
+    if plan.cases.len() > 1 {
+        let cases = plan.cases.iter().enumerate().map(|(index, case)| {
+            let count = |verdict| totals.verdicts.get(&(index, verdict));
+            let cell = |verdict| cell(verdict, count(verdict), &|group| group.seeds.contains_key(&index));
+            (case.name(), verdicts.clone().map(cell).collect())
+        });
+        grids.push(Grid {
+            title: "Variants and outcomes",
+            caption: "Number of runs.",
+            row_heading: "variant",
+            columns: verdicts.clone().map(column).collect(),
+            rows: cases.collect(),
+        });
+    }
+    grids
+}
