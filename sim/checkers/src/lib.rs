@@ -11,6 +11,7 @@
 pub mod authorization;
 mod edn;
 mod exemption_kind;
+pub mod handling;
 pub mod history;
 mod incarnations;
 mod mistake;

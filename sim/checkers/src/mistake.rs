@@ -1,7 +1,8 @@
 //! The mistakes that a program's frames can prove, and the way to avoid each.
 
-/// The cause of a finding about a program.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// The cause of a finding about a program. Films have these names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub enum Mistake {
     CommitBeyondFetched,
     StartedAtLatest,
@@ -34,12 +35,13 @@ pub enum Mistake {
     /// The cluster is the cause, and not the program.
     Cluster,
     /// The frames prove no cause.
+    #[serde(other)]
     Unknown,
 }
 
 impl Mistake {
     /// Returns the sentence that follows the facts in a report.
-    pub(crate) fn advice(self) -> Option<&'static str> {
+    pub fn advice(self) -> Option<&'static str> {
         Some(match self {
             Mistake::CommitBeyondFetched => {
                 "Commit the offset of the last processed record plus one, and no more."

@@ -9,6 +9,7 @@ use world::SimTime;
 
 use crate::Checker;
 use crate::exemption_kind::ExemptionKind;
+use crate::handling::Handling;
 use crate::history::Message;
 use crate::mistake::Mistake;
 use crate::transactions::Outcome;
@@ -115,6 +116,8 @@ pub enum Detail {
         mistake: Mistake,
         /// The description without the advice.
         summary: String,
+        /// Only a finding of a delivery about one message has it.
+        handling: Option<Box<Handling>>,
     },
 }
 

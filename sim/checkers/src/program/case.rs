@@ -7,6 +7,7 @@ use super::journal::{Act, Attempt, End, Journal, RunId, SentRecord, Stamp};
 use super::log::{FinalLog, Placement, SendId, sends};
 use super::names::MessageNames;
 use crate::evidence::Exemption;
+use crate::handling::Handling;
 use crate::mistake::Mistake;
 use crate::{Checker, Detail, Observation, Subject, Violation};
 
@@ -53,7 +54,7 @@ impl Explanation {
         let text =
             self.mistake.advice().map_or_else(|| summary.clone(), |advice| format!("{summary} {advice}"));
         let violation = Observation::new(checker, text)
-            .with(Detail::Program { mistake: self.mistake, summary })
+            .with(Detail::Program { mistake: self.mistake, summary, handling: None })
             .on(subject);
         ProgramFinding { violation, exemption: self.exemption, count: 1 }
     }
@@ -80,6 +81,15 @@ impl ProgramFinding {
         let kind =
             |f: &ProgramFinding| (f.violation.checker, f.mistake(), f.exemption.as_ref().map(|e| e.kind));
         kind(other) == kind(self) && other.violation.subject == self.violation.subject
+    }
+
+    /// Like [`ProgramFinding::add_to`]. Only the first of its kind needs a `handling`, which scans the journal.
+    pub(super) fn add_with(mut self, findings: &mut Vec<ProgramFinding>, handling: &dyn Fn() -> Handling) {
+        let is_first = !findings.iter().any(|other| other.is_like(&self));
+        if let Detail::Program { handling: own, .. } = &mut self.violation.detail {
+            *own = is_first.then(|| Box::new(handling()));
+        }
+        self.add_to(findings);
     }
 
     /// Adds this finding to a list, or to the count of its like.

@@ -37,7 +37,8 @@ impl Case<'_> {
                 }
             };
             let finding = explanation.finding(Checker::MissingResult, self.subject(), &headline);
-            ProgramFinding { count: input.distinct - results, ..finding }.add_to(findings);
+            ProgramFinding { count: input.distinct - results, ..finding }
+                .add_with(findings, &|| self.input_handling(input, trace, None));
         }
     }
 }

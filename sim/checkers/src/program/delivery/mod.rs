@@ -7,6 +7,7 @@ mod producer;
 mod repeated;
 mod setup;
 mod stall;
+mod steps;
 mod traces;
 
 use std::collections::BTreeMap;
@@ -242,12 +243,15 @@ impl<'a> Case<'a> {
                 if !self.journal.forbids_loss() {
                     pending.extend((!is_left_behind && !is_overtaken).then_some(input));
                 } else if is_left_behind {
-                    let headline = match traces.of(&input.message).sends.is_empty() {
+                    let trace = &traces.of(&input.message);
+                    let headline = match trace.sends.is_empty() {
                         true => format!("{} was never processed.", self.names.format(input.message)),
                         false => format!("The result for {} is lost.", self.names.format(input.message)),
                     };
-                    let explanation = self.explain_missing(input, &traces.of(&input.message));
-                    explanation.finding(Checker::MissingResult, self.subject(), &headline).add_to(findings);
+                    let explanation = self.explain_missing(input, trace);
+                    explanation
+                        .finding(Checker::MissingResult, self.subject(), &headline)
+                        .add_with(findings, &|| self.input_handling(input, trace, None));
                 } else {
                     pending.push(input);
                 }

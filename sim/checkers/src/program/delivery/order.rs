@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use super::{Input, Outcome, Trace, Traces};
 use crate::Checker;
+use crate::handling::Action;
 use crate::history::Message;
 use crate::mistake::Mistake;
 use crate::program::case::{Case, Explanation, ProgramFinding};
@@ -55,7 +56,10 @@ impl Case<'_> {
                 "The result for {name} comes before that for {older_name}{places}, although {older_name} is the earlier input with the key \"{key}\"."
             );
             let explanation = self.explain_order(&older_name, &older_trace, older_result, result);
-            explanation.finding(Checker::ReorderedResult, self.subject(), &headline).add_to(findings);
+            let overtaking = || result.act.map(|act| (act, Action::Overtaken { by: name.clone() }));
+            explanation
+                .finding(Checker::ReorderedResult, self.subject(), &headline)
+                .add_with(findings, &|| self.input_handling(older, &older_trace, overtaking()));
         }
     }
 

@@ -51,7 +51,15 @@ impl Case<'_> {
                 _ => continue,
             };
             let (headline, explanation) = self.explain_write(anomaly);
-            explanation.finding(checker, self.subject(), &headline).add_to(&mut judgement.findings);
+            let sends = match anomaly {
+                Anomaly::Gone(id) => vec![id],
+                Anomaly::Repeated([(first, _), (again, _)])
+                | Anomaly::Overtaken { first_try: first, older: (again, _), .. } => vec![first, again],
+            };
+            let handling = || self.record_handling(topic, &sends, None);
+            explanation
+                .finding(checker, self.subject(), &headline)
+                .add_with(&mut judgement.findings, &handling);
         }
         if judgement.processed == 0 && judgement.findings.is_empty() && judgement.problem.is_none() {
             return refusal(format!(
@@ -90,6 +98,7 @@ impl Case<'_> {
         }
         for (index, (id, act)) in stated {
             let trace = &traces.of(&index);
+            let handling = || self.record_handling(topic, &trace.sends, Some((id, *act)));
             judgement.processed += u64::from(trace.count > 0);
             judgement.duplicates += trace.count.saturating_sub(1);
             if trace.lacks_result() && self.journal.forbids_loss() {
@@ -97,14 +106,15 @@ impl Case<'_> {
                 let headline = format!("{id} is not in {topic}.");
                 explanation
                     .finding(Checker::MissingResult, self.subject(), &headline)
-                    .add_to(&mut judgement.findings);
+                    .add_with(&mut judgement.findings, &handling);
             } else if trace.count > 1 && self.journal.forbids_duplicates() {
                 let finding = self.explain_copies(trace).finding(
                     Checker::DuplicateResult,
                     self.subject(),
                     &self.repeated_headline(id, "records", trace),
                 );
-                ProgramFinding { count: trace.count - 1, ..finding }.add_to(&mut judgement.findings);
+                ProgramFinding { count: trace.count - 1, ..finding }
+                    .add_with(&mut judgement.findings, &handling);
             }
         }
         judgement

@@ -71,10 +71,20 @@ impl<'a> Case<'a> {
                 self.who(fetch.run),
                 self.time(fetch.at)
             );
+            let input = Input {
+                message,
+                partition: TopicPartition::new(from, index),
+                offset,
+                key: None,
+                copies: 1,
+                needs_result: false,
+                distinct: 0,
+                is_counted: false,
+            };
             Mistake::ReadUncommitted
                 .because(facts)
                 .finding(Checker::AbortedInput, self.subject(), &headline)
-                .add_to(findings);
+                .add_with(findings, &|| self.input_handling(&input, &trace, None));
         }
         found
     }
@@ -105,7 +115,8 @@ impl<'a> Case<'a> {
             };
             let headline = self.repeated_headline(&self.names.format(input.message), "results", trace);
             let finding = explanation.finding(Checker::DuplicateResult, self.subject(), &headline);
-            ProgramFinding { count: trace.count - input.copies as u64, ..finding }.add_to(findings);
+            ProgramFinding { count: trace.count - input.copies as u64, ..finding }
+                .add_with(findings, &|| self.input_handling(input, trace, None));
         }
     }
 

@@ -69,7 +69,10 @@ impl Case<'_> {
                 return;
             }
         };
-        judgement.findings.push(explanation.finding(Checker::NoProgress, self.subject(), &headline));
+        let handling = || self.input_handling(first, &traces.of(&first.message), None);
+        explanation
+            .finding(Checker::NoProgress, self.subject(), &headline)
+            .add_with(&mut judgement.findings, &handling);
     }
 
     /// Returns the runs that have exited without being asked to.

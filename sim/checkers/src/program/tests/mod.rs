@@ -353,6 +353,27 @@ fn each_mistake_is_explained_by_its_own_facts() {
 }
 
 #[test]
+fn a_finding_has_the_steps_of_its_input_without_the_middle_retries() {
+    use crate::handling::Action::*;
+    let script = format!(
+        "fetch 0 2; send 0; {}commit 2; kill; start; resume 2; fetch 2 2",
+        "send 1 NOT_ENOUGH_REPLICAS; ".repeat(5)
+    );
+    for verdict in verdicts("", &script) {
+        let Detail::Program { handling: Some(handling), .. } = &verdict.findings[0].violation.detail else {
+            panic!("{verdict:?}")
+        };
+        assert_eq!((handling.message.as_deref(), handling.offset), (Some("shop-1"), Some(1)));
+        let actions: Vec<_> = handling.steps.iter().map(|(.., action)| action.clone()).collect();
+        let attempt = [Sent { acks: -1 }, Refused { error: "NOT_ENOUGH_REPLICAS".to_owned() }];
+        assert_eq!(
+            actions,
+            [&[Fetched][..], &attempt, &attempt, &[Committed { offset: 2 }, Killed]].concat()
+        );
+    }
+}
+
+#[test]
 fn what_settings_allow_is_exempt() {
     let cases: &[(&str, &str, &[&str])] = &[
         (

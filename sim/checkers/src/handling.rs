@@ -1,0 +1,71 @@
+//! What a program did with the message of a finding, step by step. Films store the actions under these names.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use wire::TopicPartition;
+use world::SimTime;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Handling {
+    /// The name of the input, or the id that a producer has stated.
+    pub message: Option<String>,
+    /// The partition of the input. For a program without inputs, that of its record.
+    pub partition: TopicPartition,
+    /// The offset of the input.
+    pub offset: Option<i64>,
+    /// In order, each with its instance. Of many repetitions, only the first and the last are listed.
+    pub steps: Vec<(SimTime, Arc<str>, Action)>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub enum Action {
+    /// A rebalance has assigned the input's partition to the instance.
+    Assigned,
+    Fetched,
+    /// The instance began to fetch at this offset, beyond the input.
+    Skipped {
+        to: i64,
+    },
+    Sent {
+        acks: i16,
+    },
+    Refused {
+        error: String,
+    },
+    /// `lost` is true if the final read did not find the record, and no abort explains that.
+    Acknowledged {
+        topic: String,
+        partition: i32,
+        offset: i64,
+        lost: bool,
+    },
+    /// The partition has lost an acknowledged record. Only a story adds this step, since it takes the logs to date it.
+    Lost,
+    Printed,
+    /// The instance printed `highwater: sent ID`.
+    Stated,
+    /// The result of this later input was sent or printed.
+    Overtaken {
+        by: String,
+    },
+    TransactionCommitted,
+    TransactionAborted,
+    Committed {
+        offset: i64,
+    },
+    /// A commit is not known to have taken effect.
+    CommitFailed {
+        offset: i64,
+        error: Option<String>,
+    },
+    AskedToStop,
+    Killed,
+    Exited {
+        code: i32,
+    },
+    /// An action that a later build has added.
+    #[serde(other)]
+    Other,
+}
