@@ -111,7 +111,7 @@ fn a_picture_shows_the_requested_partition_and_time() {
     assert_eq!(draw(&[]).status.code(), Some(0));
     let picture = std::fs::read_to_string(folder.join("a.svg")).unwrap();
     assert!(
-        picture.contains(">2 and 3 are out. ")
+        picture.contains(">Brokers 2 and 3 are out. ")
             && picture.contains("writes with acks=all are refused.")
             && !picture.contains("<script"),
         "{picture}"

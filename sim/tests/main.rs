@@ -25,6 +25,7 @@ mod mirror_checkers;
 mod mirror_maker;
 mod mutants;
 mod nodes;
+mod openings;
 mod operations;
 mod outages;
 mod pinned_digest;

@@ -250,19 +250,25 @@ fn try_remedies(
 /// Writes the pages of the worst findings. Each cause gets one before any gets a second.
 fn write_pages(dir: &Path, summary: &Summary<'_>) -> Result<Pages, String> {
     let mut written = Pages::new();
-    let firsts = summary.findings.by_cause(summary.audit).into_iter().map(|group| group[0]);
-    for finding in firsts.chain(summary.findings.failing()) {
+    let mut runs = Vec::new();
+    let firsts: Vec<_> = summary.findings.by_cause(summary.audit).into_iter().map(|group| group[0]).collect();
+    for (index, finding) in firsts.iter().copied().chain(summary.findings.failing()).enumerate() {
         let (_, fault, seed) = finding.worst;
-        if written.len() == MAX_PAGES || written.contains_key(&(fault, seed)) {
+        // A page opens on one subject, so a run that shows several causes gets a page for each.
+        let earlier = runs.iter().filter(|run| **run == (fault, seed)).count();
+        if written.len() == MAX_PAGES || earlier > 0 && index >= firsts.len() {
             continue;
         }
         let file = summary.audit.file(&summary.audit.faults[fault]).map_err(|error| error.to_string())?;
         let options =
             RunOptions { film: true, reproduce: summary.replay(finding), ..RunOptions::of_seed(seed) };
         let (scenario, mut outcome) = explained_run(&file, &options)?;
-        let path = dir.join(format!("{}-seed-{seed}.html", file.name));
+        finding.subject.focus(&mut outcome);
+        let suffix = if earlier == 0 { String::new() } else { format!("-{}", earlier + 1) };
+        let path = dir.join(format!("{}-seed-{seed}{suffix}.html", file.name));
         film::save(&path, pages::render_page(&scenario, &file.text, &[], &mut outcome)?.as_bytes())?;
-        written.insert((fault, seed), path);
+        runs.push((fault, seed));
+        written.insert(finding.subject.clone(), path);
     }
     Ok(written)
 }

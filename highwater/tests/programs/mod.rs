@@ -207,3 +207,17 @@ fn a_program_may_spin_only_for_a_while_after_a_request() {
     assert!(run("spin-and-send", "", "10s", 1).contains(" s of virtual time without waiting"));
     assert!(run("spin-later", "1000", "10s", 1).contains(" s of virtual time without waiting"));
 }
+
+#[test]
+fn a_film_has_both_streams_without_passwords() {
+    let script = "echo \"<b> $API_TOKEN\"; sleep 2; echo pg://app:$((6 * 7))tiger@db; printf 'password\\033[0m=hunter22\\n' >&2; sleep 60";
+    let program = json!({ "command": ["sh", "-c", script], "env": { "API_TOKEN": "t0ken-4711" } });
+    let project = Project::of(program);
+    project.highwater("run service/s.json --seed 1 --allow-programs --film film.json");
+    let film: Value = serde_json::from_slice(&std::fs::read(project.path("film.json")).unwrap()).unwrap();
+    let output = &film["output"];
+    assert_eq!(output["lines"], json!(["<b> [hidden]", "pg://app:[hidden]@db", "password=[hidden]"]));
+    // Columns hold differences.
+    assert_eq!(output["table"]["stream"], json!([1, 0, 1]));
+    assert_eq!(output["table"]["at"][1].as_i64().unwrap() / 1_000_000, 2);
+}

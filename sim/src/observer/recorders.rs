@@ -21,6 +21,7 @@ impl Subscriber for Recorder {
     fn on_event(&mut self, event: &Observed<'_>) {
         let Some(reel) = self.builder() else { return };
         let role = event.process.role;
+        reel.record_output(&event.process.name, event.proc.0, event.sim_event);
         reel.on_event(ProcessEvent {
             sim_event: event.sim_event,
             proc: event.proc.0,

@@ -159,7 +159,7 @@ impl ScenarioRunner {
             runner.observer.start_export(Export::new(&runner.scenario, options.seed));
         }
         if options.film || options.frame_bytes {
-            runner.observer.recorder.start(options.frame_bytes).set_clusters(&runner.scenario);
+            runner.observer.recorder.start(options.frame_bytes).set_scenario(&runner.scenario);
         }
         if options.skip_checkers {
             runner.for_each_cluster(|runner| runner.observer.checkers.disable_checks());

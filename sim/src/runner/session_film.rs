@@ -14,7 +14,7 @@ impl ScenarioRunner {
     pub fn film_session(&mut self) {
         let builder = self.observer.recorder.start(false);
         builder.is_session = true;
-        builder.set_clusters(&self.scenario);
+        builder.set_scenario(&self.scenario);
     }
 
     /// Returns the ledger as if the run ended now.

@@ -1,6 +1,6 @@
 //! The statements that a film makes about a run. `text.rs` has their wording.
 
-use history::film::format::Fault;
+use history::film::format::{Fault, Mistake};
 use serde::Serialize;
 
 use crate::curve::Count;
@@ -284,6 +284,28 @@ pub enum Claim {
         controllers: Vec<String>,
     },
 
+    // The handling of one message by a program.
+    Untouched {
+        program: String,
+        message: Option<String>,
+    },
+    Step {
+        at: Micros,
+        who: String,
+        predicate: String,
+    },
+    Mistake {
+        mistake: Mistake,
+        harm: String,
+        cause: Option<String>,
+    },
+    Occurrences {
+        count: i64,
+    },
+    Advice {
+        advice: &'static str,
+    },
+
     // The whole run.
     Copied {
         source: String,
@@ -316,10 +338,38 @@ pub enum Claim {
     },
     Finding {
         name: String,
+        subject: String,
     },
     /// The beginning of a checker's explanation.
     Explanation {
         name: String,
+        quote: String,
+    },
+    Unmet {
+        expected: String,
+        found: String,
+    },
+    /// The acknowledged messages that a topic loses in the whole run.
+    TopicLost {
+        topic: String,
+        messages: i64,
+    },
+    OnlyReplica {
+        broker: String,
+    },
+    OnlyController,
+    LostIn {
+        partition: String,
+        messages: i64,
+    },
+    /// A producer's outage. Its messages `fail`, or else they only wait.
+    WritesDown {
+        topic: String,
+        lasted: Micros,
+        fail: bool,
+    },
+    /// Words of the run's report.
+    Quote {
         quote: String,
     },
     RunFailed {

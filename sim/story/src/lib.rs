@@ -6,12 +6,15 @@
 //! 1. [`run`] reconstructs the state over time from the film's [`Document`], so a film of an earlier build gets a story too.
 //! 2. `headline` selects a [`Claim`] only where that state shows it. There is no fallback: what the film does not tell is
 //!    not said. `text` words the claims, and `why` builds the chains.
-//! 3. `stored` writes the result.
+//! 3. `failure` finds the subject and the moment at which a failed run opens.
+//! 4. `stored` writes the result.
 //!
 //! `sim/tests/claims` checks every claim against the nodes and clients of the run itself.
 
 mod claim;
 pub mod curve;
+mod failure;
+mod finding_text;
 mod headline;
 mod outcome;
 pub mod run;
@@ -30,6 +33,8 @@ use reports::{Answer, ReplicaPhase, RibbonRow, RunReport};
 use scenario::Scenario;
 
 pub use claim::Claim;
+use failure::Failure;
+pub use finding_text::{Mark, Row};
 pub use headline::Headline;
 use headline::{Narrator, Point};
 pub use run::Reason;
@@ -42,6 +47,7 @@ pub use why::{Chain, Dated};
 #[derive(Debug)]
 pub struct Story {
     pub run: Run,
+    failure: Option<Failure>,
 }
 
 /// Writes a film with its story: one JSON object on one line.
@@ -56,7 +62,7 @@ pub fn add_to(film: String) -> Result<String, FilmError> {
     if document.story.is_some() {
         return Ok(film);
     }
-    Ok(with_story(film, &Story { run: Run::read(document)? }))
+    Ok(with_story(film, &Story::new(Run::read(document)?)))
 }
 
 fn with_story(mut film: String, story: &Story) -> String {
@@ -73,11 +79,17 @@ impl Story {
     }
 
     fn of_own(document: Document) -> Story {
-        Story { run: Run::read(document).expect("the tables of a recording are in range") }
+        Story::new(Run::read(document).expect("the tables of a recording are in range"))
+    }
+
+    fn new(run: Run) -> Story {
+        let story = Story { run, failure: None };
+        let failure = Failure::of(&story.run, &|| story.opening().map(|(subject, _)| subject));
+        Story { failure, ..story }
     }
 
     pub fn read(document: &str) -> Result<Story, FilmError> {
-        Ok(Story { run: Run::read(Document::parse(document)?)? })
+        Ok(Story::new(Run::read(Document::parse(document)?)?))
     }
 
     pub fn subjects(&self) -> Vec<Subject> {
@@ -89,6 +101,7 @@ impl Story {
             .chain(transactions.map(|partition| Subject::Transactions(partition.index)))
             .chain((0..self.run.quorums.len()).map(Subject::Quorum))
             .chain((0..self.run.groups.len()).map(Subject::Group))
+            .chain((0..self.run.lanes.len()).map(Subject::Program))
             .collect()
     }
 
@@ -98,6 +111,7 @@ impl Story {
             Subject::Isr(_) => format!("isr:{}", self.name(subject)),
             Subject::Logs(_) => format!("logs:{}", self.name(subject)),
             Subject::Transactions(_) => format!("transactions:{}", self.name(subject)),
+            Subject::Program(_) => format!("program:{}", self.name(subject)),
             Subject::Quorum(_) => format!("quorum:{}", self.name(subject)),
             Subject::Group(index) => format!("group:{}", self.run.groups[index].name),
         }
@@ -109,6 +123,7 @@ impl Story {
             Subject::Isr(index) | Subject::Logs(index) | Subject::Transactions(index) => {
                 self.run.partitions[index].name.clone()
             }
+            Subject::Program(index) => self.run.lanes[index].name.clone(),
             Subject::Quorum(index) => match &*self.run.quorums[index].cluster {
                 "" => "controllers".to_owned(),
                 cluster => format!("{cluster}/controllers"),
@@ -118,11 +133,15 @@ impl Story {
     }
 
     pub fn told(&self, subject: Subject) -> Told<'_> {
-        Told { run: &self.run, subject, narrator: headline::narrator(&self.run, subject) }
+        let failure = self.failure.as_ref().filter(|failure| failure.subject == subject);
+        Told { run: &self.run, subject, failure, narrator: headline::narrator(&self.run, subject) }
     }
 
     /// Returns the subject and the time that show the point of the run best.
     pub fn opening(&self) -> Option<(Subject, Micros)> {
+        if let Some(failure) = &self.failure {
+            return Some((failure.subject, failure.at));
+        }
         // Of equal points, that of the busiest partition is shown, and then the first.
         let rank = |subject: &Subject| {
             let point = self.told(*subject).point().0;
@@ -215,11 +234,18 @@ fn phase(state: ReplicaState) -> ReplicaPhase {
 pub struct Told<'a> {
     run: &'a Run,
     subject: Subject,
+    /// The failure of the run, if it is about this subject.
+    failure: Option<&'a Failure>,
     narrator: Box<dyn Narrator + 'a>,
 }
 
 impl Told<'_> {
     pub fn headline(&self, at: Micros) -> Headline {
+        if let Some(Failure { at: from, headline: Some((headline, until)), .. }) = self.failure
+            && (*from..*until).contains(&at)
+        {
+            return headline.clone();
+        }
         let headline = self.narrator.headline(at);
         match self.run.failure.clone().filter(|_| at >= self.run.end) {
             Some(why) => Headline { detail: vec![Claim::RunFailed { why }], ..headline },
@@ -233,7 +259,10 @@ impl Told<'_> {
         let times =
             [self.narrator.turns(), self.narrator.onsets(), self.narrator.changes(), vec![self.run.end]];
         let mut headlines: Vec<(Micros, Headline)> = Vec::new();
-        for at in self.in_order(times.into_iter().flatten().chain(findings)) {
+        let failure = self.failure.and_then(|it| Some([it.at, it.headline.as_ref()?.1]));
+        for at in
+            self.in_order(times.into_iter().flatten().chain(findings).chain(failure.into_iter().flatten()))
+        {
             let headline = self.headline(at);
             if headlines.last().is_none_or(|(_, last)| *last != headline) {
                 headlines.push((at, headline));
@@ -251,8 +280,11 @@ impl Told<'_> {
     pub fn stops(&self) -> Vec<Micros> {
         const ONE_CHANGE: Micros = 5_000;
         let times = self.in_order(self.narrator.turns().into_iter().chain(self.narrator.onsets()));
-        let lasts =
-            times.chunk_by(|one, next| next - one < ONE_CHANGE).map(|change| change[change.len() - 1]);
+        // A program's steps matter however close they are.
+        let is_lane = matches!(self.subject, Subject::Program(_));
+        let lasts = times
+            .chunk_by(|one, next| !is_lane && next - one < ONE_CHANGE)
+            .map(|change| change[change.len() - 1]);
         let findings = self.run.findings.iter().map(|found| found.at);
         self.in_order(lasts.chain(findings).chain([self.opening(), self.run.end]))
     }
@@ -263,13 +295,21 @@ impl Told<'_> {
     }
 
     pub fn chains(&self) -> Vec<Chain> {
-        why::chains(self.run, self.subject)
+        let mut chains = why::chains(self.run, self.subject);
+        if let Some(chain) = self.failure.and_then(|it| why::finding_chain(self.run, it.finding?, it.at)) {
+            chains.retain(|other| other.from != chain.from);
+            chains.insert(chains.partition_point(|other| other.from < chain.from), chain);
+        }
+        chains
     }
 
     /// Returns the time at which the subject's picture opens: the failure of the run, or else its most important point.
     pub fn opening(&self) -> Micros {
+        if let Some(failure) = self.failure {
+            return failure.at;
+        }
         let (point, at) = self.point();
-        if self.run.failure.is_none() || point == Point::BrokenGuarantee {
+        if self.run.failure.is_none() || point >= Point::ProgramFinding {
             return at.clamp(0, self.run.end);
         }
         self.run.findings.iter().find(|found| found.guaranteed).map_or(self.run.end, |found| found.at)

@@ -7,7 +7,8 @@ use serde::Serialize;
 
 use crate::claim::Claim;
 use crate::curve::Count;
-use crate::run::Owner;
+use crate::finding_text::Mark;
+use crate::run::{Lane, Owner};
 use crate::spans::Micros;
 use crate::text::Part;
 use crate::why::Dated;
@@ -39,6 +40,40 @@ struct StoredSubject {
     lag: Option<Count>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     owners: Vec<Row>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    lane: Option<StoredLane>,
+}
+
+#[derive(Serialize)]
+struct StoredLane {
+    name: String,
+    partition: usize,
+    message: Option<String>,
+    input: Option<(usize, i64)>,
+    harm: String,
+    explanation: String,
+    proof: Option<String>,
+    marks: Vec<Mark>,
+}
+
+impl StoredLane {
+    fn of(lane: &Lane) -> StoredLane {
+        let Lane { name, partition, message, input, finding, .. } = lane.clone();
+        // The headline has the advice.
+        let facts = lane.mistake.advice().and_then(|advice| finding.explanation.strip_suffix(advice));
+        let explanation = facts.unwrap_or(&finding.explanation).trim_end().to_owned();
+        let proof = finding.proof["text"].as_str().map(str::to_owned);
+        StoredLane {
+            name,
+            partition,
+            message,
+            input,
+            harm: lane.harm(),
+            explanation,
+            proof,
+            marks: lane.marks(),
+        }
+    }
 }
 
 #[derive(Serialize)]
@@ -213,6 +248,10 @@ impl Story {
             chains,
             lag,
             owners: owners.collect(),
+            lane: match subject {
+                Subject::Program(index) => Some(StoredLane::of(&self.run.lanes[index])),
+                _ => None,
+            },
         }
     }
 

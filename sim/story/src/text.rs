@@ -5,7 +5,8 @@ use serde::Serialize;
 
 use crate::claim::Claim;
 use crate::curve::Count;
-use crate::run::{Reason, Run, Skipped, Status};
+use crate::finding_text;
+use crate::run::{Reason, Run, Skipped, Status, checker_named};
 use crate::spans::Micros;
 use crate::words::{self, count, is_or_are, list, plural, short_list};
 
@@ -148,6 +149,7 @@ impl Claim {
                 fixed
                     .partition_sentence()
                     .or_else(|| fixed.group_sentence())
+                    .or_else(|| fixed.failure_sentence())
                     .unwrap_or_else(|| fixed.run_sentence())
             ],
         }
@@ -159,16 +161,17 @@ impl Claim {
         Some(match self {
             Absent => "The partition does not exist.".to_owned(),
             InSync { isr } if isr.is_empty() => "Nobody is in sync.".to_owned(),
-            InSync { isr } => format!("In sync: {}.", list(isr)),
+            InSync { isr } => format!("Broker{} in sync.", ids_are(isr)),
             DownInSync { brokers, status } => {
-                format!("But {} {} {}.", list(brokers), is_or_are(brokers), status.label())
+                format!("But broker{} {}.", ids_are(brokers), status.label())
             }
             Leaderless => "Nobody leads.".to_owned(),
-            Out { brokers } => format!("{} {} out.", list(brokers), is_or_are(brokers)),
-            CatchingUp { brokers } => format!("{} {} not in sync yet.", list(brokers), is_or_are(brokers)),
+            Out { brokers } => format!("Broker{} out.", ids_are(brokers)),
+            CatchingUp { brokers } => format!("Broker{} not in sync yet.", ids_are(brokers)),
             BelowMinIsr { in_sync, min } => {
                 format!(
-                    "{in_sync} in sync is fewer than min.insync.replicas={min}: writes with acks=all are refused."
+                    "{} in sync is fewer than min.insync.replicas={min}: writes with acks=all are refused.",
+                    plural(*in_sync as i64, "replica", "replicas")
                 )
             }
             Changed { .. } => self.change_sentence()?,
@@ -188,7 +191,7 @@ impl Claim {
                 match (truncated, power_lost) {
                     (true, _) => format!("{broker} has cut {records} off its log."),
                     (false, true) => format!("{broker} has lost {records} in a power failure."),
-                    (false, false) => format!("{broker} has reopened its log without {records}."),
+                    (false, false) => format!("{broker} has lost {records} from its disk."),
                 }
             }
             ReadFromFollower { client, broker } => format!("{client} reads from {broker}, a follower."),
@@ -243,7 +246,7 @@ impl Claim {
             (Reason::PreferredElection, Some(leader)) => {
                 format!("The leadership has moved to the preferred replica, {leader}.")
             }
-            (Reason::Reassignment, _) => format!("A reassignment: the replicas are now {}.", list(replicas)),
+            (Reason::Reassignment, _) => format!("A reassignment: broker{} now assigned.", ids_are(replicas)),
             (Reason::LogDirFailure, _) => format!("A log directory has failed{then}."),
             (Reason::AlterPartition, _) if !back.is_empty() => {
                 format!("{back} caught up and joined the ISR{then}.")
@@ -293,6 +296,44 @@ impl Claim {
             MissedBecause { reason: Skipped::BeforeStart } => {
                 "The group began to read after them.".to_owned()
             }
+            _ => return None,
+        })
+    }
+
+    fn failure_sentence(&self) -> Option<String> {
+        use Claim::*;
+        Some(match self {
+            Untouched { program, message } => {
+                format!("{program} has not reached {} yet.", message.as_deref().unwrap_or("the record"))
+            }
+            Step { at, who, predicate } => format!("At {}, {who} {predicate}.", words::timestamp(*at)),
+            Mistake { harm, cause: Some(cause), .. } => format!("{harm}: {cause}."),
+            Mistake { harm, .. } => format!("{harm}."),
+            Occurrences { count: all } => format!("This is one of {} such cases.", count(*all)),
+            Advice { advice } => (*advice).to_owned(),
+            Finding { name, subject } => match checker_named(name) {
+                Some(checker) => finding_text::finding(checker, subject),
+                None => format!("{subject} fails the check {name}."),
+            },
+            Explanation { quote, .. } | Quote { quote } => quote.clone(),
+            Unmet { expected, found } => format!(
+                "Expected {}, but found {}.",
+                words::shortened(expected, 80),
+                words::shortened(found, 80)
+            ),
+            TopicLost { topic, messages } => format!(
+                "Topic {topic} loses {}.",
+                plural(*messages, "acknowledged message", "acknowledged messages")
+            ),
+            OnlyReplica { broker } => format!("The only replica is on {broker}."),
+            OnlyController => "It has only one controller.".to_owned(),
+            LostIn { partition, messages } => format!("{partition} loses {} of them.", count(*messages)),
+            WritesDown { topic, lasted, fail } => format!(
+                "Writes to topic {topic} {} for {}.",
+                if *fail { "fail" } else { "are blocked" },
+                words::duration(*lasted)
+            ),
+            RunFailed { why } => format!("The run failed: {}", words::shortened(why, 160)),
             _ => return None,
         })
     }
@@ -348,12 +389,14 @@ impl Claim {
                 let skipped = if *skipped == 0 { "none".to_owned() } else { count(*skipped) };
                 format!("Group {group} read {} of {source} again, and skipped {skipped}.", messages(reread))
             }
-            Finding { name } => format!("A checker finds {name}."),
-            Explanation { quote, .. } => quote.clone(),
-            RunFailed { why } => format!("The run failed: {why}"),
             other => unreachable!("{other:?} has no wording"),
         }
     }
+}
+
+/// Continues the word "broker", without which ids read as counts: ` 1 is`, or `s 2 and 3 are`.
+fn ids_are(ids: &[i32]) -> String {
+    format!("{} {} {}", if ids.len() == 1 { "" } else { "s" }, list(ids), is_or_are(ids))
 }
 
 fn fault_sentence(process: &str, fault: Fault) -> String {

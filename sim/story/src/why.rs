@@ -9,9 +9,10 @@ use serde_json::Value;
 use wire::sorted::ColdSort;
 
 use crate::Subject;
+use crate::headline::finding_claims;
 use crate::run::{Commit, Group, Message, Partition, Reason, Run, Skipped};
 use crate::spans::Micros;
-use crate::words::{count, duration, timestamp};
+use crate::words::{count, duration, shortened, timestamp};
 
 const MAX_LINKS: usize = 8;
 /// The kind of a fault in a chain that has a proof.
@@ -123,6 +124,8 @@ pub(crate) fn chains(run: &Run, subject: Subject) -> Vec<Chain> {
     let mut chains = match subject {
         Subject::Isr(index) | Subject::Logs(index) => partition_chains(run, &run.partitions[index]),
         Subject::Group(index) => group_chains(run, &run.groups[index]),
+        // The steps of a lane take the place of a chain.
+        Subject::Program(_) => Vec::new(),
         Subject::Quorum(index) => {
             let controllers = &run.quorums[index].controllers;
             let concerns = |fact: &Fact| {
@@ -159,6 +162,17 @@ pub(crate) fn chains(run: &Run, subject: Subject) -> Vec<Chain> {
     chains.dedup_by_key(|chain| chain.from);
     chains.reverse();
     chains
+}
+
+/// Returns the chain of a finding for the time at which it happened, which may be before a checker saw it.
+pub(crate) fn finding_chain(run: &Run, violation: usize, at: Micros) -> Option<Chain> {
+    let mut chain = chain_of(run, run.facts.iter().position(|it| it.kind == Kind::Violation { violation })?);
+    (chain.from, chain.links[0].at) = (at, at);
+    let [finding, _] = finding_claims(&run.findings[violation]);
+    chain.links[0].cause.text = finding.text(run, at);
+    chain.links.retain(|link| link.at <= at);
+    chain.links.cold_sort_by_key(|link| Reverse(link.at));
+    Some(chain)
 }
 
 fn chains_of(run: &Run, concerns: impl Fn(&Fact) -> bool) -> Vec<Chain> {
@@ -273,9 +287,8 @@ fn describe(run: &Run, index: usize) -> String {
         Kind::Joined { client, .. } => format!("{client} joins"),
         Kind::Left { member, .. } => format!("{member} is out"),
         Kind::Transaction { id, state } => format!("{id}: {state}"),
-        _ if text.chars().count() > 60 => format!("{}…", text.chars().take(58).collect::<String>()),
         _ if text.is_empty() => format!("event of {who}"),
-        _ => text.to_owned(),
+        _ => shortened(text, 60),
     }
 }
 
@@ -356,7 +369,9 @@ fn loss_chain(run: &Run, partition: &Partition, message: &Message) -> Chain {
     let (from, acknowledged) = (message.lost.unwrap_or(run.end), message.answered.unwrap_or(0));
     let loss =
         run.losses.iter().rfind(|it| it.partition == partition.index && it.acknowledged <= acknowledged);
-    let mut links = vec![Dated::at(from, "the leader lacks them".to_owned())];
+    let has_leader = partition.at(from).leader.is_some();
+    let effect = if has_leader { "the leader lacks them" } else { "no leader has them" };
+    let mut links = vec![Dated::at(from, effect.to_owned())];
     let is_election = |it: &&Commit| it.after.leader.is_some() && it.after.leader != it.before.leader;
     let election =
         partition.commits.iter().filter(is_election).rfind(|it| (acknowledged..=from).contains(&it.at));
@@ -418,7 +433,19 @@ fn group_chains(run: &Run, group: &Group) -> Vec<Chain> {
         let reset = Dated::setting(from, "auto.offset.reset", reset, member);
         let mut links = vec![Dated::at(from, "the group continues after them".to_owned())];
         match reason {
-            Skipped::Dropped(member) => links.extend(exit(member, from)),
+            Skipped::Dropped(member) => {
+                links.extend(exit(member, from));
+                let commit = |(at, offset)| {
+                    Dated::at(at, format!("offset {} committed before processing", count(offset)))
+                };
+                links.extend(
+                    group
+                        .early_commit
+                        .filter(|(at, _)| *at <= from)
+                        .map(commit)
+                        .map(|link| Dated { is_further: true, ..link }),
+                );
+            }
             Skipped::BeforeStart => links.push(reset),
             Skipped::Deleted => {
                 let deleted = run.curve(partition.start).times().next();

@@ -48,6 +48,14 @@ pub fn plural(number: i64, one: &str, many: &str) -> String {
     format!("{} {}", count(number), if number == 1 { one } else { many })
 }
 
+/// Ends a text of more than `max` characters with an ellipsis.
+pub(crate) fn shortened(text: &str, max: usize) -> String {
+    if text.chars().count() <= max {
+        return text.to_owned();
+    }
+    format!("{}…", text.chars().take(max - 2).collect::<String>())
+}
+
 /// `is` or `are`
 pub(crate) fn is_or_are<T>(items: &[T]) -> &'static str {
     if items.len() == 1 { "is" } else { "are" }

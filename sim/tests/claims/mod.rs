@@ -255,7 +255,7 @@ fn a_cut_and_a_setting_are_causes_of_a_loss() {
     let story = lab("acks-1-loses");
     assert_eq!(
         headline(&story, "isr:purchases-0", 9.99),
-        "In sync: 1, 2 and 3. But 499 records are not on all of them. broker-1 is cut off from broker-2 and broker-3. The high \
+        "Brokers 1, 2 and 3 are in sync. But 499 records are not on all of them. broker-1 is cut off from broker-2 and broker-3. The high \
          watermark is 500."
     );
     assert!(story.told(Subject::Isr(0)).stops().contains(&5_000_000));
@@ -352,4 +352,10 @@ fn a_damaged_film_is_refused_or_told_but_never_panics() {
         refused += usize::from(story::add_to(damaged).is_err());
     }
     assert!((1..40).contains(&refused), "{refused}");
+}
+
+#[test]
+fn the_commit_is_a_cause_of_messages_that_were_never_processed() {
+    let because = lab("at-most-once").answer().unwrap().because;
+    assert!(because.iter().any(|cause| cause.contains("committed before processing")), "{because:?}");
 }

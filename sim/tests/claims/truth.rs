@@ -438,11 +438,33 @@ impl Truth<'_> {
                     })
                 })
             }
-            Finding { name } => self
+            Finding { name, subject } => {
+                self.last.violations.iter().zip(&self.run.findings).any(|(it, found)| {
+                    let has_happened = it.at_seconds * 1e6 <= self.at as f64 + 1e3
+                        || self.run.failure.is_some() && found.appended.is_some_and(|at| at <= self.at);
+                    it.name == *name && it.subject == *subject && has_happened
+                })
+            }
+            Unmet { expected, found } => {
+                self.last.reason.as_ref().is_some_and(|why| why.contains(expected) && why.ends_with(found))
+            }
+            TopicLost { topic, messages } => self
                 .last
-                .violations
+                .ledger
+                .accounts
                 .iter()
-                .any(|it| it.name == *name && it.at_seconds * 1e6 <= self.at as f64 + 1e3),
+                .any(|it| it.topic == *topic && it.balance.lost as i64 == *messages),
+            OnlyReplica { .. } => self.state()?.replicas.len() == 1,
+            OnlyController => self.scenario.clusters().any(|cluster| cluster.controllers().len() == 1),
+            LostIn { messages, .. } => self.value(&self.partition()?.lost) == *messages,
+            WritesDown { lasted, fail, .. } => self.last.outages.iter().any(|it| {
+                (it.seconds() * 1e6 - *lasted as f64).abs() < 1e3 && (it.unsuccessful() > 0) == *fail
+            }),
+            Quote { quote } => {
+                let mut texts =
+                    self.last.outages.iter().map(reports::outage::summary).chain(self.last.reason.clone());
+                texts.any(|text| text.contains(quote.trim_end_matches('.')))
+            }
             Explanation { name, quote } => {
                 self.last.violations.iter().any(|it| it.name == *name && it.explanation.starts_with(quote))
             }

@@ -26,8 +26,13 @@ pub struct Axis {
 
 impl Axis {
     pub fn new(params: &AxisParams<'_>) -> Axis {
+        Axis::with_turns(params, select_turns(params))
+    }
+
+    /// Keeps all of these ascending turning points, however close they are.
+    pub fn with_turns(params: &AxisParams<'_>, turns: Vec<i64>) -> Axis {
         let mut knots = vec![params.from];
-        knots.extend(select_turns(params));
+        knots.extend(turns.into_iter().filter(|turn| params.from < *turn && *turn < params.to));
         knots.push(params.to.max(params.from + 1));
         let mut positions = vec![0.0];
         for pair in knots.windows(2) {

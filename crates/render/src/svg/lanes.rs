@@ -55,6 +55,9 @@ pub fn other_faults(run: &Run, with_controllers: bool) -> Vec<Fault> {
     };
     let mut faults: Vec<Fault> =
         run.faults.iter().map(|it| fault(it.since, it.until, &it.process, it.fault.into())).collect();
+    for it in &run.intercepts {
+        faults.push(fault(it.since, Some(it.until), &format!("{}, {}", it.process, it.api), "disturbed"));
+    }
     for link in run.links.iter().flatten().filter(|link| link.kind == "slow") {
         faults.push(fault(link.since, link.until, &short_list(&run.host_names(&link.from)), "slow link"));
     }

@@ -9,6 +9,7 @@ mod axis;
 mod lanes;
 mod layout;
 mod owners;
+mod program;
 mod readers;
 mod ribbon;
 mod scale;
@@ -44,11 +45,11 @@ pub fn parse_selection(text: &str) -> Result<Selection, String> {
         "isr" | "logs" | "transactions" => {
             name.rsplit_once('-').is_some_and(|(topic, n)| !topic.is_empty() && n.parse::<u32>().is_ok())
         }
-        "group" => !name.is_empty(),
+        "group" | "program" => !name.is_empty(),
         "quorum" => name.rsplit('/').next() == Some("controllers"),
         _ => {
             return Err(format!(
-                "unknown picture \"{kind}\", expected isr, logs, transactions, group or quorum"
+                "unknown picture \"{kind}\", expected isr, logs, transactions, group, quorum or program"
             ));
         }
     };
@@ -103,6 +104,7 @@ fn select(story: &Story, Selection(key): &Selection) -> Result<Subject, String> 
     let kind = match kind {
         "isr" | "logs" => "partition",
         "transactions" => "transactions in",
+        "program" => "finding about a message of",
         other => other,
     };
     Err(format!("the run had no {kind} {name}\n  = help: it had {help}"))
@@ -111,7 +113,8 @@ fn select(story: &Story, Selection(key): &Selection) -> Result<Subject, String> 
 fn picture(story: &Story, subject: Subject, at: Micros) -> String {
     let (mut svg, run, told) = (SvgWriter::default(), &story.run, story.told(subject));
     let headline = told.headline(at).texts(run, at);
-    let (layout, top) = (layout(run, &told, at), header(&mut svg, run, &story.name(subject), &headline));
+    let (layout, top) =
+        (layout(run, subject, &told, at), header(&mut svg, run, &story.name(subject), &headline));
     // The y coordinates at which the time axis starts to apply and at which the picture ends.
     let (axis_top, bottom) = match subject {
         Subject::Isr(index) => {
@@ -132,6 +135,16 @@ fn picture(story: &Story, subject: Subject, at: Micros) -> String {
             let first = lanes::cuts(&mut svg, &cuts(run, &run.groups[index].members), &layout, top);
             let first = lanes::faults(&mut svg, &lanes::other_faults(run, true), &layout, first);
             (top, owners::draw(&mut svg, run, &run.groups[index], &layout, first))
+        }
+        Subject::Program(index) => {
+            let first = lanes::cuts(
+                &mut svg,
+                &cuts(run, &brokers(run, &run.partitions[run.lanes[index].partition])),
+                &layout,
+                top,
+            );
+            let first = lanes::faults(&mut svg, &lanes::other_faults(run, true), &layout, first);
+            (top, program::draw(&mut svg, &run.lanes[index], &layout, first))
         }
         Subject::Quorum(index) => {
             let first = lanes::cuts(&mut svg, &cuts(run, &run.quorums[index].controllers), &layout, top);
@@ -175,7 +188,7 @@ fn header(svg: &mut SvgWriter, run: &Run, subject_name: &str, [normal, alarm, de
 fn isr(svg: &mut SvgWriter, run: &Run, partition: &Partition, layout: &Layout, top: f64) -> f64 {
     let (first_row, row) = (top + EM, if partition.brokers.len() > 3 { 3.4 } else { 4.2 } * EM);
     ribbon::draw(svg, run, partition, layout, (first_row, row));
-    for (index, broker) in ribbon::rows(run, partition).into_iter().enumerate() {
+    for (index, broker) in ribbon::rows(partition).into_iter().enumerate() {
         ribbon::state(svg, run, partition, broker, layout, first_row + (index as f64 + 0.5) * row);
     }
     let bottom = first_row + row * partition.brokers.len() as f64;
@@ -189,12 +202,15 @@ fn isr(svg: &mut SvgWriter, run: &Run, partition: &Partition, layout: &Layout, t
 
 /// Returns the layout of a picture whose time axis is stretched around the subject's turns. Intervals with a problem get
 /// more room.
-fn layout(run: &Run, told: &Told<'_>, at: Micros) -> Layout {
+fn layout(run: &Run, subject: Subject, told: &Told<'_>, at: Micros) -> Layout {
     let (left, right) = (MARGIN, WIDTH - MARGIN);
     let max_turns = ((right - left) / EM / 6.0) as usize;
     let weight = &|from: Micros, to: Micros| if told.is_abnormal((from + to) / 2) { 1.3 } else { 0.6 };
-    let axis =
-        Axis::new(&AxisParams { from: 0, to: run.end, turns: told.turns(), max_turns, short: 1e5, weight });
+    let params = AxisParams { from: 0, to: run.end, turns: told.turns(), max_turns, short: 1e5, weight };
+    let axis = match subject {
+        Subject::Program(_) => Axis::with_turns(&AxisParams { short: 1e7, ..params }, told.turns()),
+        _ => Axis::new(&params),
+    };
     Layout { left, x0: (left + 8.0 * EM).round(), x1: (right - 12.6 * EM).round(), right, em: EM, at, axis }
 }
 

@@ -6,7 +6,6 @@ use std::fmt::Write;
 use story::run::{Partition, ReplicaState, Run, Status};
 use story::spans::{self, Micros, Span};
 use story::words::count;
-use wire::sorted::ColdSort;
 
 use super::layout::Layout;
 use super::svg_writer::{BAD, EDGE, FOREGROUND, Font, SYNC, SvgWriter, coord, first_fitting, width};
@@ -18,19 +17,10 @@ struct Column {
     inside: Vec<bool>,
 }
 
-/// Returns a partition's brokers, those that were out of sync longest first, so that the ribbon of the others stays
-/// contiguous.
-pub fn rows(run: &Run, partition: &Partition) -> Vec<i32> {
-    let out = |broker: i32| -> i64 {
-        let share = |span: &Span<ReplicaState>| match span.value {
-            ReplicaState { in_sync: false, is_replica: true, .. } => 1000,
-            ReplicaState { status: Status::Running, .. } => 0,
-            _ => 1,
-        };
-        run.replica_states(partition, broker).iter().map(|span| share(span) * (span.to - span.from)).sum()
-    };
+/// Returns the brokers in the order of their ids, as the picture of the cluster has them.
+pub fn rows(partition: &Partition) -> Vec<i32> {
     let mut brokers = partition.brokers.clone();
-    brokers.cold_sort_by_key(|broker| (std::cmp::Reverse(out(*broker)), *broker));
+    brokers.sort_unstable();
     brokers
 }
 
@@ -48,7 +38,7 @@ fn state_label(state: ReplicaState) -> &'static str {
 
 /// Draws the ribbon and the names of its brokers.
 pub fn draw(svg: &mut SvgWriter, run: &Run, partition: &Partition, layout: &Layout, (top, row): (f64, f64)) {
-    let brokers = rows(run, partition);
+    let brokers = rows(partition);
     let columns = partition.history.iter().map(|span| Column {
         x0: layout.x(span.from),
         x1: layout.x(span.to),

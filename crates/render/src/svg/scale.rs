@@ -21,8 +21,9 @@ pub fn draw(svg: &mut SvgWriter, layout: &Layout, (top, bottom): (f64, f64), end
     let slants = layout.axis.knots.iter().map(slant).map(|[a, b, c, d]| format!("M{a} {b}L{c} {d}"));
     svg.line(&slants.collect::<String>(), em / 10.0, LINE);
     svg.line(&format!("M{} {}H{}", coord(layout.x0), coord(line), coord(layout.x1)), em / 6.5, MUTED);
-    let [x, top, bend, foot] = [layout.cursor_x(), top, bend, layout.linear_x(layout.at)].map(coord);
-    svg.line(&format!("M{x} {top}V{bend}L{foot} {}", coord(line)), 0.14 * em, FOREGROUND);
+    let vertical = svg.around_texts(layout.cursor_x(), top, bend);
+    let [x, bend, foot] = [layout.cursor_x(), bend, layout.linear_x(layout.at)].map(coord);
+    svg.line(&format!("{vertical}M{x} {bend}L{foot} {}", coord(line)), 0.14 * em, FOREGROUND);
     svg.dot(layout.linear_x(layout.at), line, 0.5 * em);
     svg.text(
         layout.left,

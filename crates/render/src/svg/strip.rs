@@ -45,7 +45,7 @@ fn strips(run: &Run, partition: &Partition, layout: &Layout) -> Vec<Strip> {
         let (same, different, truncated) = (same.concat(), different.concat(), truncated.collect());
         Strip { broker, same, different, truncated, start, compacted: log.compacted.at(at) }
     };
-    ribbon::rows(run, partition).into_iter().map(strip).collect()
+    ribbon::rows(partition).into_iter().map(strip).collect()
 }
 
 /// Draws the logs starting at `top`. Returns the y coordinate below them.

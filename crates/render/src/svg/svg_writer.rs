@@ -4,6 +4,7 @@
 use std::fmt::Write;
 
 use reports::plain;
+use wire::sorted::ColdSort;
 
 /// A colour of the page's light scheme.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,6 +44,16 @@ impl Font {
         Font { color, ..self }
     }
 
+    fn edges(self, x: f64, y: f64, text: &str) -> [f64; 4] {
+        let width = width(text, self.size);
+        let left = match self.anchor {
+            "middle" => x - width / 2.0,
+            "end" => x - width,
+            _ => x,
+        };
+        [left - 2.0, y - 0.9 * self.size, left + width + 2.0, y + 0.25 * self.size]
+    }
+
     pub const fn middle(self) -> Font {
         Font { anchor: "middle", ..self }
     }
@@ -54,13 +65,17 @@ impl Font {
 
 /// Accumulates the elements of an SVG document.
 #[derive(Debug, Default)]
-pub struct SvgWriter(String);
+pub struct SvgWriter {
+    elements: String,
+    /// The left, top, right and bottom edge of each text.
+    texts: Vec<[f64; 4]>,
+}
 
 impl SvgWriter {
     pub fn rect(&mut self, (x, y): (f64, f64), (width, height): (f64, f64), color: Color) {
         let (width, height) = (width.max(0.0), height.max(0.0));
         let _ = writeln!(
-            self.0,
+            self.elements,
             r#"<rect x="{}" y="{}" width="{}" height="{}" fill="{}"/>"#,
             coord(x),
             coord(y),
@@ -73,7 +88,7 @@ impl SvgWriter {
     /// Fills an area; `data` is SVG path data.
     pub fn area(&mut self, data: &str, color: Color) {
         if !data.is_empty() {
-            let _ = writeln!(self.0, r#"<path d="{data}" fill="{}"/>"#, color.0);
+            let _ = writeln!(self.elements, r#"<path d="{data}" fill="{}"/>"#, color.0);
         }
     }
 
@@ -90,7 +105,7 @@ impl SvgWriter {
         if !data.is_empty() {
             let (color, width) = (color.0, coord(width));
             let _ = writeln!(
-                self.0,
+                self.elements,
                 r#"<path d="{data}" fill="none" stroke="{color}" stroke-width="{width}"{extra_attributes}/>"#
             );
         }
@@ -122,11 +137,12 @@ impl SvgWriter {
         if text.is_empty() {
             return;
         }
+        self.texts.push(font.edges(x, y, text));
         let Font { size, bold, color, anchor } = font;
         let weight = if bold { r#" font-weight="700""# } else { "" };
         let anchor = if anchor == "start" { String::new() } else { format!(r#" text-anchor="{anchor}""#) };
         let _ = writeln!(
-            self.0,
+            self.elements,
             r#"<text x="{}" y="{}" font-size="{}" fill="{}"{weight}{anchor}>{}</text>"#,
             coord(x),
             coord(y),
@@ -136,11 +152,33 @@ impl SvgWriter {
         );
     }
 
+    /// Draws text that hides the lines beneath it.
+    pub fn opaque_text(&mut self, x: f64, y: f64, font: Font, text: &str) {
+        let [left, top, right, bottom] = font.edges(x, y, text);
+        self.rect((left, top), (right - left, bottom - top), BACKGROUND);
+        self.text(x, y, font, text);
+    }
+
+    /// Returns the path data of a vertical line with a gap for each text that it would cross.
+    pub fn around_texts(&self, x: f64, top: f64, bottom: f64) -> String {
+        let mut crossed = self.texts.clone();
+        crossed.retain(|[left, upper, right, _]| (*left..*right).contains(&x) && *upper < bottom);
+        crossed.cold_sort_by_key(|[_, upper, ..]| *upper as i64);
+        let (mut data, mut from) = (String::new(), top);
+        for [_, upper, _, lower] in crossed.into_iter().chain([[bottom; 4]]) {
+            if from < upper {
+                let _ = write!(data, "M{} {}V{}", coord(x), coord(from), coord(upper));
+            }
+            from = from.max(lower);
+        }
+        data
+    }
+
     /// Draws text on its own background, for areas where it would be hard to read.
     pub fn label(&mut self, middle: f64, y: f64, font: Font, text: &str) {
         let (width, size) = (width(text, font.size) + 1.2 * font.size, font.size);
         let _ = writeln!(
-            self.0,
+            self.elements,
             r#"<rect x="{}" y="{}" width="{}" height="{}" rx="{}" fill="{}"/>"#,
             coord(middle - width / 2.0),
             coord(y - 1.25 * size),
@@ -155,7 +193,7 @@ impl SvgWriter {
     /// Draws a sentence in two colours: the normal part, then the problem.
     pub fn sentence(&mut self, (x, y): (f64, f64), size: f64, normal: &str, alarm: &str) {
         let _ = writeln!(
-            self.0,
+            self.elements,
             r#"<text x="{}" y="{}" font-size="{}" font-weight="700" fill="{}">{} <tspan fill="{}">{}</tspan></text>"#,
             coord(x),
             coord(y),
@@ -175,7 +213,8 @@ impl SvgWriter {
 
     pub fn dot(&mut self, x: f64, y: f64, radius: f64) {
         let [x, y, radius] = [x, y, radius].map(coord);
-        let _ = writeln!(self.0, r#"<circle cx="{x}" cy="{y}" r="{radius}" fill="{}"/>"#, FOREGROUND.0);
+        let _ =
+            writeln!(self.elements, r#"<circle cx="{x}" cy="{y}" r="{radius}" fill="{}"/>"#, FOREGROUND.0);
     }
 
     /// Draws the cross that marks a failure.
@@ -195,7 +234,7 @@ impl SvgWriter {
             coord(height),
             escape(title),
             BACKGROUND.0,
-            self.0
+            self.elements
         )
     }
 }
@@ -263,10 +302,18 @@ mod tests {
     }
 
     #[test]
+    fn a_vertical_line_leaves_a_gap_for_text() {
+        let mut writer = SvgWriter::default();
+        writer.text(50.0, 50.0, Font::strong(20.0).middle(), "leader");
+        assert_eq!(writer.around_texts(40.0, 0.0, 90.0), "M40 0V32M40 55V90");
+        assert_eq!(writer.around_texts(99.0, 0.0, 90.0), "M99 0V90");
+    }
+
+    #[test]
     fn hatching_stays_within_its_area() {
         let mut writer = SvgWriter::default();
         writer.hatch((10.0, 20.0), (50.0, 8.0));
-        let data = writer.0.split("<path d=\"").nth(1).unwrap().split('"').next().unwrap().to_owned();
+        let data = writer.elements.split("<path d=\"").nth(1).unwrap().split('"').next().unwrap().to_owned();
         let numbers: Vec<f64> = data.split(['M', 'L', ' ']).filter_map(|n| n.parse().ok()).collect();
         assert!(numbers.len() >= 12, "{data}");
         assert!(

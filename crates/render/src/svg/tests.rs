@@ -19,7 +19,7 @@ fn picture_of(lab: &str, selection: Option<&str>, at: Option<&str>) -> Result<St
 fn a_killed_leader_leaves_the_isr() {
     let svg = picture_of("kill-broker-1", None, None).unwrap();
     for text in [
-        ">In sync: 2 and 3. <tspan fill=\"#a83f00\">1 is out.</tspan>",
+        ">Brokers 2 and 3 are in sync. <tspan fill=\"#a83f00\">Broker 1 is out.</tspan>",
         ">No heartbeat came: the controller fenced broker-1, and broker-2 leads.<",
         ">dead, but still in the ISR<",
         ">all acknowledged within ",
@@ -30,7 +30,7 @@ fn a_killed_leader_leaves_the_isr() {
     }
     let before = picture_of("kill-broker-1", Some("isr:purchases-1"), Some("5s")).unwrap();
     assert!(
-        before.contains(">In sync: 1, 2 and 3. <tspan fill=\"#a83f00\"></tspan>")
+        before.contains(">Brokers 1, 2 and 3 are in sync. <tspan fill=\"#a83f00\"></tspan>")
             && before.contains(">5.00 s<")
     );
     let error = picture_of("kill-broker-1", Some("orders-0"), None).unwrap_err();

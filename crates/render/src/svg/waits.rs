@@ -20,6 +20,8 @@ pub struct Writer<'a> {
     name: &'a str,
     messages: &'a [Message],
     curve: Curve,
+    /// In a failed run, "none lost" would read as the verdict.
+    has_run_failed: bool,
 }
 
 /// Returns the producers of a topic, those with the longest queue first.
@@ -27,6 +29,7 @@ pub fn writers<'a>(run: &'a Run, topic: &'a Topic) -> Vec<Writer<'a>> {
     let writer = |messages: &'a [Message]| Writer {
         name: &run.processes[messages[0].producer].name,
         messages,
+        has_run_failed: run.failure.is_some(),
         curve: Curve::between(messages.iter().map(|m| m.made), messages.iter().filter_map(|m| m.settled)),
     };
     let mut writers: Vec<_> =
@@ -123,6 +126,7 @@ fn state(svg: &mut SvgWriter, writer: &Writer<'_>, layout: &Layout, y: f64) {
         (lost @ 1.., ..) => (format!("{} lost", count(lost)), true),
         (_, waiting @ NORMAL_PENDING.., _) => (format!("{} wait", count(waiting)), true),
         (.., 1..) => (format!("{} failed", count(failed)), true),
+        _ if writer.has_run_failed => (format!("{} acked", count(so_far(Message::acknowledged))), false),
         _ => ("none lost".to_owned(), false),
     };
     layout.state(svg, y, &state, bad, &format!("of {}", count(so_far(|message| Some(message.made)))));
@@ -166,7 +170,7 @@ fn label(
         return;
     }
     let above = if y - peak < size { peak - 0.4 * em } else { y };
-    svg.text(x - 0.7 * em, above, Font::strong(size).color(BAD).end(), &number);
+    svg.opaque_text(x - 0.7 * em, above, Font::strong(size).color(BAD).end(), &number);
     let Some(over) = spike.over.filter(|over| layout.x(*over) - x < 2.0 * em) else { return };
     let time = if over - spike.top < 1000 {
         "at once".to_owned()

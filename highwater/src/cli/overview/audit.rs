@@ -11,8 +11,8 @@ use search::sweep::show::Status;
 
 use super::{Cell, Column, Grid, Group, Overview, Run};
 
-/// The pages of runs, by the index of the fault and the seed.
-pub type Pages = BTreeMap<(usize, u64), PathBuf>;
+/// The pages of findings, by the subject on which they open.
+pub type Pages = BTreeMap<search::audit::Subject, PathBuf>;
 
 pub fn overview(summary: &Summary<'_>, ended: StopReason, pages: &Pages) -> Overview {
     let (findings, groups) = (summary.findings, summary.findings.by_cause(summary.audit));
@@ -38,7 +38,7 @@ fn group(summary: &Summary<'_>, findings: &[&Finding], pages: &Pages) -> Group {
         let (_, fault, seed) = finding.worst;
         seen.insert((fault, seed)).then(|| Run {
             name: format!("{}, seed {seed}", summary.audit.faults[fault].name()),
-            page: pages.get(&(fault, seed)).cloned(),
+            page: pages.get(&finding.subject).cloned(),
             command: summary.replay(finding),
         })
     });

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use broker_core::event::{BatchMark, Event};
 use checkers::history::Message as Known;
-use checkers::{Subject, Violation};
+use checkers::{Checker, Subject, Violation};
 use client::{ClientEvent, Polled, TopicPartition};
 use reports::{Tone, VerbKind};
 use scenario::{ClusterId, Scenario};
@@ -13,7 +13,7 @@ use wire::sorted::{SortedMap, SortedSet};
 use world::{ProcId, SimEvent, SimEventKind, World};
 
 use super::fact::{self, Fact};
-use super::format::Kind;
+use super::format::{Focus, Kind, Micros};
 use super::messages::Messages;
 use super::{Fate, Film};
 use crate::run::{Fault, RunHistory};
@@ -61,11 +61,16 @@ pub struct FilmBuilder {
 }
 
 impl FilmBuilder {
-    /// Sets the clusters of the run.
-    pub fn set_clusters(&mut self, scenario: &Scenario) {
+    /// Sets the clusters and the programs of the run.
+    pub fn set_scenario(&mut self, scenario: &Scenario) {
         self.selected = scenario.cluster.id;
+        self.film.output.processes = scenario.programs().flat_map(|(client, _)| client.processes()).collect();
         self.film.clusters =
             scenario.clusters().map(|cluster| cluster.name.clone()).filter(|name| !name.is_empty()).collect();
+    }
+
+    pub fn set_focus(&mut self, focus: Focus) {
+        self.film.focus = Some(focus);
     }
 
     /// Sets the cluster of the events that follow.
@@ -390,9 +395,22 @@ impl FilmBuilder {
                 .copied(),
             _ => None,
         };
-        let findings: Vec<_> = findings.map(|(cluster, it)| (index((cluster, &it.subject)), it)).collect();
+        let findings: Vec<_> = findings.collect();
+        let traces = findings
+            .iter()
+            .enumerate()
+            .filter_map(|(index, (cluster, it))| self.trace(index, *cluster, it))
+            .collect();
+        let findings: Vec<_> =
+            findings.into_iter().map(|(cluster, it)| (index((cluster, &it.subject)), it)).collect();
         let mut film = self.film;
         film.end = end;
+        film.traces = traces;
+        film.appended = findings
+            .iter()
+            .enumerate()
+            .filter_map(|(index, (partition, it))| Some((index, film.append_time((*partition)?, it)?)))
+            .collect();
         film.messages = self.messages.0;
         film.add_stalls();
         film.number_violations();
@@ -404,6 +422,19 @@ impl FilmBuilder {
 }
 
 impl Film {
+    /// Returns when the leader wrote a repeated or misplaced record, which a checker may see only in the final read.
+    fn append_time(&self, partition: u32, finding: &Violation) -> Option<Micros> {
+        let offset = finding
+            .offset
+            .filter(|_| matches!(finding.checker, Checker::Duplicate | Checker::NonmonotonicSend))?;
+        let mut appends = self.appends.iter().filter(|[_, _, of, first, last, _]| {
+            *of == i64::from(partition) && (*first..=*last).contains(&offset)
+        });
+        let [.., epoch] = appends.clone().next_back()?;
+        let [at, ..] = appends.find(|[.., of]| of == epoch)?;
+        Some(self.micros(world::SimTime(*at as u64)))
+    }
+
     /// Finds the last heartbeat of each session that has expired. Without its frame, that is the latest possible time.
     fn date_silences(&mut self, history: &RunHistory) {
         for Fact { at, proc, cluster, kind, .. } in &mut self.facts {

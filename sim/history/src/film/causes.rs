@@ -16,7 +16,7 @@ use wire::sorted::ColdSort;
 use world::{ProcId, SimTime};
 
 use super::fact::Fact;
-use super::format::{Kind, Loss, Reason};
+use super::format::{Intercept, Kind, Loss, Reason};
 use super::{Fate, Film, Message};
 use crate::run::{Fault, How, Period, RunHistory, before};
 
@@ -78,6 +78,22 @@ impl Film {
         }
         self.facts.iter_mut().zip(causes).for_each(|(fact, cause)| fact.cause = cause);
         self.losses = losses;
+        self.intercepts = self.find_intercepts(history, steps);
+    }
+
+    fn find_intercepts(&self, history: &RunHistory, steps: &[usize]) -> Vec<Intercept> {
+        let intercept = |fault: Fault| {
+            let How::Intercepted(api) = fault.how else { return None };
+            Some(Intercept {
+                fact: *steps.get(fault.step?)?,
+                process: history.name(fault.proc).to_owned(),
+                api: api.name().to_owned(),
+                since: self.micros(fault.from),
+                until: self.micros(fault.until?),
+            })
+        };
+        let processes = self.processes.iter().filter_map(|name| history.named(name));
+        processes.flat_map(|proc| history.faults_of(proc)).filter_map(intercept).collect()
     }
 }
 

@@ -61,7 +61,7 @@ impl Film {
             results: take_results(&mut json),
             steps: take_list(&mut json, "steps"),
             violations: take_list(&mut json, "violations"),
-            outages: outages(&report.outages, &json["outages"]),
+            outages: outages(&report.outages, &json["outages"], &self.focused_processes(scenario)),
             facts: self.facts.iter().map(|fact| self.fact(fact, report)).collect(),
             losses: self.losses.clone(),
             appends: self.columns(&self.appends, ["at", "process", "partition", "first", "last", "epoch"]),
@@ -88,9 +88,22 @@ impl Film {
             compactions: Some(self.columns(&details.compactions, ranges)),
             offline: Some(self.columns(&details.offline, ["at", "process", "partition"])),
             fetch_errors: Some(self.columns(&details.fetch_errors, ["at", "process", "partition", "error"])),
+            traces: self.traces_without(&scenario.secrets),
+            intercepts: self.intercepts.clone(),
+            appended: self.appended.clone(),
+            focus: self.focus.clone(),
+            output: self.output_without(&scenario.secrets),
             story: None,
             complete: true,
         }
+    }
+
+    fn focused_processes(&self, scenario: &Scenario) -> Vec<String> {
+        let Some(focus) = self.focus.as_ref().filter(|it| it.kind == format::FocusKind::Client) else {
+            return Vec::new();
+        };
+        let client = scenario.clients.iter().find(|client| client.name == focus.name);
+        client.map_or_else(|| vec![focus.name.clone()], Client::processes)
     }
 
     pub(super) fn instant(&self, at: Micros) -> SimTime {
@@ -102,7 +115,7 @@ impl Film {
     }
 
     /// Converts a table whose first column is the time.
-    fn columns<const N: usize>(&self, table: &Table<N>, names: [&str; N]) -> Columns {
+    pub(super) fn columns<const N: usize>(&self, table: &Table<N>, names: [&str; N]) -> Columns {
         let mut columns = Columns::default();
         columns.add(names[0], &mut table.iter().map(|row| self.micros(SimTime(row[0] as u64))));
         for (index, name) in names.into_iter().enumerate().skip(1) {
@@ -241,8 +254,9 @@ fn take_list(report: &mut Value, key: &str) -> Vec<Value> {
     std::mem::take(report[key].as_array_mut().expect("the document of a run has this list"))
 }
 
-/// Returns the worst outage of each cause. `json` has all of them, as `run --json` does.
-fn outages(all: &[OutageReport], json: &Value) -> Vec<format::Outage> {
+/// Returns the worst outage of each cause, those of the `focused` processes in preference and first.
+/// `json` has all of them, as `run --json` does.
+fn outages(all: &[OutageReport], json: &Value, focused: &[String]) -> Vec<format::Outage> {
     let micros = |seconds: f64| (seconds * 1e6).round() as i64;
     let convert = |outage: &OutageReport| format::Outage {
         from: micros(outage.from_seconds),
@@ -251,12 +265,19 @@ fn outages(all: &[OutageReport], json: &Value) -> Vec<format::Outage> {
         causes: reports::outage::clauses(outage.causes()).chain(reports::outage::proof(outage)).collect(),
         remedy: outage.remedy.as_ref().map(|remedy| remedy.text.clone()),
         client: outage.client.clone(),
+        partitions: outage.partitions.clone(),
+        unsuccessful: outage.unsuccessful(),
+        explained_at: outage.main_phase().map(|phase| micros(phase.from_seconds + phase.total_seconds / 2.0)),
         proof: all
             .iter()
             .position(|it| it == outage)
             .map_or(Value::Null, |index| json[index]["proof"].clone()),
     };
-    reports::outage::grouped(all).iter().map(|group| convert(group[0])).collect()
+    let groups = reports::outage::grouped(all);
+    let shown =
+        groups.iter().map(|group| *group.iter().find(|it| focused.contains(&it.client)).unwrap_or(&group[0]));
+    let (first, others): (Vec<_>, Vec<_>) = shown.partition(|it| focused.contains(&it.client));
+    first.into_iter().chain(others).map(convert).collect()
 }
 
 fn targets_coordinator(step: &Step) -> bool {

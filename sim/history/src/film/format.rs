@@ -4,6 +4,8 @@
 //! Keys that earlier builds did not write are optional, and those that only the page needs are not read.
 
 use broker_core::event::ConfigResource;
+pub use checkers::handling::Action;
+pub use checkers::program::Mistake;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::{Map, Value};
@@ -83,6 +85,17 @@ pub struct Document {
     pub compactions: Option<Columns>,
     pub offline: Option<Columns>,
     pub fetch_errors: Option<Columns>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub traces: Vec<Trace>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub intercepts: Vec<Intercept>,
+    /// For each violation about a repeated or misplaced record: its index, and the time at which that was written.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub appended: Vec<(usize, Micros)>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub focus: Option<Focus>,
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    pub output: Option<Output>,
     /// Tells whether a film that was read has a story. That is derived from this document, and inserted into its text.
     #[serde(skip_serializing)]
     pub story: Option<IgnoredAny>,
@@ -166,8 +179,88 @@ pub struct Outage {
     pub causes: Vec<String>,
     pub remedy: Option<String>,
     pub client: String,
+    pub partitions: Vec<String>,
+    /// The messages that failed, or whose outcome is unknown.
+    pub unsuccessful: u64,
+    /// The middle of the phase that `causes` explain.
+    pub explained_at: Option<Micros>,
     /// As in `run --json`.
     pub proof: Value,
+}
+
+/// What a program did with the first message of a finding. See [`checkers::handling::Handling`].
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Trace {
+    pub violation: usize,
+    pub mistake: Mistake,
+    pub message: Option<String>,
+    pub partition: usize,
+    pub offset: Option<i64>,
+    pub steps: Vec<TraceStep>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct TraceStep {
+    pub at: Micros,
+    pub process: String,
+    pub action: Action,
+}
+
+/// The lines that programs have printed.
+#[derive(Debug, Serialize)]
+pub struct Output {
+    /// A row for each line. `stream` is 1 for standard output, and 2 for standard error.
+    pub table: Columns,
+    pub lines: Vec<String>,
+    /// The number of later lines that were not kept.
+    pub omitted: u64,
+}
+
+/// The time from the first to the last request of a process that an intercept has harmed.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Intercept {
+    /// The fact of its step.
+    pub fact: usize,
+    pub process: String,
+    pub api: String,
+    pub since: Micros,
+    pub until: Micros,
+}
+
+/// What an unmet expectation, or the finding of an audit, is about.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Focus {
+    pub kind: FocusKind,
+    /// For a quorum, the name of its cluster.
+    pub name: String,
+    /// The harms that would explain it, the worst first.
+    pub harms: Vec<Harm>,
+    /// The expectation, and the state that was found.
+    pub unmet: Option<(String, String)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum FocusKind {
+    Partition,
+    Topic,
+    Client,
+    Group,
+    Quorum,
+    #[serde(other)]
+    Other,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Harm {
+    Loss,
+    Missed,
+    Reprocessed,
+    Duplicate,
+    Outage,
+    #[serde(other)]
+    Other,
 }
 
 /// Why a partition has lost the messages that were `acknowledged` from a time on.

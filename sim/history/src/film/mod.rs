@@ -19,6 +19,7 @@ pub mod format;
 mod keys;
 mod live;
 mod messages;
+mod programs;
 mod progress;
 mod read;
 mod stalls;
@@ -128,4 +129,9 @@ pub struct Film {
     /// Faults, errors and the contents of records.
     pub details: Details,
     pub progress: Progress,
+    pub output: programs::Output,
+    pub traces: Vec<format::Trace>,
+    pub intercepts: Vec<format::Intercept>,
+    pub appended: Vec<(usize, format::Micros)>,
+    pub focus: Option<format::Focus>,
 }

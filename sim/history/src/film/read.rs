@@ -5,7 +5,7 @@ use serde::de::{DeserializeOwned, Error};
 use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value};
 
-use super::format::{Columns, Document, FORMAT, Fact, Kind, Micros};
+use super::format::{Columns, Document, FORMAT, Fact, Kind, Micros, Trace};
 
 /// No time or offset of a run is larger, and sums of a few such numbers cannot overflow.
 const MAX_NUMBER: i64 = 1 << 53;
@@ -59,10 +59,19 @@ impl Document {
         if !document.losses.iter().flat_map(|loss| &loss.causes).copied().all(is_cause) {
             return Err(FilmError::Range("a cause of a loss".to_owned()));
         }
+        let is_trace = |trace: &Trace| {
+            trace.violation < document.violations.len()
+                && known(&trace.partition)
+                && trace.steps.iter().all(|step| is_time(step.at))
+        };
+        if !document.traces.iter().all(is_trace) || !document.intercepts.iter().all(|it| is_cause(it.fact)) {
+            return Err(FilmError::Range("a field of a trace or of an intercept".to_owned()));
+        }
         let links = document.links.iter().flatten().flat_map(|link| [link.since, link.until.unwrap_or(0)]);
         let faults = document.faults.iter().flat_map(|fault| [fault.since, fault.until.unwrap_or(0)]);
         let voters = document.voters.iter().map(|change| change.at);
-        if !links.chain(faults).chain(voters).chain([document.end]).all(is_time) {
+        let appended = document.appended.iter().map(|(_, at)| *at);
+        if !links.chain(faults).chain(voters).chain(appended).chain([document.end]).all(is_time) {
             return Err(FilmError::Range("a time".to_owned()));
         }
         Ok(document)

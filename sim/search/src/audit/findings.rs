@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::mem::discriminant;
 
+use history::film::format::{Focus, FocusKind, Harm};
+use sim::runner::Outcome;
 use wire::sorted::ColdSort;
 
 use crate::audit::plan::Audit;
@@ -12,6 +14,7 @@ use crate::sweep::totals::severity;
 use reports::{Cause, Verdict};
 
 use crate::audit::measure::Measurement;
+use crate::audit::traffic::{reader, writer};
 
 /// What a fault can harm.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,6 +22,20 @@ pub enum Subject {
     Cluster,
     Topic(String),
     Group(String),
+}
+
+impl Subject {
+    /// Makes the page of a filmed run open on this subject. One fault may harm several.
+    pub fn focus(&self, outcome: &mut Outcome) {
+        let (kind, name, harms) = match self {
+            Subject::Cluster => (FocusKind::Quorum, String::new(), vec![Harm::Loss]),
+            Subject::Topic(topic) => (FocusKind::Client, writer(topic), vec![Harm::Loss, Harm::Outage]),
+            Subject::Group(group) => (FocusKind::Client, reader(group), vec![Harm::Outage]),
+        };
+        if let Some(film) = &mut outcome.film {
+            film.focus = Some(Focus { kind, name, harms, unmet: None });
+        }
+    }
 }
 
 impl fmt::Display for Subject {

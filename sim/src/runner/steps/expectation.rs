@@ -1,5 +1,6 @@
 //! The verb `expect`: evaluates an expectation once, until it holds, or for as long as it must hold.
 
+use history::film::format::{Focus, FocusKind, Harm};
 use reports::StepReport;
 use scenario::{Duration, Expect, ExpectField, Matcher, Step, Subject, Target};
 use wire::sans_io::Nanos;
@@ -50,6 +51,7 @@ impl ScenarioRunner {
                 report.detail = found;
                 return Ok(());
             }
+            self.focus_film(env.probe(), &expect, &found);
             return Err(unmet(format!("expected {expect}{within}"), found));
         }
         report.detail = found;
@@ -72,10 +74,37 @@ impl ScenarioRunner {
                 self.in_cluster(cluster, |runner| evaluate::holds(&local, &env.probe().view(runner)));
             if let Err(found) = result {
                 self.replay.log.ending = Ending::FinalExpectation(index);
+                self.focus_film(env.probe(), expect, &found);
                 return Err(unmet(format!("finally: expected {expect}"), found));
             }
         }
         Ok(())
+    }
+
+    /// Records an unmet expectation in the film, whose page opens on its subject.
+    fn focus_film(&mut self, probe: &impl ClusterProbe, expect: &Expect, found: &str) {
+        if !self.observer.recorder.is_recording() {
+            return;
+        }
+        let (cluster, local) = self.localize(expect);
+        let unmet = local.fields.iter().filter(|field| {
+            let alone = Expect { fields: vec![(*field).clone()], ..Expect::clone(&local) };
+            self.in_cluster(cluster, |runner| evaluate::holds(&alone, &probe.view(runner))).is_err()
+        });
+        let mut harms: Vec<Harm> = unmet.filter_map(|(field, _)| harm_behind(*field)).collect();
+        harms.sort_unstable();
+        let (kind, name) = match &expect.subject {
+            Subject::Partition(topic, index) => (FocusKind::Partition, format!("{topic}-{index}")),
+            Subject::Topic(name) => (FocusKind::Topic, name.clone()),
+            Subject::Client(name) => (FocusKind::Client, name.clone()),
+            Subject::Group(name) => (FocusKind::Group, name.clone()),
+            Subject::Quorum => (FocusKind::Quorum, expect.cluster.clone().unwrap_or_default()),
+            _ => (FocusKind::Other, String::new()),
+        };
+        let hidden = |text: &str| self.scenario.secrets.hide(text).into_owned();
+        let unmet = Some((hidden(&expect.to_string()), hidden(found)));
+        let film = self.observer.recorder.builder().expect("the run is being filmed");
+        film.set_focus(Focus { kind, name, harms, unmet });
     }
 
     /// Replaces roles and aliases by the names that they select now, so that they do not move during the step.
@@ -94,6 +123,20 @@ impl ScenarioRunner {
             *matcher = bind_matcher(matcher, &bind)?;
         }
         Ok(bound)
+    }
+}
+
+/// Returns the harm that a field measures. It may have happened long before the field is checked.
+fn harm_behind(field: ExpectField) -> Option<Harm> {
+    match field {
+        ExpectField::Lost => Some(Harm::Loss),
+        ExpectField::Missed => Some(Harm::Missed),
+        ExpectField::Reprocessed => Some(Harm::Reprocessed),
+        ExpectField::Duplicated => Some(Harm::Duplicate),
+        ExpectField::Failed | ExpectField::Indefinite | ExpectField::Latency | ExpectField::LongestOutage => {
+            Some(Harm::Outage)
+        }
+        _ => None,
     }
 }
 

@@ -3,6 +3,7 @@
 mod group;
 mod mirror;
 mod partition;
+mod program;
 mod quorum;
 mod transactions;
 
@@ -76,6 +77,7 @@ pub(crate) enum Point {
     LogFinding,
     Mirror,
     Lost,
+    ProgramFinding,
     BrokenGuarantee,
 }
 
@@ -104,6 +106,7 @@ pub(crate) fn narrator(run: &Run, subject: Subject) -> Box<dyn Narrator + '_> {
         Subject::Logs(index) => Box::new(partition::Replicas::new(run, &run.partitions[index], true)),
         Subject::Transactions(index) => Box::new(transactions::Records::new(run, &run.partitions[index])),
         Subject::Group(index) => Box::new(group::Readers::new(run, &run.groups[index])),
+        Subject::Program(index) => Box::new(&run.lanes[index]),
         Subject::Quorum(index) => Box::new(quorum::Controllers { run, quorum: &run.quorums[index] }),
     }
 }
@@ -137,14 +140,19 @@ fn finding_headline(findings: &[&Finding], turns: &[Micros], at: Micros) -> Opti
     if turns.iter().any(|turn| found.at < *turn && *turn <= at) {
         return None;
     }
+    let [warning, detail] = finding_claims(found);
+    Some(Headline { summary: Vec::new(), warning: vec![warning], detail: vec![detail] })
+}
+
+/// Returns a finding in plain words, and the beginning of its explanation.
+pub(crate) fn finding_claims(found: &Finding) -> [Claim; 2] {
     let mut sentences = found.explanation.split_inclusive(". ");
     let mut quote = sentences.next().unwrap_or_default().to_owned();
     quote.extend(sentences.next().filter(|second| quote.len() + second.len() <= 200));
-    Some(Headline {
-        summary: Vec::new(),
-        warning: vec![Claim::Finding { name: found.name.clone() }],
-        detail: vec![Claim::Explanation { name: found.name.clone(), quote: quote.trim_end().to_owned() }],
-    })
+    [
+        Claim::Finding { name: found.name.clone(), subject: found.subject.clone() },
+        Claim::Explanation { name: found.name.clone(), quote: quote.trim_end().to_owned() },
+    ]
 }
 
 /// Returns the point of the first finding. One that breaks a guarantee comes before all else.

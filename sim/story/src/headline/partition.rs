@@ -346,7 +346,10 @@ impl<'a> Replicas<'a> {
         if self.has(topic.resent, at) && partition.commits.is_empty() {
             claims.push(Claim::Resent { producers: topic.producers.clone(), messages: topic.resent });
         }
+        // The spread of messages is worth a sentence only if nothing is wrong.
         if topic.partitions.len() < 2
+            || self.run.failure.is_some()
+            || self.cuts.iter().any(|cut| cut.holds_at(at))
             || !partition.commits.is_empty()
             || !self.has(partition.acknowledged, at)
         {
@@ -385,7 +388,10 @@ impl<'a> Replicas<'a> {
             None => {}
         }
         let Some(first) = contents.next() else {
-            return Headline { summary: vec![in_sync], warning: Vec::new(), detail: self.reasons(at) };
+            let mut detail = self.reasons(at);
+            let cut = detail.iter().position(|claim| matches!(claim, Claim::Cut { .. }));
+            let warning = Vec::from_iter(cut.map(|index| detail.remove(index)));
+            return Headline { summary: vec![in_sync], warning, detail };
         };
         let mut summary = vec![first];
         if matches!(summary[0], Claim::Resent { .. }) && at >= self.run.end {

@@ -45,6 +45,8 @@ pub struct Group {
     pub missed: Count,
     /// The reason, if it is the same for all missed messages.
     pub skipped: Option<Skipped>,
+    /// The time and the offset of the first commit beyond a message that its member then dropped.
+    pub early_commit: Option<(Micros, i64)>,
 }
 
 /// What a group did with one offset.
@@ -214,7 +216,8 @@ impl Run {
             let committed = commits.iter().filter(|[_, _, of, _]| *of == *index as i64);
             let with_base = |(at, offset): (Micros, i64)| (at, partition.base(at) + offset);
             let committed = committed.map(|[at, _, _, offset]| with_base((*at, *offset)));
-            let progress = highest(committed.chain(processed).collect());
+            let progress = highest(committed.clone().chain(processed).collect());
+            let committed = highest(committed.collect());
             let starts =
                 highest(self.curve(partition.start).points().iter().copied().map(with_base).collect());
             let first_above = |points: &[(Micros, i64)], offset: i64| {
@@ -239,6 +242,10 @@ impl Run {
                 let passed = passed.map(|at| at.max(dropped.map_or(0, |(at, _)| at)));
                 if let Some(at) = passed.filter(|_| compacted.is_none()) {
                     missed.push(at);
+                    let commit = committed.get(committed.partition_point(|(_, to)| *to <= offset));
+                    let early = commit.filter(|(at, _)| dropped.is_some_and(|(exit, _)| *at <= exit));
+                    let early = early.map(|(at, to)| (*at, to - partition.base(*at)));
+                    group.early_commit = group.early_commit.into_iter().chain(early).min();
                     reasons.push(match dropped {
                         Some((_, process)) => Some(Skipped::Dropped(self.processes[process].name.clone())),
                         None if deleted.is_some_and(|deleted| deleted <= at) => Some(Skipped::Deleted),

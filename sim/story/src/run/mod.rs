@@ -1,6 +1,7 @@
 //! The state of a run over time, reconstructed from its film. Claims and pictures are derived from it.
 
 mod group;
+mod lane;
 pub mod log;
 mod owners;
 mod partition;
@@ -11,16 +12,20 @@ mod topic;
 mod transactions;
 
 use broker_core::event::ConfigResource;
-use history::film::format::{Client, Document, Fact, FilmError, HostFault, Kind, Link, Loss, Node, Outage};
+use history::film::format::{
+    Client, Document, Fact, FilmError, Focus, HostFault, Intercept, Kind, Link, Loss, Node, Outage,
+};
 
 use crate::curve::{Count, Curve};
 use crate::spans::Micros;
 pub use group::{Group, Skipped};
 pub use history::film::format::Reason;
+pub use lane::Lane;
 pub use owners::Owner;
 pub use partition::{Commit, Leadership, Partition, ReplicaState};
 pub use process::{Process, Status};
 pub use quorum::Quorum;
+pub(crate) use results::checker_named;
 pub use results::{Failover, Finding, Mirror, Results};
 pub use topic::{Message, Topic};
 pub use transactions::Transactions;
@@ -45,6 +50,9 @@ pub struct Run {
     pub links: Option<Vec<Link>>,
     pub faults: Vec<HostFault>,
     pub results: Results,
+    pub intercepts: Vec<Intercept>,
+    pub focus: Option<Focus>,
+    pub lanes: Vec<Lane>,
     /// By the film's index. One that was requested but never created has no commits.
     pub partitions: Vec<Partition>,
     pub topics: Vec<Topic>,
@@ -76,6 +84,9 @@ impl Run {
             links: document.links.take(),
             faults: std::mem::take(&mut document.faults),
             results: Results::read(std::mem::take(&mut document.results)),
+            intercepts: std::mem::take(&mut document.intercepts),
+            focus: document.focus.take(),
+            lanes: Vec::new(),
             partitions: Vec::new(),
             topics: Vec::new(),
             groups: Vec::new(),
@@ -88,6 +99,8 @@ impl Run {
         run.read_transactions(&document)?;
         run.read_groups(&document)?;
         run.read_quorums(&document);
+        let commits = document.rows(&document.commits, ["at", "partition", "offset"])?;
+        document.traces.into_iter().for_each(|trace| run.read_lane(trace, &commits));
         Ok(run)
     }
 
@@ -105,6 +118,10 @@ impl Run {
 
     pub fn value(&self, count: Count, at: Micros) -> i64 {
         self.curve(count).at(at)
+    }
+
+    pub(crate) fn partition_named(&self, name: &str) -> Option<&Partition> {
+        self.created_partitions().find(|partition| partition.name == name)
     }
 
     pub fn node(&self, cluster: &str, id: i32) -> Option<&Node> {

@@ -1,6 +1,7 @@
 //! The parts of the run's report that a film includes. `Document::parse` has checked the types of their values.
 
 use history::film::format::{Document, Kind, Micros};
+use scenario::Checker;
 use serde_json::{Map, Value};
 
 /// The figures of the report.
@@ -31,9 +32,12 @@ pub struct Failover {
 }
 
 /// A violation, with its time in the film.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Finding {
     pub at: Micros,
+    /// The time at which its record was written, if that is the harm.
+    pub appended: Option<Micros>,
+    pub count: i64,
     pub guaranteed: bool,
     pub name: String,
     pub subject: String,
@@ -41,6 +45,37 @@ pub struct Finding {
     pub explanation: String,
     /// As in `run --json`. A film of an earlier build has none.
     pub proof: Value,
+}
+
+impl Finding {
+    pub fn checker(&self) -> Option<Checker> {
+        checker_named(&self.name)
+    }
+
+    pub(crate) fn is_of_quorum(&self) -> bool {
+        use Checker::*;
+        matches!(
+            self.checker(),
+            Some(
+                ElectionSafety
+                    | OneVotePerEpoch
+                    | OwnEpochFirst
+                    | PreVoteBeforeVote
+                    | MetadataLogMatching
+                    | FlushedBeforeCounted
+                    | CommittedMetadataNeverLost
+            )
+        )
+    }
+
+    pub(crate) fn is_of_group(&self) -> bool {
+        matches!(self.checker(), Some(Checker::SingleOwnerPerGeneration | Checker::CommittedOffsetMonotonic))
+    }
+}
+
+/// Returns `None` for a checker that a later build has added.
+pub(crate) fn checker_named(name: &str) -> Option<Checker> {
+    Checker::ALL.iter().copied().find(|checker| checker.name() == name)
 }
 
 impl Results {
@@ -90,6 +125,8 @@ fn mirror(mirror: &Value) -> Mirror {
 pub(super) fn findings(document: &Document) -> Vec<Finding> {
     let finding = |found: &Value| Finding {
         at: ((found["at_seconds"].as_f64().unwrap_or(0.0) * 1e6).round() as Micros).clamp(0, document.end),
+        appended: None,
+        count: number(&found["count"]),
         guaranteed: found["promised"] == true,
         name: text(&found["name"]),
         subject: text(&found["subject"]),
@@ -104,6 +141,11 @@ pub(super) fn findings(document: &Document) -> Vec<Finding> {
             && let Some(finding) = findings.get_mut(violation)
         {
             finding.at = fact.at.min(document.end);
+        }
+    }
+    for (index, at) in &document.appended {
+        if let Some(finding) = findings.get_mut(*index) {
+            finding.appended = Some(finding.at.min(*at));
         }
     }
     findings

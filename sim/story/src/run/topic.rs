@@ -183,7 +183,8 @@ impl Run {
                     lost: None,
                 };
                 if let Some(partition) = message.partition.filter(|_| message.fate == Fate::Lost) {
-                    message.lost = Some(self.loss_time(&self.partitions[partition], &message));
+                    message.lost =
+                        Some(self.loss_time(&self.partitions[partition], message.offset, answered.max(0)));
                 }
                 message
             },
@@ -191,16 +192,28 @@ impl Run {
         Ok(messages.collect())
     }
 
-    /// Returns the first time at which the leader lacks a lost message, or else that at which the loss was found.
-    fn loss_time(&self, partition: &Partition, message: &Message) -> Micros {
-        let acknowledged = message.answered.unwrap_or(0);
+    /// Returns the first time at which the leader lacks a lost record. Without a leader, it is the time at which all
+    /// replicas do, or else that at which the loss was found.
+    pub(super) fn loss_time(
+        &self,
+        partition: &Partition,
+        offset: Option<i64>,
+        acknowledged: Micros,
+    ) -> Micros {
         let later = partition.history.iter().filter(|span| span.to > acknowledged);
         let mut missing = later.filter_map(|span| {
             let log = partition.logs.get(&span.value.leader?).filter(|log| !log.end.points().is_empty())?;
-            log.first_missing(message.offset?, span.from.max(acknowledged), span.to)
+            log.first_missing(offset?, span.from.max(acknowledged), span.to)
         });
         let found = self.lost_writes(partition).next();
-        missing.next().unwrap_or_else(|| found.map_or(self.end, |found| found.at.max(acknowledged)))
+        let everywhere = || {
+            let times = partition.logs.values().map(|log| log.first_missing(offset?, acknowledged, self.end));
+            times.collect::<Option<Vec<_>>>()?.into_iter().max().filter(|at| *at > acknowledged)
+        };
+        missing
+            .next()
+            .or_else(everywhere)
+            .unwrap_or_else(|| found.map_or(self.end, |found| found.at.max(acknowledged)))
     }
 
     pub(crate) fn lost_writes(&self, partition: &Partition) -> impl Iterator<Item = &Finding> {

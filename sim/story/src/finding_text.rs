@@ -1,0 +1,265 @@
+//! The wording of findings, of programs' mistakes, and of the steps in a lane.
+
+use history::film::format::{Action, Mistake};
+use scenario::Checker;
+use serde::Serialize;
+
+use crate::run::Lane;
+use crate::spans::Micros;
+
+/// Returns a finding in plain words. `it` is its partition, node or program.
+pub(crate) fn finding(checker: Checker, it: &str) -> String {
+    use Checker::*;
+    match checker {
+        LogMatching => format!("The replicas of {it} have different records at one offset."),
+        LeaderCompleteness => format!("The new leader of {it} lacks committed records."),
+        NoCommittedRecordLost => format!("Committed records of {it} are in no log any more."),
+        StrongIsr => format!("An in-sync replica of {it} lacks committed records."),
+        LeaderInIsr => format!("The leader of {it} is not in its ISR."),
+        EligibleIsr => format!("A fenced broker has joined the ISR of {it}."),
+        UncleanShutdownLeavesIsr => "A broker has stayed in an ISR after an unclean shutdown.".to_owned(),
+        LeaderCandidateCompleteness => format!("A replica that may lead {it} lacks committed records."),
+        ReplicationQuorumSuperset => format!("{it} has committed records without a replica that may lead."),
+        ValidHighWatermark => format!("The high watermark of {it} went back or beyond its log."),
+        ConsistentRead => format!("A record that was read from {it} is no longer at its offset."),
+        SingleLeaderPerEpoch => format!("{it} has two leaders in one epoch."),
+        MonotonicEpoch => format!("An epoch of {it} went back."),
+        ContiguousSequences => format!("{it} has accepted a producer's batch out of sequence."),
+        NoZombieWrites => format!("A fenced producer has written to {it}."),
+        SyncedSurvivesPowerLoss => format!("{it} has lost flushed records in a power failure."),
+        RecoveryKeepsPromised => format!("{it} has lost records in a restart."),
+        CleanMarkHoldsOnce => "A broker took a crash for a clean shutdown.".to_owned(),
+        AuthorizedAccess => "A request has succeeded that no ACL allows.".to_owned(),
+        ElectionSafety => "Two controllers lead in one epoch.".to_owned(),
+        OneVotePerEpoch => "A controller has voted twice in one epoch.".to_owned(),
+        OwnEpochFirst => "A controller has committed older metadata before any of its own.".to_owned(),
+        PreVoteBeforeVote => "A controller has called an election without a pre-vote.".to_owned(),
+        MetadataLogMatching => "The controllers have different metadata at one offset.".to_owned(),
+        FlushedBeforeCounted => "Metadata was committed that no majority has on disk.".to_owned(),
+        CommittedMetadataNeverLost => "The cluster has lost committed metadata.".to_owned(),
+        SingleOwnerPerGeneration => format!("Two members of a group own {it} at once."),
+        CommittedOffsetMonotonic => format!("A group's committed offset of {it} went back."),
+        ExactlyOnce => format!("A record of {it} was processed in two committed transactions."),
+        HangingTransaction => format!("A transaction in {it} hangs: no coordinator will end it."),
+        AbortedRead => format!("A consumer has read a record of {it} whose write was aborted."),
+        ReadCommitted => format!("A read_committed consumer has read an undecided record of {it}."),
+        PrecommittedRead => format!("A client has read from its own open transaction in {it}."),
+        TornTransaction => format!("Only part of a transaction in {it} is visible."),
+        InconsistentOffsets => format!("One offset of {it} has held two different messages."),
+        Duplicate => format!("A message is in {it} twice."),
+        LostWrite => format!("{it} has lost an acknowledged message."),
+        Unseen => format!("An acknowledged message cannot be read from {it}."),
+        PollSkip | IntPollSkip => format!("A consumer has skipped records of {it}."),
+        NonmonotonicPoll | IntNonmonotonicPoll => format!("A consumer went back in {it}."),
+        NonmonotonicSend => format!("{it} has messages in another order than they were sent."),
+        MirrorSkip => format!("The mirror has skipped a record of {it}."),
+        MirrorReorder => format!("The mirror has reordered records of {it}."),
+        MirrorDuplicate => format!("The mirror has copied a record of {it} twice."),
+        MirrorOffsetTooHigh => format!("A translated offset would skip records of {it}."),
+        MissingResult => format!("{it} has left an input without a result."),
+        AbortedInput => format!("{it} has processed an aborted record."),
+        DuplicateResult => format!("{it} has processed an input twice."),
+        ReorderedResult => format!("The results of {it} are out of order."),
+        NoProgress => format!("{it} has not caught up with its inputs."),
+    }
+}
+
+/// Returns what has become of a message, as a predicate.
+pub(crate) fn harm(checker: Option<Checker>, is_input: bool) -> &'static str {
+    match (checker, is_input) {
+        (Some(Checker::MissingResult), true) => "has no result",
+        (Some(Checker::MissingResult), false) => "is lost",
+        (Some(Checker::DuplicateResult), true) => "has a duplicate result",
+        (Some(Checker::DuplicateResult), false) => "is duplicated",
+        (Some(Checker::ReorderedResult), _) => "is out of order",
+        (Some(Checker::AbortedInput), _) => "was aborted, yet processed",
+        (Some(Checker::NoProgress), _) => "is never finished",
+        _ => "was handled wrongly",
+    }
+}
+
+/// Returns what a program did wrong, as a predicate.
+pub(crate) fn mistake(mistake: Mistake) -> Option<&'static str> {
+    Some(match mistake {
+        Mistake::CommitBeyondFetched => "committed an offset beyond what it had fetched",
+        Mistake::StartedAtLatest => "began to read at the end of the log",
+        Mistake::AbortWithoutRewind => "aborted a transaction and did not rewind",
+        Mistake::OffsetsOutsideTransaction => "left its offsets out of the transaction",
+        Mistake::WeakAcks => "wrote without acks=all",
+        Mistake::FailureIgnored => "ignored a failed send",
+        Mistake::ExitWithoutFlush => "exited without flushing its producer",
+        Mistake::CommitBeforeResult => "committed the offset too early",
+        Mistake::StatedBeforeAck => "did not wait for the acknowledgement",
+        Mistake::ReadUncommitted => "reads with read_uncommitted",
+        Mistake::RetryWithoutIdempotence => "retried a send without idempotence",
+        Mistake::SentAgain => "sent a record again as a new one",
+        Mistake::CommitOneShort => "committed an offset that is one too low",
+        Mistake::FormerOwner => "kept working on a revoked partition",
+        Mistake::CommitWentBack => "committed an older offset",
+        Mistake::Redelivery => "processed a redelivered input again",
+        Mistake::CrashLoop => "crashes in a loop",
+        Mistake::Exited => "exited and was not started again",
+        Mistake::PollInterval => "exceeds max.poll.interval.ms",
+        Mistake::Slow => "is too slow to catch up",
+        Mistake::Behind => "has not caught up",
+        Mistake::Cluster | Mistake::Unknown => return None,
+    })
+}
+
+/// Says what a step shows, for a finding whose cause the frames do not prove.
+pub(crate) fn observation(checker: Option<Checker>, decisive: Option<&Action>) -> Option<&'static str> {
+    Some(match (checker?, decisive) {
+        (Checker::NoProgress, Some(Action::Refused { .. })) => "stalled after a refused send",
+        (Checker::NoProgress, _) => "stalled",
+        (Checker::MissingResult, Some(Action::Committed { .. })) => "committed its offset anyway",
+        _ => return None,
+    })
+}
+
+/// The rows of a lane, from top to bottom.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, strum::IntoStaticStr)]
+#[serde(rename_all = "lowercase")]
+#[strum(serialize_all = "lowercase")]
+pub enum Row {
+    Input,
+    Result,
+    Response,
+    Commit,
+    Process,
+}
+
+/// A step as pictures show it.
+#[derive(Clone, Debug, Serialize)]
+pub struct Mark {
+    pub at: Micros,
+    pub who: String,
+    pub row: Row,
+    /// A long and a short one.
+    pub labels: [String; 2],
+    /// The predicate of `who`.
+    pub text: String,
+    pub bad: bool,
+    pub decisive: bool,
+}
+
+impl Lane {
+    pub fn marks(&self) -> Vec<Mark> {
+        (0..self.steps.len()).map(|index| self.mark(index)).collect()
+    }
+
+    /// Returns a clause such as `shop-7 has no result`.
+    pub fn harm(&self) -> String {
+        format!(
+            "{} {}",
+            self.message.as_deref().unwrap_or("A record"),
+            harm(self.finding.checker(), self.input.is_some())
+        )
+    }
+
+    pub(crate) fn mark(&self, index: usize) -> Mark {
+        let step = &self.steps[index];
+        let (row, short, addition, text) = self.words(index);
+        let bad = matches!(
+            step.action,
+            Action::Skipped { .. }
+                | Action::Refused { .. }
+                | Action::Lost
+                | Action::TransactionAborted
+                | Action::CommitFailed { .. }
+                | Action::Killed
+                | Action::Exited { .. }
+        );
+        let labels = [format!("{short}{addition}"), short.to_owned()];
+        Mark {
+            at: step.at,
+            who: step.process.clone(),
+            row,
+            labels,
+            text,
+            bad,
+            decisive: self.decisive == Some(index),
+        }
+    }
+
+    /// Returns the row of a step, its short label, the rest of its long label, and its predicate.
+    fn words(&self, index: usize) -> (Row, &'static str, String, String) {
+        use Action::*;
+        let step = &self.steps[index];
+        let message = self.message.as_deref().unwrap_or("the record");
+        let result = if self.input.is_some() { "the result" } else { message };
+        let again = if self.is_repetition(index) { " again" } else { "" };
+        let has_peers = self.steps.iter().any(|it| it.process != step.process && it.action != Lost);
+        let by = if has_peers { format!(" by {}", step.process) } else { again.to_owned() };
+        let plain = |row, label, text: &str| (row, label, String::new(), text.to_owned());
+        match &step.action {
+            Assigned => (
+                Row::Process,
+                "assigned",
+                format!(" to {}", step.process),
+                "is assigned the partition".to_owned(),
+            ),
+            Fetched => (Row::Input, "fetched", by, format!("fetches {message}{again}")),
+            Skipped { to } => (
+                Row::Input,
+                "skipped",
+                format!(": starts at offset {to}"),
+                format!("starts at offset {to}, beyond {message}"),
+            ),
+            Sent { acks: acks @ (0 | 1) } => (
+                Row::Result,
+                "sent",
+                format!("{again} with acks={acks}"),
+                format!("sends {result}{again} with acks={acks}"),
+            ),
+            Sent { .. } => (Row::Result, "sent", by, format!("sends {result}{again}")),
+            Printed => (Row::Result, "printed", by, format!("prints {result}{again}")),
+            Overtaken { by } => (
+                Row::Result,
+                "overtaken",
+                format!(" by {by}"),
+                format!("writes the result for {by}, a later input"),
+            ),
+            Refused { error } => (Row::Response, "refused", format!(": {error}"), format!("gets {error}")),
+            Acknowledged { topic, partition, offset, .. } => (
+                Row::Response,
+                "acked",
+                format!(" at offset {offset}"),
+                format!("gets an ack: offset {offset} of {topic}-{partition}"),
+            ),
+            Lost => (Row::Response, "lost", format!(" by {}", step.process), format!("loses {result}")),
+            Stated => {
+                (Row::Commit, "stated", " as sent".to_owned(), format!("states that {message} is sent"))
+            }
+            TransactionCommitted => (
+                Row::Result,
+                "committed",
+                " in a transaction".to_owned(),
+                "commits the transaction".to_owned(),
+            ),
+            TransactionAborted => (
+                Row::Result,
+                "aborted",
+                " with its transaction".to_owned(),
+                "aborts the transaction".to_owned(),
+            ),
+            Committed { offset } => {
+                (Row::Commit, "committed", format!(" offset {offset}"), format!("commits offset {offset}"))
+            }
+            CommitFailed { offset, error } => {
+                let outcome = error.as_deref().unwrap_or("not confirmed");
+                (
+                    Row::Commit,
+                    "tried",
+                    format!(" offset {offset}: {outcome}"),
+                    format!("tries to commit offset {offset}: {outcome}"),
+                )
+            }
+            AskedToStop => plain(Row::Process, "SIGTERM", "gets SIGTERM"),
+            Killed => plain(Row::Process, "killed", "is killed"),
+            Exited { code } => {
+                (Row::Process, "exited", format!(" with code {code}"), format!("exits with code {code}"))
+            }
+            Other => plain(Row::Process, "other", "takes a step that this version does not know"),
+        }
+    }
+}
