@@ -46,7 +46,7 @@ test("a lab is branched twice by keyboard, parts from its source at the fault, a
   await press(page, "broker-2");
   await press(page, /^dies instead of broker-1/);
   await page.getByText("What if broker-2 dies instead of broker-1?").waitFor();
-  await page.getByRole("region", { name: "The new run" }).getByText("But 2 is dead.").waitFor();
+  await page.getByRole("region", { name: "The new run" }).getByText("But broker 2 is dead.").waitFor();
   await assertSavedRunRepeats(page);
 
   // The address holds the changed scenario, so a reload gives the same run.

@@ -17,7 +17,7 @@ import { buildFilm, buildRun, KILLED } from "./film.ts";
 
 test("the broker that was out longest has the first row", () => {
   const run = buildRun({ facts: KILLED });
-  assert.deepEqual(brokerRows(run, run.partitions[0]), [1, 2, 3]);
+  assert.deepEqual(brokerRows(run.partitions[0]), [1, 2, 3]);
 });
 
 test("a message that only a deposed leader had is traced to its truncation", () => {

@@ -23,7 +23,25 @@ export interface FilmFault extends Lasting {
   readonly text: string;
 }
 
+/** What programs have printed. `table` has a row for each line, and `omitted` counts the later ones that were not kept. */
+export interface FilmOutput {
+  readonly table: Table<"process" | "stream">;
+  readonly lines: readonly string[];
+  readonly omitted: number;
+}
+
 export interface FilmDetails {
+  /** Present if the page is about an unmet expectation, or about the finding of an audit. */
+  readonly focus?: { readonly name: string };
+  readonly output?: FilmOutput;
+  /** The times from the first to the last request of a process that an intercept has harmed. */
+  readonly intercepts?: readonly {
+    readonly fact: number;
+    readonly process: string;
+    readonly api: string;
+    readonly since: number;
+    readonly until: number;
+  }[];
   readonly groups?: readonly string[];
   readonly links?: readonly FilmLink[];
   readonly faults?: readonly FilmFault[];

@@ -330,7 +330,7 @@ function readMessages(film: Film): Messages {
   };
 }
 
-/** Sets the time at which each lost message first went missing from the current leader's log. */
+/** Sets the time at which each lost message first went missing from the current leader's log, or else from all logs. */
 function findLosses({ messages, partitions, logs, violations, end }: Run): void {
   const found = violations.find(({ name }) => name === "lost-write")?.at ?? end;
   for (let i = 0; i < messages.sent.length; i++) {
@@ -342,6 +342,11 @@ function findLosses({ messages, partitions, logs, violations, end }: Run): void 
       const log = logs.find((log) => log.partition === messages.partition[i] && log.broker === value.leader);
       lostAt = firstMissingAt(log, messages.offset[i], Math.max(from, messages.acked[i]), to);
     }
-    messages.lostAt[i] = lostAt ?? found;
+    const missingEverywhere = () => {
+      const own = logs.filter((log) => log.partition === messages.partition[i]);
+      const at = Math.max(...own.map((log) => firstMissingAt(log, messages.offset[i], messages.acked[i], end) ?? end));
+      return messages.acked[i] < at && at < end ? at : found;
+    };
+    messages.lostAt[i] = lostAt ?? missingEverywhere();
   }
 }

@@ -34,11 +34,37 @@ export interface StorySubject {
     readonly links: readonly number[];
     readonly proof?: string;
   }[];
+  readonly lane?: Lane;
   readonly lag?: { readonly curve: number };
   readonly owners?: readonly {
     readonly partition: number;
     readonly spans: readonly (Owner & { readonly from: number })[];
   }[];
+}
+
+/** What a program did with the first message of a finding. */
+export interface Lane {
+  readonly name: string;
+  readonly partition: number;
+  readonly message: string | null;
+  /** The partition and the offset of the input. */
+  readonly input: readonly [number, number] | null;
+  readonly harm: string;
+  readonly explanation: string;
+  readonly proof: string | null;
+  readonly marks: readonly Mark[];
+}
+
+export interface Mark {
+  readonly at: number;
+  readonly who: string;
+  readonly row: "input" | "result" | "response" | "commit" | "process";
+  /** The longest first. */
+  readonly labels: readonly string[];
+  readonly text: string;
+  readonly bad: boolean;
+  /** True for the mistake. */
+  readonly decisive: boolean;
 }
 
 /** Words, the value of a curve with the words that follow it, or the time that has passed. */

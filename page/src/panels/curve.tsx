@@ -83,7 +83,7 @@ function pendingPanel(run: Run, client: string, layout: Layout): Panel {
   const producer = messages.producers.indexOf(client);
   const timesOf = (column: Float64Array, only = (_: number) => true) =>
     column.filter((at, i) => at !== NEVER && messages.producer[i] === producer && only(i)).sort();
-  const [sent, losses] = [timesOf(messages.sent), timesOf(messages.lostAt)];
+  const [sent, acks, losses] = [timesOf(messages.sent), timesOf(messages.acked), timesOf(messages.lostAt)];
   const failures = timesOf(messages.answered, (i) => messages.acked[i] === NEVER && messages.fate[i] !== "indefinite");
   const doubts = timesOf(messages.answered, (i) => messages.fate[i] === "indefinite");
   const panel = curvePanel(run, layout, {
@@ -104,10 +104,11 @@ function pendingPanel(run: Run, client: string, layout: Layout): Panel {
         ...(failed > 0 ? [`${formatCount(failed)} failed`] : []),
         ...(inDoubt > 0 ? [`${formatCount(inDoubt)} in doubt`] : []),
       ];
+      // In a failed run, "none lost" would read as the verdict.
+      const calm =
+        run.verdict === "pass" ? "none lost" : `${formatCount(upperBound(acks, time.value, (at) => at))} acked`;
       const detail = problems[1] ?? `of ${formatCount(total)}`;
-      return (
-        <State layout={layout} y={y} state={problems[0] ?? "none lost"} bad={problems.length > 0} detail={detail} />
-      );
+      return <State layout={layout} y={y} state={problems[0] ?? calm} bad={problems.length > 0} detail={detail} />;
     },
   });
   return {

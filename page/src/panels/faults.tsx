@@ -97,8 +97,19 @@ function Label({
 
 function Active({ run, layout, y }: { run: Run; layout: Layout; y: number }) {
   const active = activeFaults(run, time.value);
-  const count = active.length === 0 ? "no fault" : pluralize(active.length, "fault");
+  if (active.length === 0) return <LastFault run={run} layout={layout} y={y} />;
+  const count = pluralize(active.length, "fault");
   const space = layout.width - layout.x1 - layout.em * 1.2;
   const only = active.length === 1 && !layout.narrow ? firstFitting(active[0].labels, space, layout.em, true) : null;
-  return <State layout={layout} y={y} state={only ?? count} bad={active.length > 0} />;
+  return <State layout={layout} y={y} state={only ?? count} bad />;
+}
+
+/** The consequences of a fault outlast it, so the last one is still named. */
+function LastFault({ run, layout, y }: { run: Run; layout: Layout; y: number }) {
+  const past = faultsOf(run).filter(({ to }) => to <= time.value);
+  if (past.length === 0) return <State layout={layout} y={y} state="none yet" bad={false} />;
+  const last = past.reduce((latest, fault) => (fault.to >= latest.to ? fault : latest));
+  const texts = last.labels.map((label) => `earlier: ${label}`);
+  const state = firstFitting(texts, layout.width - layout.x1 - layout.em * 1.2, layout.em * 0.85, true) ?? "ended";
+  return <State layout={layout} y={y} state={state} bad={false} />;
 }

@@ -16,7 +16,7 @@ import { Name, type Panel, State } from "./panel.tsx";
 /** A small panel has lower rows and no captions. */
 export function isrPanel(run: Run, partition: Partition, layout: Layout, size: "large" | "small"): Panel {
   const { em } = layout;
-  const brokers = brokerRows(run, partition, layout.compared);
+  const brokers = brokerRows(partition);
   const row = rowHeight(layout, brokers.length, size === "large" ? 5.1 : 3);
   const top = 2;
   const bottom = top + row * brokers.length;

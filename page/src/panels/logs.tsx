@@ -37,7 +37,7 @@ function Logs({ run, partition, layout, top, row }: Props) {
   return (
     <>
       <LogStrips strips={stripsOf(run, partition, time.value)} layout={layout} top={top} row={row} mark={mark} />
-      {brokerRows(run, partition).map((broker, index) => {
+      {brokerRows(partition).map((broker, index) => {
         const props = { run, partition, broker, layout, y: top + (index + (layout.narrow ? 0.4 : 0.25)) * row };
         return (
           <g key={broker}>

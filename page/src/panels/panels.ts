@@ -2,9 +2,10 @@
 
 import type { Layout } from "../picture/layout.ts";
 import { isAffected } from "../picture/under-replicated.ts";
+import { lanePanel } from "../program/lane.tsx";
 import { quorumFor } from "../run/quorum.ts";
 import type { Run } from "../run/run.ts";
-import type { Subject } from "../run/subject.ts";
+import { type Subject, storyOf } from "../run/subject.ts";
 import { pendingPanels, undecidedPanel, underReplicatedPanels, unreadPanels } from "./curve.tsx";
 import { faultsPanel } from "./faults.tsx";
 import { isrPanel } from "./isr.tsx";
@@ -18,6 +19,8 @@ import { watermarkPanel } from "./watermark.tsx";
 export function panelsOf(run: Run, subject: Subject, layout: Layout, title?: string): Panel[] {
   const faults = faultsPanel(run, layout, title);
   const alone = layout.compared === null;
+  const lane = storyOf(run, subject)?.lane;
+  if (lane !== undefined) return [...faults, lanePanel(lane, layout)];
   if (subject.kind === "group") {
     const group = run.groups.find(({ name }) => name === subject.group);
     return group === undefined

@@ -24,6 +24,8 @@ export interface AxisOptions {
   readonly breakpoints: readonly number[];
   /** Maximum number of breakpoints to keep. */
   readonly max: number;
+  /** Breakpoints that are no further apart count as one. */
+  readonly near?: number;
   /** Reference length: the width of longer intervals grows logarithmically. */
   readonly short: number;
   /** Returns the factor by which an interval's width is multiplied. */
@@ -49,8 +51,7 @@ export function elasticAxis(options: AxisOptions): Axis {
 }
 
 /** Selects the breakpoints inside the axis, dropping the one closest to a neighbour until at most `max` remain. */
-function selectBreakpoints({ from, to, breakpoints, max }: AxisOptions): number[] {
-  const near = (to - from) / 2000;
+function selectBreakpoints({ from, to, breakpoints, max, near = (to - from) / 2000 }: AxisOptions): number[] {
   const chosen: number[] = [];
   for (const point of [...breakpoints].sort((a, b) => a - b)) {
     if (point - (chosen.at(-1) ?? from) > near && to - point > near) chosen.push(point);

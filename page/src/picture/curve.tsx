@@ -4,6 +4,7 @@ import { formatCount, formatDuration } from "../run/format.ts";
 import type { Curve } from "../run/messages.ts";
 import type { Micros } from "../run/spans.ts";
 import { firstFitting, type Layout, textWidth } from "./layout.ts";
+import { Pill } from "./marks.tsx";
 import { curvePath, findPeaks, type Peak } from "./peaks.ts";
 
 export interface PlotProps {
@@ -47,7 +48,9 @@ function Label({ peak, next, describeOutcome, layout, height }: PlotProps & { pe
   const x = layout.x(peak.top);
   const y = height - em * 0.35;
   const size = em * 1.1;
-  if (x - layout.x(peak.from) < textWidth(formatCount(peak.count), size, true) + em * 0.6) return null;
+  const count = formatCount(peak.count);
+  const width = textWidth(count, size, true) + size;
+  if (x - layout.x(peak.from) < width - em * 0.5) return null;
   const outcome = peak.over !== null && layout.x(peak.over) - x < 2 * em ? describeOutcome(peak.top) : null;
   const time = (peak.over ?? 0) - peak.top;
   const labels =
@@ -57,9 +60,7 @@ function Label({ peak, next, describeOutcome, layout, height }: PlotProps & { pe
   const label = firstFitting(labels, (next === undefined ? x1 : layout.x(next.from)) - textX, em * 0.92);
   return (
     <>
-      <text class="strong bad end halo on-warning" x={x - em * 0.5} y={y} font-size={size}>
-        {formatCount(peak.count)}
-      </text>
+      <Pill text={count} x={x - width / 2 - em * 0.2} y={height - size * 0.72} size={size} />
       {label !== null && (
         <text class="halo" x={textX} y={y} font-size={em * 0.92}>
           {label}

@@ -6,7 +6,7 @@ import type { Process, ProcessStatus, Run } from "../run/run.ts";
 import { type Micros, spanAt } from "../run/spans.ts";
 
 export interface Fault {
-  readonly kind: Exclude<ProcessStatus, "runs"> | "cut" | "slow" | "disk" | "clock" | "event";
+  readonly kind: Exclude<ProcessStatus, "runs"> | "cut" | "slow" | "disk" | "clock" | "intercept" | "event";
   readonly from: Micros;
   /** Exclusive end; equal to `from` for a fault without a duration, and infinite for one that never ends. */
   readonly to: Micros;
@@ -17,9 +17,14 @@ export interface Fault {
 /** Returns the faults of a run, sorted by their start. */
 export function faultsOf(run: Run): Fault[] {
   return memoize(run, "lane of faults", () =>
-    [...processFaults(run), ...restarts(run), ...linkFaults(run), ...hostFaults(run), ...events(run)].sort(
-      (a, b) => a.from - b.from,
-    ),
+    [
+      ...processFaults(run),
+      ...restarts(run),
+      ...linkFaults(run),
+      ...hostFaults(run),
+      ...intercepts(run),
+      ...events(run),
+    ].sort((a, b) => a.from - b.from),
   );
 }
 
@@ -73,6 +78,15 @@ function hostFaults({ film }: Run): Fault[] {
   }));
 }
 
+function intercepts({ film, facts }: Run): Fault[] {
+  return (film.intercepts ?? []).map(({ fact, process, api, since, until }) => ({
+    kind: since === until ? "event" : "intercept",
+    from: since,
+    to: until,
+    labels: [facts[fact].text, `${api} of ${process} disturbed`, `${api} disturbed`, "intercept"],
+  }));
+}
+
 const INSTANT_VERBS = ["reset", "names", "intercept", "wipe", "restore", "remove_member"];
 /** Films without `links` and `faults` do not say how long these last. */
 const LASTING_VERBS = ["cut", "link", "heal", "disk", "clock"];
@@ -82,6 +96,7 @@ function events({ facts, film }: Run): Fault[] {
   const verbs = recorded ? INSTANT_VERBS : [...INSTANT_VERBS, ...LASTING_VERBS];
   return facts
     .filter(({ kind, raw }) => kind === "step" && verbs.includes(raw.verb ?? ""))
+    .filter(({ index }) => !film.intercepts?.some(({ fact }) => fact === index))
     .map(({ at, text, raw }) => ({
       kind: "event",
       from: at,

@@ -17,7 +17,7 @@ export function Follow({ run, partition, layout, top, row }: RibbonProps) {
   const until = covered.value ? time.value : run.end;
   return (
     <g>
-      {brokerRows(run, partition, layout.compared).map((broker, order) => {
+      {brokerRows(partition).map((broker, order) => {
         const log = run.logs.find((log) => log.broker === broker && log.partition === partition.index);
         const y = top + (order + 0.5) * row;
         const periods =

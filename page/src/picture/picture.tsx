@@ -6,10 +6,21 @@ import type { Panel } from "../panels/panel.tsx";
 import { panelsOf } from "../panels/panels.ts";
 import type { Run } from "../run/run.ts";
 import { breakpointsOf, isAbnormal, type Subject } from "../run/subject.ts";
-import { covered, divergence, followedMessage, goTo, moments, playing, projector, time } from "../view/state.ts";
-import { elasticAxis } from "./axis.ts";
+import {
+  covered,
+  currentSubject,
+  divergence,
+  followedMessage,
+  goTo,
+  moments,
+  playing,
+  projector,
+  time,
+} from "../view/state.ts";
+import { elasticAxis, type Interval } from "./axis.ts";
 import { activeFaults, faultsOf } from "./faults.ts";
 import { createLayout, type Layout } from "./layout.ts";
+import { Playhead } from "./playhead.tsx";
 import { Durations, linearX, ScaleConnectors } from "./scale.tsx";
 
 /** A subject's indexes refer to its own run. */
@@ -51,6 +62,7 @@ const FEW_FAULTS = 6;
 
 /** Builds the time axis shared by the given runs. `space` is its width in ems. */
 function axisFor(shown: readonly Shown[], space: number) {
+  if (shown[0].subject.kind === "program") return laneAxis(shown[0]);
   const faultTimes = (run: Run) => (faultsOf(run).length > FEW_FAULTS ? [] : faultsOf(run).map(({ from }) => from));
   const abnormal = (at: number) =>
     shown.some(({ run, subject }) => isAbnormal(run, subject, at) || activeFaults(run, at).length > 0);
@@ -63,6 +75,21 @@ function axisFor(shown: readonly Shown[], space: number) {
     max: Math.max(4, Math.floor(space / 7)),
     short: 100_000,
     weight: ({ from, to }) => (abnormal((from + to) / 2) ? 1.3 : 0.6) * Math.min(4, 1 + faultsWithin(from, to) / 2),
+  });
+}
+
+/** Gives each step of a program about the same room, however short it is. */
+function laneAxis({ run, subject }: Shown) {
+  const breakpoints = breakpointsOf(run, subject);
+  const weight = ({ from, to }: Interval) => (from === 0 || to === run.end ? 0.5 : 1);
+  return elasticAxis({
+    from: 0,
+    to: run.end,
+    breakpoints,
+    max: breakpoints.length,
+    near: 0,
+    short: 10_000_000,
+    weight,
   });
 }
 
@@ -118,12 +145,14 @@ function Drawing({ panels, layout }: { panels: readonly Panel[]; layout: Layout 
     };
   }, [panels, layout]);
   const height = scale.top + scale.height;
-  const faded = followedMessage.value === null ? "" : "faded";
+  const faded = followedMessage.value === null || currentSubject.value?.kind === "program" ? "" : "faded";
   return (
     <svg width={layout.width} height={height} aria-hidden="true" {...scrubHandlers(layout)}>
       <g class={faded}>{drawing}</g>
       <Playhead layout={layout} top={top} bend={scale.top} />
-      <g class={faded}>{labels}</g>
+      <g class={faded} data-labels>
+        {labels}
+      </g>
       {layout.compared !== null && <DivergenceMark layout={layout} bottom={scale.top} />}
       {covered.value && <FutureCover layout={layout} top={top} bottom={height - 2} />}
       <Pointer layout={layout} {...scale} />
@@ -173,11 +202,6 @@ function FutureCover({ layout, top, bottom }: { layout: Layout; top: number; bot
       )}
     </g>
   );
-}
-
-function Playhead({ layout, top, bend }: { layout: Layout; top: number; bend: number }) {
-  const d = `M${layout.x(time.value)} ${top - layout.em * 0.2}V${bend}`;
-  return <path class="playhead" d={d} stroke-width={layout.em * 0.14} />;
 }
 
 /** Connects the playhead with the slider, which shows linear time. */

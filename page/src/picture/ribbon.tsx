@@ -15,8 +15,8 @@ export interface RibbonProps {
   readonly row: number;
 }
 
-function rowsOf({ run, partition, layout, top, row }: RibbonProps) {
-  return brokerRows(run, partition, layout.compared).map((broker, index) => ({
+function rowsOf({ run, partition, top, row }: RibbonProps) {
+  return brokerRows(partition).map((broker, index) => ({
     broker,
     y: top + (index + 0.5) * row,
     spans: replicaStates(run, partition, broker),

@@ -24,7 +24,7 @@ export interface Strip {
 
 /** Compares each log with the leader's, or with the longest log if there is no leader. */
 export function stripsOf(run: Run, partition: Partition, at: Micros): Strip[] {
-  const logs = brokerRows(run, partition).map((broker) => {
+  const logs = brokerRows(partition).map((broker) => {
     const log = run.logs.find((log) => log.broker === broker && log.partition === partition.index);
     return { broker, ...(log === undefined ? { ranges: [], lost: [] } : logAt(log, at)) };
   });

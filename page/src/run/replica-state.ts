@@ -70,22 +70,7 @@ export function statusAt(process: Process | undefined, at: Micros): ProcessStatu
   return process === undefined ? "runs" : spanAt(process.status, at).value;
 }
 
-/**
- * Orders a partition's brokers by time spent out of the ISR, longest first, so that the rest of the ribbon stays
- * contiguous. Compared runs get the same order.
- */
-export function brokerRows(run: Run, partition: Partition, compared: Run | null = null): number[] {
-  const other = compared?.partitions.find(({ name }) => name === partition.name);
-  const times = new Map(partition.brokers.map((broker) => [broker, timeOutOfSync(run, partition, broker)]));
-  if (compared !== null && other !== undefined) {
-    for (const [broker, time] of times) times.set(broker, time + timeOutOfSync(compared, other, broker) > 0 ? 1 : 0);
-  }
-  return [...partition.brokers].sort((a, b) => (times.get(b) ?? 0) - (times.get(a) ?? 0) || a - b);
-}
-
-function timeOutOfSync(run: Run, partition: Partition, broker: number): number {
-  return replicaStates(run, partition, broker).reduce((time, { from, to, value }) => {
-    const weight = value.inSync || !value.hasReplica ? (value.status === "runs" ? 0 : 1e-3) : 1;
-    return time + weight * (to - from);
-  }, 0);
+/** Returns a partition's brokers in the order of their ids, as the cluster above has them. */
+export function brokerRows(partition: Partition): number[] {
+  return [...partition.brokers].sort((a, b) => a - b);
 }

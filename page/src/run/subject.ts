@@ -1,7 +1,7 @@
 /** The subjects of pictures, and what the film's story says about their times. */
 
 import { decodeColumn } from "../film/columns.ts";
-import type { Owner, StorySubject } from "../film/story.ts";
+import type { Lane, Owner, StorySubject } from "../film/story.ts";
 import { memoize } from "./memoize.ts";
 import { type Curve, pendingCurve } from "./messages.ts";
 import type { Run } from "./run.ts";
@@ -16,6 +16,8 @@ export type Subject =
   | { readonly kind: "logs"; readonly partition: number }
   /** A partition's transactional records at the playhead. */
   | { readonly kind: "transactions"; readonly partition: number }
+  /** A program's steps for the message of a finding. */
+  | { readonly kind: "program"; readonly name: string; readonly partition: number }
   /** The controller quorum over time. */
   | { readonly kind: "quorum"; readonly cluster?: string }
   /** A consumer group's assignment over time. */
@@ -30,10 +32,25 @@ export function subjectsOf(run: Run): Subject[] {
       ),
       ...run.quorums.map(({ cluster }): Subject => (cluster === "" ? { kind: "quorum" } : { kind: "quorum", cluster })),
       ...run.groups.map(({ name }) => ({ kind: "group", group: name }) as const),
+      ...lanesOf(run).map(laneSubject),
     ];
     if (run.film.story === undefined) return all.filter(({ kind }) => kind !== "transactions" && kind !== "group");
     return all.filter((subject) => storyOf(run, subject) !== undefined);
   });
+}
+
+function lanesOf(run: Run): Lane[] {
+  return run.film.story?.subjects.flatMap(({ lane }) => lane ?? []) ?? [];
+}
+
+export function laneSubject({ name, partition }: Lane): Subject {
+  return { kind: "program", name, partition };
+}
+
+/** Returns the lanes that follow a message. */
+export function lanesOfMessage(run: Run, index: number): Lane[] {
+  const { partition, offset } = run.messages;
+  return lanesOf(run).filter(({ input }) => input?.[0] === partition[index] && input[1] === offset[index]);
 }
 
 export function storyOf(run: Run, subject: Subject): StorySubject | undefined {
@@ -47,6 +64,7 @@ export function subjectKey(run: Run, subject: Subject): string {
 }
 
 export function subjectName(run: Run, subject: Subject): string {
+  if (subject.kind === "program") return subject.name;
   if (subject.kind === "quorum")
     return subject.cluster === undefined ? "controllers" : `${subject.cluster}/controllers`;
   return subject.kind === "group" ? subject.group : run.partitions[subject.partition].name;

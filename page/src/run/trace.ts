@@ -5,6 +5,7 @@ import { presenceInLog } from "./logs.ts";
 import { messageName, NEVER } from "./messages.ts";
 import { brokerName, type Run } from "./run.ts";
 import { type Micros, spanAt } from "./spans.ts";
+import { lanesOfMessage } from "./subject.ts";
 
 export interface TraceEvent {
   readonly at: Micros;
@@ -69,5 +70,10 @@ export function traceMessage(run: Run, index: number): TraceEvent[] {
   }
   if (lostAt[index] !== NEVER)
     events.push({ at: lostAt[index], who: "the new leader", text: "does not have it: it is lost", bad: true });
+  for (const mark of lanesOfMessage(run, index).flatMap(({ marks }) => marks)) {
+    // Two findings may be about one message.
+    if (!events.some(({ at, who, text }) => at === mark.at && who === mark.who && text === mark.text))
+      events.push(mark);
+  }
   return events.sort((a, b) => a.at - b.at);
 }

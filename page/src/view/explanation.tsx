@@ -1,10 +1,11 @@
 /** Explains the state at the playhead: the lab's note, the chain of causes, and what clients wait for. */
 
 import type { Outage } from "../film/story.ts";
+import { ProgramCauses } from "../program/why.tsx";
 import { type Chain, causeChain, noteAt, outagesAt } from "../run/causes.ts";
 import { formatClock } from "../run/format.ts";
 import type { Run } from "../run/run.ts";
-import type { Subject } from "../run/subject.ts";
+import { type Subject, storyOf } from "../run/subject.ts";
 import { CommandOutput } from "./command-output.tsx";
 import { Fold } from "./fold.tsx";
 import { Kept } from "./kept.tsx";
@@ -13,21 +14,25 @@ import { goTo, time } from "./state.ts";
 const MAX_OUTAGES = 3;
 
 export function Explanation({ run, subject }: { run: Run; subject: Subject }) {
+  const lane = storyOf(run, subject)?.lane;
+  if (lane !== undefined) return <ProgramCauses lane={lane} />;
   const note = noteAt(run, time.value);
   const chain = causeChain(run, subject, time.value);
   const outages = outagesAt(run, time.value);
   const text = note?.fact.text ?? run.lab.about;
   const summary = run.film.results?.summary;
-  const proofOfFailure = time.value >= run.end ? run.film.proof?.text : undefined;
+  // The headline has room only for the beginning of a long reason.
+  const failure = time.value >= run.end ? run.why : null;
   // The pane has room for about one long section, so the others are folded.
-  const isFolded = chain !== null && chain.links.length > 1;
+  const isFolded = chain !== null && chain.links.length > 1 && run.film.focus === undefined;
   return (
     <div class="explanation">
       <Kept>
-        {typeof proofOfFailure === "string" && (
+        {failure !== null && (
           <section aria-label="Failure">
             <h2>Why did the run fail?</h2>
-            <p>{proofOfFailure}</p>
+            <p>{failure}</p>
+            <p>{run.film.proof?.text}</p>
           </section>
         )}
       </Kept>

@@ -2,7 +2,7 @@
 
 import { formatCount, formatTime } from "../run/format.ts";
 import type { Run } from "../run/run.ts";
-import { traceMessage } from "../run/trace.ts";
+import { type TraceEvent, traceMessage } from "../run/trace.ts";
 import { follow, followedName, goTo, time } from "./state.ts";
 
 export function MessageTrace({ run, index }: { run: Run; index: number }) {
@@ -20,18 +20,24 @@ export function MessageTrace({ run, index }: { run: Run; index: number }) {
         {partition === undefined ? "Its partition is not known" : partition.name}
         {offset >= 0 && `, offset ${formatCount(offset)}`}
       </p>
-      <ol class="journey">
-        {traceMessage(run, index).map((event) => (
-          <li key={`${event.at} ${event.who} ${event.text}`} class={event.at > time.value ? "later" : ""}>
-            <button type="button" onClick={() => goTo(event.at)}>
-              <span>{formatTime(event.at)}</span>{" "}
-              <span>
-                <strong class={event.bad ? "bad" : ""}>{event.who}</strong> {event.text}
-              </span>
-            </button>
-          </li>
-        ))}
-      </ol>
+      <Journey events={traceMessage(run, index)} />
     </section>
+  );
+}
+
+export function Journey({ events }: { events: readonly TraceEvent[] }) {
+  return (
+    <ol class="journey">
+      {events.map((event) => (
+        <li key={`${event.at} ${event.who} ${event.text}`} class={event.at > time.value ? "later" : ""}>
+          <button type="button" onClick={() => goTo(event.at)}>
+            <span>{formatTime(event.at)}</span>{" "}
+            <span>
+              <strong class={event.bad ? "bad" : ""}>{event.who}</strong> {event.text}
+            </span>
+          </button>
+        </li>
+      ))}
+    </ol>
   );
 }

@@ -9,6 +9,8 @@ import {
   bestSubject,
   initialTime,
   keyMoments,
+  laneSubject,
+  lanesOfMessage,
   type Subject,
   subjectKey,
   subjectsOf,
@@ -92,7 +94,9 @@ export function follow(name: string): void {
     if (followedMessage.value === null) return;
     openTab.value = "why";
     const partition = run.value?.messages.partition[followedMessage.value] ?? -1;
-    if (partition >= 0) selectSubject({ kind: currentSubject.value?.kind === "logs" ? "logs" : "isr", partition });
+    const lane = run.value === null ? undefined : lanesOfMessage(run.value, followedMessage.value)[0];
+    if (lane !== undefined) selectSubject(laneSubject(lane));
+    else if (partition >= 0) selectSubject({ kind: currentSubject.value?.kind === "logs" ? "logs" : "isr", partition });
   });
 }
 

@@ -3,14 +3,16 @@
 import { isAffected } from "../picture/under-replicated.ts";
 import { formatCount } from "../run/format.ts";
 import type { Partition, Run } from "../run/run.ts";
-import { type Subject, subjectKey, subjectName, subjectsOf } from "../run/subject.ts";
+import { type Subject, storyOf, subjectKey, subjectName, subjectsOf } from "../run/subject.ts";
 import { selectSubject } from "./state.ts";
 
 export function SubjectChooser({ run, subject }: { run: Run; subject: Subject }) {
   const all = subjectsOf(run);
   const partition =
     "partition" in subject ? subject.partition : (run.partitions.find((p) => isAffected(p))?.index ?? 0);
-  const pictures = all.filter((other) => !("partition" in other) || other.partition === partition);
+  const pictures = all.filter(
+    (other) => !("partition" in other) || other.kind === "program" || other.partition === partition,
+  );
   const choosePartition = (index: number) => {
     const same = all.find((other) => other.kind === subject.kind && "partition" in other && other.partition === index);
     selectSubject(same ?? { kind: "isr", partition: index });
@@ -52,6 +54,8 @@ function pictureName(run: Run, subject: Subject): string {
       return "What the logs hold";
     case "transactions":
       return "Transactions";
+    case "program":
+      return storyOf(run, subject)?.lane?.harm ?? subject.name;
     case "group":
       return `Group ${subject.group}`;
     case "quorum":

@@ -3,6 +3,7 @@
 import { AskTheClass, cardIndex, cards, Lesson } from "../lesson/lesson.tsx";
 import { Marks, marking } from "../lesson/marking.tsx";
 import { ShellPane } from "../play/pane.tsx";
+import { ProgramOutput } from "../program/output.tsx";
 import type { Run } from "../run/run.ts";
 import { CommandOutput } from "./command-output.tsx";
 import { Editor } from "./editor.tsx";
@@ -22,6 +23,12 @@ export function tabsOf(run: Run): Tab[] {
     cardIndex.value === null
       ? { id: "why", label: "Why?", content: <Why run={run} /> }
       : { id: "why", label: "Lesson", wide: showsOutput(run, cardIndex.value), content: <Lesson run={run} /> },
+    run.film.output !== undefined && {
+      id: "output",
+      label: "Output",
+      wide: true,
+      content: <ProgramOutput run={run} output={run.film.output} />,
+    },
     { id: "what-if", label: "What if", content: hasSimulator ? <WhatIf run={run} /> : <NoSimulator run={run} /> },
     hasSimulator && { id: "shell", label: "Shell", wide: true, content: <ShellPane run={run} /> },
     hasSimulator && { id: "scenario", label: "Scenario", wide: true, content: <Editor run={run} /> },
@@ -46,7 +53,7 @@ function Why({ run }: { run: Run }) {
   return (
     <div class="stack why">
       {subject === null ? <CommandOutput run={run} /> : <Explanation run={run} subject={subject} />}
-      <AskTheClass run={run} />
+      {run.film.focus === undefined && subject?.kind !== "program" && <AskTheClass run={run} />}
     </div>
   );
 }

@@ -1,0 +1,21 @@
+/** The tab "Why?" for a finding about a program. */
+
+import type { Lane } from "../film/story.ts";
+import { Journey } from "../view/message-trace.tsx";
+
+export function ProgramCauses({ lane }: { lane: Lane }) {
+  return (
+    <>
+      <section class="explanation program-causes" aria-label="Why">
+        <p>{lane.explanation}</p>
+        {lane.proof !== null && <p class="soft">{lane.proof}</p>}
+      </section>
+      {lane.marks.length > 0 && (
+        <section aria-label="Steps">
+          <h2>Step by step (of many retries, the first and last)</h2>
+          <Journey events={lane.marks} />
+        </section>
+      )}
+    </>
+  );
+}
