@@ -55,6 +55,15 @@ fn the_first_lab_shows_its_point_in_70_lines() {
 }
 
 #[test]
+fn a_run_without_a_question_has_a_picture_of_its_isr() {
+    let page = printed("run kill-broker-1 --seed 1 --set /about=Failover");
+    let (_, picture) = page.split_once("\nThe replicas of purchases-0\n").expect(&page);
+    let mut phases: Vec<char> = picture.lines().take(3).flat_map(str::chars).collect();
+    phases.dedup();
+    assert_eq!(String::from_iter(phases), " broker-1 ━╱✕·─ broker-2 ─━ broker-3 ─");
+}
+
+#[test]
 fn one_loss_is_reported_once() {
     assert_eq!(printed("run power-loss --seed 1").matches(", not promised: ").count(), 1);
     assert_eq!(printed("run power-loss --seed 1 -v").matches(", not promised: ").count(), 4);

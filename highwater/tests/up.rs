@@ -74,6 +74,28 @@ impl Drop for Up {
 }
 
 #[test]
+fn partitions_of_internal_topics_are_printed_only_if_verbose() {
+    for verbose in ["0", "1"] {
+        let home = tempfile::tempdir().unwrap();
+        let mut command = highwater(
+            &home,
+            &["up", "--port", "0", "--fast", "--topic", "__consumer_offsets:3:3", "--topic", "t:1:3"],
+        );
+        let mut process = command.env("HIGHWATER_VERBOSE", verbose).stdout(Stdio::piped()).spawn().unwrap();
+        let mut lines = BufReader::new(process.stdout.take().unwrap()).lines().map(Result::unwrap);
+        let mut until =
+            |end: &str| lines.by_ref().take_while(|line| !line.contains(end)).collect::<Vec<_>>().join("\n");
+        let nodes = until("ready in ");
+        let port = nodes.split_whitespace().find_map(|word| word.strip_prefix("localhost:")).unwrap();
+        let up = Up { process, port: port.to_owned(), home };
+        assert_eq!(up.after("kill broker-2", "broker-2"), "down");
+        let events = until("broker-2 fenced");
+        assert!(events.contains(" t-0: "), "{events}");
+        assert_eq!(events.contains("__consumer_offsets-"), verbose == "1", "{events}");
+    }
+}
+
+#[test]
 fn ctl_injects_and_heals_faults() {
     let mut up = up();
     assert_eq!(up.after("status", "broker-1"), "running");

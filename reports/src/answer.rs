@@ -17,6 +17,13 @@ pub struct Answer {
     pub end_seconds: f64,
 }
 
+/// The history of the replicas of one partition.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Ribbon {
+    pub partition: String,
+    pub rows: Vec<RibbonRow>,
+}
+
 /// The history of one replica.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RibbonRow {

@@ -30,7 +30,7 @@ mod verb;
 
 use std::collections::BTreeMap;
 
-pub use answer::{Answer, ReplicaPhase, RibbonRow};
+pub use answer::{Answer, ReplicaPhase, Ribbon, RibbonRow};
 pub use cause::{Cause, CausingStep, Proof};
 pub use mirror::{CopyCounts, FailoverReads, FailoverReport, GroupFailover, MirrorReport};
 pub use outage::{OutageKind, OutagePhase, OutageReport};
@@ -151,6 +151,8 @@ pub struct RunReport {
     pub options: BTreeMap<String, String>,
     /// The events of the run in human-readable form.
     pub timeline: Vec<TimelineEntry>,
+    /// A partition whose ISR has changed. It is in no JSON.
+    pub ribbon: Option<Ribbon>,
     /// The final state of the partitions.
     pub partitions: Vec<PartitionReport>,
     pub coverage: coverage::Coverage,

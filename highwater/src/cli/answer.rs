@@ -9,17 +9,13 @@ use story::Story;
 /// A larger run gets no answer, since filming it would delay its report.
 const MAX_FRAMES: u64 = 100_000;
 
-/// Returns the answer if `about` asks a question or an ISR has changed in a small run. It comes from a
-/// film, for which the seed is run again if necessary.
+/// Returns the answer if `about` asks a question. It comes from a film, for which the seed is run again if necessary.
 pub(super) fn of_run(scenario: &Scenario, outcome: &Outcome, verbosity: Verbosity) -> Option<Answer> {
     let report = &outcome.report;
     let has_ended =
         !matches!(report.verdict, Verdict::Interrupted | Verdict::Nondeterministic | Verdict::Crash);
     let has_question = report.about.as_ref().is_some_and(|about| about.contains('?'));
-    // Such a run is repeated anyway, to prove the causes of its outages.
-    let is_small = report.frames <= search::SMALL_RUN_FRAMES && report.schedule.is_empty();
-    let is_wanted =
-        verbosity != Verbosity::Quiet && (has_question || is_small && report.changes_leader_or_isr());
+    let is_wanted = has_question && verbosity != Verbosity::Quiet;
     if !is_wanted || !has_ended || report.frames > MAX_FRAMES || !report.programs.is_empty() {
         return None;
     }

@@ -6,7 +6,7 @@ use anstyle::Style;
 
 use super::{BAD, BOLD, CAUTION, DIM, Page, wrapped};
 use crate::plain::sanitize_line;
-use crate::{Answer, ReplicaPhase, RibbonRow};
+use crate::{Answer, ReplicaPhase, RibbonRow, RunReport};
 
 /// The character of each phase, and its name in the legend.
 const PHASES: [(ReplicaPhase, char, &str); 5] = [
@@ -24,20 +24,33 @@ pub(super) fn answer(page: &mut Page, answer: &Answer) {
     let headline = format!("{} at {:.1} s: {}", answer.subject, answer.at_seconds, answer.headline);
     wrapped(page, "", "  ", &headline, BOLD);
     wrapped(page, "  ", "  ", &answer.detail, Style::new());
-    ribbon(page, answer);
+    ribbon(page, &answer.ribbon, answer.end_seconds);
     if !answer.outcome.is_empty() {
         wrapped(page, "", "  ", &format!("In the end: {}", answer.outcome.join(" ")), BOLD);
     }
 }
 
-fn ribbon(page: &mut Page, answer: &Answer) {
-    let rows = &answer.ribbon;
+/// Draws the run's own ribbon, unless the answer has one.
+pub(super) fn ribbon_of_run(page: &mut Page, report: &RunReport, answer: Option<&Answer>) {
+    let Some(own) = report.ribbon.as_ref().filter(|own| has_changes(&own.rows)) else { return };
+    if answer.is_none_or(|answer| !has_changes(&answer.ribbon)) {
+        page.end_paragraph();
+        wrapped(page, "", "  ", &format!("The replicas of {}", own.partition), BOLD);
+        ribbon(page, &own.rows, report.virtual_seconds);
+    }
+}
+
+fn has_changes(rows: &[RibbonRow]) -> bool {
+    rows.iter().any(|row| row.spans.len() > 1)
+}
+
+fn ribbon(page: &mut Page, rows: &[RibbonRow], end_seconds: f64) {
     let names = rows.iter().map(|row| row.name.chars().count()).max().unwrap_or(0).max("seconds".len());
     let width = page.width.saturating_sub(names + 4).min(MAX_COLUMNS);
-    if width < MIN_COLUMNS || rows.iter().all(|row| row.spans.len() <= 1) {
+    if width < MIN_COLUMNS || !has_changes(rows) {
         return;
     }
-    let columns = columns(&changes(answer), answer.end_seconds, width);
+    let columns = columns(&changes(rows), end_seconds, width);
     for row in rows {
         let _ = write!(page, "  {:<names$}  ", sanitize_line(&row.name));
         let phases: Vec<ReplicaPhase> =
@@ -70,8 +83,8 @@ fn phase_at(row: &RibbonRow, at_seconds: f64) -> ReplicaPhase {
 }
 
 /// Returns 0 and the later times at which a replica changes its phase, in ascending order.
-fn changes(answer: &Answer) -> Vec<f64> {
-    let starts = answer.ribbon.iter().flat_map(|row| &row.spans).map(|(from, _)| from.max(0.0));
+fn changes(rows: &[RibbonRow]) -> Vec<f64> {
+    let starts = rows.iter().flat_map(|row| &row.spans).map(|(from, _)| from.max(0.0));
     let mut times: Vec<f64> = starts.chain([0.0]).collect();
     times.sort_by(f64::total_cmp);
     times.dedup();
@@ -123,7 +136,7 @@ mod tests {
     fn rendered(spans: Vec<(f64, ReplicaPhase)>, width: usize) -> Vec<String> {
         let ribbon = vec![RibbonRow { name: "broker-1".to_owned(), spans }];
         let mut page = Page { text: String::new(), width };
-        super::ribbon(&mut page, &Answer { ribbon, end_seconds: 600.0, ..Answer::default() });
+        super::ribbon(&mut page, &ribbon, 600.0);
         anstream::adapter::strip_str(&page.text).to_string().lines().map(str::to_owned).collect()
     }
 

@@ -1,7 +1,7 @@
 //! The default report of a run: its steps and changes, each finding once, the answer and the verdict.
 
-use super::{Page, answer, changes, found, header, mirror, outages, partitions, programs, rates, verdict};
-use crate::{Answer, EntryKind, RunReport, Tone, Verdict, condense};
+use super::{Page, answer, changes, found, header, mirror, outages, programs, rates, verdict};
+use crate::{Answer, RunReport, Tone, Verdict, condense};
 
 /// Optional sections are added while the report, with the line of its seed, stays within this many lines.
 const SCREEN_LINES: usize = 60;
@@ -30,10 +30,6 @@ fn render_sections(report: &RunReport, answer: Option<&Answer>, width: usize, se
     let named = condense::named(report);
     header(&mut page, report);
     changes::timeline(&mut page, report);
-    // Without a film there is no picture of the ISR, so the table shows where the changes have led.
-    if answer.is_none() && report.changes_leader_or_isr() {
-        partitions(&mut page, &report.partitions, &named);
-    }
     if sections.rates {
         let clients: Vec<_> = report.clients.iter().collect();
         rates(&mut page, &condense::clients(&clients, &named).shown);
@@ -44,6 +40,7 @@ fn render_sections(report: &RunReport, answer: Option<&Answer>, width: usize, se
     if sections.outages {
         outages::worst(&mut page, &report.outages, 1);
     }
+    answer::ribbon_of_run(&mut page, report, answer);
     if let Some(answer) = answer {
         let mut answer = answer.clone();
         answer
@@ -62,13 +59,4 @@ fn render_sections(report: &RunReport, answer: Option<&Answer>, width: usize, se
     }
     verdict::command(&mut page, report);
     page
-}
-
-impl RunReport {
-    /// Returns true if the leader or the ISR of a partition changed after the start, internal topics aside.
-    pub fn changes_leader_or_isr(&self) -> bool {
-        self.timeline
-            .iter()
-            .any(|it| matches!(it.kind, EntryKind::Partition { changes_leader_or_isr: true, .. }))
-    }
 }

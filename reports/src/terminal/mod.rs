@@ -109,6 +109,7 @@ fn verbose(report: &RunReport, answer: Option<&Answer>, width: usize) -> Page {
     programs(&mut page, report);
     found::violations(&mut page, report);
     outages::worst(&mut page, &report.outages, crate::outage::MAX_SHOWN);
+    answer::ribbon_of_run(&mut page, report, answer);
     if let Some(answer) = answer {
         answer::answer(&mut page, answer);
     }
@@ -549,6 +550,7 @@ mod tests {
             warnings: vec![long.into()],
             reproduce: "highwater run scenarios/labs/kill-broker-1.json --seed 7".into(),
             schedule: Vec::new(),
+            ribbon: None,
         }
     }
 

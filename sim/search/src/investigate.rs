@@ -8,7 +8,7 @@ use sim::runner::{self, Outcome, RunError, RunOptions};
 use crate::trial::Budget;
 
 /// The size up to which further runs hardly delay a report.
-pub const SMALL_RUN_FRAMES: u64 = 50_000;
+const SMALL_RUN_FRAMES: u64 = 50_000;
 /// The number of experiments. Twelve find one fault among a hundred.
 const RUNS_FOR_FINDINGS: u64 = 24;
 const RUNS_FOR_OUTAGES: u64 = 12;

@@ -23,5 +23,5 @@ mod outage_trials;
 
 mod investigate;
 
-pub use investigate::{Effort, SMALL_RUN_FRAMES, investigate};
+pub use investigate::{Effort, investigate};
 pub use outage_trials::try_remedies;

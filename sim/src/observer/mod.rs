@@ -14,6 +14,7 @@ mod findings;
 pub mod group_history;
 pub mod groups;
 pub mod intercepts;
+mod isr_history;
 mod ledger;
 pub mod logs;
 pub(crate) mod mirror_routes;

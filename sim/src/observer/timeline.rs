@@ -11,6 +11,7 @@ use wire::sorted::{SortedMap, SortedSet};
 use world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
 
 use super::Role;
+use super::isr_history::IsrHistory;
 use super::subscriber::{Observed, Subscriber};
 use crate::observer::groups::CoordinatorKeys;
 use crate::observer::narrator;
@@ -19,6 +20,7 @@ use crate::observer::narrator;
 #[derive(Clone)]
 pub struct Timeline {
     pub entries: Vec<TimelineEntry>,
+    pub(crate) isr_history: IsrHistory,
     /// The start of the first step. While it is `None`, the cluster is starting and entries are dropped.
     origin: Option<SimTime>,
     /// Groups and transactional ids whose coordinator changes appear in the timeline.
@@ -99,6 +101,9 @@ impl Subscriber for Timeline {
                 if let (ProcEvent::Started { .. }, Some(printed)) = (proc_event, self.printed.get_mut(name)) {
                     printed.by_stream = [0; 2];
                 }
+                if self.origin.is_some() && matches!(event.process.role, Role::Node(_)) {
+                    self.isr_history.on_node(at, name, proc_event);
+                }
                 let tone = self.closing_tone(name, proc_event).or_else(|| process_tone(proc_event));
                 tone.map(|tone| (proc_event.to_string(), tone))
             }
@@ -152,6 +157,7 @@ impl Timeline {
         let programs = scenario.programs().flat_map(|(client, _)| client.processes());
         Timeline {
             entries: Vec::new(),
+            isr_history: IsrHistory::default(),
             origin: None,
             coordinator_keys: CoordinatorKeys::new(scenario),
             coordinated: SortedSet::new(),
@@ -282,6 +288,11 @@ impl Timeline {
         // Events without a name are too frequent for the timeline.
         if narrator::event_name(event).is_none() {
             return;
+        }
+        if let Event::PartitionChanged { partition, before: Some(before), after, .. } = event
+            && self.origin.is_some()
+        {
+            self.isr_history.on_partition(at, partition, before, after);
         }
         if let Some((partition, reason)) = narrator::internal_change(event) {
             self.add_internal_change(narrator::entry_kind(event), at, name, partition, reason);

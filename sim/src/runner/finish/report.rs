@@ -70,6 +70,7 @@ impl ScenarioRunner {
             mirrors: self.mirror_reports(probe),
             scope: Default::default(),
             options: effective_options(scenario),
+            ribbon: self.ribbon(),
             timeline: self.observer.timeline.entries.clone(),
             partitions,
             coverage: self.observer.coverage.report(&scenario.sometimes),
@@ -88,6 +89,14 @@ impl ScenarioRunner {
         report.scope = self.scope(&report);
         scenario.secrets.hide_in_report(&mut report);
         report
+    }
+
+    fn ribbon(&self) -> Option<reports::Ribbon> {
+        // The history does not tell equally named partitions of several clusters apart.
+        if self.scenario.clusters().count() > 1 {
+            return None;
+        }
+        self.observer.timeline.isr_history.ribbon(&self.scenario.cluster, |at| self.observer.seconds(at))
     }
 
     /// Returns the verdict of a run that reached its end, with the reason unless it passed.

@@ -73,6 +73,7 @@ pub(super) fn write(check: &Check<'_>, mut round: Round, scope: reports::scope::
         warnings: round.warnings.iter().chain(&round.clients.warnings).cloned().collect(),
         reproduce: "highwater ctl check".to_owned(),
         schedule: Vec::new(),
+        ribbon: None,
     };
     let film = timeline.film.map(|film| {
         let film = film.finish(
