@@ -1,5 +1,5 @@
-//! Checks the documentation against the code: paths and names exist, all labs are listed, the example runs,
-//! the excerpt matches the real output, and README.md links to every page.
+//! Checks the documentation against the code: paths and names exist, the contents list every page, and the manual
+//! stays within its word budgets. `.ci/manual` runs its commands, and `tools/site/build` checks its anchors.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -21,19 +21,37 @@ fn regex(text: &str) -> Regex {
     Regex::new(text).expect("the regex is valid")
 }
 
-/// Returns all user documentation pages, README.md first.
-fn pages() -> Vec<String> {
-    let docs = std::fs::read_dir(root().join("docs")).expect("the docs directory is readable");
-    let names =
-        docs.map(|e| e.expect("the directory entry is readable").file_name().to_string_lossy().into_owned());
-    let mut pages: Vec<String> =
-        names.filter(|name| name.ends_with(".md")).map(|name| format!("docs/{name}")).collect();
-    pages.push("docs/course/README.md".to_owned());
-    // The course is a directory with its own index page.
-    pages.iter_mut().filter(|page| *page == "docs/course").for_each(|page| page.push_str("/README.md"));
-    pages.sort();
-    pages.insert(0, "README.md".to_owned());
-    pages
+/// The pages that a program writes, which no word budget counts.
+const GENERATED: [&str; 6] =
+    ["checker-names.md", "cli.md", "format.md", "incidents.md", "labs.md", "mutants.md"];
+/// The documents outside docs/.
+const TOP_LEVEL: [&str; 4] = ["README.md", "ARCHITECTURE.md", "CHANGELOG.md", "SECURITY.md"];
+
+/// Returns the files below `dir` that have this extension, relative to the root.
+fn files(dir: &str, extension: &str) -> BTreeSet<String> {
+    let mut found = BTreeSet::new();
+    for entry in std::fs::read_dir(root().join(dir)).expect("the directory is readable") {
+        let entry = entry.expect("the directory entry is readable");
+        let name = format!("{dir}/{}", entry.file_name().to_string_lossy());
+        if entry.path().is_dir() {
+            found.extend(files(&name, extension));
+        } else if entry.path().extension().is_some_and(|e| e == extension) {
+            found.insert(name);
+        }
+    }
+    found
+}
+
+fn documents() -> impl Iterator<Item = String> {
+    files("docs", "md").into_iter().chain(TOP_LEVEL.map(str::to_owned))
+}
+
+fn is_start_or_guide(page: &str) -> bool {
+    page == "docs/index.md" || page.starts_with("docs/start/") || page.starts_with("docs/guides/")
+}
+
+fn word_count(page: impl AsRef<Path>) -> usize {
+    read(page).split_whitespace().count()
 }
 
 /// Returns the code spans and link targets of each paragraph or bullet, ignoring fenced blocks.
@@ -53,37 +71,22 @@ fn mentions(text: &str) -> Vec<Vec<String>> {
 
 /// Returns all Rust sources of the project, concatenated.
 fn sources() -> String {
-    fn collect(dir: &Path, all: &mut String) {
-        let mut entries: Vec<PathBuf> = std::fs::read_dir(dir)
-            .expect("the directory is readable")
-            .map(|e| e.expect("the directory entry is readable").path())
-            .collect();
-        entries.sort();
-        for path in entries {
-            if path.is_dir() {
-                collect(&path, all);
-            } else if path.extension().is_some_and(|e| e == "rs") {
-                all.push_str(&std::fs::read_to_string(&path).expect("the source file is readable"));
-            }
-        }
-    }
-    let mut all = String::new();
-    for part in
-        ["crates/wire/src", "crates/codecs/src", "broker-core/src", "crates/client/src", "reports/src", "sim"]
-    {
-        collect(&root().join(part), &mut all);
-    }
-    all
+    ["crates/wire/src", "crates/codecs/src", "broker-core/src", "crates/client/src", "reports/src", "sim"]
+        .into_iter()
+        .flat_map(|part| files(part, "rs"))
+        .map(read)
+        .collect()
 }
 
 #[test]
 fn paths_that_the_documents_name_exist() {
     let path = regex(r"^[\w.-]+(/[\w.-]+)+/?$|^[\w-]+\.(md|rs|json|toml)$|^(justfile|LICENSE-\w+)$");
     let not_ours =
-        regex(r"^(link|disk|process|dc1|strimzi\.io)/|/release/|B/s$|^(run|my-own|move|lab|\./prepare)\.");
+        regex(r"^(link|disk|process|dc1|strimzi\.io)/|/release/|B/s$|^(run|my-\w+|move|lab|\./prepare)\.");
     let (mut checked, mut missing) = (0, Vec::new());
-    let others = ["ARCHITECTURE.md", "CHANGELOG.md"].map(str::to_owned);
-    for document in pages().into_iter().chain(others) {
+    // Start, Guides and the exercises name the reader's own files.
+    let exercise = regex(r"^docs/course/\d");
+    for document in documents().filter(|page| !is_start_or_guide(page) && !exercise.is_match(page)) {
         for block in mentions(&read(&document)) {
             // A bare file name in a bullet is relative to the path at the start of the bullet.
             let mut base_dir = None;
@@ -147,13 +150,24 @@ fn the_code_map_is_complete() {
 }
 
 #[test]
-fn readme_is_short_and_leads_to_every_page() {
-    let readme = read("README.md");
-    let words = readme.split_whitespace().count();
-    assert!(words <= 700, "README.md has {words} words: move reference material to docs/");
-    for page in &pages()[1..] {
-        assert!(readme.contains(&format!("]({page})")), "README.md does not link to {page}");
-    }
+fn the_contents_list_every_page_once() {
+    let contents = "docs/SUMMARY.md";
+    let mut listed: Vec<String> =
+        mentions(&read(contents)).concat().iter().map(|page| format!("docs/{page}")).collect();
+    listed.sort();
+    let pages: Vec<String> = files("docs", "md").into_iter().filter(|page| page != contents).collect();
+    assert_eq!(listed, pages, "{contents} (left) differs from the files (right)");
+}
+
+#[test]
+fn the_manual_is_within_its_word_budgets() {
+    let readme = word_count("README.md");
+    assert!(readme <= 700, "README.md has {readme} words: move reference material to docs/");
+    let guides: usize = documents().filter(|page| is_start_or_guide(page)).map(word_count).sum();
+    assert!(guides < 9_000, "Start and Guides have {guides} words: move details to the reference");
+    let is_written = |page: &String| !GENERATED.contains(&page.trim_start_matches("docs/"));
+    let written: usize = documents().filter(is_written).map(word_count).sum();
+    assert!(written <= 40_000, "the pages that are not generated have {written} words: remove repetitions");
 }
 
 #[test]
@@ -216,28 +230,4 @@ fn the_example_runs_and_its_mistake_is_diagnosed() {
     let refused = scenario::parse(Path::new("my-own.json"), broken).expect_err("an unknown key is rejected");
     let printed = block("docs/scenarios.md", "text", "isr_sise");
     assert_eq!(refused.to_string().trim_end(), printed.trim_end());
-}
-
-/// Each line of the excerpt must appear in the output, in order. Numbers of more than one digit may differ.
-#[test]
-fn the_excerpt_matches_the_output() {
-    // The speedup over real time may have a single digit on a busy machine.
-    let number = regex(r"[0-9a-f]{12,}|[0-9]+x\b|[0-9][0-9.]+");
-    let space = regex(r"\s+");
-    let plain = |line: &str| number.replace_all(&space.replace_all(line.trim(), " "), "#").into_owned();
-    let path = "scenarios/labs/kill-broker-1.json";
-    let page = reports::terminal::render(&run(path, &read(path), 7));
-    let page = anstream::adapter::strip_str(&page).to_string();
-    let mut lines = page.lines().map(plain);
-    let excerpt = block("README.md", "text", "what happened");
-    assert!(
-        page.lines().chain(excerpt.lines()).all(|l| l.chars().count() <= 80),
-        "every line fits in 80 columns"
-    );
-    for line in excerpt.lines().filter(|l| !l.trim().is_empty() && *l != "…") {
-        assert!(
-            lines.any(|l| l == plain(line)),
-            "README.md shows a line that the run does not print:\n{line}"
-        );
-    }
 }
