@@ -46,6 +46,7 @@ export interface FilmDetails {
   readonly links?: readonly FilmLink[];
   readonly faults?: readonly FilmFault[];
   readonly voters?: readonly { readonly at: number; readonly cluster?: string; readonly voters: readonly number[] }[];
+  readonly command_acks?: Readonly<Record<string, string>>;
   readonly texts?: readonly string[];
   readonly starts?: Table<"process" | "partition" | "offset">;
   readonly watermarks?: Table<"process" | "partition" | "offset">;

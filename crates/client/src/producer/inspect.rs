@@ -1,10 +1,12 @@
 //! Read-only views of a producer, which explain what it waits for.
 
+use alloc::sync::Arc;
+
 use wire::ErrorCode;
 use wire::sans_io::Instant;
 
 use super::Producer;
-use crate::event::TopicPartition;
+use crate::event::{SubmittedMessage, TopicPartition};
 use crate::metadata::Metadata;
 use crate::net::ConnectionView;
 
@@ -37,6 +39,11 @@ impl Producer {
     /// Returns Kafka's name of the error of the last login, if none has succeeded since. Batches wait meanwhile.
     pub fn login_error(&self) -> Option<ErrorCode> {
         self.net.login_error()
+    }
+
+    /// Returns the messages of each batch that waits to be sent.
+    pub fn queued_batches(&self) -> impl Iterator<Item = (&TopicPartition, Arc<[SubmittedMessage]>)> {
+        self.accumulator.queued_batches()
     }
 
     pub fn metadata(&self) -> &Metadata {

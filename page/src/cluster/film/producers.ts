@@ -49,6 +49,7 @@ export class Producers {
     for (const { kind, processes, acks } of film.clients) {
       if (kind === "producer" || kind === "transactional") for (const name of processes) this.acks.set(name, acks);
     }
+    for (const [name, acks] of Object.entries(film.command_acks ?? {})) this.acks.set(name, acks);
     for (const name of new Set([...this.acks.keys(), ...byProcess.keys()])) {
       this.histories.set(name, historyOf(run, byProcess.get(name) ?? [], processes.endsOf(name)));
     }

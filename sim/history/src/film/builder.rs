@@ -366,6 +366,7 @@ impl FilmBuilder {
         history: &RunHistory,
         findings: impl Iterator<Item = (ClusterId, &'a Violation)>,
     ) -> Film {
+        self.record_queued_messages(world);
         for known in lost {
             let producer = self.producers.get(&known.client);
             let messages = producer.and_then(|producer| self.messages.0.get_mut(producer));

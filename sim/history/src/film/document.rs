@@ -78,6 +78,7 @@ impl Film {
             links: Some(details.faults.links(|at| self.micros(at))),
             faults: details.faults.of_hosts(|at| self.micros(at)),
             voters: self.voters(scenario),
+            command_acks: self.command_acks(),
             texts: details.texts.all.clone(),
             errors: Some(self.columns(&details.errors, errors)),
             resends: Some(self.columns(&details.resends, ["at", "process", "count"])),

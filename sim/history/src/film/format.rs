@@ -3,6 +3,8 @@
 //! The names and the order of the fields are a public interface. `None` is written as `null` unless a field says otherwise.
 //! Keys that earlier builds did not write are optional, and those that only the page needs are not read.
 
+use std::collections::BTreeMap;
+
 use broker_core::event::ConfigResource;
 pub use checkers::handling::Action;
 pub use checkers::program::Mistake;
@@ -72,6 +74,9 @@ pub struct Document {
     pub faults: Vec<HostFault>,
     #[serde(default)]
     pub voters: Vec<Voters>,
+    /// The `acks` of each command that produces, by process.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub command_acks: BTreeMap<String, String>,
     #[serde(default)]
     pub texts: Vec<String>,
     pub errors: Option<Columns>,

@@ -70,7 +70,7 @@ impl Messages {
         all.get_mut(number)
     }
 
-    fn update_each(
+    pub(super) fn update_each(
         &mut self,
         proc: u32,
         records: &[SubmittedMessage],

@@ -191,6 +191,11 @@ impl Accumulator {
         batches.map(|batch| batch.count() as u64).sum()
     }
 
+    /// Returns the messages of each batch that waits to be sent.
+    pub fn queued_batches(&self) -> impl Iterator<Item = (&TopicPartition, Arc<[SubmittedMessage]>)> {
+        self.slots.iter().flat_map(|slot| slot.queue.iter().map(|batch| (&slot.partition, batch.messages())))
+    }
+
     /// Returns the partitions that have a batch without an outcome.
     pub fn pending_partitions(&self) -> impl Iterator<Item = &TopicPartition> {
         let pending = self.slots.iter().filter(|slot| !slot.queue.is_empty() || !slot.in_flight.is_empty());

@@ -1,6 +1,7 @@
 //! What a picture of the cluster needs besides logs and leaders: faults in force, voters, coordinators, the
 //! errors of clients, and the contents of records. `docs/film.md` describes the format.
 
+mod commands;
 mod commits;
 mod faults;
 mod lost_tails;
@@ -40,6 +41,7 @@ pub struct Details {
     committed: BTreeMap<(i64, u32), i64>,
     /// The state of each compacted replica, by process and partition.
     cleaned: BTreeMap<(u32, u32), records::Cleaned>,
+    command_producers: BTreeMap<u32, commands::CommandProducer>,
     unconfirmed_ends: lost_tails::Unconfirmed,
 }
 
@@ -80,6 +82,9 @@ impl FilmBuilder {
             && let Some(proc) = sim_event.proc
         {
             self.record_surviving_logs(world, at, proc);
+        }
+        if let Some(proc) = sim_event.proc {
+            self.record_command_producer(world, proc);
         }
         match (&sim_event.kind, sim_event.proc) {
             (SimEventKind::Link(_), _) => {
