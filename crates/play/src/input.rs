@@ -89,6 +89,16 @@ pub enum Input {
         topic: String,
         group: String,
     },
+    /// Sets a topic's `min.insync.replicas`.
+    MinIsr {
+        topic: String,
+        min_isr: u32,
+    },
+    /// Elects a leader for a partition that has none, even from outside the ISR.
+    UncleanElection {
+        topic: String,
+        partition: u32,
+    },
 }
 
 impl Input {
@@ -158,6 +168,12 @@ impl Input {
                     "kafka-verifiable-producer {servers} --topic {topic} --throughput {rate} --acks {acks} > /dev/null &"
                 )
             }),
+            Input::MinIsr { topic, min_isr } => {
+                tool(shell, &|servers| min_isr_line(servers, topic, *min_isr))
+            }
+            Input::UncleanElection { topic, partition } => {
+                tool(shell, &|servers| election_line(servers, topic, *partition))
+            }
             Input::Consumer { topic, group } => tool(shell, &|servers| {
                 let (topic, group) = (shell_quote(topic), shell_quote(group));
                 format!(
@@ -175,6 +191,16 @@ fn then_pass(shell: &mut Shell, mut reply: Reply) -> Reply {
 
 fn duration(ms: u32) -> String {
     if ms.is_multiple_of(1_000) { format!("{}s", ms / 1_000) } else { format!("{ms}ms") }
+}
+
+fn min_isr_line(servers: &str, topic: &str, min_isr: u32) -> String {
+    let entity = format!("--entity-type topics --entity-name {}", shell_quote(topic));
+    format!("kafka-configs {servers} --alter {entity} --add-config min.insync.replicas={min_isr}")
+}
+
+fn election_line(servers: &str, topic: &str, partition: u32) -> String {
+    let topic = shell_quote(topic);
+    format!("kafka-leader-election {servers} --election-type unclean --topic {topic} --partition {partition}")
 }
 
 /// Returns the command that sends one message. It runs in the background, because it may have to wait for a leader.

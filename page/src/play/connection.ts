@@ -29,6 +29,8 @@ export type Input =
       readonly acks: string;
     }
   | { readonly kind: "producer"; readonly topic: string; readonly rate: number; readonly acks: string }
+  | { readonly kind: "min_isr"; readonly topic: string; readonly min_isr: number }
+  | { readonly kind: "unclean_election"; readonly topic: string; readonly partition: number }
   | { readonly kind: "consumer"; readonly topic: string; readonly group: string };
 
 export interface Start {
@@ -48,6 +50,13 @@ export interface Screen {
   readonly pace: number | null;
   /** "" while there is no cluster. */
   readonly film: string;
+}
+
+export interface SessionScenario {
+  readonly text: string;
+  /** The text as a film has it, if it has passwords to hide. */
+  readonly redacted?: string | null;
+  readonly digest: string;
 }
 
 export class SessionError extends Error {
@@ -78,7 +87,7 @@ export class SessionConnection {
   }
 
   /** Returns the session as a scenario file, and the digest of a run of it. */
-  async scenario(): Promise<{ readonly text: string; readonly digest: string }> {
+  async scenario(): Promise<SessionScenario> {
     return JSON.parse(await this.request({ wants: "scenario" }));
   }
 

@@ -2,7 +2,9 @@
 
 import { signal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
-import { useLayoutEffect, useRef } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { clusterStateAt } from "../cluster/from-film.ts";
+import type { ClusterState } from "../cluster/state.ts";
 import type { Run } from "../run/run.ts";
 import { perform } from "./clock.ts";
 import type { Input } from "./connection.ts";
@@ -12,8 +14,11 @@ const TITLES = {
   message: "Send a message",
   producer: "Add a producer",
   consumer: "Add a consumer",
+  min_isr: "min.insync.replicas",
+  unclean_election: "Unclean election",
 } as const;
 type Kind = keyof typeof TITLES;
+const SUBMIT_LABELS: Partial<Record<Kind, string>> = { message: "Send", min_isr: "Set", unclean_election: "Elect" };
 
 const openForm = signal<Kind | null>(null);
 
@@ -26,12 +31,16 @@ export function Forms({ run }: { run: Run }) {
   const submit = (event: SubmitEvent) => {
     event.preventDefault();
     if (kind === null) return;
-    perform(inputOf(kind, new FormData(event.currentTarget as HTMLFormElement)));
+    const data = new FormData(event.currentTarget as HTMLFormElement);
+    // A producer reads its settings once, so other acks need a new one.
+    if (data.get("replaces")) perform({ kind: "stop", target: String(data.get("replaces")) });
+    perform(inputOf(kind, data));
     if (kind === "message") return;
     openForm.value = null;
     document.getElementById(`play-${kind}`)?.focus();
   };
-  const topics = [...new Set(run.partitions.map(({ topic }) => topic))];
+  const present = clusterStateAt(run, run.end);
+  const topics = [...new Set(present.partitions.map(({ topic }) => topic))];
   return (
     <>
       <div class="row">
@@ -50,9 +59,9 @@ export function Forms({ run }: { run: Run }) {
       </div>
       {kind !== null && (
         <form class="play-form" key={kind} ref={form} aria-label={TITLES[kind]} onSubmit={submit}>
-          {kind === "topic" ? <TopicFields run={run} topics={topics} /> : <ClientFields kind={kind} topics={topics} />}
+          <Fields {...{ kind, run, topics, present }} />
           <button type="submit" class="main">
-            {kind === "message" ? "Send" : "Add"}
+            {SUBMIT_LABELS[kind] ?? "Add"}
           </button>
         </form>
       )}
@@ -77,12 +86,75 @@ function inputOf(kind: Kind, data: FormData): Input {
       return { kind, topic, key: text("key"), value: text("value"), acks };
     case "producer":
       return { kind, topic, rate: number("rate"), acks };
+    case "min_isr":
+      return { kind, topic, min_isr: number("min") };
+    case "unclean_election": {
+      const name = text("partition");
+      const dash = name.lastIndexOf("-");
+      return { kind, topic: name.slice(0, dash), partition: Number(name.slice(dash + 1)) };
+    }
     default:
       return { kind, topic, group: text("group") };
   }
 }
 
-function TopicFields({ run, topics }: { run: Run; topics: readonly string[] }) {
+interface FieldsProps {
+  readonly kind: Kind;
+  readonly run: Run;
+  readonly topics: readonly string[];
+  /** The cluster at the end of the session, where commands act. */
+  readonly present: ClusterState;
+}
+
+function Fields(props: FieldsProps) {
+  if (props.kind === "topic") return <TopicFields {...props} />;
+  if (props.kind === "min_isr") return <MinIsrFields {...props} />;
+  if (props.kind === "unclean_election") return <ElectionFields {...props} />;
+  return <ClientFields {...props} />;
+}
+
+function MinIsrFields({ topics, present }: FieldsProps) {
+  const [chosen, choose] = useState(topics[0]);
+  const current = present.partitions.find(({ topic }) => topic === chosen)?.minIsr ?? 1;
+  return (
+    <>
+      <Choice label="Topic" name="topic" options={topics} onChoose={choose} />
+      <Count key={chosen} label="min.insync.replicas" name="min" initial={current} max={100} />
+    </>
+  );
+}
+
+function ElectionFields({ present }: FieldsProps) {
+  const offline = present.partitions.filter(({ leader }) => leader === null);
+  const names = (offline.length > 0 ? offline : present.partitions).map(({ name }) => name);
+  return (
+    <>
+      <p class="soft">
+        {offline.length > 0
+          ? "A running replica becomes the leader. Messages that it lacks are lost."
+          : "Every partition has a leader. Kill its replicas in turn, and start the first one again."}
+      </p>
+      <Choice label="Partition" name="partition" options={names} />
+    </>
+  );
+}
+
+function ReplacedProducer({ present }: Pick<FieldsProps, "present">) {
+  const running = present.producers.filter(({ status }) => status === "running");
+  if (running.length === 0) return null;
+  return (
+    <Field label="Replaces">
+      <select name="replaces">
+        <option value="">none</option>
+        {running.map(({ name }) => (
+          <option key={name}>{name}</option>
+        ))}
+      </select>
+    </Field>
+  );
+}
+
+function TopicFields({ run, topics }: FieldsProps) {
   const replicas = Math.min(3, run.film.nodes.filter(({ roles }) => roles.includes("broker")).length);
   const name = ["orders", "payments", "clicks"].find((name) => !topics.includes(name)) ?? "";
   return (
@@ -97,7 +169,7 @@ function TopicFields({ run, topics }: { run: Run; topics: readonly string[] }) {
   );
 }
 
-function ClientFields({ kind, topics }: { kind: Exclude<Kind, "topic">; topics: readonly string[] }) {
+function ClientFields({ kind, topics, present }: FieldsProps) {
   return (
     <>
       <Choice label="Topic" name="topic" options={topics} />
@@ -119,6 +191,7 @@ function ClientFields({ kind, topics }: { kind: Exclude<Kind, "topic">; topics: 
       ) : (
         <Choice label="acks" name="acks" options={["all", "1", "0"]} />
       )}
+      {kind === "producer" && <ReplacedProducer present={present} />}
     </>
   );
 }
@@ -141,10 +214,17 @@ function Count({ label, name, initial, max }: { label: string; name: string; ini
   );
 }
 
-function Choice({ label, name, options }: { label: string; name: string; options: readonly string[] }) {
+interface ChoiceProps {
+  readonly label: string;
+  readonly name: string;
+  readonly options: readonly string[];
+  readonly onChoose?: (option: string) => void;
+}
+
+function Choice({ label, name, options, onChoose }: ChoiceProps) {
   return (
     <Field label={label}>
-      <select name={name}>
+      <select name={name} onChange={({ currentTarget }) => onChoose?.(currentTarget.value)}>
         {options.map((option) => (
           <option key={option}>{option}</option>
         ))}

@@ -16,7 +16,7 @@ export function ShellPane({ run }: { run: Run }) {
   // The terminal keeps its place, and with it the focus, when a command turns a run into a session.
   return (
     <section class="play-pane" aria-label="Shell">
-      <div class="stack">{isLive && <Forms run={run} />}</div>
+      <div class="stack play-forms">{isLive && <Forms run={run} />}</div>
       <Terminal greeting={isLive ? IN_A_SESSION : IN_A_RUN} />
       <div class="row">
         {isLive ? <TimeControls run={run} /> : <WaysIn run={run} />}
