@@ -6,7 +6,7 @@ import { isAway, mostImportant } from "./health.ts";
 import { SMALL } from "./offset-scale.ts";
 import { type Plan, SIZES } from "./plan.ts";
 import type { ClusterState, GroupState, NodeState, PartitionState, ProducerState, Status } from "./state.ts";
-import { CHAR_WIDTH, classes, localName, STATUS_TEXT, shortenNumbered } from "./text.ts";
+import { CHAR_WIDTH, classes, fitting, localName, STATUS_TEXT, shortenNumbered } from "./text.ts";
 import { portOf } from "./wires.tsx";
 
 interface CardLine {
@@ -27,6 +27,9 @@ const line = (kind: CardLine["kind"], text: string | false | undefined): CardLin
 const counted = (kind: CardLine["kind"], count: number | undefined, what: string) =>
   line(kind, !!count && `${formatCount(count)} ${what}`);
 
+/** Returns the width beside a card's name, in em of small text. */
+const tagRoom = (name: string) => (SIZES.cards - 1.6 - name.length * CHAR_WIDTH) / SMALL;
+
 export function cardsOf({ producers, others = [], groups, partitions, nodes }: ClusterState): Card[] {
   const byName = new Map<string, PartitionState>();
   if (groups.length > 0) for (const partition of partitions) byName.set(partition.name, partition);
@@ -40,11 +43,13 @@ export function cardsOf({ producers, others = [], groups, partitions, nodes }: C
 function producerCard({ name, status, acks, waiting, waitsFor, ...producer }: ProducerState): Card {
   // A few messages are always on their way. They become an alarm when something holds them up.
   const isStalled = waitsFor !== undefined || waiting >= 50;
+  const setting = acks === undefined ? undefined : `acks=${acks}`;
+  const fitsTitle = fitting(tagRoom(name), setting ?? "") !== "";
   const wait = waiting === 1 ? "waits" : "wait";
   return {
     name,
     status,
-    tag: acks === undefined ? undefined : `acks=${acks}`,
+    tag: fitsTitle ? setting : undefined,
     lines: [
       ...counted("alarm", producer.lost, "lost"),
       ...counted("alarm", producer.failed, "failed"),
@@ -55,6 +60,7 @@ function producerCard({ name, status, acks, waiting, waitsFor, ...producer }: Pr
         "plain",
         `${formatCount(producer.acknowledged)} ${acks === "0" ? "sent" : producer.acknowledged < 10_000 ? "acknowledged" : "acked"}`,
       ),
+      ...line("plain", !fitsTitle && setting),
       ...counted("plain", producer.retried, "sent again"),
       ...(isStalled || waiting < 2 ? [] : counted("plain", waiting, "on the way")),
     ],
@@ -80,9 +86,11 @@ function groupCard(
   };
   const state = states[group.state] ?? group.state;
   const coordinator = nodes.find(({ name }) => name === group.coordinator);
+  const name = localName(group.name, group.cluster);
+  const room = tagRoom(name);
   return {
-    name: localName(group.name, group.cluster),
-    tag: group.cluster === undefined ? "group" : `group in ${group.cluster}`,
+    name,
+    tag: group.cluster === undefined ? "group" : fitting(room, `group in ${group.cluster}`) || `in ${group.cluster}`,
     lines: [
       ...counted("alarm", group.skipped, "skipped"),
       ...counted("alarm", group.repeated, "repeated"),
@@ -121,7 +129,7 @@ function fittingLines(cards: readonly Card[], { beside, cardLines }: Plan): Card
 }
 
 /** A long alarm shrinks to fit its card. */
-const alarmStyle = (text: string) => `font-size:${Math.min(1.35, 14.5 / text.length).toFixed(2)}em`;
+const alarmStyle = (text: string) => `font-size:${Math.max(SMALL, Math.min(1.35, 14.5 / text.length)).toFixed(2)}em`;
 
 /** Lets a name such as NOT_ENOUGH_REPLICAS wrap after its underscores. */
 function breakable(text: string) {
@@ -132,7 +140,7 @@ function breakable(text: string) {
 export function Cards({ cards, plan, cutOff }: { cards: readonly Card[]; plan: Plan; cutOff: ReadonlySet<string> }) {
   const isAlarming = ({ lines }: Card) => lines.some(({ kind }) => kind === "alarm");
   const shown = mostImportant(cards, plan.cards, isAlarming);
-  const fitting = fittingLines(shown, plan);
+  const shownLines = fittingLines(shown, plan);
   return (
     <div class="cv-cards" style={`--per-row:${plan.cardsPerRow}`}>
       {shown.map((card, index) => {
@@ -142,7 +150,7 @@ export function Cards({ cards, plan, cutOff }: { cards: readonly Card[]; plan: P
             <span class="cv-title">
               <b>{/-\d+$/.test(name) ? shortenNumbered(name, 13) : name}</b> <small>{tag}</small>
             </span>
-            {fitting[index].map(({ kind, text }, line) => (
+            {shownLines[index].map(({ kind, text }, line) => (
               <span key={line} class={`cv-${kind}`} style={kind === "alarm" ? alarmStyle(text) : ""}>
                 {breakable(text)}
               </span>

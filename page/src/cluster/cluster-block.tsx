@@ -13,6 +13,9 @@ import type { NodeState, PartitionState } from "./state.ts";
 import { CHAR_WIDTH, classes, fitting, localName, STATUS_TEXT, shortenNumbered } from "./text.ts";
 import { portOf } from "./wires.tsx";
 
+/** The width of the words "none is active", in em. */
+const NONE_ACTIVE_WIDTH = 7;
+
 interface Props {
   readonly block: Block;
   readonly plan: Plan;
@@ -231,13 +234,16 @@ function Controllers({
   return (
     <div class="cv-controllers" data-port={portOf(...controllers.flatMap(({ name, broker }) => (broker ? [] : name)))}>
       {cluster !== undefined && <b class="cv-cluster">{cluster}</b>}
-      {!isSpacious && room >= 8 && <small class="soft">controllers</small>}
+      {!isSpacious && room >= 8 && hasActive && <small class="soft">controllers</small>}
       {controllers.map((node) => {
         const troubles = troublesOf({ ...node, fenced: false }, cutOff.has(node.name));
         const role = node.controller === "voter" && !hasObservers && !isSpacious ? "" : node.controller;
-        const note = [node.controller === "observer" || troubles.length === 0 ? role : "", troubles[0]]
+        const fullNote = [node.controller === "observer" || troubles.length === 0 ? role : "", troubles[0]]
           .filter(Boolean)
           .join(" ");
+        // The symbol of a status stands for its word, so that the id stays whole.
+        const isCrowded = room - (hasActive ? 0 : NONE_ACTIVE_WIDTH / controllers.length) < 7.5;
+        const note = isCrowded && troubles.length > 0 ? fitting(1.3, troubles[0].split(" ")[0], "!") : fullNote;
         return (
           <div
             key={node.name}

@@ -67,10 +67,11 @@ function Contents({ state, samples, focus, onFocus, onAct, can = () => true, box
         class={classes(
           "cv",
           plan.beside ? "cv-beside" : "cv-above",
+          plan.corner > 0 && "cv-corner",
           plan.compact && "cv-compact",
           hasWires && "cv-wired",
         )}
-        style={`font-size:${plan.font}rem;--per-row:${plan.blocksPerRow};--stretch:${plan.stretch}em;--margin:${plan.margin}em;${SIZE_VARIABLES}`}
+        style={`font-size:${plan.font}rem;--per-row:${plan.blocksPerRow};--corner:${plan.corner}em;--stretch:${plan.stretch}em;--margin:${plan.margin}em;${SIZE_VARIABLES}`}
       >
         <ActionsContext.Provider value={actions}>
           {cards.length > 0 && <Cards cards={cards} plan={plan} cutOff={isolated} />}
@@ -143,10 +144,11 @@ function useBox() {
       const rem = Number.parseFloat(getComputedStyle(document.documentElement).fontSize);
       const scrolls = getComputedStyle(frame).getPropertyValue("--scrolls") === "1";
       const next = {
+        largeText: getComputedStyle(frame).getPropertyValue("--large-text") === "1",
         width: frame.clientWidth / rem,
         height: scrolls ? Number.POSITIVE_INFINITY : frame.clientHeight / rem,
       };
-      if (next.width > 0) setBox((last) => (last?.width === next.width && last.height === next.height ? last : next));
+      if (next.width > 0) setBox((last) => (JSON.stringify(last) === JSON.stringify(next) ? last : next));
     };
     // The time line takes its room in the render that follows its own measurement.
     queueMicrotask(() => queueMicrotask(measure));

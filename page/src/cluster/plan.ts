@@ -34,15 +34,23 @@ const MANY_PARTITIONS = 12;
 const FONTS = [1.1, 1.05, 1, 0.95, 0.9, 0.85, 0.8, 0.75, 0.7, 0.65, 0.6, 0.55, 0.5];
 /** A smaller font cannot be read from the back of a hall, so nearly any other arrangement is better. */
 const LEGIBLE_FONT = 0.8;
+/** With this font, small text has 20 px in projector mode at 1280 × 720. */
+const PROJECTOR_FONT = 1.57;
+const PROJECTOR_FONTS = [PROJECTOR_FONT, 1.5, 1.4, 1.3, 1.2, ...FONTS];
+/** Large text is worth a shorter log. */
+const PROJECTOR_MIN_LOG = 9;
 const MAX_STRETCH = 1.1;
 const PHONE_FONT = 0.85;
 /** The lines of a card above the clusters, and the least that one beside them needs. */
 const CARD_LINES = 4;
+const CORNER_LINES = 3;
 
 /** In rem. The height is infinite where the page scrolls. */
 export interface Box {
   readonly width: number;
   readonly height: number;
+  /** True if the projector's font is chosen whenever some arrangement fits with it. */
+  readonly largeText?: boolean;
 }
 
 export interface Plan {
@@ -50,6 +58,8 @@ export interface Plan {
   readonly font: number;
   /** True if the cards of clients are beside the clusters, false if above. */
   readonly beside: boolean;
+  /** The height of the cards if they take the place of a first cluster, which evens an odd number. Otherwise 0. */
+  readonly corner: number;
   /** True if a broker has one line. */
   readonly compact: boolean;
   /** The height that is added to each broker's row to fill the box. */
@@ -107,7 +117,7 @@ export function shapeKey({ blocks, cards }: Shape): string {
 export function planOf(shape: Shape, others: readonly Shape[], box: Box): Plan {
   const scrolls = !Number.isFinite(box.height);
   const perRow = Array.from({ length: Math.max(1, Math.min(3, shape.blocks.length)) }, (_, index) => index + 1);
-  const choices = (scrolls ? [PHONE_FONT] : FONTS).flatMap((font) =>
+  const choices = (scrolls ? [PHONE_FONT] : box.largeText ? PROJECTOR_FONTS : FONTS).flatMap((font) =>
     (scrolls ? [false] : [true, false]).flatMap((beside) =>
       [false, true].flatMap((compact) => perRow.map((blocksPerRow) => ({ font, beside, compact, blocksPerRow }))),
     ),
@@ -127,17 +137,21 @@ function rate(blocks: readonly Block[], cards: number, box: Box, choice: Choice)
   const { font, beside, compact, blocksPerRow } = choice;
   const [width, height] = [box.width / font, box.height / font];
   const room = width - (beside && cards > 0 ? SIZES.cards : 0);
-  const cardsPerRow = beside ? 1 : Math.max(1, Math.min(cards, Math.floor((width - SIZES.gutter) / SIZES.cards)));
+  const hasCorner = box.largeText && !beside && cards > 0 && blocksPerRow === 2 && blocks.length % 2 === 1;
+  const corner = hasCorner ? heightOf(blocks[0], compact) : 0;
+  const cardsWidth = hasCorner ? width / 2 : width;
+  const cardsPerRow = beside ? 1 : Math.max(1, Math.min(cards, Math.floor((cardsWidth - SIZES.gutter) / SIZES.cards)));
   const cardHeight = (lines: number) => lines * SIZES.line + 1.1;
-  const capacity = beside ? Math.floor((height - SIZES.footer) / cardHeight(2)) : cardsPerRow;
+  const cardRows = hasCorner ? Math.floor(corner / cardHeight(CORNER_LINES)) : 1;
+  const capacity = beside ? Math.floor((height - SIZES.footer) / cardHeight(2)) : cardRows * cardsPerRow;
   const shown = Math.min(cards, Number.isFinite(height) ? capacity : 8);
   const lines = ((height - SIZES.footer) / Math.max(1, shown) - cardHeight(0)) / SIZES.line;
-  const cardLines = beside || !Number.isFinite(height) ? Math.min(9, lines) : CARD_LINES;
+  const cardLines = beside || !Number.isFinite(height) ? Math.min(9, lines) : hasCorner ? CORNER_LINES : CARD_LINES;
 
-  let needed = SIZES.footer + (beside || cards === 0 ? 0 : cardHeight(CARD_LINES));
+  let needed = SIZES.footer + (beside || hasCorner || cards === 0 ? 0 : cardHeight(CARD_LINES));
   let rows = 0;
-  for (let first = 0; first < blocks.length; first += blocksPerRow) {
-    const neighbours = blocks.slice(first, first + blocksPerRow);
+  for (let first = hasCorner ? -1 : 0; first < blocks.length; first += blocksPerRow) {
+    const neighbours = blocks.slice(Math.max(0, first), first + blocksPerRow);
     needed += Math.max(...neighbours.map((block) => heightOf(block, compact)));
     rows += Math.max(...neighbours.map(brokerRows));
   }
@@ -146,11 +160,13 @@ function rate(blocks: readonly Block[], cards: number, box: Box, choice: Choice)
     : 0;
   const blockWidth = room / blocksPerRow - SIZES.gutter;
   const margin = Number.isFinite(height) ? Math.max(0, height - needed - stretch * rows) / 2 : 0;
-  const plan = { ...choice, stretch, margin, blockWidth, cards: shown, cardLines, cardsPerRow };
+  const plan = { ...choice, corner, stretch, margin, blockWidth, cards: shown, cardLines, cardsPerRow };
   const columns = blocks.map((block) => columnsOf(block, plan));
-  const lack = Math.max(0, needed - height) + Math.max(0, ...columns.map(({ log }) => MIN_LOG - log));
+  const minLog = box.largeText ? PROJECTOR_MIN_LOG : MIN_LOG;
+  const lack = Math.max(0, needed - height) + Math.max(0, ...columns.map(({ log }) => minLog - log));
   const bonuses = [
     [compact === blocks.some((block) => brokerRows(block) > MANY_BROKERS), 0.17],
+    [font === PROJECTOR_FONT, 2],
     [beside, 0.16],
     [
       columns.every(

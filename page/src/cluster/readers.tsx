@@ -92,8 +92,17 @@ function Progress({ row: { consumer, group }, partition, scale }: Column & { row
   const labels: Label[] = [];
   if (offset !== undefined) {
     const [at, lag] = [formatCount(offset), formatCount(behind)];
-    const texts =
-      behind > 0 ? [`at ${at}, ${lag} behind`, `${at}, ${lag} behind`, `▲${at}`] : [`at ${at}`, `at ${at}`, `▲${at}`];
+    let texts = [`at ${at}`, `at ${at}`, `▲${at}`];
+    if (behind > 0) texts = [`at ${at}, ${lag} behind`, `${at}, ${lag} behind`, `▲${at}`];
+    // A new leader begins with the high watermark that it knew as a follower, which may be lower.
+    if (offset > (partition.highWatermark ?? offset) && offset <= (partition.highestWatermark ?? 0)) {
+      texts = [
+        `at ${at}, read before the high watermark fell back`,
+        `at ${at}: HW fell back`,
+        `${at}: HW fell`,
+        `▲${at}`,
+      ];
+    }
     labels.push({ x: scale.x(offset), kind: "strong", texts });
   } else if (position !== undefined) {
     labels.push({ x: 0, kind: "soft", texts: ["assigned"] });

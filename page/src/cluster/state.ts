@@ -45,6 +45,8 @@ export interface PartitionState {
   readonly replicas: readonly ReplicaState[];
   /** The leader's; without a leader, the last one known. */
   readonly highWatermark?: number;
+  /** The highest high watermark that any replica has had so far. */
+  readonly highestWatermark?: number;
   /** Present only while an open transaction keeps it below the high watermark. */
   readonly lastStableOffset?: number;
   /** Ranges of open and aborted transactions, sorted. */

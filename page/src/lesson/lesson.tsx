@@ -2,12 +2,13 @@
 
 import { batch, effect, signal } from "@preact/signals";
 import { useLayoutEffect, useRef } from "preact/hooks";
+import { noteAt } from "../run/causes.ts";
 import { memoize } from "../run/memoize.ts";
 import type { Run } from "../run/run.ts";
 import { CommandOutput } from "../view/command-output.tsx";
 import { rerun, runner, running } from "../view/rerun.ts";
 import { RunError } from "../view/run-error.tsx";
-import { showTab } from "../view/side-pane.tsx";
+import { openTab, scrollToPane } from "../view/side-pane.tsx";
 import { covered, run as currentRun, goTo, playing, previousRun, time } from "../view/state.ts";
 import { buildCards, type Card } from "./cards.ts";
 import { seedOfStudent } from "./homework.ts";
@@ -33,10 +34,11 @@ export function toggleLesson(): void {
   else if (run !== null && cards(run).length > 0) startLesson(run, 0);
 }
 
-/** Offers the lab's next question, or its last one if none lies ahead. */
+/** Offers the lab's next question. An earlier one would stand beneath the note that answers it. */
 export function AskTheClass({ run }: { run: Run }) {
   const questions = cards(run).filter(({ question }) => question !== null);
-  const card = questions.find(({ to }) => to > time.value) ?? questions.at(-1);
+  const shownNote = noteAt(run, time.value)?.fact.text;
+  const card = questions.find(({ to, note }) => to > time.value && note !== shownNote);
   if (card === undefined) return null;
   return (
     <section class="ask" aria-label="A question for the class">
@@ -66,7 +68,8 @@ function showCard(run: Run, next: number): void {
   batch(() => {
     cardIndex.value = Math.max(0, next);
     playing.value = false;
-    showTab("why");
+    openTab.value = "why";
+    scrollToPane();
     covered.value = card !== undefined;
     goTo(card === undefined ? run.end : isUnanswered(card, next) ? card.from : card.to);
   });

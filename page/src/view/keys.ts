@@ -3,7 +3,18 @@
 import { navigateLesson, toggleLesson } from "../lesson/lesson.tsx";
 import { openTab, showTab } from "./side-pane.tsx";
 import { AUTOMATIC, SLOW_MOTION, SPEEDS } from "./speeds.ts";
-import { covered, follow, goTo, playing, projector, run, slowMotion, speed, stepPlayhead } from "./state.ts";
+import {
+  covered,
+  follow,
+  goTo,
+  playing,
+  projector,
+  run,
+  slowMotion,
+  speed,
+  stepPlayhead,
+  toggleProjector,
+} from "./state.ts";
 
 /** True if a click put the focus where it is. Space then plays, instead of pressing the clicked control again. */
 let focusedByPointer = false;
@@ -56,7 +67,7 @@ function actionOf({ key, shiftKey }: KeyboardEvent): (() => void) | undefined {
     ".": cover,
     l: toggleLesson,
     w: () => showTab("what-if"),
-    p: () => (projector.value = !projector.value),
+    p: toggleProjector,
     f: toggleFullScreen,
     "?": () => showTab(openTab.value === "legend" ? "why" : "legend"),
     Escape: () => follow(""),

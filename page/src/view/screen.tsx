@@ -3,8 +3,8 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect } from "preact/hooks";
 import { Hatching } from "../picture/hatching.tsx";
-import { SidePane, selectedTab, type Tab } from "./side-pane.tsx";
-import { projector } from "./state.ts";
+import { projectorDetails, SidePane, selectedTab, type Tab } from "./side-pane.tsx";
+import { projector, toggleProjector } from "./state.ts";
 
 interface ScreenProps {
   readonly title: string;
@@ -28,24 +28,30 @@ export function Screen({ title, heading, tools, banner, sentence, stage, tabs, t
     document.documentElement.dataset.projector = String(projector.value);
   }, [projector.value]);
   return (
-    <div class="page">
+    <div class={projector.value && !projectorDetails.value ? "page cluster-only" : "page"}>
       <Hatching />
       <header>
         <h1 class={heading === undefined ? "" : "visually-hidden"}>{title}</h1>
         {heading}
         <div class="tools">
           {tools}
-          <button
-            type="button"
-            class="desktop-only"
-            aria-pressed={projector.value}
-            onClick={() => (projector.value = !projector.value)}
-          >
+          {projector.value && (
+            <button
+              type="button"
+              class="desktop-only"
+              title="Show the side pane and the picture over time"
+              aria-pressed={projectorDetails.value}
+              onClick={() => (projectorDetails.value = !projectorDetails.value)}
+            >
+              Details
+            </button>
+          )}
+          <button type="button" class="desktop-only" aria-pressed={projector.value} onClick={toggleProjector}>
             Projector
           </button>
         </div>
       </header>
-      <main data-wide-pane={selectedTab(tabs)?.wide === true}>
+      <main data-tab={selectedTab(tabs)?.id} data-wide-pane={selectedTab(tabs)?.wide === true}>
         <div class="top">
           {banner}
           {sentence}

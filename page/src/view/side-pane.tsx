@@ -15,9 +15,22 @@ export interface Tab {
 /** Id of the open tab. The first tab is open if no tab has this id. */
 export const openTab = signal("");
 
-/** Opens a tab. On a phone, where the pane may be off the screen, also scrolls to it. */
-export function showTab(id: string): void {
+/** True if projector mode shows the side pane and the lower picture, at the cost of the cluster's size. */
+export const projectorDetails = signal(false);
+
+/** Opens a tab, also where projector mode has hidden the pane. */
+export function revealTab(id: string): void {
   openTab.value = id;
+  projectorDetails.value = true;
+}
+
+/** Reveals a tab. On a phone, where the pane may be off the screen, also scrolls to it. */
+export function showTab(id: string): void {
+  revealTab(id);
+  scrollToPane();
+}
+
+export function scrollToPane(): void {
   requestAnimationFrame(() => document.querySelector(".side-pane")?.scrollIntoView({ block: "nearest" }));
 }
 

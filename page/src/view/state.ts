@@ -16,7 +16,7 @@ import {
   subjectsOf,
 } from "../run/subject.ts";
 import { firstDifference } from "../scenario/difference.ts";
-import { openTab } from "./side-pane.tsx";
+import { openTab, projectorDetails } from "./side-pane.tsx";
 import { AUTOMATIC } from "./speeds.ts";
 
 export const run = signal<Run | null>(null);
@@ -97,6 +97,13 @@ export function follow(name: string): void {
     const lane = run.value === null ? undefined : lanesOfMessage(run.value, followedMessage.value)[0];
     if (lane !== undefined) selectSubject(laneSubject(lane));
     else if (partition >= 0) selectSubject({ kind: currentSubject.value?.kind === "logs" ? "logs" : "isr", partition });
+  });
+}
+
+export function toggleProjector(): void {
+  batch(() => {
+    projector.value = !projector.value;
+    projectorDetails.value = false;
   });
 }
 

@@ -63,6 +63,16 @@ export class Logs {
     return known === undefined || known.at < created ? 0 : Math.min(end, known.offset);
   }
 
+  /** Returns the highest high watermark of any replica until a time. It scans the partition's history. */
+  highestWatermark(partition: number, at: Micros, created: Micros): number {
+    let highest = 0;
+    for (const history of this.watermarks.values()) {
+      if (history[0].partition !== partition) continue;
+      for (const row of history) if (created <= row.at && row.at <= at) highest = Math.max(highest, row.offset);
+    }
+    return highest;
+  }
+
   /** Returns the first time after `from` at which a replica's log no longer has an offset. */
   removedAt(process: number, partition: number, offset: number, from: Micros): Micros {
     const shrunk = this.shrunk.get(pair(process, partition)) ?? [];

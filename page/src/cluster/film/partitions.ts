@@ -150,6 +150,11 @@ class LazyPartition implements PartitionState {
     return run.film.watermarks && logs.watermarkAt(process, partition.index, this.at, created);
   }
 
+  get highestWatermark() {
+    const { partition, created } = this.metadata;
+    return this.source.logs.highestWatermark(partition.index, this.at, created);
+  }
+
   get transactions() {
     const { process, partition } = this.metadata;
     this.ranges ??= this.source.transactions.rangesAt(process, partition.index, this.at, this.highWatermark ?? 0);
