@@ -14,6 +14,7 @@ import { listenToKeys } from "./view/keys.ts";
 import { startPlaybackLoop } from "./view/playback.ts";
 import { DEFAULT_LAB, reportMissing, runError, runFirst, runLinked, runner } from "./view/rerun.ts";
 import { listScenarios, openFilms, runList, selectLab } from "./view/run-list.tsx";
+import { savedView } from "./view/saved-page.ts";
 import { applyLink, currentSubject, followedName, link, run, time } from "./view/state.ts";
 import { warmUp } from "./view/warm-up.ts";
 import { listenToNames } from "./view/what-if.tsx";
@@ -26,7 +27,7 @@ async function start(root: HTMLElement): Promise<void> {
   }
   const films = await embeddedFilms(document);
   runner.value = loadRunner();
-  const hash = () => new URLSearchParams(location.hash.slice(1));
+  const hash = () => new URLSearchParams(location.hash.slice(1) || savedView());
   const initialLink = hash();
   if (films.length > 0) {
     openFilms(films, hash().get("lab"));

@@ -41,3 +41,8 @@ function currentToken(): string {
 export function request(path: string, init: RequestInit = {}): Promise<Response> {
   return fetch(path, { ...init, headers: { Authorization: `Bearer ${currentToken()}` } });
 }
+
+/** True for an address that no other device can open. */
+export function isLocalAddress({ protocol, hostname }: Pick<URL, "protocol" | "hostname">): boolean {
+  return !/^https?:$/.test(protocol) || /^((.+\.)?localhost|127(\.\d+){3}|0\.0\.0\.0|\[::1?\])$/.test(hostname);
+}

@@ -80,6 +80,23 @@ export function pageWithModule(given: string | Uint8Array, lab?: string): string
   return `file://${out}`;
 }
 
+/** Clicks a button that downloads a file, and returns the file's path. */
+export async function download(page: Page, button: string | RegExp): Promise<string> {
+  const pending = page.waitForEvent("download");
+  await page.getByRole("button", { name: button, exact: true }).click();
+  const file = await pending;
+  const path = join(mkdtempSync(join(folder, "download-")), file.suggestedFilename());
+  await file.saveAs(path);
+  return path;
+}
+
+/** Writes a scenario file, and returns its path. */
+export function scenarioFile(scenario: object): string {
+  const path = join(mkdtempSync(join(folder, "scenario-")), "scenario.json");
+  writeFileSync(path, JSON.stringify(scenario));
+  return path;
+}
+
 const DESKTOP = { width: 1400, height: 900 };
 
 export interface Opened {

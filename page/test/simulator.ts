@@ -38,11 +38,15 @@ export async function serve(...args: string[]): Promise<Server> {
   return { url: String(line).slice("Open ".length), stop };
 }
 
+export async function startSimulator(): Promise<Server> {
+  return IS_WASM ? { url: `${pageWithModule(MODULE)}#`, stop: async () => {} } : serve();
+}
+
 let shared: Promise<Server> | null = null;
 
 /** Opens the page with this fragment, in a context of its own. */
 export async function openSimulator(browser: Browser, fragment = ""): Promise<Opened> {
-  shared ??= IS_WASM ? Promise.resolve({ url: `${pageWithModule(MODULE)}#`, stop: async () => {} }) : serve();
+  shared ??= startSimulator();
   return openAt(browser, `${(await shared).url}&${fragment}`);
 }
 

@@ -6,6 +6,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use scenario::secrets::Secrets;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use shell::Shell;
@@ -61,7 +62,7 @@ enum Wanted {
     Film,
     /// `{}`
     Nothing,
-    /// `{text, digest}`: the session as a scenario file.
+    /// `{text, redacted, digest}`: the session as a scenario file, and without its passwords if it has any.
     Scenario,
     /// `{completions}` for the last word of this line.
     Completions(String),
@@ -165,7 +166,8 @@ impl Simulator {
             // A command may have used a codec with which the digest is not that of `highwater run`.
             self.runnable(&self.parse(NAME, &text)?, None, &[], session.seed)?;
         }
-        Ok(json!({ "text": text, "digest": digest }).to_string())
+        let redacted = Some(Secrets::of(&[&text]).hide(&text)).filter(|redacted| *redacted != text);
+        Ok(json!({ "text": text, "redacted": redacted, "digest": digest }).to_string())
     }
 }
 

@@ -23,6 +23,8 @@ export interface Card {
   readonly lines: readonly CardLine[];
 }
 
+const MAX_NAME_BESIDE_ACKS = 9;
+
 const line = (kind: CardLine["kind"], text: string | false | undefined): CardLine[] => (text ? [{ kind, text }] : []);
 const counted = (kind: CardLine["kind"], count: number | undefined, what: string) =>
   line(kind, !!count && `${formatCount(count)} ${what}`);
@@ -44,7 +46,7 @@ function producerCard({ name, status, acks, waiting, waitsFor, ...producer }: Pr
   // A few messages are always on their way. They become an alarm when something holds them up.
   const isStalled = waitsFor !== undefined || waiting >= 50;
   const setting = acks === undefined ? undefined : `acks=${acks}`;
-  const fitsTitle = fitting(tagRoom(name), setting ?? "") !== "";
+  const fitsTitle = name.length <= MAX_NAME_BESIDE_ACKS;
   const wait = waiting === 1 ? "waits" : "wait";
   return {
     name,

@@ -1,7 +1,9 @@
 /** Reads the films embedded in the page: gzipped and base64-encoded, in script elements of a non-executable type. */
 
+export const FILM_TYPE = "application/x-highwater-film";
+
 export async function embeddedFilms(document: Document): Promise<string[]> {
-  const elements = [...document.querySelectorAll('script[type="application/x-highwater-film"]')];
+  const elements = [...document.querySelectorAll(`script[type="${FILM_TYPE}"]`)];
   return Promise.all(
     elements.map(async (element) => {
       const film = new Response(bytesOf(element)).body?.pipeThrough(new DecompressionStream("gzip"));

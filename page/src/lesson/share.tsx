@@ -1,9 +1,12 @@
 /** Buttons that share a run as a file or as a link. */
 
 import { signal } from "@preact/signals";
+import { useState } from "preact/hooks";
 import { finished } from "../play/session.ts";
 import type { Run } from "../run/run.ts";
+import { isLocalAddress, serverKind } from "../server.ts";
 import { save } from "../view/save.ts";
+import { savePage } from "../view/saved-page.ts";
 import { link } from "../view/state.ts";
 import { type Answer, writeHomework } from "./homework.ts";
 import { student } from "./progress.ts";
@@ -11,6 +14,7 @@ import { student } from "./progress.ts";
 const copied = signal("");
 
 export function Share({ run, answers = [] }: { run: Run; answers?: readonly Answer[] }) {
+  const [offersFile, setOffersFile] = useState(false);
   const urlOf = ({ digest }: Run) => `${location.href.replace(/#.*/, "")}#${link.value}&digest=${digest}`;
   const saveFile = async () => {
     const whole = await finished(run);
@@ -22,11 +26,14 @@ export function Share({ run, answers = [] }: { run: Run; answers?: readonly Answ
     const whole = await finished(run);
     if (whole === null) return;
     const url = urlOf(whole);
-    navigator.clipboard.writeText(url).then(
-      () => (copied.value = url),
-      // Some browsers deny clipboard access to file: URLs.
-      () => prompt("Copy this link:", url),
-    );
+    setOffersFile(isLocalAddress(location));
+    try {
+      await navigator.clipboard.writeText(url);
+      copied.value = url;
+    } catch {
+      // A page on plain HTTP has no clipboard, and some browsers deny it to files.
+      prompt("Copy this link:", url);
+    }
   };
   // The link changes with the playhead, so reading it renders this at every seek.
   const isCopied = copied.value !== "" && copied.value === urlOf(run);
@@ -39,6 +46,24 @@ export function Share({ run, answers = [] }: { run: Run; answers?: readonly Answ
         Copy a link
       </button>{" "}
       <span aria-live="polite">{isCopied ? "Copied." : ""}</span>
+      {offersFile && <FileOffer run={run} onClose={() => setOffersFile(false)} />}
+    </span>
+  );
+}
+
+function FileOffer({ run, onClose }: { run: Run; onClose: () => void }) {
+  return (
+    <span class="row file-offer" role="status">
+      <span>
+        This link works only {serverKind() === null ? "on this machine" : "in this browser, while highwater ui runs"}. A
+        file opens anywhere.
+      </span>
+      <button type="button" class="main" onClick={() => savePage(run).then(onClose)}>
+        Save a file to send
+      </button>
+      <button type="button" onClick={onClose}>
+        Close
+      </button>
     </span>
   );
 }

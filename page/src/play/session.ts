@@ -9,10 +9,17 @@ import { describeFailure } from "../runner/runner.ts";
 import { scenarioUntil } from "../scenario/branch.ts";
 import { lacksPasswords, runError, runner } from "../view/rerun.ts";
 import { save } from "../view/save.ts";
-import { showTab } from "../view/side-pane.tsx";
+import { revealTab, showTab } from "../view/side-pane.tsx";
 import { currentSubject, customScenarios, followedName, playing, previousRun, run, show, time } from "../view/state.ts";
 import { encodeForUrl } from "../view/url-text.ts";
-import { type Input, type Screen, SessionConnection, SessionError, type Start } from "./connection.ts";
+import {
+  type Input,
+  type Screen,
+  SessionConnection,
+  SessionError,
+  type SessionScenario,
+  type Start,
+} from "./connection.ts";
 import { presentSubject } from "./subject.ts";
 
 /** The name of a session's scenario, also in links. */
@@ -39,7 +46,7 @@ let settleTimer = 0;
 /** The subject that the page has chosen itself. Another one is the user's, and stays. */
 let automaticSubject = "";
 /** The states of sessions, each with its scenario file once that is known. */
-const states = new WeakMap<Run, string | null>();
+const states = new WeakMap<Run, SessionScenario | null>();
 
 export function isSession(shown: Run | null): boolean {
   return shown !== null && states.has(shown);
@@ -47,7 +54,8 @@ export function isSession(shown: Run | null): boolean {
 
 /** Shows the session with its shell. If there is none yet, starts one with an idle cluster. */
 export function openFreePlay(seed = run.peek()?.lab.seed ?? "7"): Promise<void> {
-  showTab("shell");
+  // On a phone, scrolling to the shell would hide the cluster.
+  revealTab("shell");
   const state = latest.peek();
   if (state === null) return startSession({ seed });
   if (run.peek() !== state) enter(state);
@@ -105,8 +113,11 @@ export async function finished(shown: Run): Promise<Run | null> {
   if (!isSession(shown)) return shown;
   await enqueue(false, settle);
   const state = latest.peek();
-  const text = state === null ? null : (states.get(state) ?? null);
-  if (state !== null && text !== null) return { ...state, lab: { ...state.lab, text } };
+  const saved = state === null ? null : (states.get(state) ?? null);
+  if (state !== null && saved !== null) {
+    const scenario = { ...state.film.scenario, text: saved.redacted ?? saved.text };
+    return { ...state, lab: { ...state.lab, text: saved.text }, film: { ...state.film, scenario } };
+  }
   showTab("shell");
   return null;
 }
@@ -152,9 +163,9 @@ function update(screen: Screen, seed: string): Run {
 async function settle(): Promise<void> {
   const before = latest.peek();
   if (connection === null || before === null || before.digest !== "") return;
-  const { text, digest } = await connection.scenario();
+  const { text, redacted, digest } = await connection.scenario();
   const state = { ...before, digest, reproduce: commandToRepeat(before) };
-  states.set(state, text);
+  states.set(state, { text, redacted, digest });
   customScenarios.set(state, await encodeForUrl(text));
   batch(() => {
     latest.value = state;

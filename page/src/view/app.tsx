@@ -3,13 +3,14 @@
 import { cardIndex, cards, toggleLesson } from "../lesson/lesson.tsx";
 import { FileButton } from "../lesson/marking.tsx";
 import { Share } from "../lesson/share.tsx";
-import { isSession, openFreePlay } from "../play/session.ts";
+import { FREE_PLAY, isSession, openFreePlay } from "../play/session.ts";
 import { formatCount } from "../run/format.ts";
 import type { Run } from "../run/run.ts";
 import { ManualLink } from "./manual-link.tsx";
 import { runner } from "./rerun.ts";
 import { RunList, runList } from "./run-list.tsx";
 import { save } from "./save.ts";
+import { savePage } from "./saved-page.ts";
 import { Screen } from "./screen.tsx";
 import { RunSentence } from "./sentence.tsx";
 import { SharedRunStatus } from "./shared-run.tsx";
@@ -33,7 +34,7 @@ export function App() {
         <>
           <SharedRunStatus />
           <WhatIfBanner run={current} />
-          {isSession(current) && <Losses run={current} />}
+          {current.lab.name.startsWith(FREE_PLAY) && <Losses run={current} />}
         </>
       }
       sentence={(previousRun.value === null || subject === null) && <RunSentence run={current} subject={subject} />}
@@ -81,6 +82,9 @@ function Tools({ run }: { run: Run }) {
 function Footer({ run }: { run: Run }) {
   return (
     <>
+      <button type="button" onClick={() => savePage(run)}>
+        Save the page
+      </button>
       <button type="button" onClick={() => savePicture(run)}>
         Save the picture
       </button>

@@ -15,6 +15,7 @@ import type { Tab } from "./side-pane.tsx";
 import { currentSubject, followedMessage } from "./state.ts";
 import { Tables } from "./tables.tsx";
 import { WhatIf } from "./what-if.tsx";
+import { hasProgram, WhatIfAsFile } from "./what-if-file.tsx";
 
 export function tabsOf(run: Run): Tab[] {
   const hasSimulator = runner.value !== null;
@@ -29,7 +30,11 @@ export function tabsOf(run: Run): Tab[] {
       wide: true,
       content: <ProgramOutput run={run} output={run.film.output} />,
     },
-    { id: "what-if", label: "What if", content: hasSimulator ? <WhatIf run={run} /> : <NoSimulator run={run} /> },
+    {
+      id: "what-if",
+      label: "What if",
+      content: hasSimulator && !hasProgram(run) ? <WhatIf run={run} /> : <WhatIfAsFile run={run} />,
+    },
     hasSimulator && { id: "shell", label: "Shell", wide: true, content: <ShellPane run={run} /> },
     hasSimulator && { id: "scenario", label: "Scenario", wide: true, content: <Editor run={run} /> },
     { id: "data", label: "Data", wide: true, content: <Tables run={run} /> },
@@ -55,22 +60,5 @@ function Why({ run }: { run: Run }) {
       {subject === null ? <CommandOutput run={run} /> : <Explanation run={run} subject={subject} />}
       {run.film.focus === undefined && subject?.kind !== "program" && <AskTheClass run={run} />}
     </div>
-  );
-}
-
-function NoSimulator({ run }: { run: Run }) {
-  return (
-    <section class="stack" aria-label="What if">
-      <p>
-        <strong>This page holds a recording, without the simulator.</strong> With it, you can kill, pause or cut off any
-        broker, change settings and type commands.
-      </p>
-      <p>This command serves the page with the simulator. For a file of your own, give its path:</p>
-      <pre>highwater ui {run.lab.name}</pre>
-      <p>
-        To send one file to a class, use <code>highwater page</code>. In a build from source, it needs{" "}
-        <code>page/build-wasm</code> first.
-      </p>
-    </section>
   );
 }

@@ -1,10 +1,15 @@
 /** Encodes text for a URL: deflate, then base64url. */
 
 export async function encodeForUrl(text: string): Promise<string> {
-  const bytes = await transform(new TextEncoder().encode(text), new CompressionStream("deflate-raw"));
+  const encoded = await compressToBase64(text, "deflate-raw");
+  return encoded.replaceAll("+", "-").replaceAll("/", "_").replace(/=+$/, "");
+}
+
+export async function compressToBase64(text: string, format: CompressionFormat): Promise<string> {
+  const bytes = await transform(new TextEncoder().encode(text), new CompressionStream(format));
   let chars = "";
   for (const byte of bytes) chars += String.fromCharCode(byte);
-  return btoa(chars).replaceAll("+", "-").replaceAll("/", "_").replace(/=+$/, "");
+  return btoa(chars);
 }
 
 /** Returns null if the input is damaged. */

@@ -6,6 +6,7 @@ import { finished, isSession } from "../play/session.ts";
 import { formatClock } from "../run/format.ts";
 import type { Run } from "../run/run.ts";
 import { choicesFor } from "../scenario/actions.ts";
+import type { WhatIfAction } from "../scenario/branch.ts";
 import { branch, rerun, runner, running } from "./rerun.ts";
 import { showTab } from "./side-pane.tsx";
 import { time } from "./state.ts";
@@ -37,7 +38,7 @@ export function WhatIf({ run }: { run: Run }) {
             <Variants run={run} />
             <Switches run={run} />
           </div>
-          <Actions run={run} />
+          <Actions run={run} onChoose={(action) => branch(run, action)} />
         </>
       )}
     </section>
@@ -64,7 +65,7 @@ export function SessionAsRun({ run }: { run: Run }) {
   );
 }
 
-function Actions({ run }: { run: Run }) {
+export function Actions({ run, onChoose }: { run: Run; onChoose: (action: WhatIfAction) => void }) {
   const menu = useRef<HTMLDivElement>(null);
   const names = [...run.nodes, ...run.clients].map(({ name }) => name);
   const name = names.find((name) => name === chosen.value);
@@ -95,7 +96,7 @@ function Actions({ run }: { run: Run }) {
               disabled={running.value}
               onClick={() => {
                 chosen.value = null;
-                branch(run, choice);
+                onChoose(choice);
               }}
             >
               {choice.word}

@@ -1,0 +1,68 @@
+/** The tab "What if" of a run that the page cannot simulate. It saves the changed scenario for the command line. */
+
+import { useState } from "preact/hooks";
+import type { Run } from "../run/run.ts";
+import { createBranch, type WhatIfAction } from "../scenario/branch.ts";
+import { formatScenario } from "../scenario/format.ts";
+import { save } from "./save.ts";
+import { time } from "./state.ts";
+import { Actions } from "./what-if.tsx";
+
+export function hasProgram(run: Run): boolean {
+  return run.film.clients.some(({ kind }) => kind === "program");
+}
+
+export function WhatIfAsFile({ run }: { run: Run }) {
+  const [saved, setSaved] = useState<{ from: Run; name: string }>();
+  if (run.steps.length === 0) {
+    return (
+      <p>
+        This recording has no steps to change. <code>highwater ui</code> opens a cluster that you can break.
+      </p>
+    );
+  }
+  const saveBranch = (action: WhatIfAction) => {
+    const { scenario, at } = createBranch(run, time.peek(), action);
+    // A browser would rename a second file of the same name, and the command would run the first.
+    const name = `what-if-${Math.round(at / 1e6)}s-${Date.now().toString(36).slice(-4)}`;
+    save(`${name}.json`, "application/json", formatScenario(scenario));
+    setSaved({ from: run, name });
+  };
+  const isBuiltIn = !hasProgram(run) && run.reproduce.startsWith(`highwater run ${run.lab.name} `);
+  return (
+    <section class="stack what-if" aria-label="What if">
+      {saved?.from === run ? (
+        <Instructions run={run} name={saved.name} />
+      ) : (
+        <p>
+          <strong>
+            {hasProgram(run)
+              ? "A page cannot run your program."
+              : "This page holds a recording, without the simulator."}
+          </strong>{" "}
+          Choose a fault to get a scenario file, and the command that runs it.
+        </p>
+      )}
+      <Actions run={run} onChoose={saveBranch} />
+      {isBuiltIn && (
+        <p>
+          To see each change at once, run <code>highwater ui {run.lab.name}</code>
+        </p>
+      )}
+    </section>
+  );
+}
+
+function Instructions({ run, name }: { run: Run; name: string }) {
+  const flag = hasProgram(run) ? " --allow-programs" : "";
+  return (
+    <div class="stack" role="status">
+      <p>
+        Saved {name}.json. {hasProgram(run) && "Move it beside this run's scenario file. "}
+        {run.lab.text.includes("[hidden]") && "Replace each [hidden] in it by its value. "}
+        This command runs it and writes its page:
+      </p>
+      <pre>{`highwater run ${name}.json --seed ${run.lab.seed}${flag} --html ${name}.html`}</pre>
+    </div>
+  );
+}
