@@ -79,7 +79,7 @@ impl CommandStep {
     fn to_verb(&self) -> Verb {
         Verb::Command(Box::new(Command {
             login: None,
-            line: self.line(),
+            line: scenario::secrets::hide(&self.line()).into_owned(),
             words: self.words.clone(),
             on: self.on.clone(),
             prints: Vec::new(),
