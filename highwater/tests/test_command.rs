@@ -22,6 +22,18 @@ fn a_missing_command_is_one_error_and_leaves_no_scenario() {
 }
 
 #[test]
+fn a_missing_script_or_file_is_one_error_and_leaves_no_scenario() {
+    for command in ["sh missing.sh", "env A=b sh ./src/missing.sh --fast", "cat missing.conf"] {
+        let dir = TempDir::new().unwrap();
+        let output = highwater(dir.path(), &format!("test --from a --jobs 1 -- {command}"), &[]);
+        let error = String::from_utf8(output.stderr).unwrap();
+        assert_eq!((output.status.code(), output.stdout.len()), (Some(2), 0), "{error}");
+        assert_eq!(error.matches("cannot find \"").count(), 1, "{error}");
+        assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 0);
+    }
+}
+
+#[test]
 fn the_first_failure_is_shrunk_saved_and_reported() {
     let dir = TempDir::new().unwrap();
     let words = "test --from a --to b --env CODE=3 --seeds 7..50 --json --junit j.xml --html pages -- sh -c";

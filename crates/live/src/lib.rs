@@ -102,6 +102,7 @@ pub fn run(scenario: &Scenario, options: &Options) -> Result<Outcome, LiveError>
     if let Some(error) = env.core_mut().processes.take_start_error() {
         return Err(error.into());
     }
+    runner.observer.programs.check_files(&scenario).map_err(sim::runner::RunError::from)?;
 
     env.refresh(runner, &ConditionInputs::consumption(&scenario));
     let mut report = runner.report(env, &result, &options.reproduce);

@@ -19,6 +19,7 @@ mod ledger;
 pub mod logs;
 pub(crate) mod mirror_routes;
 pub(crate) mod mirrors;
+pub mod missing_file;
 pub mod narrator;
 mod node_events;
 mod outages;

@@ -13,6 +13,8 @@ use wire::sorted::{SortedMap, SortedSet};
 use scenario::Scenario;
 use world::{ProcEvent, ProgramEvent, SimEvent, SimEventKind, SimTime};
 
+use super::missing_file::{self, MissingFile};
+
 /// The number of lines of standard error that a message quotes, and the characters of each.
 const STDERR_LINES: usize = 12;
 const STDERR_LINE_CHARS: usize = 300;
@@ -61,6 +63,8 @@ struct Health {
     /// The end of the standard error of the current or last incarnation, and of the last one that crashed.
     stderr: Stderr,
     crash_stderr: Stderr,
+    /// The lines that said that something was not found, before the process had connected.
+    not_found: Stderr,
     lines: u64,
     bytes: u64,
     notices: Vec<Notice>,
@@ -137,6 +141,9 @@ impl ProgramHealth {
             SimEventKind::Stdout(line) => health.count_output(name, line),
             SimEventKind::Stderr(line) => {
                 health.stderr.push(line);
+                if !health.connected && missing_file::is_not_found(line) {
+                    health.not_found.push(line);
+                }
                 health.count_output(name, line)
             }
             SimEventKind::Program(event) => return health.on_program_event(event),
@@ -168,6 +175,18 @@ impl ProgramHealth {
             health.final_problem(name, client_works)
         };
         self.fatal.clone().or_else(|| self.processes.iter().find_map(problem))
+    }
+
+    /// Fails if a program has crashed before it connected, because a file that its command names does not exist.
+    pub fn check_files(&self, scenario: &Scenario) -> Result<(), MissingFile> {
+        let Some(ProgramProblem::CrashedAtOnce { name, .. } | ProgramProblem::CrashLoop { name, .. }) =
+            self.final_problem(true)
+        else {
+            return Ok(());
+        };
+        let health = &self.processes[&name];
+        let lines = health.not_found.0.iter().filter(|_| !health.connected);
+        missing_file::find(scenario, &name, lines).map_or(Ok(()), Err)
     }
 
     /// Describes each limit of the supervisor that a program has met, and its crashes.

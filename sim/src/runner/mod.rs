@@ -141,6 +141,8 @@ pub enum RunError {
     /// A program cannot run on this machine, with any seed.
     #[error("{name}: {error}")]
     Program { name: String, error: ProgramError },
+    #[error(transparent)]
+    MissingFile(#[from] crate::observer::missing_file::MissingFile),
     /// The disks could not be written to [`RunOptions::keep_disks`].
     #[error("{}: {error}", dir.display())]
     KeepDisks { dir: PathBuf, error: std::io::Error },
@@ -186,6 +188,7 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
         }
         return Err(RunError::Program { name: name.clone(), error });
     }
+    runner.observer.programs.check_files(&scenario)?;
     if let Some(dir) = &options.keep_disks {
         keep_disks(&world, &scenario, dir)
             .map_err(|error| RunError::KeepDisks { dir: dir.clone(), error })?;
