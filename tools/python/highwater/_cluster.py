@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import os
+import re
 import shutil
 import warnings
 from collections.abc import Mapping, Sequence
@@ -256,8 +257,7 @@ class Cluster:
         if html is not None:
             Path(html).write_text(reply.pop("html"), "utf-8")
         if not reply["ok"]:
-            # The reason comes first, because pytest's summary shows only one line.
-            raise CheckFailed(f"{reply['report']['why']}\n\n{reply['text'].strip()}", reply)
+            raise CheckFailed(_explanation(reply["report"], reply["text"]), reply)
         return dict(reply["report"])
 
 
@@ -288,6 +288,20 @@ class Intercept:
     def release(self) -> None:
         """Ends it, and delivers what it holds or delays."""
         self._cluster.step({"release": self.name})
+
+
+def _explanation(report: Mapping[str, Any], text: str) -> str:
+    """Returns the text of a failed check with its reason only once, below a line for pytest's summary."""
+    headline = report["why"].partition("\n")[0]
+    # The text is wrapped. It has the reason under the verdict, and before that in the paragraph of its violation.
+    mentions = list(re.finditer(r"\s*" + r"\s*".join(map(re.escape, "".join(headline.split()))), text))
+    if mentions:
+        text = text[: mentions[-1].start()] + text[mentions[-1].end() :]
+    broken = [found for found in report["violations"] if found["promised"]]
+    if broken and len(mentions) > 1:
+        more = f", and {len(broken) - 1} more" if len(broken) > 1 else ""
+        headline = f"{broken[0]['name']} on {broken[0]['subject']}{more}"
+    return f"{headline}\n\n{text.strip()}"
 
 
 def _other(given: Hosts | None, role: Role) -> Any:
