@@ -38,25 +38,36 @@ mod tutorial;
 mod words;
 
 pub use cluster::alias::Alias;
+pub use commands::faults::Act;
 pub use failure::Failure;
 pub use files::{FileError, FileKind, Folder, MAX_FILE_BYTES};
 pub use grade::{Grade, grade};
-pub use session::{Act, Reply, Sheet, Shell};
+pub use session::{Reply, Sheet, Shell};
 pub use tutorial::encoding::decode_text;
 
 /// Maximum virtual duration of a session.
 pub(crate) const LIMIT: &str = "2000h";
 
-/// Output of the `help` command.
+/// Output of the `help` command. It fits in 60 columns.
 pub const HELP: &str = "\
-This is the lab host of a simulated Kafka cluster. Type the commands of your lab sheet unchanged:
-kafka-topics, kafka-console-producer and the other tools, docker and docker compose, pipes and loops.
+This is the lab host of a simulated Kafka cluster. Type the
+commands of your lab sheet unchanged: Kafka's tools, docker,
+docker compose, pipes and loops.
 
-  status        nodes, leaders, replicas, groups       why          explain the last change of an ISR, and outages
-  wait 10s      advance time                           pace 1x      advance time in real time; `pace off` stops it
-  back          undo the last command                  back 10s     undo ten seconds; `back to 3` undoes from command 3
-  history       list the commands with their numbers   rate 800     chart messages per second, and dips below 800
-  tab NAME      open or switch to a terminal           save FILE    write the session as a scenario for `highwater run`
-  ^C            end the foreground command             edit FILE    edit a file on the lab host
-  exit          leave the shell                        grade NAME   compare the session with an exercise
+  status       nodes, leaders, replicas, groups
+  why          explain the last ISR change, and outages
+  rate 800     chart messages per second, and dips below 800
+  kill NODE    also stop, start, pause, resume, power off
+  isolate NODE cut its links; or `cut NODE off from NODE`
+  heal NODE    restore its links
+  wait 10s     advance time
+  pace 1x      advance it in real time; `pace off` stops
+  back         undo a command; also `back 10s`, `back to 3`
+  history      list the commands with their numbers
+  tab NAME     open or switch to a terminal
+  edit FILE    edit a file on the lab host
+  save FILE    write the session for `highwater run`
+  grade NAME   compare the session with an exercise
+  ^C           end the foreground command
+  exit         leave the shell
 ";

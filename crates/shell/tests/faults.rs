@@ -353,3 +353,39 @@ fn a_client_moves_to_another_cluster() {
     );
     assert_replays(&mut shell);
 }
+
+#[test]
+fn faults_can_be_typed_as_the_page_writes_them() {
+    use shell::Act::{Cut, Heal, Isolate, Kill, Pause, PowerOff, Resume, Start, Stop};
+    let (mut typed, mut clicked) = (Shell::new(None, 7), Shell::new(None, 7));
+    for act in
+        [Kill, Start, Pause, Resume, Isolate, Heal, Cut("broker-2".into()), Heal, PowerOff, Start, Stop]
+    {
+        let printed = typed.line(&act.describe("broker-1")).text;
+        assert_eq!(typed.status(), 0, "{act:?}: {printed}");
+        clicked.act(&act, "broker-1").unwrap();
+        typed.line("wait 10s");
+        clicked.line("wait 10s");
+    }
+    assert_eq!(typed.scenario("t"), clicked.scenario("t"));
+    assert_replays(&mut typed);
+}
+
+#[test]
+fn other_lines_of_a_timeline_name_what_works() {
+    let mut shell = Shell::new(None, 7);
+    check(
+        &mut shell,
+        &[
+            ("kill broker-1, broker-9", "no node or client broker-9"),
+            ("start broker-1", "changes nothing"),
+            ("cut broker-1 | rest", "off from all others"),
+            ("heal all cuts", "heal broker-1"),
+            ("wipe broker-1", "add a step \"wipe\""),
+            ("change the clock of broker-1", "add a step \"clock\""),
+            ("kill -9 broker-2", "fences"),
+            ("echo a,b | cut -d, -f2", "b\n"),
+        ],
+    );
+    assert!(shell::HELP.lines().all(|line| line.len() <= 60));
+}

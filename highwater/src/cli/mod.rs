@@ -10,6 +10,7 @@ mod broker;
 mod changes;
 mod check;
 mod ci;
+mod cluster_files;
 mod ctl;
 mod explore;
 mod files;
@@ -285,6 +286,9 @@ fn load_file(path: &Path) -> Result<ScenarioFile, Error> {
         },
         other => other,
     };
+    if let Some(message) = result.is_err().then(|| cluster_files::error(path)).flatten() {
+        return Err(Error::new(ErrorKind::Invalid, message));
+    }
     result.map_err(|error| match &error {
         LoadError::Invalid { colored, .. } if std::io::stderr().is_terminal() => {
             Error { message: colored.clone(), ..Error::from_load(error) }

@@ -5,7 +5,7 @@ use world::ProcState;
 use super::call::{Call, Outcome};
 use super::lifecycle::{self, parse_signal};
 use super::processes::{self, Target};
-use super::{jobs, tool};
+use super::{faults, jobs, tool};
 use crate::failure::Failure;
 use crate::host::Host;
 use crate::host::plan::{Action, Plan, Signal};
@@ -34,7 +34,7 @@ fn signal_of(command: &str, name: Option<&str>) -> Result<Signal, Failure> {
     parse_signal(name.unwrap_or("TERM")).map_err(|why| why.at(command))
 }
 
-/// `kill [-SIGNAL] PID|%JOB…`
+/// `kill [-SIGNAL] PID|%JOB|NODE…`
 pub fn kill(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     let words = with_signal_option(call.words);
     let args = Spec::new("kill", "-s|-n|--signal=").parse(&words)?;
@@ -51,6 +51,8 @@ pub fn kill(call: &mut Call<'_>) -> Result<Outcome, Failure> {
         } else if let Some((pid, node)) = copied() {
             plan.note(&format!("PID {operand} comes from the lab sheet; using {pid} ({node}) instead"));
             targets.push(Target::Server(node));
+        } else if faults::is_fault(call.host, &["kill", operand]) {
+            targets.extend(faults::processes(call.host.lab()?, operand)?.into_iter().map(Target::Server));
         } else if operand.starts_with('%') {
             plan.fail(&format!("bash: kill: {operand}: no such job"));
         } else {

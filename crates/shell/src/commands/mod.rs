@@ -7,6 +7,7 @@ mod call;
 mod control;
 pub mod disk;
 mod docker;
+pub mod faults;
 pub mod files;
 pub mod filters;
 mod grade;
@@ -189,6 +190,9 @@ pub fn dispatch(host: &mut Host, script: &mut Script, io: &Io, mut words: Vec<St
     if is_alias || control::is_script(&call) {
         return call.attempt(if is_alias { control::run_alias } else { control::run_script });
     }
+    if faults::is_fault(call.host, &words.iter().map(String::as_str).collect::<Vec<_>>()) {
+        return call.attempt(faults::run);
+    }
     unsupported::translate_legacy_command(&mut words);
     let name = command_name(&words[0]).to_owned();
     if kafka_tool(&name).is_some() {
@@ -232,9 +236,15 @@ fn unknown(Call { host, name, words, .. }: Call<'_>) -> Outcome {
         }
         Some((text, status)) => (format!("  = note: {name}: {text}"), status),
         None if word.contains('/') => (format!("bash: {word}: No such file or directory"), 127),
+        None if name == "type" && words.get(1).is_some_and(|word| word == "into") => (
+            "  = note: type: type the text in the terminal of that command; `tab` switches to it".to_owned(),
+            1,
+        ),
         None if MISSING.contains(&name) => (refusal(&format!("bash: {name}")).message, 127),
         None => {
-            let help = unsupported::nearest(name).map(|near| format!("\n  = help: did you mean {near}?"));
+            let help =
+                faults::help(name).or_else(|| Some(format!("did you mean {}?", unsupported::nearest(name)?)));
+            let help = help.map(|help| format!("\n  = help: {help}"));
             (format!("bash: {word}: command not found{}", help.unwrap_or_default()), 127)
         }
     };

@@ -4,10 +4,10 @@ use crate::files::absolute;
 use crate::host::Host;
 
 /// Commands offered in addition to Kafka's tools.
-const COMMANDS: [&str; 27] = [
+const COMMANDS: [&str; 33] = [
     "back", "cat", "cd", "cp", "docker", "echo", "exit", "fg", "for", "grade", "move", "grep", "help",
     "history", "jobs", "kill", "ls", "pace", "rate", "save", "sleep", "status", "tab", "wait", "watch",
-    "while", "why",
+    "while", "why", "start", "stop", "pause", "resume", "isolate", "heal",
 ];
 
 const DOCKER_COMMANDS: [&str; 12] =
@@ -38,6 +38,9 @@ impl Host {
                 let nodes = containers.map(|c| if is_compose { &c.service.name } else { &c.name }.clone());
                 let tools = scenario::tools().into_iter().map(str::to_owned);
                 nodes.chain(DOCKER_COMMANDS.map(str::to_owned)).chain(tools).collect()
+            }
+            (None, "kill" | "start" | "stop" | "pause" | "resume" | "isolate" | "heal" | "off" | "from") => {
+                self.lab.iter().flat_map(|lab| lab.nodes()).map(|node| node.name.clone()).collect()
             }
             (None, "") if !last.contains('/') => {
                 let tools = scenario::tools().into_iter();

@@ -7,46 +7,9 @@ use super::sheet::SheetStyle;
 use super::{Reply, Shell};
 use crate::cluster::lab::Lab;
 use crate::cluster::names;
-use crate::cluster::step::SessionStep;
-use crate::commands::lifecycle;
-use crate::host::plan::Signal;
+use crate::commands::faults::{Act, perform};
 use crate::lang::parse::parse;
 use crate::tutorial::encoding::unix_lines;
-
-/// What a click does to a node, a client or a running tool.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Act {
-    Kill,
-    /// Begins a controlled shutdown.
-    Stop,
-    PowerOff,
-    Pause,
-    Resume,
-    Start,
-    /// Cuts it off from all other hosts.
-    Isolate,
-    /// Cuts it off from this other one.
-    Cut(String),
-    /// Ends its cuts.
-    Heal,
-}
-
-impl Act {
-    /// Returns the act's entry in the history.
-    pub fn describe(&self, target: &str) -> String {
-        match self {
-            Act::Kill => format!("kill {target}"),
-            Act::Stop => format!("stop {target}"),
-            Act::PowerOff => format!("power off {target}"),
-            Act::Pause => format!("pause {target}"),
-            Act::Resume => format!("resume {target}"),
-            Act::Start => format!("start {target}"),
-            Act::Isolate => format!("cut {target} off from all others"),
-            Act::Cut(other) => format!("cut {target} off from {other}"),
-            Act::Heal => format!("end the cuts of {target}"),
-        }
-    }
-}
 
 impl Shell {
     /// Creates a filmed session and starts its cluster. Unlike [`Shell::new`], it executes the steps of `scenario`.
@@ -141,39 +104,5 @@ impl Shell {
         self.host.lab = Some(lab);
         self.reap_jobs();
         Ok(self.reply())
-    }
-}
-
-fn perform(lab: &mut Lab, act: &Act, target: &str) -> Result<(), String> {
-    let is_node = lab.cluster_of(target).is_some();
-    let is_client = |name: &str| lab.clients().iter().any(|(_, all)| all.iter().any(|known| known == name));
-    let other = if let Act::Cut(other) = act { Some(other.as_str()) } else { None };
-    for name in other.into_iter().chain([target]) {
-        let is_tool = lab.cluster_of(name).is_none() && !is_client(name);
-        if lab.proc(name).is_none() {
-            return Err(format!("there is no node or client {name}"));
-        } else if is_tool && !matches!(act, Act::Kill | Act::Stop | Act::Pause | Act::Resume) {
-            return Err(format!("{name} is a command: it can only be killed, stopped, paused and resumed"));
-        }
-    }
-    match act {
-        Act::Kill => lifecycle::send(lab, target, Signal::Kill),
-        Act::Stop => lifecycle::send(lab, target, Signal::Terminate),
-        Act::Pause | Act::Resume => {
-            let pauses = *act == Act::Pause;
-            lab.update_container(target, |state| state.frozen = pauses);
-            lifecycle::send(lab, target, if pauses { Signal::Stop } else { Signal::Continue })
-        }
-        Act::PowerOff if !is_node => Err(format!("{target} is a client: only a node can lose power")),
-        Act::PowerOff => lab.play(SessionStep::PowerOff(target.to_owned())).map(drop),
-        Act::Start => lab.start_process(target),
-        Act::Isolate => lab.set_connected(target, false),
-        Act::Cut(other) if other == target => Err(format!("{target} cannot be cut off from itself")),
-        Act::Cut(other) => lab.play(SessionStep::Cut(target.to_owned(), other.clone())).map(drop),
-        Act::Heal => {
-            // Reconnecting ends all cuts of a host, also those between it and a single other.
-            lab.disconnected.insert(target.to_owned());
-            lab.set_connected(target, true)
-        }
     }
 }

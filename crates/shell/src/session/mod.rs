@@ -31,7 +31,6 @@ use crate::lang::syntax::List;
 use crate::tutorial::encoding::unix_lines;
 use crate::tutorial::paste::{self, LineKind, PastedFile};
 use crate::words::parse_duration;
-pub use filmed::Act;
 use history::{History, SnapshotKind};
 pub use markdown::Sheet;
 use scheduler::TYPING_DELAY;
@@ -169,12 +168,16 @@ impl Shell {
         self
     }
 
+    /// Returns false if the next line continues a command, or is the input of one.
+    pub fn awaits_command(&self) -> bool {
+        let foreground = self.host.tabs[self.host.active_tab].foreground;
+        self.incomplete.is_empty() && foreground.is_none_or(|job| self.host.terminal_reader(job).is_none())
+    }
+
     /// Returns the prompt, which shows the virtual time and any nodes that are not running.
     pub fn prompt(&self) -> String {
         let tab = &self.host.tabs[self.host.active_tab];
-        if !self.incomplete.is_empty()
-            || tab.foreground.is_some_and(|job| self.host.terminal_reader(job).is_some())
-        {
+        if !self.awaits_command() {
             return "> ".to_owned();
         }
         let mut parts = Vec::new();

@@ -69,7 +69,10 @@ impl Shell {
         if self.sheet.only_prompted && paste::control_key(line).is_none() {
             return true;
         }
-        if commands::is_known_command(&self.host, env, first) || paste::control_key(line).is_some() {
+        if commands::is_known_command(&self.host, env, first)
+            || commands::faults::is_fault(&self.host, words)
+            || paste::control_key(line).is_some()
+        {
             return false;
         }
         let text = line.trim();

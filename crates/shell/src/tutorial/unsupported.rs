@@ -109,7 +109,12 @@ const PROGRAMS: &[(&[&str], &str, i32)] = &[
         1,
     ),
     (
-        &["curl", "http", "open", "xdg-open", "start", "firefox"],
+        &["start"],
+        "name a node or client, as in `start broker-1`; `status` shows the cluster, in place of a browser",
+        1,
+    ),
+    (
+        &["curl", "http", "open", "xdg-open", "firefox"],
         "there are no web pages in this lab: `status` shows topics, leaders, replicas and groups",
         1,
     ),

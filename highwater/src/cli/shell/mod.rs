@@ -16,10 +16,12 @@ use rustyline::validate::Validator;
 use rustyline::{CompletionType, Config, Context, Editor, Helper};
 use shell::{Reply, Sheet, Shell};
 
-use super::{import, load, out};
+use self::history::HistoryFile;
+use super::{cluster_files, import, load, out};
 
 mod clock;
 mod folder;
+mod history;
 mod sheet;
 
 /// Identifies a file that was written by an earlier `save`.
@@ -63,7 +65,7 @@ fn open(files: &[PathBuf], seed: u64) -> Result<(Shell, Option<Sheet>), String> 
     }
     let sheet = sheets.first().map(|path| sheet::read(path)).transpose()?;
     let shell = cluster(&others, seed)?.with_grader(super::grade::grade_in_shell);
-    match others.iter().find(|path| is_cluster_file(path)).or(sheets.first()) {
+    match others.iter().find(|path| cluster_files::has_extension(path)).or(sheets.first()) {
         Some(file) => Ok((shell.with_folder(Arc::new(folder::CourseFolder::beside(file)?)), sheet)),
         None => Ok((shell, sheet)),
     }
@@ -73,7 +75,7 @@ fn open(files: &[PathBuf], seed: u64) -> Result<(Shell, Option<Sheet>), String> 
 fn cluster(files: &[PathBuf], seed: u64) -> Result<Shell, String> {
     match files {
         [] => Ok(Shell::new(None, seed)),
-        [one] if !is_cluster_file(one) => {
+        [one] if !cluster_files::has_extension(one) => {
             let document = load(one).and_then(|file| {
                 super::programs::refuse("shell", &file)?;
                 file.document(None, &[]).map_err(|error| error.to_string())
@@ -82,12 +84,6 @@ fn cluster(files: &[PathBuf], seed: u64) -> Result<Shell, String> {
         }
         files => from_cluster_files(files, seed),
     }
-}
-
-/// True if the file describes a real cluster (compose or properties file) and is not a scenario.
-fn is_cluster_file(path: &Path) -> bool {
-    let extension = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
-    ["yml", "yaml", "properties"].contains(&extension.as_str())
 }
 
 /// Creates a shell from a compose file or properties files, and prints the settings that were dropped or
@@ -134,14 +130,19 @@ fn run_interactive(shell: Shell) -> Result<u8, String> {
     let interrupted = shell.interrupt_flag();
     catch_interrupts(interrupted.clone());
     let shell = Arc::new(Mutex::new(shell));
-    let config = Config::builder().completion_type(CompletionType::List).auto_add_history(true).build();
-    let mut editor: Editor<Completions, DefaultHistory> = Editor::with_config(config)
-        .map_err(|error| format!("error: this terminal cannot be used: {error}"))?;
+    let config = Config::builder().completion_type(CompletionType::List).auto_add_history(true);
+    let unusable = |error: ReadlineError| format!("error: this terminal cannot be used: {error}");
+    let config = config.max_history_size(history::MAX_LINES).map_err(unusable)?.build();
+    let mut editor: Editor<Completions, DefaultHistory> = Editor::with_config(config).map_err(unusable)?;
     editor.set_helper(Some(Completions(shell.clone())));
+    let mut history = HistoryFile::of_this_user();
+    for line in history.iter().flat_map(HistoryFile::load) {
+        editor.add_history_entry(line).map_err(unusable)?;
+    }
     loop {
-        let (prompt, pace) = {
+        let (prompt, pace, awaits_command) = {
             let shell = lock(&shell);
-            (shell.prompt(), shell.pace())
+            (shell.prompt(), shell.pace(), shell.awaits_command())
         };
         let clock = match (pace, editor.create_external_printer()) {
             (Some(_), Ok(printer)) => Some(clock::start(shell.clone(), printer)),
@@ -150,6 +151,12 @@ fn run_interactive(shell: Shell) -> Result<u8, String> {
         let line = editor.readline(&prompt);
         drop(clock);
         interrupted.store(false, Ordering::Relaxed);
+        if let (Ok(line), Some(file), true) = (&line, &history, awaits_command)
+            && let Err(warning) = file.append(line)
+        {
+            out::eprintln(&warning);
+            history = None;
+        }
         let reply = match line {
             Ok(line) => lock(&shell).line(&line),
             Err(ReadlineError::Interrupted) => lock(&shell).interrupt(),
@@ -175,8 +182,16 @@ fn lock(shell: &Mutex<Shell>) -> MutexGuard<'_, Shell> {
 
 /// Prints a reply and writes its files. Returns true if the shell has exited.
 fn show(reply: &Reply) -> bool {
-    // Kafka's tools print record contents verbatim, and a terminal would interpret any escape sequences.
-    if std::io::stdout().is_terminal() {
+    if reply.text == shell::HELP {
+        // `out::width` has a minimum, for tables.
+        let columns = terminal_size::terminal_size_of(std::io::stdout()).map(|(columns, _)| columns.0);
+        let options = textwrap::Options::new(columns.map_or(out::width(), usize::from));
+        out::plain(&textwrap::fill(
+            shell::HELP,
+            options.word_splitter(textwrap::WordSplitter::NoHyphenation),
+        ));
+    } else if std::io::stdout().is_terminal() {
+        // Kafka's tools print record contents verbatim, and a terminal would interpret any escape sequences.
         let lines: Vec<&str> = reply.text.split('\n').collect();
         let text = reports::tool_tables::fit(&lines, out::width()).join("\n");
         out::plain(&wrap_notes(&expand_tabs(&text), out::width()));

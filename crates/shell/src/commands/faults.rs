@@ -1,0 +1,202 @@
+//! Faults as timelines and the page write them: `kill broker-1`, `power off broker-2`, `cut shop off from all others`.
+
+use super::call::{Call, Outcome};
+use super::lifecycle;
+use crate::cluster::lab::Lab;
+use crate::cluster::step::SessionStep;
+use crate::failure::Failure;
+use crate::host::Host;
+use crate::host::plan::{Plan, Signal};
+use crate::lang::state::Sink;
+
+const CUT_HELP: &str =
+    "write `cut broker-1 off from broker-2` or `cut broker-1 off from all others`, and then `heal broker-1`";
+
+/// What a click or a command does to a node, a client or a running tool.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Act {
+    Kill,
+    /// Begins a controlled shutdown.
+    Stop,
+    PowerOff,
+    Pause,
+    Resume,
+    Start,
+    /// Cuts it off from all other hosts.
+    Isolate,
+    /// Cuts it off from this other one.
+    Cut(String),
+    /// Ends its cuts.
+    Heal,
+}
+
+impl Act {
+    /// Returns the act's entry in the history.
+    pub fn describe(&self, target: &str) -> String {
+        match self {
+            Act::Kill => format!("kill {target}"),
+            Act::Stop => format!("stop {target}"),
+            Act::PowerOff => format!("power off {target}"),
+            Act::Pause => format!("pause {target}"),
+            Act::Resume => format!("resume {target}"),
+            Act::Start => format!("start {target}"),
+            Act::Isolate => format!("cut {target} off from all others"),
+            Act::Cut(other) => format!("cut {target} off from {other}"),
+            Act::Heal => format!("end the cuts of {target}"),
+        }
+    }
+}
+
+/// A command that names an act and its targets.
+struct Phrase<'a> {
+    /// `None` for `cut A`, which is what the shell sees of a timeline's `cut A | B`.
+    act: Option<Act>,
+    targets: Vec<&'a str>,
+}
+
+fn parse<'a>(words: &[&'a str]) -> Option<Phrase<'a>> {
+    let (act, targets) = match words {
+        ["kill", targets @ ..] => (Some(Act::Kill), targets),
+        ["stop", targets @ ..] => (Some(Act::Stop), targets),
+        ["power", "off", targets @ ..] | ["power-off" | "power_off", targets @ ..] => {
+            (Some(Act::PowerOff), targets)
+        }
+        ["pause", targets @ ..] => (Some(Act::Pause), targets),
+        ["resume", targets @ ..] => (Some(Act::Resume), targets),
+        ["start", targets @ ..] => (Some(Act::Start), targets),
+        ["cut", targets @ .., "off", "from", "all", "others"]
+        | ["cut", targets @ .., "off", "from", "all"]
+        | ["isolate", targets @ ..] => (Some(Act::Isolate), targets),
+        ["cut", targets @ .., "off", "from", other] => (Some(Act::Cut((*other).to_owned())), targets),
+        ["cut", targets @ ..] => (None, targets),
+        ["heal", targets @ ..] | ["end", "the", "cuts", "of", targets @ ..] => (Some(Act::Heal), targets),
+        _ => return None,
+    };
+    let targets: Vec<&str> =
+        targets.iter().flat_map(|word| word.split(',')).filter(|name| !name.is_empty()).collect();
+    // Options, PIDs, jobs and URLs belong to the usual `kill`, `cut` and `start`.
+    let is_name = |word: &&str| word.starts_with(char::is_alphabetic) && !word.contains([':', '/']);
+    (!targets.is_empty() && targets.iter().all(is_name)).then_some(Phrase { act, targets })
+}
+
+/// Returns true if the words are a fault, and not a sentence of a lab sheet such as "start the consumer".
+pub fn is_fault(host: &Host, words: &[&str]) -> bool {
+    let is_process = |name: &&str| {
+        let has_number = name.ends_with(|c: char| c.is_ascii_digit());
+        let is_declared =
+            host.setup.document["clients"].get(name).is_some() || ["brokers", "controllers"].contains(name);
+        has_number || is_declared || host.lab.as_ref().is_some_and(|lab| processes(lab, name).is_ok())
+    };
+    parse(words).is_some_and(|phrase| phrase.targets.iter().all(is_process))
+}
+
+/// Runs a command for which [`is_fault`] holds. If it fails for one target, it changes nothing.
+pub fn run(call: &mut Call<'_>) -> Result<Outcome, Failure> {
+    let words: Vec<&str> = call.words.iter().map(String::as_str).collect();
+    let Phrase { act, targets } = parse(&words).expect("the dispatcher has recognised the command");
+    let is_piped = matches!(call.io.out, Sink::Pipe(_));
+    let Some(act) = act.filter(|act| !(*act == Act::Heal && is_piped)) else {
+        return Err(Failure::refused(format!(
+            "{}: the other side is missing; in a shell, | is a pipe\n  = help: {CUT_HELP}",
+            call.name
+        )));
+    };
+    let mut lab = call.host.lab()?.clone();
+    let names = targets.iter().map(|name| processes(&lab, name)).collect::<Result<Vec<_>, _>>()?.concat();
+    let acts = match &act {
+        Act::Cut(other) => processes(&lab, other)?.into_iter().map(Act::Cut).collect(),
+        _ => vec![act.clone()],
+    };
+    let steps = lab.step_count();
+    for name in &names {
+        if lab.container_of(name).is_some_and(|container| container.state.removed) {
+            return Err(format!("the container of {name} was removed\n  = help: docker compose up -d").into());
+        }
+        acts.iter().try_for_each(|act| perform(&mut lab, act, name))?;
+    }
+    let mut plan = Plan::default();
+    if lab.step_count() == steps {
+        plan.fail(&format!("{}: this changes nothing now; see `status`", words.join(" ")));
+    } else if matches!(act, Act::Kill | Act::PowerOff) {
+        lifecycle::note_fencing(&mut plan, &lab, &names);
+    } else if matches!(act, Act::Start | Act::Stop) {
+        plan.note("this takes a moment; try `wait 10s`, and then `status`");
+    }
+    call.host.lab = Some(lab);
+    lifecycle::end_orphans(call.host);
+    Ok(lifecycle::run(call.host, call.io, plan))
+}
+
+/// Returns the processes of a node, a client, a tool, a container, a cluster, `brokers` or `controllers`.
+pub fn processes(lab: &Lab, name: &str) -> Result<Vec<String>, String> {
+    let container = lab.find_container(name).map(|container| container.process.as_str());
+    if let Some(process) = [name].into_iter().chain(container).find(|name| lab.proc(name).is_some()) {
+        return Ok(vec![process.to_owned()]);
+    }
+    let nodes = lab.nodes().into_iter().filter(|node| match name {
+        "brokers" => node.broker,
+        "controllers" => node.controller,
+        _ => lab.cluster_of(&node.name).is_some_and(|cluster| cluster.name == name),
+    });
+    let instances = lab.clients().into_iter().filter(|(client, _)| client == name).flat_map(|(_, all)| all);
+    let found: Vec<String> = nodes.map(|node| node.name.clone()).chain(instances).collect();
+    if found.is_empty() {
+        return Err(format!("there is no node or client {name}\n  = help: `status` lists the nodes"));
+    }
+    Ok(found)
+}
+
+/// Returns what to do instead of a command that begins like a line of a timeline, but cannot be run.
+pub fn help(first_word: &str) -> Option<String> {
+    let verb = match first_word {
+        "stop" | "pause" | "resume" | "isolate" | "heal" => {
+            return Some(format!("name nodes or clients: {first_word} broker-1"));
+        }
+        "power" | "power-off" | "power_off" => return Some("name a node: power off broker-1".to_owned()),
+        "restart" => return Some("docker restart broker-1".to_owned()),
+        "jam" => "cut",
+        "slow" => "link",
+        "keep" => "snapshot",
+        "change" => "clock",
+        "remove" => "remove_member",
+        word => scenario::VERBS.iter().map(|verb| verb.word()).find(|verb| *verb == word)?,
+    };
+    Some(format!(
+        "a scenario can do this: `save lab.json`, add a step \"{verb}\" to that file (docs/format.md), and `highwater run` it"
+    ))
+}
+
+/// Applies an act to one process.
+pub fn perform(lab: &mut Lab, act: &Act, target: &str) -> Result<(), String> {
+    let is_node = lab.cluster_of(target).is_some();
+    let is_client = |name: &str| lab.clients().iter().any(|(_, all)| all.iter().any(|known| known == name));
+    let other = if let Act::Cut(other) = act { Some(other.as_str()) } else { None };
+    for name in other.into_iter().chain([target]) {
+        let is_tool = lab.cluster_of(name).is_none() && !is_client(name);
+        if lab.proc(name).is_none() {
+            return Err(format!("there is no node or client {name}"));
+        } else if is_tool && !matches!(act, Act::Kill | Act::Stop | Act::Pause | Act::Resume) {
+            return Err(format!("{name} is a command: it can only be killed, stopped, paused and resumed"));
+        }
+    }
+    match act {
+        Act::Kill => lifecycle::send(lab, target, Signal::Kill),
+        Act::Stop => lifecycle::send(lab, target, Signal::Terminate),
+        Act::Pause | Act::Resume => {
+            let pauses = *act == Act::Pause;
+            lab.update_container(target, |state| state.frozen = pauses);
+            lifecycle::send(lab, target, if pauses { Signal::Stop } else { Signal::Continue })
+        }
+        Act::PowerOff if !is_node => Err(format!("{target} is a client: only a node can lose power")),
+        Act::PowerOff => lab.play(SessionStep::PowerOff(target.to_owned())).map(drop),
+        Act::Start => lab.start_process(target),
+        Act::Isolate => lab.set_connected(target, false),
+        Act::Cut(other) if other == target => Err(format!("{target} cannot be cut off from itself")),
+        Act::Cut(other) => lab.play(SessionStep::Cut(target.to_owned(), other.clone())).map(drop),
+        Act::Heal => {
+            // Reconnecting ends all cuts of a host, also those between it and a single other.
+            lab.disconnected.insert(target.to_owned());
+            lab.set_connected(target, true)
+        }
+    }
+}
