@@ -3,6 +3,7 @@
 use std::fmt;
 
 use scenario::LoadError;
+use scenario::fragment::Place;
 use sim::runner::RunError;
 use world::Crash;
 
@@ -21,7 +22,32 @@ use world::Crash;
 pub struct Error {
     pub(crate) kind: ErrorKind,
     pub(crate) message: String,
-    pub(crate) line: Option<usize>,
+    pub(crate) diagnostics: Vec<Diagnostic>,
+}
+
+/// One mistake in the text of a scenario.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Diagnostic {
+    /// The line, counted from 1.
+    pub line: usize,
+    /// The column in characters, counted from 1.
+    pub column: usize,
+    /// What was found, and what was expected.
+    pub message: String,
+    /// A remedy, or the most similar valid word.
+    pub help: Option<String>,
+}
+
+impl Diagnostic {
+    pub(crate) fn new(place: &Place, found: &scenario::Diagnostic) -> Diagnostic {
+        Diagnostic {
+            line: place.line,
+            column: place.column,
+            message: found.text.clone(),
+            help: found.help.clone(),
+        }
+    }
 }
 
 /// The category of an [`Error`].
@@ -39,7 +65,7 @@ pub enum ErrorKind {
 
 impl Error {
     pub(crate) fn new(kind: ErrorKind, message: impl Into<String>) -> Error {
-        Error { kind, message: message.into(), line: None }
+        Error { kind, message: message.into(), diagnostics: Vec::new() }
     }
 
     // These are not `From` implementations, which would make internal types part of the API.
@@ -52,8 +78,9 @@ impl Error {
     }
 
     pub(crate) fn from_options(error: LoadError) -> Error {
-        let line = if let LoadError::Invalid { line, .. } = error { Some(line as usize) } else { None };
-        Error { kind: ErrorKind::Invalid, message: error.to_string(), line }
+        let all = if let LoadError::Invalid { all, .. } = &error { &all[..] } else { &[] };
+        let diagnostics = all.iter().map(|(place, found)| Diagnostic::new(place, found));
+        Error { kind: ErrorKind::Invalid, message: error.to_string(), diagnostics: diagnostics.collect() }
     }
 
     pub(crate) fn from_run(error: &RunError, command: &str) -> Error {
@@ -70,9 +97,14 @@ impl Error {
         self.kind
     }
 
-    /// Returns the line of the scenario that the error refers to, counted from 1.
+    /// Returns the line of the scenario's first mistake, counted from 1.
     pub fn line(&self) -> Option<usize> {
-        self.line
+        self.diagnostics.first().map(|first| first.line)
+    }
+
+    /// Returns the mistakes in the scenario's text, in file order and at most 20. Other errors have none.
+    pub fn diagnostics(&self) -> &[Diagnostic] {
+        &self.diagnostics
     }
 }
 

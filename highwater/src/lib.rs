@@ -55,7 +55,7 @@ mod sweep;
 mod test_cluster;
 
 pub use builder::ScenarioBuilder;
-pub use error::{Error, ErrorKind};
+pub use error::{Diagnostic, Error, ErrorKind};
 pub use report::{ClientStats, Ledger, Report, Verdict, Violation};
 pub use scenario::Scenario;
 #[doc(no_inline)]

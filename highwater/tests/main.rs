@@ -29,6 +29,7 @@ mod matrix;
 mod overview;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod programs;
+mod scenario_errors;
 mod secrets;
 mod sheets;
 mod shell;

@@ -90,7 +90,7 @@ impl Draft {
         loop {
             let out = self.rendering();
             let text = out.text();
-            match scenario::parse(Path::new("imported.json"), text.clone()) {
+            match scenario::parse_generated(Path::new("imported.json"), text.clone()) {
                 Ok(_) => {
                     for service in project.iter_mut().flat_map(|project| &mut project.services) {
                         let own = self.nodes().filter(|node| node.service.as_ref() == Some(&service.name));

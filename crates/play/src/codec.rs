@@ -38,7 +38,13 @@ pub fn check(scenario: &Scenario, text: &str, path: &Path) -> Result<(), Request
         None => format!("error: {name}: {reason}\n  = help: {help}"),
     };
     let place = span.map(|span| line_and_column(text, span.start));
-    Err(RequestError::Refused { text: (*reason).to_owned(), help: Some(help.to_owned()), place, rendered })
+    Err(RequestError::Refused {
+        errors: Box::default(),
+        text: (*reason).to_owned(),
+        help: Some(help.to_owned()),
+        place,
+        rendered,
+    })
 }
 
 fn uses_codec(scenario: &Scenario, name: &str, number: &str) -> bool {

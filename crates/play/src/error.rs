@@ -3,7 +3,7 @@
 use std::any::Any;
 
 use scenario::LoadError;
-use serde_json::json;
+use serde_json::{Value, json};
 use sim::runner::RunError;
 
 #[derive(Debug)]
@@ -15,6 +15,8 @@ pub enum RequestError {
         /// The line and the column in the scenario's text, from 1.
         place: Option<(usize, usize)>,
         rendered: String,
+        /// All mistakes in the scenario's text, as JSON. The other fields describe the first.
+        errors: Box<[Value]>,
     },
     /// The simulator itself stopped on an assertion.
     Crash(String),
@@ -24,19 +26,30 @@ pub enum RequestError {
 
 impl RequestError {
     pub fn plain(text: String) -> RequestError {
-        RequestError::Refused { rendered: format!("error: {text}"), text, help: None, place: None }
+        RequestError::Refused {
+            rendered: format!("error: {text}"),
+            text,
+            help: None,
+            place: None,
+            errors: Box::default(),
+        }
     }
 
     /// Converts the error of loading the scenario whose text is `source`.
     pub fn of_load(error: LoadError, source: &str) -> RequestError {
         let rendered = error.to_string();
+        let all = if let LoadError::Invalid { all, .. } = &error { &all[..] } else { &[] };
+        let errors = all.iter().map(|(at, error)| {
+            json!({ "text": error.text, "help": error.help, "line": at.line, "column": at.column })
+        });
+        let errors = errors.collect();
         let (text, help, place) = match error {
             LoadError::Invalid { diagnostic, .. } => {
                 (diagnostic.text, diagnostic.help, Some(line_and_column(source, diagnostic.span.start)))
             }
             LoadError::Unreadable { path, why, help } => (format!("{path}: {why}"), Some(help), None),
         };
-        RequestError::Refused { text, help, place, rendered }
+        RequestError::Refused { text, help, place, rendered, errors }
     }
 
     pub fn of_panic(panic: &(dyn Any + Send)) -> RequestError {
@@ -49,10 +62,11 @@ impl RequestError {
         let response = match self {
             RequestError::Crash(text) => json!({ "crash": text }),
             RequestError::Stopped => json!({ "stopped": true }),
-            RequestError::Refused { text, help, place, rendered } => {
+            RequestError::Refused { text, help, place, rendered, errors } => {
                 let mut refused = json!({ "text": text, "help": help, "shown": rendered });
                 if let Some((line, column)) = *place {
                     (refused["line"], refused["column"]) = (line.into(), column.into());
+                    refused["errors"] = json!(errors);
                 }
                 json!({ "refused": refused })
             }

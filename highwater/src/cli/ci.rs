@@ -4,7 +4,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use reports::ci::Suite;
+use reports::ci::{Failure, Outcome, Suite};
 
 use super::files;
 use crate::{Error, ErrorKind};
@@ -41,8 +41,17 @@ impl CiArgs {
         let writes = [("--junit", self.junit.as_ref()), ("--sarif", self.sarif.as_ref())];
         if self.any() && files::check(&[scenario], &writes).is_ok() {
             let text = anstream::adapter::strip_str(&error.message).to_string();
-            let suite =
-                reports::ci::invalid_scenario_suite(&scenario.display().to_string(), &text, error.line);
+            let mut suite =
+                reports::ci::invalid_scenario_suite(&scenario.display().to_string(), &text, error.line());
+            if let Outcome::Failed(failures) = &mut suite.cases[0].outcome {
+                let first = failures[0].clone();
+                failures.extend(error.diagnostics().iter().skip(1).map(|other| Failure {
+                    line: other.line,
+                    message: other.message.clone(),
+                    detail: other.help.clone().unwrap_or_default(),
+                    ..first.clone()
+                }));
+            }
             // If this fails too, the original error is the one to fix.
             let _ = self.write(&suite, json_on_stdout);
         }

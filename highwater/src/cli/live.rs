@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use live::NodeKind;
 use reports::RunReport;
+use scenario::fragment::Place;
 use scenario::{Scenario, ScenarioFile};
 use sim::runner::handle::Handle;
 
@@ -35,7 +36,10 @@ pub fn check(args: &LiveArgs, scenario: &Scenario, file: &ScenarioFile) -> Resul
     checked.map_err(|diagnostic| Error {
         kind: ErrorKind::Invalid,
         message: diagnostic.render(&path, &file.text, std::io::stderr().is_terminal()),
-        line: Some(diagnostic.line(&file.text)),
+        diagnostics: vec![crate::Diagnostic::new(
+            &Place::in_text(&file.text, diagnostic.span.start),
+            &diagnostic,
+        )],
     })
 }
 

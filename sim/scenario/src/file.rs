@@ -7,9 +7,12 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::Scenario;
 use crate::diagnostic::Diagnostic;
+use crate::format::build::{self, Timing};
 use crate::format::program::ProgramHost;
 use crate::format::settings::NodeConfigs;
-use crate::format::{self, build, settings, swarm};
+use crate::format::{self, overrides, settings, swarm};
+use crate::fragment::Place;
+use crate::recovery::{Errors, MAX_ERRORS};
 use crate::secrets::Secrets;
 use crate::syntax::nearest;
 use crate::syntax::tree::{self, Tree};
@@ -49,13 +52,14 @@ pub enum LoadError {
     /// The text is not a valid scenario.
     #[error("{rendered}")]
     Invalid {
-        /// The diagnostic, rendered without colours.
+        /// The diagnostics, rendered without colours.
         rendered: String,
-        /// The diagnostic, rendered for a terminal.
+        /// The diagnostics, rendered for a terminal.
         colored: String,
-        /// The line of the diagnostic in the file, counted from 1.
-        line: u32,
-        diagnostic: Diagnostic,
+        /// The first of `all`.
+        diagnostic: Box<Diagnostic>,
+        /// At most [`MAX_ERRORS`], in file order.
+        all: Box<[(Place, Diagnostic)]>,
     },
 }
 
@@ -76,42 +80,74 @@ pub fn load(path: &Path) -> Result<ScenarioFile, LoadError> {
 }
 
 fn invalid(path: &Path, text: &str, diagnostic: Diagnostic) -> LoadError {
-    let diagnostic = diagnostic.without_secrets(text);
-    let render = |color: bool| diagnostic.render(&path.display().to_string(), text, color);
+    all_invalid(path, text, Errors::one(diagnostic))
+}
+
+fn all_invalid(path: &Path, text: &str, errors: Errors) -> LoadError {
+    let file = path.display().to_string();
+    let locate = |error: Diagnostic| (Place::in_text(text, error.span.start), error.without_secrets(text));
+    let all: Box<[_]> = errors.list.into_iter().map(locate).collect();
+    let summary = match all.len() {
+        count if errors.is_cut_short => {
+            Some(format!("The check of {file} stopped after error {count}; there may be more."))
+        }
+        1 => None,
+        count => Some(format!("{file} has {count} errors.")),
+    };
+    let render = |color: bool| {
+        let diagnostics = all.iter().map(|(_, error)| error.render(&file, text, color));
+        let warnings = errors.warnings.iter().take(MAX_ERRORS).map(|warning| format!("warning: {warning}"));
+        diagnostics.chain(warnings).chain(summary.clone()).collect::<Vec<_>>().join("\n\n")
+    };
     LoadError::Invalid {
         rendered: render(false),
         colored: render(true),
-        line: diagnostic.line(text) as u32,
-        diagnostic,
+        diagnostic: Box::new(all[0].1.clone()),
+        all,
     }
 }
 
-/// Parses the text of a scenario file and validates it with all its variants.
+/// Parses the text of a scenario file and validates it with all its variants. An error lists all mistakes.
 pub fn parse(path: &Path, text: String) -> Result<ScenarioFile, LoadError> {
-    let name = path.file_stem().map_or_else(|| "scenario".to_owned(), |s| s.to_string_lossy().into_owned());
-    let invalid = |diagnostic: Diagnostic| invalid(path, &text, diagnostic);
-    let root = tree::parse(&text).map_err(invalid)?;
-    format::SCENARIO.check(&root).map_err(invalid)?;
-    let variants: Vec<String> =
-        root.field("variants").map_or_else(Vec::new, |v| v.entries().iter().map(|e| e.key.clone()).collect());
-    let mut file = ScenarioFile {
-        name,
-        path: path.to_owned(),
-        text: text.clone(),
-        root,
-        node_configs: Arc::default(),
-        variants,
-        program_host: None,
+    let mut file = ScenarioFile::unvalidated(path, text)?;
+    let Err(first) = file.validate() else { return Ok(file) };
+    let read = |root: &Tree, variant: Option<&str>, timing: Timing| {
+        file.finish_with_configs(root, variant, timing).map(|(scenario, _)| scenario.warnings)
     };
-    let plain = file.variant_tree(None).map_err(invalid)?;
-    file.node_configs = Arc::new(file.finish_with_configs(&plain, None).map_err(invalid)?.1);
-    for variant in &file.variants {
-        file.build(Some(variant)).map_err(invalid)?;
-    }
+    Err(all_invalid(path, &file.text, Errors::all(&file.root, first, &read)))
+}
+
+/// Like [`parse`], but stops at the first mistake. That is faster for a caller that tries many invalid texts.
+pub fn parse_generated(path: &Path, text: String) -> Result<ScenarioFile, LoadError> {
+    let mut file = ScenarioFile::unvalidated(path, text)?;
+    file.validate().map_err(|error| file.invalid(error))?;
     Ok(file)
 }
 
 impl ScenarioFile {
+    fn unvalidated(path: &Path, text: String) -> Result<ScenarioFile, LoadError> {
+        let name =
+            path.file_stem().map_or_else(|| "scenario".to_owned(), |s| s.to_string_lossy().into_owned());
+        let root = tree::parse(&text).map_err(|error| invalid(path, &text, error))?;
+        let variants = root.field("variants").map_or(&[][..], Tree::entries);
+        let variants = variants.iter().map(|entry| entry.key.clone()).collect();
+        Ok(ScenarioFile {
+            name,
+            path: path.to_owned(),
+            text,
+            root,
+            node_configs: Arc::default(),
+            variants,
+            program_host: None,
+        })
+    }
+
+    fn validate(&mut self) -> Result<(), Diagnostic> {
+        format::SCENARIO.check(&self.root)?;
+        self.node_configs = Arc::new(self.finish_with_configs(&self.root, None, Timing::Checked)?.1);
+        self.variants.iter().try_for_each(|variant| self.build(Some(variant)).map(drop))
+    }
+
     /// Returns the folder of the file. It is the current directory for a pipe or a built-in scenario.
     pub fn dir(&self) -> PathBuf {
         let is_file = self.path.is_file() && !self.path.starts_with("/dev");
@@ -125,8 +161,8 @@ impl ScenarioFile {
         self.with_overrides(name, &[])
     }
 
-    /// Returns the scenario with a variant applied, followed by overrides of the form `POINTER=VALUE`. A
-    /// value that is not valid JSON is taken as a string.
+    /// Returns the scenario with a variant applied, followed by overrides of the form `POINTER=VALUE`, or
+    /// `SETTING=VALUE` for all nodes. A value that is not valid JSON is taken as a string.
     pub fn with_overrides(&self, variant: Option<&str>, overrides: &[String]) -> Result<Scenario, LoadError> {
         let root = self.overridden_tree(variant, overrides)?;
         let scenario =
@@ -151,6 +187,8 @@ impl ScenarioFile {
         let about = self.about_of(variant);
         let map = document.as_object_mut().expect("a validated scenario is a JSON object");
         map.shift_remove("variants");
+        // The document may be saved under another name.
+        map.entry("title").or_insert_with(|| self.name.as_str().into());
         if let Some(about) = about {
             map.insert("about".to_owned(), about.into());
         }
@@ -210,13 +248,17 @@ impl ScenarioFile {
             };
             let (pointer, value) = change.split_once('=').ok_or_else(|| {
                 override_error(
-                    "expected POINTER=VALUE, such as /topics/0/config/min.insync.replicas=1".to_owned(),
+                    "expected KEY=VALUE, such as num.partitions=3 or /topics/0/partitions=3".to_owned(),
                 )
             })?;
             let mut value =
                 tree::parse(value).unwrap_or(Tree { span: 0..0, kind: tree::Kind::Text(value.to_owned()) });
             value.clear_spans();
-            root.set(pointer, 0..0, value).map_err(|diagnostic| override_error(diagnostic.text))?;
+            let applied = match pointer.contains('/') {
+                true => overrides::set(&mut root, pointer, 0..0, value),
+                false => overrides::set_on_all_nodes(&mut root, pointer.trim(), &value),
+            };
+            applied.map_err(|diagnostic| override_error(diagnostic.text))?;
             // An overridden value is no longer drawn by `swarm`.
             root.remove_entry("swarm", pointer);
         }
@@ -236,12 +278,7 @@ impl ScenarioFile {
                 .field("variants")
                 .and_then(|v| v.field(name))
                 .expect("the caller checked that the variant exists");
-            for change in entry.field("set").map_or(&[][..], |s| s.entries()) {
-                root.set(&change.key, change.key_span.clone(), change.value.clone())?;
-            }
-            if let Some(finally) = entry.field("finally") {
-                root.set("/finally", finally.span.clone(), finally.clone())?;
-            }
+            overrides::apply_variant(&mut root, entry)?;
             format::SCENARIO.check(&root)?;
         }
         Ok(root)
@@ -253,16 +290,17 @@ impl ScenarioFile {
     }
 
     fn finish(&self, root: &Tree, variant: Option<&str>) -> Result<Scenario, Diagnostic> {
-        self.finish_with_configs(root, variant).map(|(scenario, _)| scenario)
+        self.finish_with_configs(root, variant, Timing::Checked).map(|(scenario, _)| scenario)
     }
 
     fn finish_with_configs(
         &self,
         root: &Tree,
         variant: Option<&str>,
+        timing: Timing,
     ) -> Result<(Scenario, NodeConfigs), Diagnostic> {
         let mut configs = NodeConfigs::default();
-        let mut scenario = build::scenario(root, &self.name, &self.text, variant, &self.variants)?;
+        let mut scenario = build::scenario(root, &self.name, &self.text, variant, &self.variants, timing)?;
         if let Some(about) = self.about_of(variant) {
             scenario.about = Some(about);
         }

@@ -27,13 +27,14 @@ pub mod reference;
 mod topic_requests;
 
 mod limits;
+mod recovery;
 
 mod file;
 
 pub use checker_names::{Checker, HISTORY_ANOMALIES};
 pub use diagnostic::Diagnostic;
 pub use event_names::event_names;
-pub use file::{LoadError, ScenarioFile, load, parse};
+pub use file::{LoadError, ScenarioFile, load, parse, parse_generated};
 pub use format::acls::Authorization;
 pub use format::addresses::advertise;
 pub use format::attack::Attack;
@@ -51,6 +52,7 @@ pub use format::step::{Step, parse_step};
 pub use format::swarm::Swarm;
 pub use format::value_templates::{ValueFileError, read_value_lines};
 pub use format::verbs::*;
+pub use recovery::MAX_ERRORS;
 pub use syntax::{nearest, read, schema, tree};
 pub use topic_requests::{TopicRequest, topic_requests};
 pub use units::{Duration, DurationRange};

@@ -68,7 +68,7 @@ impl Executor {
 
     /// Parses a scenario as if it were the file `path` in the current directory.
     pub fn load(&self, path: &Path, document: &Value) -> Result<(ScenarioFile, Scenario), ExecuteError> {
-        let mut file = scenario::parse(path, search::shrink::write::text(document))?;
+        let mut file = scenario::parse_generated(path, search::shrink::write::text(document))?;
         file.program_host = Some(self.host.clone());
         let scenario = file.variant(None)?;
         Ok((file, scenario))

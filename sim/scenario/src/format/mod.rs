@@ -11,6 +11,7 @@ pub(crate) mod end;
 pub(crate) mod mirror;
 pub(crate) mod model;
 pub(crate) mod names;
+pub(crate) mod overrides;
 pub(crate) mod placement;
 mod poison;
 pub mod program;
@@ -46,7 +47,7 @@ const SCENARIO_OBJECT: Object = Object {
     doc: "A cluster, its topics and clients, and what happens to them.",
     fields: &[
         opt("$schema", Schema::Text, "The JSON Schema of this format, for editors."),
-        req("title", Schema::Text, "A one-line summary."),
+        opt("title", Schema::Text, "A one-line summary. Default: the name of the file."),
         opt("about", Schema::Text, "The question that the scenario answers."),
         opt("from", Schema::Text, "The source: a lab sheet, a paper or a bug."),
         opt("cluster", CLUSTER, "The brokers and controllers. A scenario has either cluster or clusters."),
@@ -212,6 +213,7 @@ pub(crate) const TOPIC: Schema = Schema::Object(&Object {
             "Number of replicas of each partition. Default: default.replication.factor of the cluster, \
              or 1.",
         ),
+        opt("replicas", Schema::Int(1, 1000), "Another name for replication_factor."),
         opt(
             "assignment",
             Schema::List(&IDS),

@@ -84,13 +84,13 @@ const REF: Object = Object {
 /// Schema of a reference to a node by its role.
 pub(crate) const REFERENCE: Schema = Schema::Object(&REF);
 pub(crate) const TARGET: Schema = Schema::Either(
-    &[Schema::Text, REFERENCE],
-    "a node or client name, or a reference such as { \"leader_of\": \"purchases-0\" }",
+    &[Schema::NameOrId, REFERENCE],
+    "a node or client name, a node's id, or a reference such as { \"leader_of\": \"purchases-0\" }",
 );
 
 pub(crate) const TARGETS: Schema = Schema::Either(
-    &[Schema::Text, REFERENCE, Schema::List(&TARGET)],
-    "a node or client name, a list of them, or a reference such as { \"leader_of\": \"purchases-0\" }",
+    &[Schema::NameOrId, REFERENCE, Schema::List(&TARGET)],
+    "a node or client name, a node's id, a list of them, or a reference such as { \"leader_of\": \"purchases-0\" }",
 );
 
 pub(crate) const SIDE: Schema = TARGETS;
@@ -290,7 +290,7 @@ pub(crate) fn target(tree: &Tree, names: &mut Names<'_>) -> Result<Target, Diagn
         };
     }
     if let Some(id) = tree.integer() {
-        return Ok(Target::Name(id.to_string()));
+        return node_with_id(id, tree, names);
     }
     let [entry] = tree.entries() else {
         return Err(tree
@@ -323,6 +323,20 @@ pub(crate) fn target(tree: &Tree, names: &mut Names<'_>) -> Result<Target, Diagn
             .quorum_cluster(&entry.value, text == "active")?
             .map_or(Target::ActiveController, Target::ActiveControllerOf),
     })
+}
+
+fn node_with_id(id: i64, tree: &Tree, names: &Names<'_>) -> Result<Target, Diagnostic> {
+    let suffix = format!("-{id}");
+    let nodes = || names.nodes.iter().map(String::as_str);
+    match nodes().filter(|node| node.ends_with(&suffix)).collect::<Vec<_>>()[..] {
+        [node] => Ok(Target::Name(node.to_owned())),
+        [] => Err(tree
+            .error(format!("there is no node with the id {id}"))
+            .suggest("", &nodes().collect::<Vec<_>>())),
+        ref several => Err(tree
+            .error(format!("several clusters have a node with the id {id}"))
+            .help(format!("write \"{}\"", several.join("\" or \"")))),
+    }
 }
 
 fn check_name(name: &str, tree: &Tree, names: &Names<'_>) -> Result<(), Diagnostic> {

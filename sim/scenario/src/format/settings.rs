@@ -40,24 +40,28 @@ pub(crate) fn settings(
 ) -> Result<SortedMap<String, String>, Diagnostic> {
     let mut settings = SortedMap::new();
     for entry in tree.map_or(&[][..], Tree::entries) {
-        let value = read::protocol_string(&entry.value)?;
-        match scope {
-            ConfigScope::Node => node(entry, &value)?,
-            ConfigScope::Topic => topic(entry, &value)?,
-            // The runner handles `bootstrap.servers` itself.
-            ConfigScope::Client(_) | ConfigScope::ProducerAndConsumer if entry.key == "bootstrap.servers" => {
-            }
-            ConfigScope::Client(_) | ConfigScope::ProducerAndConsumer
-                if entry.key == "interceptor.classes" && !value.trim().is_empty() =>
-            {
-                reject_if_ineffective(entry, Some("Java classes cannot be loaded"))?;
-            }
-            ConfigScope::Client(kind) => client_setting(entry, kind, &value)?,
-            ConfigScope::ProducerAndConsumer => transactional_setting(entry, &value)?,
-        }
-        settings.insert(entry.key.clone(), value);
+        settings.insert(entry.key.clone(), setting(entry, scope)?);
     }
     Ok(settings)
+}
+
+/// Validates one setting and returns its value.
+pub(crate) fn setting(entry: &Entry, scope: ConfigScope) -> Result<String, Diagnostic> {
+    let value = read::protocol_string(&entry.value)?;
+    match scope {
+        ConfigScope::Node => node(entry, &value)?,
+        ConfigScope::Topic => topic(entry, &value)?,
+        // The runner handles `bootstrap.servers` itself.
+        ConfigScope::Client(_) | ConfigScope::ProducerAndConsumer if entry.key == "bootstrap.servers" => {}
+        ConfigScope::Client(_) | ConfigScope::ProducerAndConsumer
+            if entry.key == "interceptor.classes" && !value.trim().is_empty() =>
+        {
+            reject_if_ineffective(entry, Some("Java classes cannot be loaded"))?;
+        }
+        ConfigScope::Client(kind) => client_setting(entry, kind, &value)?,
+        ConfigScope::ProducerAndConsumer => transactional_setting(entry, &value)?,
+    }
+    Ok(value)
 }
 
 fn unknown<'a>(entry: &Entry, component: &str, known: impl Iterator<Item = &'a str>) -> Diagnostic {

@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 use world::rng::derive;
 
-use super::build;
+use super::build::{self, Timing};
+use super::overrides;
 use crate::diagnostic::Diagnostic;
 use crate::syntax::tree::{Kind, Tree};
 use crate::{Scenario, format};
@@ -67,9 +68,16 @@ pub(crate) fn swarm(
         };
         for value in &values {
             let mut changed = root.clone();
-            changed.set(&entry.key, entry.key_span.clone(), value.clone())?;
+            overrides::set(&mut changed, &entry.key, entry.key_span.clone(), value.clone())?;
             format::SCENARIO.check(&changed)?;
-            build::scenario(&changed, &scenario.name, text, scenario.variant.as_deref(), variants)?;
+            build::scenario(
+                &changed,
+                &scenario.name,
+                text,
+                scenario.variant.as_deref(),
+                variants,
+                Timing::Checked,
+            )?;
         }
         parameters.push(Parameter { pointer: entry.key.clone(), values });
     }
@@ -107,11 +115,17 @@ impl Scenario {
             let mut rng = derive(seed, &format!("swarm{}", parameter.pointer));
             let value = &parameter.values[rng.below(parameter.values.len() as u64) as usize];
             drawn.push((parameter.pointer.clone(), value.to_json().to_string()));
-            root.set(&parameter.pointer, value.span.clone(), value.clone())?;
+            overrides::set(&mut root, &parameter.pointer, value.span.clone(), value.clone())?;
         }
         format::SCENARIO.check(&root)?;
-        let scenario =
-            build::scenario(&root, &swarm.name, &swarm.text, swarm.variant.as_deref(), &swarm.variants)?;
+        let scenario = build::scenario(
+            &root,
+            &swarm.name,
+            &swarm.text,
+            swarm.variant.as_deref(),
+            &swarm.variants,
+            Timing::Checked,
+        )?;
         let (program_host, functions) = (self.program_host.clone(), self.functions.clone());
         Ok(Scenario {
             about: swarm.about.clone().or(scenario.about),

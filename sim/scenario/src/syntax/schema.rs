@@ -7,7 +7,7 @@
 use serde_json::{Map, Value, json};
 
 use super::nearest::suggestion;
-use super::tree::{Kind, Tree};
+use super::tree::{Entry, Kind, Tree};
 use crate::diagnostic::Diagnostic;
 use crate::units;
 
@@ -15,6 +15,8 @@ use crate::units;
 #[derive(Clone, Copy)]
 pub enum Schema {
     Text,
+    /// A name, or the id of a node.
+    NameOrId,
     /// `true` or `false`.
     Bool,
     /// An integer within these inclusive bounds.
@@ -154,6 +156,7 @@ impl Schema {
     pub(crate) fn expected(&self) -> String {
         match self {
             Schema::Text => "a string".to_owned(),
+            Schema::NameOrId => "a name or a node's id".to_owned(),
             Schema::Bool => "true or false".to_owned(),
             Schema::Int(low, high) if *high == i64::MAX => format!("a whole number from {low}"),
             Schema::Int(low, high) => format!("a whole number from {low} to {high}"),
@@ -183,6 +186,7 @@ impl Schema {
     fn matches_type(&self, tree: &Tree) -> bool {
         match (self, &tree.kind) {
             (Schema::Json, _) => true,
+            (Schema::NameOrId, Kind::Text(_) | Kind::Number(_)) => true,
             (Schema::Bool, Kind::Bool(_)) => true,
             (Schema::Int(..) | Schema::Number | Schema::Size | Schema::Share, Kind::Number(_)) => true,
             (Schema::Words(words), Kind::Text(t)) => words.contains(&t.as_str()),
@@ -218,7 +222,7 @@ impl Schema {
         let ensure = |ok: bool| if ok { Ok(()) } else { wrong() };
         match (self, &tree.kind) {
             (Schema::Json, _) => Ok(()),
-            (Schema::Text, Kind::Text(_)) | (Schema::Bool, Kind::Bool(_)) => Ok(()),
+            (Schema::Text | Schema::NameOrId, Kind::Text(_)) | (Schema::Bool, Kind::Bool(_)) => Ok(()),
             (Schema::Scalar, Kind::Text(_) | Kind::Number(_) | Kind::Bool(_)) => Ok(()),
             (Schema::Int(low, high), Kind::Number(n)) => {
                 ensure(n.parse().is_ok_and(|n: i64| (*low..=*high).contains(&n)))
@@ -227,7 +231,7 @@ impl Schema {
             (Schema::Share, Kind::Number(n)) => {
                 ensure(n.parse().is_ok_and(|n: f64| (0.0..=1.0).contains(&n)))
             }
-            (Schema::Size, Kind::Number(n)) => ensure(n.parse::<u32>().is_ok()),
+            (Schema::Size | Schema::NameOrId, Kind::Number(n)) => ensure(n.parse::<u32>().is_ok()),
             (Schema::Size, Kind::Text(t)) => ensure(units::size(t).is_some()),
             (Schema::Duration, Kind::Text(t)) => ensure(units::duration(t).is_some()),
             (Schema::DurationRange, Kind::Text(t)) => ensure(units::duration_range(t).is_some()),
@@ -248,32 +252,25 @@ impl Schema {
                 entries.iter().try_for_each(|e| inner.check(&e.value))
             }
             (Schema::Object(object), Kind::Map(_)) => object.check(tree),
-            (Schema::Either(alternatives, _), _) => {
-                match alternatives.iter().find(|s| s.matches_type(tree)) {
-                    Some(schema) => schema.check(tree),
-                    // No alternative has all of these keys. If exactly one alternative is an object, its error is
-                    // more specific.
-                    None => match (
-                        &tree.kind,
-                        alternatives
-                            .iter()
-                            .filter(|s| matches!(s, Schema::Object(_)))
-                            .collect::<Vec<_>>()
-                            .as_slice(),
-                    ) {
-                        (Kind::Map(_), [one]) => one.check(tree),
-                        _ => wrong(),
-                    },
-                }
-            }
-            _ => wrong(),
+            _ => self.alternative_for(tree).map_or_else(wrong, |schema| schema.check(tree)),
         }
+    }
+
+    /// Returns the alternative against which a value is checked, if this schema has alternatives.
+    pub(crate) fn alternative_for(&self, tree: &Tree) -> Option<&'static Schema> {
+        let Schema::Either(alternatives, _) = *self else { return None };
+        alternatives.iter().find(|schema| schema.matches_type(tree)).or_else(|| {
+            // No alternative has all of these keys. If exactly one is an object, its error is more specific.
+            let mut objects = alternatives.iter().filter(|schema| matches!(schema, Schema::Object(_)));
+            objects.next().filter(|_| objects.next().is_none() && matches!(tree.kind, Kind::Map(_)))
+        })
     }
 
     /// Returns this schema as JSON Schema (draft-07). Objects are added to `definitions`.
     pub(crate) fn json_schema(&self, definitions: &mut Map<String, Value>) -> Value {
         match self {
             Schema::Text => json!({ "type": "string" }),
+            Schema::NameOrId => json!({ "type": ["string", "integer"], "minimum": 0 }),
             Schema::Bool => json!({ "type": "boolean" }),
             Schema::Int(low, high) if *high == i64::MAX => json!({ "type": "integer", "minimum": low }),
             Schema::Int(low, high) => json!({ "type": "integer", "minimum": low, "maximum": high }),
@@ -313,30 +310,32 @@ const SIZE: &str = "^[0-9]+(\\.[0-9]+)?(B|[KMG]i?B)?$";
 impl Object {
     fn check(&self, tree: &Tree) -> Result<(), Diagnostic> {
         for entry in tree.entries() {
-            match self.fields.iter().find(|f| f.name == entry.key) {
-                Some(field) => field.schema.check(&entry.value)?,
-                None => {
-                    let known: Vec<&str> = self.fields.iter().map(|f| f.name).collect();
-                    let kind = if self.id == ObjectId::Step { "verb or key" } else { "key" };
-                    let diagnostic =
-                        entry.key_error(format!("unknown {kind} \"{}\" in {}", entry.key, self.name));
-                    let misplaced = MISPLACED_KEYS
-                        .iter()
-                        .find(|(object, key, _)| (*object, *key) == (self.id, entry.key.as_str()));
-                    let help = match misplaced {
-                        Some((_, _, hint)) => Some((*hint).to_owned()),
-                        None => suggestion(&entry.key, &known),
-                    };
-                    return Err(Diagnostic { help, ..diagnostic });
-                }
-            }
+            self.field(&entry.key).ok_or_else(|| self.unknown_key(entry))?.schema.check(&entry.value)?;
         }
-        match self.fields.iter().find(|f| f.required && tree.field(f.name).is_none()) {
-            Some(missing) => Err(tree
-                .error_at_start(format!("{} needs the key \"{}\"", self.name, missing.name))
-                .help(format!("{}: {}", missing.name, missing.doc))),
-            None => Ok(()),
-        }
+        let missing = self.fields.iter().find(|f| f.required && tree.field(f.name).is_none());
+        missing.map_or(Ok(()), |field| Err(self.missing_key(tree, field)))
+    }
+
+    pub(crate) fn field(&self, key: &str) -> Option<&'static Field> {
+        self.fields.iter().find(|field| field.name == key)
+    }
+
+    pub(crate) fn unknown_key(&self, entry: &Entry) -> Diagnostic {
+        let known: Vec<&str> = self.fields.iter().map(|f| f.name).collect();
+        let kind = if self.id == ObjectId::Step { "verb or key" } else { "key" };
+        let diagnostic = entry.key_error(format!("unknown {kind} \"{}\" in {}", entry.key, self.name));
+        let misplaced =
+            MISPLACED_KEYS.iter().find(|(object, key, _)| (*object, *key) == (self.id, entry.key.as_str()));
+        let help = match misplaced {
+            Some((_, _, hint)) => Some((*hint).to_owned()),
+            None => suggestion(&entry.key, &known),
+        };
+        Diagnostic { help, ..diagnostic }
+    }
+
+    pub(crate) fn missing_key(&self, tree: &Tree, missing: &Field) -> Diagnostic {
+        tree.error_at_start(format!("{} needs the key \"{}\"", self.name, missing.name))
+            .help(format!("{}: {}", missing.name, missing.doc))
     }
 
     fn json_schema(&self, definitions: &mut Map<String, Value>) -> Value {

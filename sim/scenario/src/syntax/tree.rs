@@ -221,11 +221,21 @@ impl Tree {
 
     /// Removes `key` from the child object `object`, if both exist.
     pub(crate) fn remove_entry(&mut self, object: &str, key: &str) {
-        let Kind::Map(entries) = &mut self.kind else { return };
-        let found = entries.iter_mut().find(|e| e.key == object);
-        if let Some(Kind::Map(inner)) = found.map(|e| &mut e.value.kind) {
-            inner.retain(|e| e.key != key);
+        if let Some(object) = self.field_mut(object) {
+            object.remove(key);
         }
+    }
+
+    /// Removes `key`, if this is an object that has it.
+    pub(crate) fn remove(&mut self, key: &str) {
+        if let Kind::Map(entries) = &mut self.kind {
+            entries.retain(|entry| entry.key != key);
+        }
+    }
+
+    pub(crate) fn field_mut(&mut self, key: &str) -> Option<&mut Tree> {
+        let Kind::Map(entries) = &mut self.kind else { return None };
+        entries.iter_mut().find(|entry| entry.key == key).map(|entry| &mut entry.value)
     }
 
     /// Sets the value at a JSON pointer (RFC 6901). The parent must exist; a missing key of an object is

@@ -384,7 +384,7 @@ impl ScenarioGenerator {
             (ObjectId::Topic, "name") => json!(self.topics.last()?.name),
             (ObjectId::Topic, "partitions") => json!(self.topics.last()?.partitions),
             (ObjectId::Topic, "replication_factor") => json!(self.replicas()),
-            (ObjectId::Topic, "assignment") => return Some(Choice::Omit),
+            (ObjectId::Topic, "assignment" | "replicas") => return Some(Choice::Omit),
             (ObjectId::Topic, "config") => {
                 let count = self.rng.below(5);
                 json!(settings::random(&mut self.rng, Scope::Topic, count, self.speedup))

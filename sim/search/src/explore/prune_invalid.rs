@@ -16,7 +16,7 @@ const MAX_REMOVALS: usize = 200;
 pub(crate) fn prune(mut document: Value) -> Option<(Value, Scenario)> {
     for _ in 0..MAX_REMOVALS {
         let text = write::text(&document);
-        let file = scenario::parse("drawn.json".as_ref(), text.clone());
+        let file = scenario::parse_generated("drawn.json".as_ref(), text.clone());
         match file.and_then(|file| file.variant(None)) {
             Ok(scenario) => return Some((document, scenario)),
             Err(LoadError::Invalid { diagnostic, .. }) => {

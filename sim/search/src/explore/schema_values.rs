@@ -77,7 +77,7 @@ fn from_schema(source: &mut dyn ValueSource, shape: &Schema) -> Option<Value> {
             order.into_iter().find_map(|index| from_schema(source, &shapes[index]))
         }
         // The schema does not say which values would be meaningful.
-        Schema::Text | Schema::Scalar | Schema::Json | Schema::Map(_) => None,
+        Schema::Text | Schema::NameOrId | Schema::Scalar | Schema::Json | Schema::Map(_) => None,
     }
 }
 

@@ -151,7 +151,7 @@ fn topics(file: &Value, all: &mut Vec<Value>) {
     }
     for (index, topic) in topics.iter().enumerate() {
         let set = |key: &str, value: Value| changed(file, |map| map["topics"][index][key] = value);
-        for key in ["partitions", "replication_factor"] {
+        for key in ["partitions", "replication_factor", "replicas"] {
             let current = topic[key].as_u64().unwrap_or(1);
             all.extend(smaller(current).into_iter().map(|less| set(key, json!(less))));
         }
@@ -221,8 +221,9 @@ fn without_nodes(file: &Value, role: &str, rest: Value, removed: &[u64]) -> Valu
                 let fewest = rows.iter().filter_map(|r| r.as_array().map(Vec::len)).min().unwrap_or(0);
                 rows.iter_mut().filter_map(Value::as_array_mut).for_each(|row| row.truncate(fewest));
             }
-            if topic["replication_factor"].as_u64().is_some_and(|factor| factor > left) {
-                topic["replication_factor"] = json!(left);
+            let key = if topic.get("replicas").is_some() { "replicas" } else { "replication_factor" };
+            if topic[key].as_u64().is_some_and(|factor| factor > left) {
+                topic[key] = json!(left);
             }
         }
     }

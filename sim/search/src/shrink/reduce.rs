@@ -83,7 +83,7 @@ pub fn attempt(
     target: &Target,
     limit: Option<Duration>,
 ) -> Result<CandidateRun, AttemptError> {
-    let mut file = scenario::parse("shrunk.json".as_ref(), document.to_string())?;
+    let mut file = scenario::parse_generated("shrunk.json".as_ref(), document.to_string())?;
     file.program_host.clone_from(&target.program_host);
     let mut scenario = file.variant(None)?;
     if let Some(limit) = limit {

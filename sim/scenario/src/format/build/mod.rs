@@ -22,6 +22,14 @@ use crate::{Duration, Scenario};
 pub(crate) use clusters::short_forms;
 pub(crate) use topics::{check_topic_name, topics};
 
+/// Whether the durations of the steps are compared with the time limit and with the windows of rates.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Timing {
+    Checked,
+    /// For error recovery, which removes steps.
+    Unchecked,
+}
+
 /// Builds a scenario from a tree that has passed the schema check.
 pub(crate) fn scenario(
     root: &Tree,
@@ -29,6 +37,7 @@ pub(crate) fn scenario(
     text: &str,
     variant: Option<&str>,
     variants: &[String],
+    timing: Timing,
 ) -> Result<Scenario, Diagnostic> {
     let (clusters, topics) = clusters::clusters(root)?;
     let links = clusters::links(root, &clusters)?;
@@ -42,9 +51,11 @@ pub(crate) fn scenario(
     let steps = steps(trees, &mut names, variant)?;
     placement::record_moves(&steps, trees, &names, &mut clients)?;
     super::security::check_clients(root, &clusters, &clients)?;
-    expect::check_rate_windows(&steps, trees, &mut 0)?;
     let limit = root.optional("limit", read::duration)?.unwrap_or(Duration(3_600_000_000_000));
-    totals::check(trees, &steps, limit)?;
+    if timing == Timing::Checked {
+        expect::check_rate_windows(&steps, trees, &mut 0)?;
+        totals::check(trees, &steps, limit)?;
+    }
     let finally = end::finally(root.field("finally"), &mut names)?;
     program_expectations::check(root, &clients)?;
     let optional_text = |key: &str| root.field(key).and_then(Tree::text).map(str::to_owned);
@@ -53,7 +64,7 @@ pub(crate) fn scenario(
     Ok(Scenario {
         name: name.to_owned(),
         variant: variant.map(str::to_owned),
-        title: read::string(root.required("title")?)?,
+        title: optional_text("title").unwrap_or_else(|| name.to_owned()),
         about: optional_text("about"),
         from: optional_text("from"),
         cluster,

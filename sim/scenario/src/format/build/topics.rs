@@ -16,21 +16,20 @@ pub(crate) fn topics(root: &Tree, cluster: &Cluster) -> Result<Vec<Topic>, Diagn
         if topics.iter().any(|t| t.name == name) {
             return Err(name_tree.error(format!("two topics are called \"{name}\"")));
         }
+        let replicas = replicas(tree)?;
         let assignment = tree.field("assignment").map(|a| assignment(a, cluster)).transpose()?;
-        if let (Some(_), Some(other)) =
-            (&assignment, tree.field("partitions").or_else(|| tree.field("replication_factor")))
-        {
+        if let (Some(_), Some(other)) = (&assignment, tree.field("partitions").or(replicas)) {
             return Err(other
                 .error("this cannot be combined with assignment, which already determines it")
                 .help("remove one of the two"));
         }
-        let factor = match (&assignment, tree.field("replication_factor")) {
+        let factor = match (&assignment, replicas) {
             (Some(assignment), _) => assignment[0].len() as i64,
             (None, Some(factor)) => read::integer(factor)?,
             (None, None) => cluster_default(cluster, "default.replication.factor"),
         };
         if factor > brokers.len() as i64 {
-            let span = tree.field("replication_factor").map_or(tree.span.clone(), |t| t.span.clone());
+            let span = replicas.map_or(tree.span.clone(), |t| t.span.clone());
             let text = format!(
                 "replication factor {factor} of \"{name}\" is higher than the number of brokers, {}",
                 brokers.len()
@@ -56,6 +55,15 @@ pub(crate) fn topics(root: &Tree, cluster: &Cluster) -> Result<Vec<Topic>, Diagn
         });
     }
     Ok(topics)
+}
+
+fn replicas(topic: &Tree) -> Result<Option<&Tree>, Diagnostic> {
+    match (topic.field("replication_factor"), topic.field("replicas")) {
+        (Some(_), Some(other)) => {
+            Err(other.error("replicas is another name for replication_factor").help("remove one of the two"))
+        }
+        (one, other) => Ok(one.or(other)),
+    }
 }
 
 /// Returns the cluster's default for a topic setting, or 1 if it is not set.
