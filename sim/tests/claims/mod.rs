@@ -9,6 +9,11 @@
 //!   absolute path selects a file, or all files of a folder.
 //! - `CLAIMS_SEEDS=1,2,3`: these seeds in place of 7.
 //! - `CLAIMS_VARIANTS=1`: the variants of the files too.
+//!
+//! Other runs can fail for two reasons that lie in the test. It reads a coordinator's memory, while a group of the
+//! consumer protocol changes its state only once its record is committed, so it can reject a true sentence while
+//! `__consumer_offsets` waits for a replica. And in about one run of 300, a halt delays a polled expectation, so that
+//! the halted run differs.
 
 mod truth;
 
