@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 // Remakes docs/images from the files that the manual's own commands write. Needs Chromium and pngquant.
 //
-//   page/manual-pictures BINARY
+//   page/manual-pictures.mjs BINARY
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -27,7 +27,7 @@ const RUNS = {
 };
 
 if (process.argv.length !== 3) {
-  console.error("usage: page/manual-pictures BINARY");
+  console.error("usage: page/manual-pictures.mjs BINARY");
   process.exit(2);
 }
 const binary = resolve(process.argv[2]);
@@ -70,7 +70,10 @@ async function saveLivePage() {
   execFileSync(binary, [...produce, "--reader-property", "parse.key=true"], { input });
   const env = { ...process.env, HIGHWATER_TOKEN: token };
   execFileSync(binary, ["ctl", "--control", control, "kill", "broker-1"], { env });
-  await page.getByText(/fenced/).first().waitFor();
+  await page
+    .getByText(/fenced/)
+    .first()
+    .waitFor();
   await save("live.png");
   cluster.stdin.end();
   await once(cluster, "exit");
