@@ -146,3 +146,19 @@ test("a wiped disk is drawn empty before its broker starts again", async () => {
   await log.waitFor();
   assert.equal(await log.locator(".cv-cell, .cv-stretch").count(), 0);
 });
+
+test("the followers of a wiped leader keep their records as committed", async () => {
+  const file = scenarioFile({
+    title: "A wiped leader",
+    cluster: { brokers: 3 },
+    topics: [{ name: "orders", assignment: [[1, 2, 3]] }],
+    clients: { shop: { producer: { topic: "orders", rate: "10/s" } } },
+    steps: [{ wait: "3050ms" }, { kill: "broker-1" }, { wipe: "broker-1" }, { wait: "3s" }],
+  });
+  const { page } = await open(browser, `${pageOfRun(file, "--seed", "7")}#t=4`);
+  await cluster(page)
+    .getByRole("img", { name: /still the leader, .* ends at 0$/ })
+    .waitFor();
+  assert.equal(await cluster(page).locator(".cv-differs, .cv-pending").count(), 0);
+  assert.equal(await cluster(page).locator(".cv-stretch.cv-kept").count(), 2);
+});

@@ -165,6 +165,9 @@ function inTransaction({ transactions }: PartitionState, offset: number) {
 function kindAt(partition: PartitionState, log: LogState, offset: number): string {
   if (offset < log.start) return "cv-gone";
   if (offset < (log.compacted?.next ?? 0)) return "cv-compacted";
+  // No follower truncates to the log of a leader that went down and lost records, so that is no reference.
+  const { watermarkBeforeLoss } = partition;
+  if (watermarkBeforeLoss !== undefined) return offset < watermarkBeforeLoss ? "cv-kept" : "cv-pending";
   const leader = partition.replicas.find(({ broker }) => broker === partition.leader)?.log;
   const differs =
     leader?.epochs && log.epochs && offset >= leader.start && epochAt(leader, offset) !== epochAt(log, offset);

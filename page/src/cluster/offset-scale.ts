@@ -43,6 +43,7 @@ export function scaleOf(partition: PartitionState, width: number, longest: numbe
   const firstCell = end - cells;
   const notable = [
     partition.highWatermark,
+    partition.watermarkBeforeLoss,
     partition.lastStableOffset,
     ...logs.flatMap((log) => [log.start, log.end, log.compacted?.next]),
     ...logs.flatMap(({ epochs = [] }) => epochs.slice(-MAX_EPOCHS).map(({ first }) => first)),

@@ -47,6 +47,8 @@ export interface PartitionState {
   readonly highWatermark?: number;
   /** The highest high watermark that any replica has had so far. */
   readonly highestWatermark?: number;
+  /** The leader's earlier high watermark, if it has lost records from its disk and has not led since. */
+  readonly watermarkBeforeLoss?: number;
   /** Present only while an open transaction keeps it below the high watermark. */
   readonly lastStableOffset?: number;
   /** Ranges of open and aborted transactions, sorted. */

@@ -73,6 +73,11 @@ export class Logs {
     return highest;
   }
 
+  /** Returns the last time until `at` at which a replica's log became shorter. */
+  shrunkAt(process: number, partition: number, at: Micros): Micros | undefined {
+    return latest(this.shrunk.get(pair(process, partition)), at)?.at;
+  }
+
   /** Returns the first time after `from` at which a replica's log no longer has an offset. */
   removedAt(process: number, partition: number, offset: number, from: Micros): Micros {
     const shrunk = this.shrunk.get(pair(process, partition)) ?? [];

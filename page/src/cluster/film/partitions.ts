@@ -103,6 +103,15 @@ export class Partitions {
     return this.logs.logAt(this.processes.indexOf(this.brokerName(partition, broker)), partition.index, at, created);
   }
 
+  /** Returns when the last leader lost records from its disk, unless it has taken a role again since then. */
+  leaderLossAt({ process, partition, created }: Metadata, at: Micros): Micros | undefined {
+    const shrunk = this.logs.shrunkAt(process, partition.index, at);
+    if (shrunk === undefined || shrunk <= created) return undefined;
+    const role = latest(this.roles.get(pair(process, partition.index)), at);
+    // A leader never truncates its own log.
+    return role?.kind === "leads" && role.at < shrunk ? shrunk : undefined;
+  }
+
   isStaleLeader({ partition, leadership }: Metadata, broker: number, at: Micros): boolean {
     if (broker === leadership.leader) return false;
     const name = this.brokerName(partition, broker);
@@ -148,6 +157,13 @@ class LazyPartition implements PartitionState {
     const { run, logs } = this.source;
     const { process, partition, created } = this.metadata;
     return run.film.watermarks && logs.watermarkAt(process, partition.index, this.at, created);
+  }
+
+  get watermarkBeforeLoss() {
+    const { process, partition, created } = this.metadata;
+    const lossAt = this.source.leaderLossAt(this.metadata, this.at);
+    if (lossAt === undefined || !this.source.run.film.watermarks) return undefined;
+    return this.source.logs.watermarkAt(process, partition.index, lossAt - 1, created);
   }
 
   get highestWatermark() {
