@@ -119,3 +119,14 @@ fn a_sweep_reports_equal_failures_once() {
     assert_eq!(page.matches("highwater run").count(), 1, "{page}");
     assert!(page.ends_with("\nFAIL  3 of 6 runs failed, seeds 1..3\n"), "{page}");
 }
+
+#[test]
+fn a_group_and_its_reason_name_the_finding_that_fails_the_run() {
+    for (allowed, checker) in [("[]", "lost-write"), (r#"["lost-write"]"#, "inconsistent-offsets")] {
+        let page = printed(&format!(
+            "sweep acks-1-loses --variant none --seeds 1..1 --set /finally/violations={allowed}"
+        ));
+        let group = format!("\n1 run failed: {checker} (acks=1)\n  With seed 1: {checker} on purchases-0 ");
+        assert!(page.contains(&group), "{page}");
+    }
+}

@@ -80,7 +80,7 @@ pub fn write(
 /// Explains the finding that is not allowed, or else the outage during which the run failed.
 fn describe_cause(report: &RunReport, mismatch: Option<&Mismatch>) -> Vec<String> {
     if let Some(Mismatch::Unexpected(index)) = mismatch {
-        let finding = report.violations[*index].primary(&report.violations);
+        let finding = &report.violations[*index];
         return [finding.explanation.clone()]
             .into_iter()
             .chain(finding.proof.as_ref().map(Proof::sentence))

@@ -53,7 +53,9 @@ impl FailureKind {
     /// Returns `None` if the run passed, or if only its message identifies the failure.
     pub(super) fn of(outcome: &Outcome) -> Option<FailureKind> {
         let report = &outcome.report;
-        let broken = report.violations.iter().position(|finding| finding.guaranteed);
+        let all = &report.violations;
+        let primary = all.iter().find(|finding| finding.guaranteed).map(|finding| finding.primary(all));
+        let broken = all.iter().position(|finding| Some(finding) == primary);
         let step = report.steps.iter().find(|step| step.held == Some(false));
         Some(match (&outcome.failure, &outcome.mismatch) {
             (Some(RunFailure::Crash(_) | RunFailure::Interrupted), _) => return None,
@@ -79,8 +81,7 @@ impl FailureKind {
     }
 
     fn of_finding(outcome: &Outcome, index: usize) -> FailureKind {
-        let all = &outcome.report.violations;
-        let finding = all[index].primary(all);
+        let finding = &outcome.report.violations[index];
         let cause = match &outcome.findings[index].violation.detail {
             Detail::Program { mistake, .. } => Some(format!("{mistake:?}")),
             _ => finding.reason.clone(),

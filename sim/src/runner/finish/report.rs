@@ -137,10 +137,11 @@ impl ScenarioRunner {
             let subject = describe_subject(self.scenario.cluster_by_id(*cluster), &violation.subject);
             Some((Mismatch::Unexpected(index?), format!("{} on {subject} {problem}", violation.checker)))
         };
-        let mut restricted = (0..findings.len()).filter(|index| !findings[*index].1.is_always_tolerated());
+        let restricted = (0..findings.len()).filter(|index| !findings[*index].1.is_always_tolerated());
         match &self.scenario.finally.violations {
             None => {
-                let violation = findings.iter().position(|(_, finding)| finding.exemption_kind.is_none());
+                let broken = (0..findings.len()).filter(|index| findings[*index].1.exemption_kind.is_none());
+                let violation = self.most_direct(broken.collect());
                 match violation.map(|index| &findings[index].1.violation.detail) {
                     Some(Detail::Program { summary, .. }) => {
                         Some((Mismatch::Unexpected(violation?), summary.clone()))
@@ -149,14 +150,25 @@ impl ScenarioRunner {
                 }
             }
             Some(ExpectedViolations::Exactly(allowed)) => {
-                let extra = restricted.find(|index| !is_listed(allowed, &findings[*index]));
-                describe(extra, "is not listed in finally.violations").or_else(|| missing(allowed))
+                let extra = restricted.filter(|index| !is_listed(allowed, &findings[*index]));
+                describe(self.most_direct(extra.collect()), "is not listed in finally.violations")
+                    .or_else(|| missing(allowed))
             }
             Some(ExpectedViolations::HasLacks(required, forbidden)) => {
-                let forbidden = restricted.find(|index| is_listed(forbidden, &findings[*index]));
-                describe(forbidden, "is ruled out by finally.violations").or_else(|| missing(required))
+                let forbidden = restricted.filter(|index| is_listed(forbidden, &findings[*index]));
+                describe(self.most_direct(forbidden.collect()), "is ruled out by finally.violations")
+                    .or_else(|| missing(required))
             }
         }
+    }
+
+    /// Returns the one among these findings that names the event of the first most directly. The effects of a loss are
+    /// often detected before the loss itself.
+    fn most_direct(&self, indices: Vec<usize>) -> Option<usize> {
+        let all = self.violation_reports();
+        let candidates: Vec<ViolationReport> = indices.iter().map(|index| all[*index].clone()).collect();
+        let primary = candidates.first()?.primary(&candidates);
+        indices.into_iter().find(|index| all[*index] == *primary)
     }
 
     fn violation_reports(&self) -> Vec<ViolationReport> {
