@@ -47,6 +47,15 @@ def drop_a_response(cluster: highwater.Cluster, config: dict[str, object]) -> No
     assert dropped.hits == 1
 
 
+def assert_explained_once(failure: highwater.CheckFailed) -> None:
+    message, report = str(failure), failure.report
+    unwrapped = "".join(message.split())
+    for paragraph in (report["why"], report["violations"][0]["explanation"]):
+        assert unwrapped.count("".join(paragraph.split())) == 1, message
+    assert report["reproduce"] == "highwater ctl check"
+    assert report["reproduce"] not in message
+
+
 @TOPICS
 def test_a_dropped_response_is_harmless_with_idempotence(kafka_cluster: highwater.Cluster) -> None:
     drop_a_response(kafka_cluster, dict(SAFE))
@@ -61,6 +70,7 @@ def test_a_dropped_response_duplicates_without_idempotence(kafka_cluster: highwa
     with pytest.raises(highwater.CheckFailed) as failure:
         kafka_cluster.check()
     assert failure.value.violations == ["duplicate"]
+    assert_explained_once(failure.value)
     kafka_cluster.check(allow="duplicate")
 
 
@@ -128,6 +138,7 @@ def test_a_cut_from_the_coordinator_loses_invoices_after_an_early_commit(kafka_c
     with pytest.raises(highwater.CheckFailed, match="order-0") as failure:
         kafka_cluster.check(delivery=DELIVERY, within=0.2)
     assert failure.value.violations == ["missing-result"]
+    assert_explained_once(failure.value)
 
 
 def lose_the_leader(cluster: highwater.Cluster, config: dict[str, object]) -> None:

@@ -292,6 +292,8 @@ class Intercept:
 
 def _explanation(report: Mapping[str, Any], text: str) -> str:
     """Returns the text of a failed check with its reason only once, below a line for pytest's summary."""
+    # The command is of no use here: the cluster of a test is gone when its report is read.
+    text = text.rstrip().removesuffix(report["reproduce"])
     headline = report["why"].partition("\n")[0]
     # The text is wrapped. It has the reason under the verdict, and before that in the paragraph of its violation.
     mentions = list(re.finditer(r"\s*" + r"\s*".join(map(re.escape, "".join(headline.split()))), text))

@@ -71,8 +71,7 @@ pub(super) fn write(check: &Check<'_>, mut round: Round, scope: reports::scope::
         partitions: partitions(check, &round),
         coverage: Default::default(),
         warnings: round.warnings.iter().chain(&round.clients.warnings).cloned().collect(),
-        // No command repeats a check: the cluster of a test is gone when its report is read.
-        reproduce: String::new(),
+        reproduce: "highwater ctl check".to_owned(),
         schedule: Vec::new(),
         ribbon: None,
     };
