@@ -52,7 +52,7 @@ fn render_sections(report: &RunReport, answer: Option<&Answer>, width: usize, se
         }
         answer::answer(&mut page, &answer);
     }
-    verdict::verdict(&mut page, report);
+    verdict::verdict(&mut page, report, found::short_reason(report).as_deref());
     outages::conclude(&mut page, &report.outages);
     if !sections.outages {
         outages::cause_of_worst(&mut page, &report.outages);

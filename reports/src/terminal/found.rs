@@ -32,6 +32,17 @@ pub(super) fn each_once(page: &mut Page, report: &RunReport) {
     }
 }
 
+/// Returns the reason for the verdict, or only the name of a finding if [`each_once`] prints the reason with it.
+pub(super) fn short_reason(report: &RunReport) -> Option<String> {
+    let reason = report.reason.as_deref()?;
+    let groups = related::grouped(report);
+    let mut explained = groups.iter().take(MAX_EXPLAINED).map(|group| group.findings[0]);
+    Some(match explained.find(|finding| finding.explanation.starts_with(reason)) {
+        Some(finding) => format!("{} on {}, as explained above", finding.name, finding.subject),
+        None => reason.to_owned(),
+    })
+}
+
 fn explain(page: &mut Page, report: &RunReport, group: &Related<'_>) {
     let first = group.findings[0];
     let has_passed = report.verdict == Verdict::Pass;

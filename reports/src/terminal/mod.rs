@@ -89,7 +89,7 @@ pub fn render_at(verbosity: Verbosity, report: &RunReport, answer: Option<&Answe
 
 fn quiet(report: &RunReport, width: usize) -> Page {
     let mut page = Page { text: String::new(), width };
-    verdict::verdict(&mut page, report);
+    verdict::verdict(&mut page, report, report.reason.as_deref());
     warnings(&mut page, report);
     if report.verdict != Verdict::Pass {
         verdict::command(&mut page, report);
@@ -113,7 +113,7 @@ fn verbose(report: &RunReport, answer: Option<&Answer>, width: usize) -> Page {
     if let Some(answer) = answer {
         answer::answer(&mut page, answer);
     }
-    verdict::verdict(&mut page, report);
+    verdict::verdict(&mut page, report, report.reason.as_deref());
     outages::conclude(&mut page, &report.outages);
     verdict::speed_and_digest(&mut page, report);
     verdict::command(&mut page, report);
@@ -565,6 +565,18 @@ mod tests {
         let page = anstream::adapter::strip_str(&render(&report())).to_string();
         assert!(page.contains("lost-write on purchases-0 (2 times), guarantee broken"), "{page}");
         assert_eq!(page.lines().last(), Some("highwater run scenarios/labs/kill-broker-1.json --seed 7"));
+    }
+
+    #[test]
+    fn a_reason_that_a_finding_explains_is_printed_once() {
+        let mut report = RunReport { reason: Some("shop-57 is lost.".into()), ..report() };
+        for explanation in ["shop-57 is lost. Commit later.", "Something else is wrong."] {
+            report.violations[0].explanation = explanation.into();
+            for level in [Verbosity::Quiet, Verbosity::Normal] {
+                let page = render_at(level, &report, None, WIDTH);
+                assert_eq!(page.matches("shop-57 is lost.").count(), 1, "{page}");
+            }
+        }
     }
 
     #[test]

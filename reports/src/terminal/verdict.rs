@@ -5,7 +5,7 @@ use std::fmt::Write;
 use super::{BAD, CAUTION, DIM, GOOD, Page, Style, allowed, gaps, wrapped};
 use crate::{RunReport, Verdict, plain};
 
-pub(super) fn verdict(page: &mut Page, report: &RunReport) {
+pub(super) fn verdict(page: &mut Page, report: &RunReport, reason: Option<&str>) {
     page.end_paragraph();
     let gaps = gaps::sentences(report);
     let word = report.verdict.label();
@@ -21,7 +21,7 @@ pub(super) fn verdict(page: &mut Page, report: &RunReport) {
         &report.summary(),
         Style::new(),
     );
-    if let Some(reason) = &report.reason {
+    if let Some(reason) = reason {
         wrapped(page, "  ", "  ", reason, Style::new());
     }
     if let Some(proof) = &report.proof {
