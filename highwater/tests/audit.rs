@@ -82,7 +82,8 @@ fn a_sound_cluster_passes_and_offsets_with_one_replica_do_not() {
     );
     let remedy =
         "Remedy: with 3 replicas of topic __consumer_offsets instead of 1 (by kafka-reassign-partitions)";
-    assert!(text.contains(remedy), "{text}");
+    assert!(text.replace("\n    ", " ").contains(remedy), "{text}");
+    assert!(text.lines().all(|line| line.len() <= 80 || line.starts_with("  highwater audit ")), "{text}");
 
     let unknown = highwater(dir.path(), "audit shop.json --skip kill-broker-9");
     assert!(String::from_utf8_lossy(&unknown.stderr).contains("kill-broker-1, "));
@@ -98,7 +99,7 @@ fn the_remedy_for_a_single_controller_is_a_quorum_of_three() {
     let output = highwater(dir.path(), "audit shop.json --max-outage 8s --set /cluster/controllers=1");
     let text = String::from_utf8(output.stdout).unwrap();
     assert!(
-        text.contains(
+        text.replace("\n  ", " ").contains(
             "the cluster loses all its topics, settings and ACLs when controller-101 loses its disk"
         ),
         "{text}"

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use reports::Verdict;
 use reports::ci::{Case, Failure, Outcome, Suite};
-use reports::terminal::Verbosity;
+use reports::terminal::{Verbosity, WIDTH};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -107,7 +107,7 @@ impl Summary<'_> {
             Verbosity::Normal => self.describe_findings(MAX_FINDINGS),
             Verbosity::Verbose => self.describe_findings(usize::MAX),
         };
-        text.extend(self.skipped_faults().map(|line| line + "\n"));
+        text.extend(self.skipped_faults().map(|line| wrapped("", &line)));
         text + &self.verdict()
     }
 
@@ -118,8 +118,9 @@ impl Summary<'_> {
     fn describe_findings(&self, limit: usize) -> String {
         let (failing, mut text) = (self.findings.failing(), self.introduction());
         for finding in failing.iter().take(limit) {
-            let _ = writeln!(text, "\n{}", self.headline(finding));
-            text.extend(self.details(finding).iter().map(|line| format!("  {line}\n")));
+            text.push('\n');
+            text += &wrapped("", &self.headline(finding));
+            text.extend(self.details(finding).iter().map(|line| wrapped("  ", line)));
             let _ = writeln!(text, "  {}", self.replay(finding));
         }
         if failing.len() > limit {
@@ -134,9 +135,12 @@ impl Summary<'_> {
             let otherwise = if loses_metadata { " otherwise" } else { "" };
             let _ = writeln!(
                 text,
-                "\nTopics and groups that{otherwise} lose nothing and recover in time: {}.\nTheir longest pause is {seconds:.1} s: {}, when {fault}.",
-                passing.len(),
-                worst.subject
+                "\nTopics and groups that{otherwise} lose nothing and recover in time: {}.",
+                passing.len()
+            );
+            text += &wrapped(
+                "",
+                &format!("Their longest pause is {seconds:.1} s: {}, when {fault}.", worst.subject),
             );
         }
         text + "\n"
@@ -220,6 +224,18 @@ impl Summary<'_> {
         let cases = self.findings.all().into_iter().map(case).collect();
         Suite { name: format!("audit of {}", self.audit.scenario.name), file, seconds, summary: None, cases }
     }
+}
+
+/// Wraps a paragraph with a hanging indent. Names stay whole, so that they can be searched for and copied.
+fn wrapped(indent: &str, text: &str) -> String {
+    let hanging = format!("{indent}  ");
+    let options = textwrap::Options::new(WIDTH)
+        .initial_indent(indent)
+        .subsequent_indent(&hanging)
+        .break_words(false)
+        .word_separator(textwrap::WordSeparator::AsciiSpace)
+        .word_splitter(textwrap::WordSplitter::NoHyphenation);
+    textwrap::fill(text, options) + "\n"
 }
 
 fn cause(impact: &Impact) -> Option<String> {
