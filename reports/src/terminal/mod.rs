@@ -91,6 +91,7 @@ fn quiet(report: &RunReport, width: usize) -> Page {
     let mut page = Page { text: String::new(), width };
     verdict::verdict(&mut page, report, report.reason.as_deref());
     warnings(&mut page, report);
+    program_warnings(&mut page, report);
     if report.verdict != Verdict::Pass {
         verdict::command(&mut page, report);
     }
@@ -347,6 +348,10 @@ fn programs(page: &mut Page, report: &RunReport) {
     if rows.len() > 1 {
         table(page, &rows, &[false, false, true, true, true, true, true], None);
     }
+    program_warnings(page, report);
+}
+
+fn program_warnings(page: &mut Page, report: &RunReport) {
     for warning in report.programs.values().flat_map(|program| &program.warnings) {
         wrapped(page, "warning: ", "         ", &format!("{} [{}]", warning.text, warning.name), CAUTION);
         let _ = writeln!(page);
@@ -576,6 +581,18 @@ mod tests {
                 let page = render_at(level, &report, None, WIDTH);
                 assert_eq!(page.matches("shop-57 is lost.").count(), 1, "{page}");
             }
+        }
+    }
+
+    #[test]
+    fn warnings_about_programs_are_printed_at_every_level() {
+        let warning = crate::ProgramWarning { name: "weak-acks", text: "billing uses acks=1.".into() };
+        let program = crate::ProgramReport { starts: 1, delivery: None, warnings: vec![warning] };
+        let mut report = report();
+        report.programs.insert("billing".into(), program);
+        for level in [Verbosity::Quiet, Verbosity::Normal, Verbosity::Verbose] {
+            let page = render_at(level, &report, None, WIDTH);
+            assert_eq!(page.matches("[weak-acks]").count(), 1, "{page}");
         }
     }
 
