@@ -58,7 +58,7 @@ pub struct TestArgs {
     pub rate: Option<u32>,
     /// Set an environment variable of the program; may be repeated
     ///
-    /// Reports hide its value, but the saved scenario of a failure keeps it.
+    /// Reports hide its value unless the program prints it. The saved scenario of a failure keeps it.
     #[arg(long, value_name = "NAME=VALUE", value_parser = parse_variable)]
     pub env: Vec<(String, String)>,
     /// Inject only these kinds of faults [default: all that apply]
