@@ -185,7 +185,7 @@ fn a_shrunk_scenario_finds_its_program_from_another_folder() {
     let project = Project::new(json!({ "app": app }), steps);
     let shrunk = text(&project.highwater("shrink service/s.json --seed 1 --allow-programs --out small.json"));
     assert!(shrunk.contains("highwater run small.json --seed 1 --allow-programs"), "{shrunk}");
-    let again = project.highwater("run small.json --seed 1 --allow-programs");
+    let again = project.highwater("run small.json --seed 1 --allow-programs -v");
     assert!(
         again.status.code() == Some(1) && text(&again).contains("start 1 of instance 1"),
         "{}",
