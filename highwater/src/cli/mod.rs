@@ -46,6 +46,7 @@ mod up;
 mod verbosity;
 mod wait;
 
+use std::ffi::OsString;
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -181,6 +182,14 @@ pub fn command() -> clap::Command {
     help::complete(Cli::command())
 }
 
+/// Formatting the help of all commands costs half as much as a short run, so only an error or `--help` pays for it.
+fn parse(arguments: &[OsString]) -> Result<Cli, clap::Error> {
+    Cli::try_parse_from(arguments).or_else(|_| {
+        let matches = command().try_get_matches_from(arguments)?;
+        Cli::from_arg_matches(&matches)
+    })
+}
+
 /// Runs the command line of this process.
 pub fn main() -> ExitCode {
     let arguments = kafka::arguments();
@@ -191,8 +200,7 @@ pub fn main() -> ExitCode {
     if let Some(words) = kafka::cluster_command(&arguments) {
         return ExitCode::from(out::finish(kafka::run(words)));
     }
-    let matches = command().try_get_matches_from(arguments);
-    let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
+    let cli = match parse(&arguments) {
         Ok(cli) => cli,
         Err(e) if e.use_stderr() => e.exit(),
         Err(help) => {
