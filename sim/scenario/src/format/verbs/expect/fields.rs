@@ -212,7 +212,7 @@ pub(crate) const EXPECT: Schema = Schema::Object(&Object {
         opt(
             "missed",
             NUMBER,
-            "Records below the committed offsets that are still in the log and were never processed.",
+            "Records below the committed offsets that were never processed, including expired ones.",
         ),
         opt(
             "committed",
