@@ -33,7 +33,7 @@ pub struct Diagnostic {
     pub line: usize,
     /// The column in characters, counted from 1.
     pub column: usize,
-    /// What was found, and what was expected.
+    /// The error message, with the actual and the expected value.
     pub message: String,
     /// A remedy, or the most similar valid word.
     pub help: Option<String>,

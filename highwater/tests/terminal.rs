@@ -1,4 +1,4 @@
-//! What runs and sweeps print by default, with `-v` and with `-q`.
+//! The output of runs and sweeps by default, with `-v` and with `-q`.
 
 use std::process::Command;
 

@@ -12,7 +12,7 @@ use crate::lang::state::Sink;
 const CUT_HELP: &str =
     "write `cut broker-1 off from broker-2` or `cut broker-1 off from all others`, and then `heal broker-1`";
 
-/// What a click or a command does to a node, a client or a running tool.
+/// A fault or a repair, applied to a node, a client or a running tool.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Act {
     Kill,

@@ -15,12 +15,12 @@ use super::{film, out};
 
 /// All texts are plain, and may come from the user.
 pub struct Overview {
-    /// What was run, such as `Sweep of orders.json`.
+    /// The heading, such as `Sweep of orders.json`.
     pub title: String,
     pub status: Status,
     /// The text beside the verdict.
     pub result: String,
-    /// What the verdict covers, and what it does not.
+    /// The scope of the verdict, including anything left unchecked.
     pub scope: Vec<String>,
     pub groups: Vec<Group>,
     pub grids: Vec<Grid>,
