@@ -213,7 +213,9 @@ describe("the live page", { skip }, () => {
       markup,
     );
     await showTab(page, "Messages");
-    const rows = await rowsOf(table("Messages"), (rows) => rows.length === 8);
+    // The page lists a record as soon as the leader has it, with a note until the followers have it too.
+    const isReplicated = (row: string[]) => !row[4].startsWith("above the high watermark");
+    const rows = await rowsOf(table("Messages"), (rows) => rows.length === 8 && rows.every(isReplicated));
     assert.deepEqual(
       rows.slice(0, 3).map((row) => row.slice(3)),
       ["binary, 2 B 00 ff", `800.0 kB ${"é".repeat(79)}…`, markup].map((value) => [markup, value]),
