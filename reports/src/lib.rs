@@ -34,7 +34,9 @@ pub use answer::{Answer, ReplicaPhase, Ribbon, RibbonRow};
 pub use cause::{Cause, CausingStep, Proof};
 pub use mirror::{CopyCounts, FailoverReads, FailoverReport, GroupFailover, MirrorReport};
 pub use outage::{OutageKind, OutagePhase, OutageReport};
-pub use program::{DeliveryReport, ProgramReport, ProgramWarning};
+pub use program::{
+    DeliveryReport, FinalState, InputOutcome, Outcomes, PlaceRole, ProgramReport, ProgramWarning,
+};
 pub use verb::VerbKind;
 
 /// The `actor` of the timeline entries and decisive events that report a violation.

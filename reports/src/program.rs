@@ -1,5 +1,7 @@
 //! The verdict on a user's program, apart from its violations.
 
+use std::collections::BTreeMap;
+
 /// The activity of a program in a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProgramReport {
@@ -10,22 +12,84 @@ pub struct ProgramReport {
     pub warnings: Vec<ProgramWarning>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeliveryReport {
     /// The guarantee's name in a scenario.
     pub guarantee: &'static str,
-    /// The messages in the input topic, or those that a producer considers sent.
+    /// The messages in the input topics, or those that a producer considers sent.
     pub inputs: u64,
-    /// The inputs that have a result.
+    /// The inputs that have all their results.
     pub processed: u64,
-    /// The results beyond the first for each input.
+    /// The results beyond those that each input needs.
     pub duplicates: u64,
+    /// The inputs that have a dead letter in place of their results, by its topic.
+    pub dead_letters: BTreeMap<String, u64>,
+    /// The inputs that have no result and need none.
+    pub without_result: u64,
+    /// Whether the final state is the expected one, if one is expected.
+    pub same_state: Option<bool>,
+    /// Not a part of the JSON report. It is empty for outside clients.
+    pub outcomes: Outcomes,
 }
 
 impl DeliveryReport {
-    /// Returns the number of inputs without a result.
+    /// Returns the number of inputs that lack a result.
     pub fn missing(&self) -> u64 {
-        self.inputs.saturating_sub(self.processed)
+        self.inputs.saturating_sub(self.handled())
+    }
+
+    /// Returns the number of inputs with an accepted outcome.
+    pub fn handled(&self) -> u64 {
+        self.processed + self.without_result + self.dead_letters.values().sum::<u64>()
+    }
+}
+
+/// What became of each input. A run without faults thus shows what to expect of other runs.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Outcomes {
+    pub inputs: Vec<InputOutcome>,
+    /// The places of the delivery's `to`, and all other topics that the program wrote to.
+    pub places: BTreeMap<String, PlaceRole>,
+    /// The final state of each command and topic in `to`.
+    pub state: BTreeMap<String, FinalState>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct InputOutcome {
+    pub producer: String,
+    pub number: u32,
+    /// The topic or the HTTP client.
+    pub source: String,
+    pub is_fetched: bool,
+    pub is_committed: bool,
+    /// The number of results in each place that has any.
+    pub results: BTreeMap<String, u64>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PlaceRole {
+    /// The place is in the delivery's `to`.
+    Results,
+    DeadLetters,
+    /// A topic that the program also consumes.
+    Retries,
+    Other,
+}
+
+/// The content of a place of results at the end of a run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FinalState {
+    /// The lines of a command, sorted and without blank ones.
+    Lines(Vec<String>),
+    /// The last value for each key of a topic, unless it is a tombstone. Binary data is in hexadecimal, after `0x`.
+    LastValues(BTreeMap<String, String>),
+}
+
+impl FinalState {
+    pub fn of_lines(mut lines: Vec<String>) -> FinalState {
+        lines.retain(|line| !line.trim().is_empty());
+        lines.sort_unstable();
+        FinalState::Lines(lines)
     }
 }
 

@@ -62,7 +62,7 @@ impl ScenarioRunner {
             (ClientKind::Consumer { .. }, _) => (Work::Read, stats.received),
             (ClientKind::Transactional { abort_every: 1, .. }, _) => (Work::Write, stats.aborted),
             (ClientKind::Transactional { .. }, _) => (Work::Write, stats.acked),
-            (ClientKind::Program(_), Some(delivery)) => (Work::Process, delivery.processed),
+            (ClientKind::Program(_), Some(delivery)) => (Work::Process, delivery.handled()),
             // A database, or a caller of another program, has no records to show.
             (ClientKind::Program(_), None)
                 if stats.started && !self.observer.programs.uses_kafka(&client.name) =>

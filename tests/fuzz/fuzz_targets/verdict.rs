@@ -6,14 +6,19 @@ use std::sync::Arc;
 use bytes::Bytes;
 use checkers::program::Programs;
 use libfuzzer_sys::fuzz_target;
-use scenario::program::{Delivery, Guarantee, Sink};
+use scenario::program::{Delivery, Guarantee, Sink, Source};
 use wire::sans_io::ConnId;
 use world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
 
 fuzz_target!(|data: &[u8]| {
-    let from = Some("in".to_owned());
-    let delivery =
-        Delivery { from, to: Sink::Stdout, guarantee: Guarantee::ExactlyOnce, ordered: true, only: None };
+    let from = vec![Source::Topic("in".to_owned())];
+    let delivery = Delivery {
+        from,
+        to: vec![Sink::Stdout],
+        guarantee: Guarantee::ExactlyOnce,
+        ordered: true,
+        ..Delivery::default()
+    };
     let mut programs = Programs::new(vec!["s".to_owned()], vec![("p".to_owned(), Some(delivery))]);
     let process: Arc<str> = "p".into();
     let mut handle = |event| drop(programs.on_event(0, &process, SimTime::ZERO, &event));

@@ -6,11 +6,11 @@
 
 use std::collections::BTreeMap;
 
-use wire::ApiKey;
 use wire::sans_io::Nanos;
+use wire::{ApiKey, TopicPartition};
 use world::SimTime;
 
-use super::journal::Journal;
+use super::journal::{Journal, PartitionId};
 use crate::history::Message;
 
 /// The time without activity after which a program that has committed everything is taken to repeat nothing more.
@@ -51,12 +51,18 @@ pub enum Ending {
 pub struct Situation {
     pub now: SimTime,
     /// The end offset of each input partition that has a leader.
-    pub ends: BTreeMap<i32, i64>,
+    pub ends: BTreeMap<TopicPartition, i64>,
     /// Whether all input partitions have one.
     pub has_all_ends: bool,
     /// Whether all partitions have a leader and their full ISR, and no transaction is open in the input topic.
     pub is_available: bool,
     pub is_running: bool,
+}
+
+impl Situation {
+    fn input_ends(&self, journal: &Journal) -> BTreeMap<PartitionId, i64> {
+        self.ends.iter().filter_map(|(at, end)| Some((journal.input.index_of(at)?, *end))).collect()
+    }
 }
 
 /// The wait for one program.
@@ -71,6 +77,7 @@ pub struct Wait {
     unresolved: Option<Message>,
     /// The number of inputs with a result, and the time at which it last grew.
     progress: (usize, SimTime),
+    wants_results: bool,
 }
 
 impl Wait {
@@ -82,7 +89,13 @@ impl Wait {
             stale_request: healed,
             unresolved: None,
             progress: (0, healed),
+            wants_results: false,
         }
+    }
+
+    /// Returns whether the last poll has asked for a run of the program's results commands.
+    pub fn wants_results(&self) -> bool {
+        self.wants_results
     }
 
     pub fn has_seen_cluster_available(&self) -> bool {
@@ -108,10 +121,11 @@ impl Wait {
         if !situation.is_running {
             return Some(Ending::NotRunning);
         }
-        let is_done = match journal.input.topic {
+        let is_done = match journal.input.topics.first() {
             Some(_) => self.consumer_is_done(journals, index, situation),
             None => self.producer_is_done(journal, now),
         };
+        self.wants_results = journal.rows.is_empty() && is_drained(journals, index, situation, true);
         if is_done {
             return Some(Ending::CaughtUp);
         }
@@ -124,7 +138,7 @@ impl Wait {
             return Some(Ending::TimedOut { since: self.healed, until: now });
         }
         let results = count_results(journals, index);
-        if results > self.progress.0 && journal.input.topic.is_some() {
+        if results > self.progress.0 && !journal.input.topics.is_empty() {
             self.progress = (results, now);
         }
         let is_over = now >= available.max(self.stale_request).max(self.progress.1) + self.within
@@ -148,10 +162,18 @@ impl Wait {
             return false;
         }
         if journal.forbids_loss() {
-            if situation.ends.iter().any(|(at, end)| journal.input.partition(*at).first_unfetched() < *end) {
+            if situation
+                .input_ends(journal)
+                .iter()
+                .any(|(at, end)| journal.input.partition(*at).first_unfetched() < *end)
+            {
                 return false;
             }
-            let mut fetched = journal.input.required().map(|(message, ..)| *message);
+            let mut fetched = journal
+                .input
+                .required()
+                .map(|(message, ..)| *message)
+                .chain(journal.accepted.iter().copied());
             self.unresolved = self.unresolved.filter(lacks_result).or_else(|| fetched.rfind(lacks_result));
             if self.unresolved.is_some() {
                 return false;
@@ -222,29 +244,29 @@ fn count_results(journals: &[Journal], index: usize) -> usize {
 /// Returns whether the group has yet to deliver an input: one that is not fetched, or lacks both result and commit.
 fn has_backlog(journals: &[Journal], index: usize, situation: &Situation) -> bool {
     let journal = &journals[index];
-    let committed: BTreeMap<i32, Option<i64>> =
-        situation.ends.keys().map(|at| (*at, journal.committed(*at))).collect();
+    let committed: BTreeMap<PartitionId, Option<i64>> =
+        situation.input_ends(journal).keys().map(|at| (*at, journal.committed(*at))).collect();
     let is_passed =
-        |partition: &i32, offset: i64| committed.get(partition).is_some_and(|c| *c > Some(offset));
-    let is_unfetched = |(at, end): (&i32, &i64)| {
+        |partition: &PartitionId, offset: i64| committed.get(partition).is_some_and(|c| *c > Some(offset));
+    let is_unfetched = |(at, end): (&PartitionId, &i64)| {
         let furthest = (0..journal.runs.len()).filter_map(|run| journal.input.reach(run, *at)).max();
         furthest.unwrap_or(0) < *end && !is_passed(at, end - 1)
     };
-    let is_open = |(message, at, offset): &(Message, i32, i64)| {
+    let is_open = |(message, at, offset): &(Message, PartitionId, i64)| {
         !is_passed(at, *offset) && (journal.forbids_duplicates() || !has_result(journals, index, *message))
     };
-    situation.ends.iter().any(is_unfetched) || journal.input.required().any(is_open)
+    situation.input_ends(journal).iter().any(is_unfetched) || journal.input.required().any(is_open)
 }
 
 /// Returns whether no partition has inputs that the program has yet to be given, for the first time or again.
 fn is_drained(journals: &[Journal], index: usize, situation: &Situation, is_long_quiet: bool) -> bool {
     let journal = &journals[index];
-    let mut last_inputs: BTreeMap<i32, (i64, Message)> = BTreeMap::new();
+    let mut last_inputs: BTreeMap<PartitionId, (i64, Message)> = BTreeMap::new();
     for (message, partition, offset) in journal.input.required() {
         let last = last_inputs.entry(*partition).or_insert((*offset, *message));
         *last = (*last).max((*offset, *message));
     }
-    situation.ends.iter().filter(|(_, end)| **end > 0).all(|(partition, end)| {
+    situation.input_ends(journal).iter().filter(|(_, end)| **end > 0).all(|(partition, end)| {
         let has_reached_end = |run: usize| journal.input.reach(run, *partition) >= Some(*end);
         let (last, committed) = (last_inputs.get(partition), journal.committed(*partition));
         let is_finished = last.is_none_or(|(_, message)| has_result(journals, index, *message));

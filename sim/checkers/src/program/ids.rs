@@ -5,11 +5,10 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
-use std::str::FromStr;
 use std::sync::Arc;
 
 use client::WholeRecord;
-use regex::bytes::Regex;
+use scenario::program::IdSource;
 use serde_json::Value;
 use wire::TopicPartition;
 
@@ -20,76 +19,33 @@ use crate::history::Message;
 /// The length of the beginning of a value that identifies it in a report, in bytes.
 const EXCERPT_BYTES: usize = 60;
 
-/// The part of a record that is its id.
-#[derive(Clone, Debug)]
-pub enum IdSource {
-    Value,
-    Key,
-    Header(String),
-    /// A JSON pointer into the value.
-    Json(String),
-    /// The first group of the first match in the value, or the whole match.
-    Regex(Regex),
-}
-
-#[derive(Clone, Debug, PartialEq, thiserror::Error)]
-pub enum IdSourceError {
-    #[error("expected value, key, header:NAME, json:FIELD, json:/POINTER or regex:PATTERN")]
-    Unknown,
-    #[error(transparent)]
-    Regex(#[from] regex::Error),
-}
-
-impl FromStr for IdSource {
-    type Err = IdSourceError;
-
-    fn from_str(text: &str) -> Result<IdSource, IdSourceError> {
-        Ok(match (text, text.split_once(':').filter(|(_, argument)| !argument.is_empty())) {
-            ("value", _) => IdSource::Value,
-            ("key", _) => IdSource::Key,
-            (_, Some(("header", name))) => IdSource::Header(name.to_owned()),
-            (_, Some(("json", pointer))) if pointer.starts_with('/') => IdSource::Json(pointer.to_owned()),
-            (_, Some(("json", field))) => {
-                IdSource::Json(format!("/{}", field.replace('~', "~0").replace('/', "~1")))
-            }
-            (_, Some(("regex", pattern))) => IdSource::Regex(Regex::new(pattern)?),
-            _ => return Err(IdSourceError::Unknown),
-        })
-    }
-}
-
-impl IdSource {
-    /// Returns the ids at this place of a record. There are several if a JSON field is an array, or a pattern matches
-    /// more than once.
-    fn pick<'a>(&self, record: &'a WholeRecord) -> Vec<Cow<'a, [u8]>> {
-        let mut ids: Vec<Cow<'a, [u8]>> = match self {
-            IdSource::Value => vec![record.value[..].into()],
-            IdSource::Key => vec![record.key[..].into()],
-            IdSource::Header(name) => record
-                .headers
-                .iter()
-                .filter(|(key, _)| key == name)
-                .map(|(_, value)| value[..].into())
-                .collect(),
-            IdSource::Json(pointer) => {
-                let document: Option<Value> = serde_json::from_slice(&record.value).ok();
-                let values = match document.as_ref().and_then(|document| document.pointer(pointer)) {
-                    Some(Value::Array(values)) => &values[..],
-                    None | Some(Value::Null) => &[],
-                    Some(value) => std::slice::from_ref(value),
-                };
-                let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-                values.iter().map(|value| text(value).into_bytes().into()).collect()
-            }
-            IdSource::Regex(regex) => {
-                let found =
-                    regex.captures_iter(&record.value).filter_map(|groups| groups.get(1).or(groups.get(0)));
-                found.map(|id| id.as_bytes().into()).collect()
-            }
-        };
-        ids.retain(|id| !id.is_empty());
-        ids
-    }
+/// Returns the ids at a place of a record. There are several if a JSON field is an array, or a pattern matches
+/// more than once.
+fn pick<'a>(source: &IdSource, record: &'a WholeRecord) -> Vec<Cow<'a, [u8]>> {
+    let mut ids: Vec<Cow<'a, [u8]>> = match source {
+        IdSource::Value => vec![record.value[..].into()],
+        IdSource::Key => vec![record.key[..].into()],
+        IdSource::Header(name) => {
+            record.headers.iter().filter(|(key, _)| key == name).map(|(_, value)| value[..].into()).collect()
+        }
+        IdSource::Json(pointer) => {
+            let document: Option<Value> = serde_json::from_slice(&record.value).ok();
+            let values = match document.as_ref().and_then(|document| document.pointer(pointer)) {
+                Some(Value::Array(values)) => &values[..],
+                None | Some(Value::Null) => &[],
+                Some(value) => std::slice::from_ref(value),
+            };
+            let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+            values.iter().map(|value| text(value).into_bytes().into()).collect()
+        }
+        IdSource::Regex(regex) => {
+            let found =
+                regex.captures_iter(&record.value).filter_map(|groups| groups.get(1).or(groups.get(0)));
+            found.map(|id| id.as_bytes().into()).collect()
+        }
+    };
+    ids.retain(|id| !id.is_empty());
+    ids
 }
 
 /// The ids of the inputs of one delivery. The default has none.
@@ -124,7 +80,7 @@ impl InputIds {
 
     /// Adds the id of an input. Returns false if it has none.
     pub fn add(&mut self, input: &WholeRecord) -> bool {
-        let Some(id) = self.source().pick(input).into_iter().next() else { return false };
+        let Some(id) = pick(self.source(), input).into_iter().next() else { return false };
         if self.exact.get(&id).is_none() {
             let (id, index) = (Arc::<[u8]>::from(&*id), self.ids.len());
             let has_capitals = id.iter().any(u8::is_ascii_uppercase);
@@ -164,7 +120,7 @@ impl InputIds {
     }
 
     pub(crate) fn in_input(&self, record: &WholeRecord) -> Option<Message> {
-        self.exact.get(self.source().pick(record).first()?).map(message)
+        self.exact.get(pick(self.source(), record).first()?).map(message)
     }
 
     /// Returns the inputs of a result, sorted and each once.
@@ -172,7 +128,7 @@ impl InputIds {
         if self.ids.is_empty() {
             return Vec::new();
         }
-        let picked = self.result_source.as_ref().unwrap_or(self.source()).pick(record);
+        let picked = pick(self.result_source.as_ref().unwrap_or(self.source()), record);
         let lowercase = self.lowercase.as_ref().unwrap_or(&self.exact);
         let known =
             |id: &Cow<'_, [u8]>| self.exact.get(id).or_else(|| lowercase.get(&id.to_ascii_lowercase()));

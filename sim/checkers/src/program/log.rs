@@ -114,7 +114,7 @@ impl FinalLog {
         partition: &TopicPartition,
         record: &WholeRecord,
     ) {
-        let reads = |journal: &Journal| journal.input.topic.as_ref() == Some(&partition.topic);
+        let reads = |journal: &Journal| journal.input.topics.contains(&partition.topic);
         let filters =
             |index: &usize| reads(&journals[*index]) && journals[*index].input.filters(&record.value);
         let orders =

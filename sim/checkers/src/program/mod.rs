@@ -130,7 +130,7 @@ pub struct Programs {
     shared: Shared,
     log: FinalLog,
     /// For each program that was waited for: why the wait ended, and the end offsets of its input partitions then.
-    endings: BTreeMap<usize, (Ending, BTreeMap<i32, i64>)>,
+    endings: BTreeMap<usize, (Ending, BTreeMap<TopicPartition, i64>)>,
 }
 
 /// The verdict on all programs.
@@ -180,6 +180,17 @@ impl Programs {
         self.journals[program].on_event(&mut self.shared, process, event)
     }
 
+    /// Records the lines of a results command that started at `at`, in place of its earlier ones. `sink` is its index in
+    /// the delivery's `to`.
+    pub fn on_results(&mut self, program: usize, sink: usize, at: SimTime, lines: Vec<String>) {
+        self.journals[program].rows.insert(sink, (at, lines));
+    }
+
+    /// Records that the last run of a results command has failed, so that the delivery cannot be judged.
+    pub fn on_results_failed(&mut self, program: usize) {
+        self.endings.remove(&program);
+    }
+
     /// Records a record that the final reader has found.
     pub fn on_final_record(&mut self, partition: &TopicPartition, record: &WholeRecord) {
         self.log.add(&self.shared.names, &self.journals, partition, record);
@@ -189,7 +200,7 @@ impl Programs {
     pub fn topics(&self) -> BTreeSet<&str> {
         let mut topics = BTreeSet::new();
         for journal in &self.journals {
-            topics.extend(journal.input.topic.as_deref().into_iter().chain(journal.result_topic()));
+            topics.extend(journal.delivery.iter().flat_map(|it| it.input_topics().chain(it.result_topics())));
             topics.extend(journal.output.attempts.iter().map(|attempt| &*attempt.partition.topic));
         }
         topics.retain(|topic| !topic.starts_with("__"));

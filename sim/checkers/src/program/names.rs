@@ -43,8 +43,16 @@ impl MessageNames {
         if let Some(ids) = self.ids() {
             return ids.format(message);
         }
-        let producer = self.producers.get(message.client as usize).map_or("?", String::as_str);
-        format!("{producer}-{}", message.number)
+        format!("{}-{}", self.producer(message), message.number)
+    }
+
+    pub fn producer(&self, message: Message) -> &str {
+        self.producers.get(message.client as usize).map_or("?", String::as_str)
+    }
+
+    /// Returns the messages that a line of the program or of a results command names.
+    pub(crate) fn in_line(&self, line: &str) -> Vec<Message> {
+        self.in_fields([line.as_bytes()])
     }
 
     /// Returns the messages that a result names in its value, its key or the values of its headers.

@@ -10,7 +10,8 @@ use std::sync::Arc;
 use client::WholeRecord;
 use reports::ledger::{Account, LedgerReport, Unchecked};
 use reports::{ClientReport, ProgramReport, ProgramWarning, condense};
-use scenario::program::{Delivery, Guarantee, InputFilter, Sink};
+use scenario::program::{Delivery, Guarantee, InputFilter, Sink, Source};
+pub use scenario::program::{IdSource, IdSourceError};
 use wire::sorted::SortedSet;
 use wire::{ApiKey, TopicPartition, Uuid};
 use world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
@@ -18,7 +19,6 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::case::{Case, ProgramFinding};
 use super::frames::{self, Decoder, Request};
-pub use super::ids::{IdSource, IdSourceError};
 use super::ids::{InputIds, excerpt};
 use super::log::{Acknowledgement, Placement, acknowledgement};
 use super::names::MessageNames;
@@ -289,8 +289,14 @@ impl<'a> OutsideClients<'a> {
         let service = self.service(&from, &to);
         let name = service.iter().map(|client| display_name(client)).collect::<Vec<_>>();
         let name = if name.is_empty() { "the service".to_owned() } else { condense::list(name.iter(), "/") };
-        let checked =
-            Delivery { from: Some(from.clone()), to: Sink::Topic(to.clone()), guarantee, ordered, only };
+        let checked = Delivery {
+            from: vec![Source::Topic(from.clone())],
+            to: vec![Sink::Topic(to.clone())],
+            guarantee,
+            ordered,
+            only,
+            ..Delivery::default()
+        };
         let mut programs =
             Programs::with_names(MessageNames::outside(ids), vec![(name, Some(checked.clone()))]);
         programs.journals[0].reads.forget_records();
@@ -302,7 +308,8 @@ impl<'a> OutsideClients<'a> {
         }
         let placement = Placement::new(&programs.journals, &programs.log, cluster);
         let case = programs.cases(&placement, cluster).next().expect("the replay starts each journal");
-        let judgement = case.judge(&checked, Ending::Ongoing, ends);
+        let ends = ends.iter().map(|(index, end)| (TopicPartition::new(&*from, *index), *end)).collect();
+        let judgement = case.judge(&checked, Ending::Ongoing, &ends);
         let warnings = case.warnings(0).into_iter().chain(case.ambiguous_ids(delivery)).collect();
         let report = ProgramReport { starts: 1, delivery: Some(judgement.report(&checked)), warnings };
         DeliveryVerdict { findings: judgement.findings, problem: judgement.problem, report }

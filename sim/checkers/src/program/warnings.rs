@@ -9,7 +9,7 @@ use wire::sans_io::Nanos;
 
 use super::STOP_GRACE;
 use super::case::{Case, times};
-use super::journal::{Answer, Commit, JumpReason, Stamp};
+use super::journal::{Answer, Commit, JumpReason, PartitionId, Stamp};
 use super::log::Fate;
 use crate::history::Message;
 
@@ -34,7 +34,7 @@ impl Case<'_> {
             ("read-uncommitted", self.read_uncommitted()),
             ("weak-acks", self.weak_acks().filter(|_| may_lose)),
             ("no-idempotence", self.no_idempotence().filter(|_| is_ordered || journal.forbids_duplicates())),
-            ("not-sent-again", self.not_sent_again().filter(|_| may_lose && journal.input.topic.is_none())),
+            ("not-sent-again", self.not_sent_again().filter(|_| may_lose && journal.input.topics.is_empty())),
             ("poll-interval", self.poll_interval()),
             ("ignores-sigterm", self.ignores_sigterm()),
             ("not-running", (abandoned > 0).then(not_running)),
@@ -43,10 +43,10 @@ impl Case<'_> {
     }
 
     /// Returns a clause such as "billing committed offset 213 of orders-0 at 6.114 s".
-    fn commit_clause(&self, partition: i32, commit: &Commit) -> String {
-        let topic = self.journal.input.topic.as_deref().unwrap_or_default();
+    fn commit_clause(&self, partition: PartitionId, commit: &Commit) -> String {
+        let partition = self.journal.input.name_of(partition);
         let (who, at) = (self.who(commit.act.run), self.time(commit.act.at));
-        format!("{who} committed offset {} of {topic}-{partition} at {at}", commit.offset)
+        format!("{who} committed offset {} of {partition} at {at}", commit.offset)
     }
 
     fn commit_before_result(&self) -> Option<String> {
@@ -67,7 +67,7 @@ impl Case<'_> {
             }
         }
         // For each partition: the commits that raised its offset.
-        let mut raises: BTreeMap<i32, Vec<&Commit>> = BTreeMap::new();
+        let mut raises: BTreeMap<PartitionId, Vec<&Commit>> = BTreeMap::new();
         for (partition, commit) in self.journal.all_effective_commits() {
             let known = raises.entry(partition).or_default();
             known.extend(known.last().is_none_or(|last| commit.offset > last.offset).then_some(commit));
@@ -101,7 +101,8 @@ impl Case<'_> {
     }
 
     fn commit_one_short(&self) -> Option<String> {
-        let is_last_record = |(_, commit): &(i32, &Commit)| commit.last_fetched == Some(commit.offset);
+        let is_last_record =
+            |(_, commit): &(PartitionId, &Commit)| commit.last_fetched == Some(commit.offset);
         let (partition, commit) = self
             .journal
             .all_effective_commits()
@@ -145,11 +146,11 @@ impl Case<'_> {
     }
 
     fn starts_at_latest(&self) -> Option<String> {
-        let topic = self.journal.input.topic.as_ref()?;
         self.journal.input.partitions.iter().find_map(|(index, partition)| {
             let jump = partition.jumps.iter().find(|jump| jump.reason != JumpReason::Unknown)?;
+let partition = self.journal.input.name_of(*index);
             Some(format!(
-                "{} had no valid offset for {topic}-{index} at {}, and began at the end of the partition. That skips all records that are there already; auto.offset.reset=earliest does not.",
+                "{} had no valid offset for {partition} at {}, and began at the end of the partition. That skips all records that are there already; auto.offset.reset=earliest does not.",
                 self.who(jump.act.run),
                 self.time(jump.act.at)
             ))
@@ -157,7 +158,8 @@ impl Case<'_> {
     }
 
     fn read_uncommitted(&self) -> Option<String> {
-        let (topic, act) = (self.journal.input.topic.as_ref()?, self.journal.input.first_dirty_read?);
+        let (partition, act) = self.journal.input.first_dirty_read?;
+        let topic = self.journal.input.name_of(partition).topic;
         Some(format!(
             "{} fetched transactional records of {topic} with isolation.level=read_uncommitted, so it also receives aborted ones.",
             self.who(act.run)

@@ -2,7 +2,6 @@
 
 use reports::outage::OutageReport;
 use reports::{RunReport, Tone};
-use scenario::program::Sink;
 use scenario::{Client, ClientKind, Cluster, ClusterId, NodeDef, Scenario, Step, Target, Verb};
 use serde_json::{Map, Value};
 use world::{CapturedFrame, SimTime};
@@ -325,11 +324,8 @@ fn client(scenario: &Scenario, client: &Client) -> format::Client {
         ClientKind::Mirror(_) => ("mirror", None, Vec::new()),
         ClientKind::Hostile { .. } => ("hostile", None, Vec::new()),
         ClientKind::Program(program) => {
-            let topics = program.delivery.iter().flat_map(|delivery| {
-                let to = if let Sink::Topic(topic) = &delivery.to { Some(topic) } else { None };
-                delivery.from.iter().chain(to)
-            });
-            ("program", None, topics.cloned().collect())
+            let topics = program.delivery.iter().flat_map(|it| it.input_topics().chain(it.result_topics()));
+            ("program", None, topics.map(str::to_owned).collect())
         }
     };
     let first = scenario.cluster_by_id(client.clusters[0]);

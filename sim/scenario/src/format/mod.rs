@@ -7,6 +7,7 @@ pub(crate) mod addresses;
 pub(crate) mod attack;
 pub(crate) mod build;
 pub(crate) mod clusters;
+mod delivery;
 pub(crate) mod end;
 pub(crate) mod mirror;
 pub(crate) mod model;
@@ -29,6 +30,7 @@ use serde_json::{Map, Value, json};
 
 use crate::Attack;
 use crate::syntax::schema::{Field, Object, ObjectId, Schema, opt, req};
+use delivery::DELIVERY;
 use end::FINALLY;
 use step::STEP;
 use values::TAIL;
@@ -454,39 +456,6 @@ const FUNCTION: Schema = Schema::Object(&Object {
         placement::LOCATION,
         opt("env", CONFIG, "Values that the function reads with Context::env."),
         opt("delivery", DELIVERY, "The guarantee that the function must give."),
-    ],
-});
-
-const DELIVERY: Schema = Schema::Object(&Object {
-    id: ObjectId::Delivery,
-    name: "a delivery",
-    doc: "A result belongs to the input whose name it contains, such as shop-12.",
-    fields: &[
-        opt(
-            "from",
-            Schema::Text,
-            "The topic of the inputs. Default: none, for a program that only produces.",
-        ),
-        req(
-            "to",
-            Schema::Text,
-            "The topic of the results, or \"stdout\" if the program prints a line for each.",
-        ),
-        opt(
-            "guarantee",
-            Schema::Words(&["at_most_once", "at_least_once", "exactly_once"]),
-            "The number of results for each input. Default: \"at_least_once\".",
-        ),
-        opt(
-            "ordered",
-            Schema::Bool,
-            "If true, the results for each key must be in the order of their inputs. Default: false.",
-        ),
-        opt(
-            "only",
-            Schema::Text,
-            "A regular expression. Only the inputs whose value contains a match need a result. Default: all inputs.",
-        ),
     ],
 });
 

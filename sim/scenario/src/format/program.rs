@@ -4,6 +4,10 @@ use wire::security::HIDDEN;
 use wire::sorted::SortedMap;
 pub use world::program::ProgramHost;
 
+pub use super::delivery::{
+    Counts, Delivery, Expected, Guarantee, IdSource, IdSourceError, InputFilter, Sink, Source,
+    has_dead_letter_name,
+};
 use crate::secrets::Secrets;
 use crate::text::shell_quote;
 use crate::{Client, ClientKind, Scenario};
@@ -16,63 +20,6 @@ pub struct Program {
     pub dir: Option<String>,
     pub env: SortedMap<String, String>,
     pub delivery: Option<Delivery>,
-}
-
-/// The relation between a program's inputs and its results.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Delivery {
-    /// The input topic. Without one, the program is a producer and only its own requests are checked.
-    pub from: Option<String>,
-    pub to: Sink,
-    pub guarantee: Guarantee,
-    /// Requires that the results for each key appear in the order of their inputs.
-    pub ordered: bool,
-    /// Selects the inputs that need a result. Without it, all do.
-    pub only: Option<InputFilter>,
-}
-
-/// A regular expression that is searched for in the value of an input.
-#[derive(Clone, Debug)]
-pub struct InputFilter(regex::bytes::Regex);
-
-impl InputFilter {
-    pub fn new(pattern: &str) -> Result<InputFilter, regex::Error> {
-        regex::bytes::Regex::new(pattern).map(InputFilter)
-    }
-
-    pub fn matches(&self, value: &[u8]) -> bool {
-        self.0.is_match(value)
-    }
-}
-
-impl PartialEq for InputFilter {
-    fn eq(&self, other: &InputFilter) -> bool {
-        self.0.as_str() == other.0.as_str()
-    }
-}
-
-/// The place where a program's results appear.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Sink {
-    Topic(String),
-    Stdout,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
-#[strum(serialize_all = "snake_case")]
-pub enum Guarantee {
-    AtMostOnce,
-    AtLeastOnce,
-    ExactlyOnce,
-}
-
-impl Guarantee {
-    pub const ALL: [Guarantee; 3] = [Guarantee::AtMostOnce, Guarantee::AtLeastOnce, Guarantee::ExactlyOnce];
-
-    /// Returns the name in a scenario and in a report.
-    pub fn name(self) -> &'static str {
-        self.into()
-    }
 }
 
 impl Program {
@@ -132,7 +79,12 @@ impl Scenario {
             return Err(ProgramsNotAllowed::MissingFunction(client.name.clone()));
         }
         let line = |(client, program): (&Client, &Program)| {
-            let line = format!("    {}: {}", client.name, program.command_line(&self.secrets));
+            let mut line = format!("    {}: {}", client.name, program.command_line(&self.secrets));
+            for (_, command) in program.delivery.iter().flat_map(Delivery::commands) {
+                let words = self.secrets.hide_arguments(command);
+                let words: Vec<_> = words.iter().map(|word| shell_quote(word)).collect();
+                line = format!("{line}; {}", words.join(" "));
+            }
             reports::plain::sanitize_line(&line).into_owned()
         };
         let commands: Vec<String> = self.executables().map(line).collect();

@@ -4,6 +4,7 @@ use checkers::program::{Ending, STOP_GRACE, Situation, Wait};
 use reports::Tone;
 use scenario::Client;
 use scenario::program::Program;
+use wire::TopicPartition;
 use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
@@ -28,7 +29,7 @@ enum Stage {
 impl Stage {
     fn of(program: &Program) -> Stage {
         match &program.delivery {
-            Some(delivery) if delivery.from.is_none() => Stage::Producers,
+            Some(delivery) if delivery.from.is_empty() => Stage::Producers,
             Some(_) => Stage::Consumers,
             None => Stage::Others,
         }
@@ -40,7 +41,7 @@ struct Awaited<'a> {
     /// Its index in `Scenario::programs`.
     index: usize,
     client: &'a Client,
-    from: Option<&'a str>,
+    from: Vec<&'a str>,
     wait: Wait,
     last: Option<(Ending, Situation)>,
 }
@@ -61,7 +62,7 @@ impl ScenarioRunner {
             let programs: Vec<(usize, (&Client, &Program))> = programs.collect();
             let awaited = programs.iter().filter_map(|&(index, (client, program))| {
                 let (from, wait) = (
-                    program.delivery.as_ref()?.from.as_deref(),
+                    program.delivery.as_ref()?.input_topics().collect(),
                     Wait::new(env.now(), Nanos(scenario.finally.within.0)),
                 );
                 Some(Awaited { index, client, from, wait, last: None })
@@ -117,10 +118,12 @@ impl ScenarioRunner {
         let view = probe.view(self);
         let inputs = program
             .from
-            .into_iter()
-            .flat_map(|from| view.partitions(from).into_iter().map(move |index| (from, index)));
+            .iter()
+            .flat_map(|&from| view.partitions(from).into_iter().map(move |index| (from, index)));
         let inputs: Vec<(&str, i32)> = inputs.collect();
-        let ends = inputs.iter().filter_map(|(from, index)| Some((*index, view.leader_log(from, *index)?.0)));
+        let ends = inputs.iter().filter_map(|(from, index)| {
+            Some((TopicPartition::new(*from, *index), view.leader_log(from, *index)?.0))
+        });
         let runs = |name: &String| {
             self.observer.restarts.is_pending(name)
                 || probe.process(name).is_some_and(|proc| probe.is_alive(proc))

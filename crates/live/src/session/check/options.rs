@@ -107,15 +107,9 @@ fn delivery(tree: &Tree) -> Result<OutsideDelivery, Diagnostic> {
         guarantee: Guarantee::of_delivery(&tree)?,
         ordered: tree.field("ordered").and_then(Tree::boolean).unwrap_or(false),
         only: tree.optional("only", InputFilter::read)?,
-        id: tree.optional("id", id_source)?,
-        result_id: tree.optional("result_id", id_source)?,
+        id: tree.optional("id", IdSource::read)?,
+        result_id: tree.optional("result_id", IdSource::read)?,
     })
-}
-
-fn id_source(tree: &Tree) -> Result<IdSource, Diagnostic> {
-    let message = format!("found {}, expected the place of an id", tree.describe());
-    let source = read::text(tree)?.parse::<IdSource>();
-    source.map_err(|error| Diagnostic::new(tree.span.clone(), message).help(error.to_string()))
 }
 
 /// Validates an object. Returns it without the keys that are `null`, which callers send for a default.

@@ -40,14 +40,14 @@ impl<'a> Case<'a> {
 
     /// Returns the commit that took the group's offset beyond an input for good.
     pub(super) fn commit_beyond(&self, input: &Input<'_>) -> Option<&'a Commit> {
-        let commits = self.journal.effective_commits(input.partition.partition);
+        let commits = self.journal.effective_commits(input.index);
         commits.rev().take_while(|commit| commit.offset > input.offset).last()
     }
 
     /// Returns a jump to the end of the log that skipped an input, unless the input was fetched afterwards.
     pub(super) fn jump_over(&self, input: &Input<'_>) -> Option<Jump> {
         let last_fetch = self.fetches(input).last().map(|fetch| fetch.at);
-        let jumps = &self.journal.input.partition(input.partition.partition).jumps;
+        let jumps = &self.journal.input.partition(input.index).jumps;
         jumps.iter().find(|jump| jump.to > input.offset && last_fetch < Some(jump.act.at)).copied()
     }
 
@@ -181,7 +181,7 @@ impl<'a> Case<'a> {
     /// Names the mistake of a run that ended before the work was complete that `done` had declared complete.
     pub(super) fn early_end(&self, done: Act, end: End) -> Mistake {
         let asked_to_stop = self.journal.runs[done.run].asked_to_stop;
-        let has_inputs = self.journal.input.topic.is_some();
+        let has_inputs = !self.journal.input.topics.is_empty();
         let is_shutdown =
             end.exit_code == Some(0) || asked_to_stop.is_some_and(|asked| asked < done.at || !has_inputs);
         match (is_shutdown && end.exit_code.is_some() && self.journal.result_topic().is_some(), has_inputs) {
@@ -212,10 +212,10 @@ impl<'a> Case<'a> {
         let mut commits = self.journal.all_effective_commits().filter(|_| commit.offset == input.offset + 1);
         match commits.find(|(_, other)| other.beyond_fetched == Some(other.offset - 1)) {
             Some((index, other)) => Mistake::CommitBeyondFetched.because(format!(
-                "{facts} At {}, it committed offset {} of {}-{index}, one beyond the next offset to fetch.",
+                "{facts} At {}, it committed offset {} of {}, one beyond the next offset to fetch.",
                 self.time(other.act.at),
                 other.offset,
-                input.partition.topic
+                self.journal.input.name_of(index)
             )),
             None => self.early_end(commit.act, end).because(facts),
         }
@@ -237,8 +237,7 @@ impl<'a> Case<'a> {
         let fetch_by_run = |acts: &[Act]| acts.iter().rfind(|act| act.run == run).map(|act| act.at.time);
         let Some(fetched) = fetch_by_run(self.fetches(input)) else { return false };
         let is_much_later = |message| {
-            let mut copies =
-                self.journal.input.copies(message).filter(|(at, ..)| *at == input.partition.partition);
+            let mut copies = self.journal.input.copies(message).filter(|(at, ..)| *at == input.index);
             copies
                 .any(|(.., copy)| fetch_by_run(&copy.acts).is_some_and(|at| at.0 > fetched.0 + 1_000_000_000))
         };

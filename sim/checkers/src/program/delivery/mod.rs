@@ -19,7 +19,7 @@ use wire::sorted::ColdSort;
 
 use super::case::{Case, ProgramFinding};
 use super::catch_up::Ending;
-use super::journal::{Act, Fetched};
+use super::journal::{Act, Fetched, PartitionId};
 use crate::history::Message;
 use crate::mistake::Mistake;
 use crate::{Checker, ExemptionKind};
@@ -43,7 +43,13 @@ pub struct Judgement {
 impl Judgement {
     pub fn report(&self, delivery: &Delivery) -> DeliveryReport {
         let Judgement { inputs, processed, duplicates, .. } = *self;
-        DeliveryReport { guarantee: delivery.guarantee.name(), inputs, processed, duplicates }
+        DeliveryReport {
+            guarantee: delivery.guarantee.name(),
+            inputs,
+            processed,
+            duplicates,
+            ..DeliveryReport::default()
+        }
     }
 }
 
@@ -52,6 +58,7 @@ impl Judgement {
 struct Input<'a> {
     message: Message,
     partition: TopicPartition,
+    index: PartitionId,
     offset: i64,
     key: Option<&'a (u64, String)>,
     /// The number of times that the message is in the topic. Each copy may have a result.
@@ -67,12 +74,17 @@ struct Input<'a> {
 
 impl<'a> Case<'a> {
     /// Checks the guarantee. `ends` are the end offsets of the input partitions when the program was stopped.
-    pub fn judge(&self, delivery: &Delivery, ending: Ending, ends: &BTreeMap<i32, i64>) -> Judgement {
+    pub fn judge(
+        &self,
+        delivery: &Delivery,
+        ending: Ending,
+        ends: &BTreeMap<TopicPartition, i64>,
+    ) -> Judgement {
         if let Some(problem) = self.unreadable(delivery) {
             return Judgement { problem: Some(problem), ..Judgement::default() };
         }
-        let mut judgement = match (&delivery.from, self.journal.result_topic()) {
-            (Some(from), _) => self.judge_consumer(delivery, from, ending, ends),
+        let mut judgement = match (delivery.from.first(), self.journal.result_topic()) {
+            (Some(_), _) => self.judge_consumer(delivery, ending, ends),
             (None, topic) => {
                 self.judge_producer(delivery, topic.expect("printed results have an input topic"))
             }
@@ -84,11 +96,10 @@ impl<'a> Case<'a> {
     fn judge_consumer(
         &self,
         delivery: &Delivery,
-        from: &str,
         ending: Ending,
-        ends: &BTreeMap<i32, i64>,
+        ends: &BTreeMap<TopicPartition, i64>,
     ) -> Judgement {
-        let (inputs, traces) = (self.inputs(from, ends), self.result_traces());
+        let (inputs, traces) = (self.inputs(ends), self.result_traces());
         let mut judgement = Judgement::default();
         for input in &inputs {
             let (trace, expected) = (traces.of(&input.message), input.distinct.max(input.is_counted.into()));
@@ -98,7 +109,7 @@ impl<'a> Case<'a> {
         }
         let pending = self.check_missing(&inputs, &traces, ending, &mut judgement.findings);
         self.check_copies(&inputs, &traces, &mut judgement.findings);
-        let aborted = self.check_aborted(from, &inputs, &traces, &mut judgement.findings);
+        let aborted = self.check_aborted(&inputs, &traces, &mut judgement.findings);
         if self.journal.forbids_duplicates() {
             let rest = inputs.iter().filter(|input| !aborted.contains(&input.message));
             self.check_repeated(rest, &traces, &mut judgement.findings);
@@ -114,20 +125,22 @@ impl<'a> Case<'a> {
     }
 
     /// Returns every copy of every input, with `copies` still 1.
-    fn input_records(&self, from: &str) -> Vec<Input<'a>> {
+    fn input_records(&self) -> Vec<Input<'a>> {
         let has_deleted_result =
             |message| self.names.ids().is_some_and(|ids| ids.has_deleted_result(message));
-        let mut all = Vec::with_capacity(self.log.records(from).count());
-        for (partition, offset, record) in self.log.records(from) {
+        let records = || self.journal.input.topics.iter().flat_map(|topic| self.log.records(topic));
+        let mut all = Vec::with_capacity(records().count());
+        for (partition, offset, record) in records() {
+            let index = self.journal.input.index_of(partition).expect("the topic is an input");
             let is_old = offset < self.cluster.observed_offsets(partition).start;
             for &message in record.identity() {
                 let is_selected = !record.is_filtered_by(self.index) && !has_deleted_result(message);
-                let is_fetched =
-                    || self.journal.input.fetched.contains_key(&(message, partition.partition, offset));
+                let is_fetched = || self.journal.input.fetched.contains_key(&(message, index, offset));
                 let needs_result = is_selected && (!is_old || is_fetched());
                 all.push(Input {
                     message,
                     partition: partition.clone(),
+                    index,
                     offset,
                     key: record.ordering_key(),
                     copies: 1,
@@ -138,11 +151,10 @@ impl<'a> Case<'a> {
             }
         }
         // Retention or compaction may have removed an input after the program had fetched it.
-        let compacted = self.cluster.may_compact(from);
         for (&(message, index, offset), fetched) in &self.journal.input.fetched {
-            let partition = TopicPartition::new(from, index);
+            let partition = self.journal.input.name_of(index);
             let is_removed = self.cluster.final_read(&partition).is_some_and(|read| offset < read.start)
-                || compacted && self.log.get(&partition, offset).is_none();
+                || self.log.get(&partition, offset).is_none() && self.cluster.may_compact(&partition.topic);
             // A copy that the cluster has lost may have a result as well.
             let is_lost = || self.cluster.loss(&partition, offset, fetched.acts[0].at.time).is_some();
             let is_present =
@@ -152,6 +164,7 @@ impl<'a> Case<'a> {
                 let mut input = Input {
                     message,
                     partition,
+                    index,
                     offset,
                     key: None,
                     copies: 1,
@@ -169,11 +182,10 @@ impl<'a> Case<'a> {
     }
 
     /// Returns the inputs in the order of their partitions and offsets.
-    fn inputs(&self, from: &str, ends: &BTreeMap<i32, i64>) -> Vec<Input<'a>> {
-        let mut inputs = self.input_records(from);
-        let is_late =
-            |input: &Input<'_>| ends.get(&input.partition.partition).is_some_and(|end| input.offset >= *end);
-        inputs.sort_unstable_by_key(|it| (it.message, is_late(it), it.partition.partition, it.offset));
+    fn inputs(&self, ends: &BTreeMap<TopicPartition, i64>) -> Vec<Input<'a>> {
+        let mut inputs = self.input_records();
+        let is_late = |input: &Input<'_>| ends.get(&input.partition).is_some_and(|end| input.offset >= *end);
+        inputs.sort_unstable_by_key(|it| (it.message, is_late(it), it.index, it.offset));
         inputs.dedup_by(|copy, first| {
             if copy.message != first.message {
                 return false;
@@ -188,7 +200,7 @@ impl<'a> Case<'a> {
             true
         });
         inputs.retain(|input| !is_late(input));
-        inputs.sort_unstable_by_key(|input| (input.partition.partition, input.offset, input.message));
+        inputs.sort_unstable_by_key(|input| (input.index, input.offset, input.message));
         inputs
     }
 
@@ -198,13 +210,13 @@ impl<'a> Case<'a> {
     }
 
     fn fetched(&self, input: &Input<'_>) -> Option<&'a Fetched> {
-        self.journal.input.fetched.get(&(input.message, input.partition.partition, input.offset))
+        self.journal.input.fetched.get(&(input.message, input.index, input.offset))
     }
 
     /// Returns whether the latest reader of a partition is beyond an input that it never fetched. Such a program keeps
     /// its offsets elsewhere.
     fn has_begun_beyond(&self, input: &Input<'_>) -> bool {
-        let index = input.partition.partition;
+        let index = input.index;
         let partition = self.journal.input.partition(index);
         partition.last_request.filter(|_| partition.commits.is_empty()).is_some_and(|Act { run, .. }| {
             self.journal.input.reach(run, index) > Some(input.offset)
@@ -224,7 +236,7 @@ impl<'a> Case<'a> {
         // A member of a group is given an uncommitted input again after a restart.
         let is_member = self.journal.runs.iter().any(|run| run.session_timeout.is_some());
         for inputs in inputs.chunk_by(|one, next| one.partition == next.partition) {
-            let index = inputs[0].partition.partition;
+            let index = inputs[0].index;
             let (committed, partition) = (self.journal.committed(index), self.journal.input.partition(index));
             let last_processed =
                 inputs.iter().rfind(|input| traces.of(&input.message).count > 0).map(|input| input.offset);
@@ -264,18 +276,21 @@ impl<'a> Case<'a> {
     /// Reports the offsets that retention or a command deleted before the program fetched them.
     fn check_deleted(&self, findings: &mut Vec<ProgramFinding>) {
         let (name, input) = (&self.journal.name, &self.journal.input);
-        let Some(topic) = input.topic.as_ref().filter(|_| self.journal.forbids_loss()) else { return };
+        if !self.journal.forbids_loss() {
+            return;
+        }
         for (index, (start, end)) in
             input.partitions.iter().filter_map(|(index, at)| Some((index, at.deleted?)))
         {
-            if end <= self.cluster.observed_offsets(&TopicPartition::new(&**topic, *index)).start {
+            let partition = input.name_of(*index);
+            if end <= self.cluster.observed_offsets(&partition).start {
                 continue;
             }
             let headline = format!(
-                "Offsets {start} to {} of {topic}-{index} were deleted, and {name} had not fetched them.",
+                "Offsets {start} to {} of {partition} were deleted, and {name} had not fetched them.",
                 end - 1
             );
-            let evidence = format!("A Fetch response showed that {topic}-{index} starts at offset {end}.");
+            let evidence = format!("A Fetch response showed that {partition} starts at offset {end}.");
             let explanation = Mistake::Cluster
                 .because(String::new())
                 .allowed_by(Some(ExemptionKind::InputDeleted.because(evidence)));

@@ -37,8 +37,7 @@ impl Case<'_> {
             let trace = &traces.of(&input.message);
             let first = first_result(trace).filter(|_| !trace.is_uncertain);
             let Some(((hash, key), result)) = input.key.zip(first) else { continue };
-            let stream =
-                (input.partition.partition, *hash, result.place.as_ref().map(|(at, _)| at.partition));
+            let stream = (input.index, *hash, result.place.as_ref().map(|(at, _)| at.partition));
             let Some(older) = latest.insert(stream, input) else { continue };
             let older_trace = traces.of(&older.message);
             let older_result = first_result(&older_trace).expect("only inputs with a result are kept");

@@ -2,21 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use wire::TopicPartition;
-
 use super::{Input, Outcome, Trace, Traces};
 use crate::Checker;
 use crate::history::Message;
 use crate::mistake::Mistake;
 use crate::program::case::{Case, Explanation, ProgramFinding};
-use crate::program::journal::{Act, Answer, Commit};
+use crate::program::journal::{Act, Answer, Commit, PartitionId};
 use crate::program::writes::has_failed;
 
 impl<'a> Case<'a> {
     /// Reports the results that were made from aborted records, and returns their messages.
     pub(super) fn check_aborted(
         &self,
-        from: &str,
         inputs: &[Input<'_>],
         traces: &Traces<'_, Message>,
         findings: &mut Vec<ProgramFinding>,
@@ -27,13 +24,15 @@ impl<'a> Case<'a> {
         let committed: BTreeSet<Message> = inputs.iter().map(|input| input.message).collect();
         let usual =
             inputs.iter().map(|input| traces.of(&input.message).count).filter(|count| *count > 0).min();
-        let is_aborted = |index: i32, offset: i64| {
-            let partition = TopicPartition::new(from, index);
+        let is_aborted = |index: PartitionId, offset: i64| {
+            let partition = self.journal.input.name_of(index);
             let is_read = self
                 .cluster
                 .final_read(&partition)
                 .is_some_and(|read| (read.start..read.end).contains(&offset));
-            is_read && self.log.get(&partition, offset).is_none() && !self.cluster.may_compact(from)
+            is_read
+                && self.log.get(&partition, offset).is_none()
+                && !self.cluster.may_compact(&partition.topic)
         };
         let mut found = BTreeSet::new();
         for (&(message, index, offset), aborted) in
@@ -58,7 +57,7 @@ impl<'a> Case<'a> {
                 continue;
             }
             found.insert(message);
-            let name = self.names.format(message);
+            let (name, partition) = (self.names.format(message), self.journal.input.name_of(index));
             let headline = match (committed.contains(&message), is_early) {
                 (false, _) => format!("{name} has a result, although its transaction was aborted."),
                 (true, true) => format!("{name} had a result before any committed copy of it was fetched."),
@@ -67,13 +66,14 @@ impl<'a> Case<'a> {
                 }
             };
             let facts = format!(
-                "{} fetched the aborted record at offset {offset} of {from}-{index} at {}, with isolation.level=read_uncommitted.",
+                "{} fetched the aborted record at offset {offset} of {partition} at {}, with isolation.level=read_uncommitted.",
                 self.who(fetch.run),
                 self.time(fetch.at)
             );
             let input = Input {
                 message,
-                partition: TopicPartition::new(from, index),
+                partition,
+                index,
                 offset,
                 key: None,
                 copies: 1,
@@ -185,7 +185,7 @@ impl<'a> Case<'a> {
     }
 
     fn explain_former_owner(&self, input: &Input<'_>, result: Act) -> Option<Explanation> {
-        let partition = self.journal.input.partition(input.partition.partition);
+        let partition = self.journal.input.partition(input.index);
         let (fetch, owner) = (self.fetch_before(input, result)?, partition.owner_at(result.at)?);
         (owner.run != result.run && owner.at > fetch.at && partition.groups.len() <= 1).then(|| {
             Mistake::FormerOwner.because(format!(
@@ -215,7 +215,7 @@ impl<'a> Case<'a> {
         if fetch == again {
             return self.explain_without_refetch(input, fetch);
         }
-        let (who, index) = (self.who(one.run), input.partition.partition);
+        let (who, index) = (self.who(one.run), input.index);
         let refetched = format!("{} fetched the input again at {}", self.who(again.run), self.time(again.at));
         let mut earlier = self.journal.effective_commits(index).filter(|commit| commit.act.at < again.at);
         let last = earlier.next_back();
@@ -270,7 +270,7 @@ impl<'a> Case<'a> {
         let Some(before) = self.fetch_before(input, fetch) else {
             return Mistake::Unknown.because(format!("{who} had fetched it once, at {fetched}."));
         };
-        let owners = &self.journal.input.partition(input.partition.partition).owners;
+        let owners = &self.journal.input.partition(input.index).owners;
         let facts = format!(
             "{who} fetched it at {} and again at {fetched}, before it {} either",
             self.time(before.at),
@@ -288,7 +288,7 @@ impl<'a> Case<'a> {
 
     /// Returns a clause that says why the run of `fetch` had not committed beyond an input when it was fetched `again`.
     fn why_uncommitted(&self, input: &Input<'_>, fetch: Act, again: Act) -> String {
-        let partition = self.journal.input.partition(input.partition.partition);
+        let partition = self.journal.input.partition(input.index);
         let is_try = |commit: &&Commit| {
             commit.act.run == fetch.run
                 && commit.offset > input.offset

@@ -12,7 +12,7 @@ use crate::program::case::Case;
 impl Case<'_> {
     /// Describes a partition of the input or result topic that the final read has not read to its end.
     pub(super) fn unreadable(&self, delivery: &Delivery) -> Option<String> {
-        let mut topics = delivery.from.as_deref().into_iter().chain(self.journal.result_topic());
+        let mut topics = delivery.input_topics().chain(delivery.result_topics());
         let partition = topics.find_map(|topic| self.cluster.unread_partition(topic))?;
         Some(format!(
             "the delivery of {} could not be checked, because {partition} could not be read to its end",
@@ -27,7 +27,7 @@ impl Case<'_> {
         traces: &Traces<'_, Message>,
         judgement: &Judgement,
     ) -> Option<String> {
-        let (name, from, input) = (&self.journal.name, delivery.from.as_ref()?, &self.journal.input);
+        let (name, from, input) = (&self.journal.name, delivery.input_topics().next()?, &self.journal.input);
         if delivery.only.is_some() && !inputs.is_empty() && judgement.inputs == 0 {
             return Some(format!(
                 "\"only\" matches no value in {from}, so the delivery of {name} was not checked. Correct the pattern"
@@ -94,7 +94,7 @@ impl Case<'_> {
         inputs: &[Input<'_>],
         traces: &Traces<'_, Message>,
     ) -> Option<String> {
-        let (from, to) = (delivery.from.as_ref()?, self.journal.result_topic()?);
+        let (from, to) = (delivery.input_topics().next()?, self.journal.result_topic()?);
         let Some(first) = inputs.iter().find(|input| input.is_counted) else {
             return Some(format!(
                 "no committed record with a value was written to {from} or fetched from it, so the delivery to {to} was not checked"

@@ -123,7 +123,7 @@ impl Case<'_> {
     /// States what happened to an input and what the instance that should process it did last.
     fn stall_facts(&self, first: &Input<'_>, traces: &Traces<'_, Message>) -> String {
         let name = self.names.format(first.message);
-        let partition = self.journal.input.partition(first.partition.partition);
+        let partition = self.journal.input.partition(first.index);
         let last_fetch =
             self.fetched(first).and_then(|fetched| Some((u64::from(fetched.count), *fetched.acts.last()?)));
         let mut facts = match last_fetch {

@@ -25,7 +25,7 @@ impl Case<'_> {
         steps.extend(lines.filter_map(|line| Some((line.act?, Action::Printed))));
         let times = steps.iter().map(|(act, _)| act.at);
         let work = times.clone().min()..times.max();
-        let owners = &self.journal.input.partition(input.partition.partition).owners;
+        let owners = &self.journal.input.partition(input.index).owners;
         steps.extend(
             owners.iter().filter(|act| work.contains(&Some(act.at))).map(|act| (*act, Action::Assigned)),
         );
@@ -125,7 +125,7 @@ impl Case<'_> {
 
     /// Returns the commit that passed an input for good, and those that explain why it was fetched again.
     fn deciding_commits(&self, input: &Input<'_>) -> impl Iterator<Item = &Commit> {
-        let commits = &self.journal.input.partition(input.partition.partition).commits;
+        let commits = &self.journal.input.partition(input.index).commits;
         let mut deciding = Vec::from_iter(self.commit_beyond(input));
         for pair in self.fetches(input).windows(2) {
             let mut between =

@@ -1,4 +1,4 @@
-//! The part of a journal about the input topic: fetches, commits, assignments and start positions.
+//! The part of a journal about the input topics: fetches, commits, assignments and start positions.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,19 +18,32 @@ const EARLIEST: i64 = -2;
 /// The number of other topics that are kept for the message about a wrong setup.
 const MAX_OTHER_TOPICS: usize = 8;
 
+/// A partition of an input topic, in less space than its name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct PartitionId {
+    /// An index into [`Input::topics`].
+    topic: u32,
+    index: i32,
+}
+
+impl PartitionId {
+    const MIN: PartitionId = PartitionId { topic: 0, index: i32::MIN };
+    const MAX: PartitionId = PartitionId { topic: u32::MAX, index: i32::MAX };
+}
+
 #[derive(Clone, Debug)]
 pub struct Input {
-    pub topic: Option<Arc<str>>,
+    pub topics: Vec<Arc<str>>,
     only: Option<InputFilter>,
-    pub partitions: SortedMap<i32, InputPartition>,
+    pub partitions: SortedMap<PartitionId, InputPartition>,
     /// The records that Fetch responses had, by message, partition and offset. A client may have discarded one before
     /// the application saw it. Aborted records that a `read_committed` client must skip are left out.
-    pub fetched: BTreeMap<(Message, i32, i64), Fetched>,
+    pub fetched: BTreeMap<(Message, PartitionId, i64), Fetched>,
     /// The other topics that were fetched.
     pub other_topics: SortedSet<Arc<str>>,
     /// The first Fetch response that had transactional records, at the level `read_uncommitted`.
-    pub first_dirty_read: Option<Act>,
-    readers: SortedMap<(RunId, i32), Reader>,
+    pub first_dirty_read: Option<(PartitionId, Act)>,
+    readers: SortedMap<(RunId, PartitionId), Reader>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -120,7 +133,7 @@ struct Lookup {
 pub struct OpenFetch {
     broker: i32,
     pub read_committed: bool,
-    offsets: Vec<(i32, i64)>,
+    offsets: Vec<(PartitionId, i64)>,
 }
 
 impl InputPartition {
@@ -159,7 +172,7 @@ impl InputPartition {
 impl Input {
     pub(super) fn new(delivery: Option<&Delivery>) -> Input {
         Input {
-            topic: delivery.and_then(|delivery| delivery.from.as_deref()).map(Arc::from),
+            topics: delivery.into_iter().flat_map(Delivery::input_topics).map(Arc::from).collect(),
             only: delivery.and_then(|delivery| delivery.only.clone()),
             partitions: SortedMap::new(),
             fetched: BTreeMap::new(),
@@ -169,12 +182,12 @@ impl Input {
         }
     }
 
-    pub fn partition(&self, partition: i32) -> &InputPartition {
+    pub fn partition(&self, partition: PartitionId) -> &InputPartition {
         self.partitions.get(&partition).unwrap_or(&UNTOUCHED)
     }
 
     /// Returns the offset up to which a run has fetched a partition, or has skipped it.
-    pub fn reach(&self, run: RunId, partition: i32) -> Option<i64> {
+    pub fn reach(&self, run: RunId, partition: PartitionId) -> Option<i64> {
         self.readers.get(&(run, partition))?.reach
     }
 
@@ -184,30 +197,36 @@ impl Input {
     }
 
     /// Returns the message, the partition and the offset of each fetched record that needs a result.
-    pub fn required(&self) -> impl DoubleEndedIterator<Item = &(Message, i32, i64)> {
+    pub fn required(&self) -> impl DoubleEndedIterator<Item = &(Message, PartitionId, i64)> {
         self.fetched.iter().filter(|(_, fetched)| !fetched.is_filtered).map(|(place, _)| place)
     }
 
     /// Returns the fetched records that are this message, with their partitions and offsets.
-    pub fn copies(&self, message: Message) -> impl Iterator<Item = (i32, i64, &Fetched)> + Clone {
-        let copies = self.fetched.range((message, i32::MIN, i64::MIN)..=(message, i32::MAX, i64::MAX));
+    pub fn copies(&self, message: Message) -> impl Iterator<Item = (PartitionId, i64, &Fetched)> + Clone {
+        let copies =
+            self.fetched.range((message, PartitionId::MIN, i64::MIN)..=(message, PartitionId::MAX, i64::MAX));
         copies.map(|((_, partition, offset), fetched)| (*partition, *offset, fetched))
     }
 
-    /// Returns the index of a partition of the input topic.
-    pub(super) fn index_of(&self, partition: &TopicPartition) -> Option<i32> {
-        (self.topic.as_ref() == Some(&partition.topic)).then_some(partition.partition)
+    /// Returns `None` unless the partition is of an input topic.
+    pub fn index_of(&self, partition: &TopicPartition) -> Option<PartitionId> {
+        let topic = self.topics.iter().position(|topic| *topic == partition.topic)?;
+        Some(PartitionId { topic: topic as u32, index: partition.partition })
     }
 
-    pub(super) fn commits_mut(&mut self, partition: i32) -> &mut Vec<Commit> {
+    pub fn name_of(&self, partition: PartitionId) -> TopicPartition {
+        TopicPartition { topic: self.topics[partition.topic as usize].clone(), partition: partition.index }
+    }
+
+    pub(super) fn commits_mut(&mut self, partition: PartitionId) -> &mut Vec<Commit> {
         &mut self.partition_mut(partition).commits
     }
 
-    fn partition_mut(&mut self, partition: i32) -> &mut InputPartition {
+    fn partition_mut(&mut self, partition: PartitionId) -> &mut InputPartition {
         self.partitions.entry(partition).or_insert_with(InputPartition::new)
     }
 
-    fn reader(&mut self, run: RunId, partition: i32) -> &mut Reader {
+    fn reader(&mut self, run: RunId, partition: PartitionId) -> &mut Reader {
         let first = || Reader { lookup: Some(Lookup::default()), ..Reader::default() };
         self.readers.entry((run, partition)).or_insert_with(first)
     }
@@ -290,7 +309,7 @@ impl Input {
         &mut self,
         shared: &mut Shared,
         act: Act,
-        (index, from): (i32, i64),
+        (index, from): (PartitionId, i64),
         read_committed: bool,
         data: &FetchedPartition,
     ) -> i64 {
@@ -300,7 +319,7 @@ impl Input {
             self.reader(act.run, index).last_record = Some(batch_end(&header).max(from).saturating_sub(1));
             let dirty = header.is_transactional() && !read_committed;
             if dirty {
-                self.first_dirty_read.get_or_insert(act);
+                self.first_dirty_read.get_or_insert((index, act));
             }
             for record in whole_records(&batch).iter().filter(|record| record.offset >= from) {
                 shared.effects.received += 1;
@@ -341,7 +360,7 @@ impl Input {
         }
     }
 
-    pub(super) fn on_offset_found(&mut self, run: RunId, partition: i32, offset: i64) {
+    pub(super) fn on_offset_found(&mut self, run: RunId, partition: PartitionId, offset: i64) {
         let reader = self.reader(run, partition);
         reader.committed = Some(offset).filter(|offset| *offset >= 0);
         if offset < 0 {
@@ -356,7 +375,7 @@ impl Input {
         group: &Arc<str>,
         transaction: Option<usize>,
         offsets: &[(TopicPartition, i64)],
-    ) -> Vec<(i32, usize)> {
+    ) -> Vec<(PartitionId, usize)> {
         let mut added = Vec::new();
         for (partition, offset) in offsets.iter().filter(|(_, offset)| *offset >= 0) {
             let Some(index) = self.index_of(partition) else { continue };
@@ -396,7 +415,7 @@ impl Input {
     pub(super) fn on_committed(
         &mut self,
         act: Act,
-        commits: &[(i32, usize)],
+        commits: &[(PartitionId, usize)],
         errors: &[(TopicPartition, ErrorCode)],
     ) {
         for (partition, error) in errors {

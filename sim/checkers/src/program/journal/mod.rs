@@ -7,10 +7,11 @@ mod input;
 mod output;
 mod reads;
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
-use scenario::program::{Delivery, Guarantee, Sink};
+use scenario::program::{Delivery, Guarantee};
 use scenario::secrets::Secrets;
 use wire::sans_io::{ConnId, Nanos};
 use wire::sorted::{SortedMap, SortedSet};
@@ -21,7 +22,7 @@ use super::commits::Commits;
 use super::frames::{self, Decoder, Header, Request, Response};
 use super::names::MessageNames;
 use crate::history::Message;
-pub use input::{Commit, Fetched, Input, Jump, JumpReason};
+pub use input::{Commit, Fetched, Input, Jump, JumpReason, PartitionId};
 use output::Transaction;
 pub use output::{Attempt, Output, SentRecord, fingerprint, key_hash};
 pub use reads::{Read, ReadRecord, Reads};
@@ -136,7 +137,7 @@ enum Awaits {
     ListOffsets(Vec<(TopicPartition, i64)>),
     Commit {
         /// The index of the commit in each input partition.
-        indexes: Vec<(i32, usize)>,
+        indexes: Vec<(PartitionId, usize)>,
         group: Arc<str>,
         /// Empty in a transaction, where the response does not make them visible.
         offsets: Vec<(TopicPartition, i64)>,
@@ -227,6 +228,10 @@ pub struct Journal {
     pub input: Input,
     pub output: Output,
     pub reads: Reads,
+    /// The HTTP requests that the program has accepted as inputs.
+    pub accepted: BTreeSet<Message>,
+    /// The start and the lines of the latest run of each results command, by the index of its sink.
+    pub rows: BTreeMap<usize, (SimTime, Vec<String>)>,
     /// The number of times that an instance left its group after `max.poll.interval.ms` and joined again, and the
     /// last of them.
     pub poll_timeouts: Option<(u64, Act)>,
@@ -242,6 +247,8 @@ impl Journal {
             name,
             input: Input::new(delivery.as_ref()),
             reads: Reads::default(),
+            accepted: BTreeSet::new(),
+            rows: BTreeMap::new(),
             output: Output::new(delivery.as_ref()),
             delivery,
             runs: Vec::new(),
@@ -254,10 +261,7 @@ impl Journal {
 
     /// Returns the topic of the results, unless they are printed.
     pub(crate) fn result_topic(&self) -> Option<&str> {
-        match &self.delivery.as_ref()?.to {
-            Sink::Topic(topic) => Some(topic),
-            Sink::Stdout => None,
-        }
+        self.delivery.as_ref()?.result_topics().next()
     }
 
     pub(crate) fn forbids_loss(&self) -> bool {
@@ -287,21 +291,22 @@ impl Journal {
     /// Returns the commits in an input partition that have taken effect, in the order of their requests.
     pub(crate) fn effective_commits(
         &self,
-        partition: i32,
+        partition: PartitionId,
     ) -> impl DoubleEndedIterator<Item = &Commit> + Clone {
         self.input.partition(partition).commits.iter().filter(|commit| self.is_effective(commit))
     }
 
     /// Returns the committed offset of an input partition. With several groups, it is the lowest.
-    pub fn committed(&self, partition: i32) -> Option<i64> {
+    pub fn committed(&self, partition: PartitionId) -> Option<i64> {
         let last_of =
             |group: &Arc<str>| self.effective_commits(partition).rfind(|commit| commit.group == *group);
         self.input.partition(partition).groups.iter().filter_map(last_of).map(|commit| commit.offset).min()
     }
 
     /// Returns the commits in all input partitions that have taken effect.
-    pub(crate) fn all_effective_commits(&self) -> impl Iterator<Item = (i32, &Commit)> + Clone {
-        let of = |partition: i32| self.effective_commits(partition).map(move |commit| (partition, commit));
+    pub(crate) fn all_effective_commits(&self) -> impl Iterator<Item = (PartitionId, &Commit)> + Clone {
+        let of =
+            |partition: PartitionId| self.effective_commits(partition).map(move |commit| (partition, commit));
         self.input.partitions.keys().copied().flat_map(of)
     }
 

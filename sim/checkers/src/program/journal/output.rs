@@ -164,12 +164,11 @@ pub fn key_hash(record: &WholeRecord) -> Option<NonZeroU64> {
 impl Output {
     pub(super) fn new(delivery: Option<&Delivery>) -> Output {
         match delivery {
-            Some(Delivery { from: Some(_), to, .. }) => {
-                Output { sink: Some(to.clone()), ..Output::default() }
-            }
-            Some(Delivery { to: Sink::Topic(topic), .. }) => {
-                Output { stated_topic: Some(topic.clone()), ..Output::default() }
-            }
+            Some(delivery) if delivery.from.is_empty() => Output {
+                stated_topic: delivery.result_topics().next().map(str::to_owned),
+                ..Output::default()
+            },
+            Some(delivery) => Output { sink: delivery.to.first().cloned(), ..Output::default() },
             _ => Output::default(),
         }
     }
@@ -196,7 +195,7 @@ impl Output {
             return false;
         }
         self.sample.get_or_insert_with(quote);
-        let names = shared.names.in_fields([line.as_bytes()]);
+        let names = shared.names.in_line(line);
         for message in &names {
             let (count, acts) = self.printed.entry(*message).or_default();
             shared.effects.processed += u64::from(*count == 0);

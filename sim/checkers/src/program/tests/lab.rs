@@ -406,7 +406,7 @@ impl Lab {
         let (healed, is_running) = (self.now, !self.running.is_empty());
         let mut wait = Wait::new(healed, Nanos::from_secs(20));
         loop {
-            let ends = BTreeMap::from([(0, self.inputs)]);
+            let ends = BTreeMap::from([(TopicPartition::new("orders", 0), self.inputs)]);
             let situation =
                 Situation { now: self.now, ends, has_all_ends: true, is_available: true, is_running };
             if let Some(ending) = self.programs.poll(0, &mut wait, &situation) {

@@ -3,7 +3,7 @@
 mod lab;
 
 use proptest::prelude::*;
-use scenario::program::{Delivery, Guarantee, InputFilter, Sink};
+use scenario::program::{Delivery, Guarantee, InputFilter, Sink, Source};
 use wire::Rope;
 use world::{ProgramEvent, SimEventKind, SimTime};
 
@@ -15,14 +15,15 @@ use lab::{Dialect, Lab};
 fn delivery(words: &str) -> Delivery {
     let guarantees = [("most", Guarantee::AtMostOnce), ("exactly", Guarantee::ExactlyOnce)];
     Delivery {
-        from: (!words.contains("producer")).then(|| "orders".to_owned()),
-        to: if words.contains("stdout") { Sink::Stdout } else { Sink::Topic("invoices".to_owned()) },
+        from: Vec::from_iter((!words.contains("producer")).then(|| Source::Topic("orders".to_owned()))),
+        to: vec![if words.contains("stdout") { Sink::Stdout } else { Sink::Topic("invoices".to_owned()) }],
         guarantee: guarantees
             .iter()
             .find(|(word, _)| words.contains(word))
             .map_or(Guarantee::AtLeastOnce, |found| found.1),
         ordered: words.contains("ordered"),
         only: words.split_once("only=").map(|(_, pattern)| InputFilter::new(pattern).unwrap()),
+        ..Delivery::default()
     }
 }
 
@@ -568,7 +569,11 @@ fn repetitions_take_no_memory() {
     let journal = &Lab::play(Dialect::Old, delivery(""), 2, &script).programs.journals[0];
     let fetches = journal.input.fetched.values().map(|fetched| fetched.acts.len()).max();
     assert_eq!(
-        (journal.output.attempts.len(), journal.input.partition(0).commits.len(), fetches),
+        (
+            journal.output.attempts.len(),
+            journal.input.partitions.values().next().unwrap().commits.len(),
+            fetches
+        ),
         (8, 8, Some(8))
     );
 }

@@ -240,7 +240,7 @@ pub(super) fn check_topic_references(root: &Tree, names: &mut Names<'_>) -> Resu
                 names.check_topic(read::text(tree)?, &tree.span)?;
             }
             if let Some(delivery) = kind.value.field("delivery") {
-                program::check_topic_references(delivery, names)?;
+                super::delivery::check_topic_references(delivery, names)?;
             }
             for tree in named("partitions") {
                 let (topic, _) = parse_partition(read::text(tree)?, &tree.span)?;

@@ -4,6 +4,7 @@
 mod clients;
 mod cluster;
 mod clusters;
+mod delivery;
 mod program;
 mod program_expectations;
 mod topics;

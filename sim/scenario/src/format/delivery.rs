@@ -1,0 +1,314 @@
+//! A program's `delivery`: where its inputs and its results are, and how they must relate.
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+use std::str::FromStr;
+
+use regex::bytes::Regex;
+use reports::FinalState;
+
+use crate::syntax::schema::{Object, ObjectId, Schema, opt, req};
+
+/// The value of `to` for results that the program prints.
+pub(super) const STDOUT: &str = "stdout";
+
+const TEXTS: Schema = Schema::List(&Schema::Text);
+const ANY: Schema = Schema::Words(&["any"]);
+const COUNTS: Schema = Schema::Map(&Schema::Int(0, 1_000_000));
+const PLACE: Schema = Schema::Either(&[Schema::Text, ENDPOINT], "a topic or an endpoint");
+const PLACES: Schema =
+    Schema::Either(&[Schema::Text, ENDPOINT, Schema::List(&PLACE)], "a topic, an endpoint or a list of them");
+const STATE: Schema =
+    Schema::Either(&[TEXTS, Schema::Map(&Schema::Text), ANY], "a list of lines, values by key, or \"any\"");
+
+pub(super) const DELIVERY: Schema = Schema::Object(&Object {
+    id: ObjectId::Delivery,
+    name: "a delivery",
+    doc: "A result belongs to the input whose name or id it contains, such as shop-12.",
+    fields: &[
+        opt("from", PLACES, "Where the inputs are. Default: nowhere, for a program that only produces."),
+        req("to", PLACES, "Where the results are; \"stdout\" if the program prints a line for each."),
+        opt(
+            "guarantee",
+            Schema::Words(&["at_most_once", "at_least_once", "exactly_once"]),
+            "The number of results for each input. Default: \"at_least_once\".",
+        ),
+        opt(
+            "ordered",
+            Schema::Bool,
+            "If true, the results for each key must be in the order of their inputs. Default: false.",
+        ),
+        opt(
+            "only",
+            Schema::Text,
+            "A regular expression. Only the inputs whose value contains a match need a result. Default: all inputs.",
+        ),
+        opt(
+            "dead_letters",
+            TEXTS,
+            "Topics for inputs that the program gives up, which are not lost. Names with dlt, dlq or dead-letter need no entry.",
+        ),
+        opt(
+            "id",
+            Schema::Text,
+            "The id of an input: value, key, header:NAME, json:FIELD, json:/POINTER or regex:PATTERN.",
+        ),
+        opt("result_id", Schema::Text, "Where a result has the id of its input, in the same syntax."),
+        opt(
+            "expected",
+            Schema::Either(&[Schema::List(&RULE), ANY], "a list of result rules, or \"any\""),
+            "The results that each input needs; the last rule that matches applies. With \"any\", they are only counted. Default: one, in any place of to.",
+        ),
+        opt(
+            "state",
+            Schema::Map(&STATE),
+            "The final state of places of to: the lines of \"command\" in any order, or the last value for each key of a topic. Their results count only if expected names them.",
+        ),
+    ],
+});
+
+const ENDPOINT: Schema = Schema::Object(&Object {
+    id: ObjectId::Endpoint,
+    name: "an endpoint",
+    doc: "A place of inputs or results outside Kafka. It has one of these keys.",
+    fields: &[
+        opt(
+            "command",
+            TEXTS,
+            "In to: a command that runs in the simulation at the end, and prints a line for each result.",
+        ),
+        opt(
+            "requests",
+            Schema::Text,
+            "In from: an HTTP client. In to: an HTTP stub, whose successful requests are results.",
+        ),
+    ],
+});
+
+const RULE: Schema = Schema::Object(&Object {
+    id: ObjectId::ResultRule,
+    name: "a result rule",
+    doc: "Fewer results than these are a loss, and more are duplicates.",
+    fields: &[
+        opt(
+            "inputs",
+            Schema::Map(&Schema::Text),
+            "The numbers of the inputs by producer, such as \"3,20..25,90..\". Default: all inputs.",
+        ),
+        opt(
+            "results",
+            Schema::Either(&[COUNTS, Schema::List(&COUNTS)], "counts by place, or a list of alternatives"),
+            "The number of results by topic, stub, \"stdout\" or \"command\" (the second is \"command 2\"). Default: one, in any place.",
+        ),
+    ],
+});
+
+/// The relation between a program's inputs and its results.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Delivery {
+    /// Either topics or requests. Without any, the program is a producer, and `to` is one topic.
+    pub from: Vec<Source>,
+    pub to: Vec<Sink>,
+    pub guarantee: Guarantee,
+    /// Requires that the results for each key appear in the order of their inputs.
+    pub ordered: bool,
+    /// Selects the inputs that need a result. Without it, all do.
+    pub only: Option<InputFilter>,
+    /// The declared topics. See [`Delivery::is_dead_letter_topic`].
+    pub dead_letters: Vec<String>,
+    pub id: Option<IdSource>,
+    pub result_id: Option<IdSource>,
+    /// The last rule that matches an input applies.
+    pub expected: Vec<Expected>,
+    /// Whether any number of results is accepted, for a run that finds out what to expect.
+    pub expects_any: bool,
+    /// By the name of the place. `None` accepts any state.
+    pub state: BTreeMap<String, Option<FinalState>>,
+}
+
+/// A place of a program's inputs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Source {
+    Topic(String),
+    /// The requests of the HTTP client with this name.
+    Requests(String),
+}
+
+/// A place of a program's results.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Sink {
+    Topic(String),
+    Stdout,
+    /// The lines that this command prints at the end.
+    Command(Vec<String>),
+    /// The requests that the HTTP stub with this name has answered with success.
+    Requests(String),
+}
+
+/// A number of results for each sink, in the order of [`Delivery::to`].
+pub type Counts = Vec<u64>;
+
+/// The results that some inputs need.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Expected {
+    /// The numbers of the inputs by producer, or `None` for all.
+    pub inputs: Option<BTreeMap<String, Vec<RangeInclusive<u32>>>>,
+    /// Alternatives. Without any, one result in any place is enough.
+    pub results: Vec<Counts>,
+}
+
+impl Expected {
+    pub fn matches(&self, producer: &str, number: u32) -> bool {
+        let Some(inputs) = &self.inputs else { return true };
+        inputs.get(producer).is_some_and(|ranges| ranges.iter().any(|range| range.contains(&number)))
+    }
+}
+
+impl Sink {
+    pub fn topic(&self) -> Option<&str> {
+        if let Sink::Topic(topic) = self { Some(topic) } else { None }
+    }
+}
+
+impl Delivery {
+    pub fn input_topics(&self) -> impl Iterator<Item = &str> + Clone {
+        self.from.iter().filter_map(|source| match source {
+            Source::Topic(topic) => Some(topic.as_str()),
+            Source::Requests(_) => None,
+        })
+    }
+
+    pub fn result_topics(&self) -> impl Iterator<Item = &str> + Clone {
+        self.to.iter().filter_map(Sink::topic)
+    }
+
+    /// Returns the commands that print results, each with its index in `to`.
+    pub fn commands(&self) -> impl Iterator<Item = (usize, &[String])> {
+        self.to.iter().enumerate().filter_map(|(index, sink)| match sink {
+            Sink::Command(command) => Some((index, &command[..])),
+            _ => None,
+        })
+    }
+
+    /// Returns the name by which `expected` and `state` refer to the sink with this index.
+    pub fn place(&self, sink: usize) -> String {
+        match &self.to[sink] {
+            Sink::Topic(name) | Sink::Requests(name) => name.clone(),
+            Sink::Stdout => STDOUT.to_owned(),
+            Sink::Command(_) => match self.commands().filter(|(index, _)| *index <= sink).count() {
+                1 => "command".to_owned(),
+                number => format!("command {number}"),
+            },
+        }
+    }
+
+    /// Returns whether the results in a sink are counted for each input. Otherwise only its final state matters.
+    pub fn is_counted(&self, sink: usize) -> bool {
+        let mut alternatives = self.expected.iter().flat_map(|rule| &rule.results);
+        !self.state.contains_key(&self.place(sink)) || alternatives.any(|counts| counts[sink] > 0)
+    }
+
+    /// Returns whether a topic is declared for dead letters, or is named like one and has no other role.
+    pub fn is_dead_letter_topic(&self, topic: &str) -> bool {
+        let has_role = || self.input_topics().chain(self.result_topics()).any(|other| other == topic);
+        self.dead_letters.iter().any(|declared| declared == topic)
+            || has_dead_letter_name(topic) && !has_role()
+    }
+}
+
+/// Returns whether a topic has a name such as `orders.DLT`, `dlq-orders`, `ordersDLQ` or `orders_dead_letters`.
+pub fn has_dead_letter_name(topic: &str) -> bool {
+    let lowercase = topic.to_ascii_lowercase();
+    let words: Vec<&str> = lowercase.split(['.', '-', '_']).collect();
+    words.iter().any(|word| matches!(*word, "dlt" | "dlq"))
+        || ["DLT", "DLQ", "Dlt", "Dlq"].iter().any(|suffix| topic.ends_with(suffix))
+        || words.concat().contains("deadletter")
+}
+
+/// A regular expression that is searched for in the value of an input.
+#[derive(Clone, Debug)]
+pub struct InputFilter(Regex);
+
+impl InputFilter {
+    pub fn new(pattern: &str) -> Result<InputFilter, regex::Error> {
+        Regex::new(pattern).map(InputFilter)
+    }
+
+    pub fn matches(&self, value: &[u8]) -> bool {
+        self.0.is_match(value)
+    }
+}
+
+impl PartialEq for InputFilter {
+    fn eq(&self, other: &InputFilter) -> bool {
+        self.0.as_str() == other.0.as_str()
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
+pub enum Guarantee {
+    AtMostOnce,
+    #[default]
+    AtLeastOnce,
+    ExactlyOnce,
+}
+
+impl Guarantee {
+    pub const ALL: [Guarantee; 3] = [Guarantee::AtMostOnce, Guarantee::AtLeastOnce, Guarantee::ExactlyOnce];
+
+    /// Returns the name in a scenario and in a report.
+    pub fn name(self) -> &'static str {
+        self.into()
+    }
+}
+
+/// The part of a record that is its id.
+#[derive(Clone, Debug)]
+pub enum IdSource {
+    Value,
+    Key,
+    Header(String),
+    /// A JSON pointer into the value.
+    Json(String),
+    /// The first group of the first match in the value, or the whole match.
+    Regex(Regex),
+}
+
+#[derive(Clone, Debug, PartialEq, thiserror::Error)]
+pub enum IdSourceError {
+    #[error("expected value, key, header:NAME, json:FIELD, json:/POINTER or regex:PATTERN")]
+    Unknown,
+    #[error(transparent)]
+    Regex(#[from] regex::Error),
+}
+
+impl FromStr for IdSource {
+    type Err = IdSourceError;
+
+    fn from_str(text: &str) -> Result<IdSource, IdSourceError> {
+        Ok(match (text, text.split_once(':').filter(|(_, argument)| !argument.is_empty())) {
+            ("value", _) => IdSource::Value,
+            ("key", _) => IdSource::Key,
+            (_, Some(("header", name))) => IdSource::Header(name.to_owned()),
+            (_, Some(("json", pointer))) if pointer.starts_with('/') => IdSource::Json(pointer.to_owned()),
+            (_, Some(("json", field))) => {
+                IdSource::Json(format!("/{}", field.replace('~', "~0").replace('/', "~1")))
+            }
+            (_, Some(("regex", pattern))) => IdSource::Regex(Regex::new(pattern)?),
+            _ => return Err(IdSourceError::Unknown),
+        })
+    }
+}
+
+impl PartialEq for IdSource {
+    fn eq(&self, other: &IdSource) -> bool {
+        use IdSource::*;
+        match (self, other) {
+            (Value, Value) | (Key, Key) => true,
+            (Header(one), Header(other)) | (Json(one), Json(other)) => one == other,
+            (Regex(one), Regex(other)) => one.as_str() == other.as_str(),
+            _ => false,
+        }
+    }
+}
