@@ -5,7 +5,11 @@ use std::path::PathBuf;
 use clap::Args;
 use scenario::program::InputFilter;
 
+use super::dependencies::DependencyArgs;
 use super::faults::FaultKind;
+use super::http::HttpArgs;
+use super::input::InputArgs;
+use super::schemas::SchemaArgs;
 use crate::cli::ci::CiArgs;
 use crate::cli::spelling;
 use crate::cli::sweep::{Seeds, parse_budget, parse_seeds};
@@ -14,16 +18,23 @@ use crate::cli::verbosity::VerbosityArgs;
 /// Options of `highwater test`.
 #[derive(Args, Debug)]
 pub struct TestArgs {
-    /// The topic that the program reads; Highwater writes its input
+    /// A topic that the program reads, to which Highwater writes input; may be repeated
     ///
     /// Without it, the program is tested as a producer, and is not killed.
-    #[arg(long, value_name = "TOPIC")]
-    pub from: Option<String>,
-    /// The topic that the program writes, or `stdout` if it prints its results [default with --from: stdout]
+    #[arg(long, value_name = "TOPIC", group = "source")]
+    pub from: Vec<String>,
+    /// A topic for the program's results, or `stdout` if it prints them; may be repeated [default with --from: stdout]
     ///
     /// With neither topic, only the program's requests are checked.
     #[arg(long, value_name = "TOPIC")]
-    pub to: Option<String>,
+    pub to: Vec<String>,
+    /// Another topic that must exist from the start; may be repeated
+    ///
+    /// Other topics are created when a client asks for that, as in Kafka.
+    #[arg(long, value_name = "TOPIC")]
+    pub topic: Vec<String>,
+    #[arg(skip)]
+    pub same_state: bool,
     /// The program's delivery guarantee [default: at-least-once]
     ///
     /// Repeated results fail only at-most-once and exactly-once.
@@ -44,17 +55,8 @@ pub struct TestArgs {
     /// Range of seeds, inclusive [default: 1..50; with --live, one seed for each kind of fault]
     #[arg(long, value_name = "A..B", value_parser = parse_seeds)]
     pub seeds: Option<Seeds>,
-    /// The text of each input; {message} is its name, {number} its number and {key} its key
-    /// [default: {"id":"{message}","key":"{key}","amount":{number}}]
-    ///
-    /// Each template needs {message}, which ties a result to its input.
-    #[arg(long, value_name = "TEMPLATE", requires = "from")]
-    pub value: Option<String>,
-    /// A file with one template for the input on each line, used in turn
-    #[arg(long, value_name = "FILE", requires = "from", conflicts_with = "value")]
-    pub values: Option<PathBuf>,
     /// Inputs per second, from 1 to 10000 [default: 20]
-    #[arg(long, value_name = "N", requires = "from", value_parser = clap::value_parser!(u32).range(1..=10_000))]
+    #[arg(long, value_name = "N", requires = "source", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub rate: Option<u32>,
     /// Set an environment variable of the program; may be repeated
     ///
@@ -112,6 +114,14 @@ pub struct TestArgs {
     /// second after a kill or an exit code other than 0.
     #[arg(last = true, required = true, value_name = "COMMAND")]
     pub command: Vec<String>,
+    #[command(flatten)]
+    pub input: InputArgs,
+    #[command(flatten)]
+    pub schemas: SchemaArgs,
+    #[command(flatten)]
+    pub dependencies: DependencyArgs,
+    #[command(flatten)]
+    pub http: HttpArgs,
 }
 
 impl TestArgs {

@@ -12,7 +12,8 @@ use clap::ValueEnum;
 use serde_json::{Value, json};
 use world::rng::SimRng;
 
-use super::setup::{BACKLOG, BROKERS, Setup};
+use super::document::{BACKLOG, numbered};
+use super::setup::{BROKERS, Setup};
 
 /// A kind of fault. Seeds take the kinds in this order, so those that find the most bugs come first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -63,12 +64,12 @@ pub struct Fault {
 }
 
 /// The longest wait for a commit. Kafka Streams commits every 30 s.
-const COMMIT_WAIT: &str = "35s";
+pub const COMMIT_WAIT: &str = "35s";
 /// The longest wait for the program to read. A restarted member waits until the session of its predecessor, 45 s by
 /// default, and its transaction, 60 s by default, have timed out.
 const START_WAIT: &str = "90s";
 /// The longest wait for a request that a working program sends all the time.
-const REQUEST_WAIT: &str = "10s";
+pub const REQUEST_WAIT: &str = "10s";
 /// The time for which a killed broker stays down: longer than its session, so that its partitions get new leaders.
 const FAILOVER: &str = "7s";
 /// The time from SIGTERM to SIGKILL, as in `docker stop`.
@@ -82,27 +83,15 @@ impl FaultKind {
     /// Returns the option without which this kind cannot be injected.
     pub fn missing_option(self, setup: &Setup) -> Option<&'static str> {
         use FaultKind::*;
-        let needs_input = matches!(
-            self,
-            KillInOutage
-                | KillAfterCommit
-                | KillBeforeCommit
-                | Rebalance
-                | FailedCommit
-                | Restart
-                | Pause
-                | KillAtStart
-                | AbortedInput
-                | Backlog
-        );
-        let needs_writes =
-            matches!(self, KillInOutage | RejectedWrite | StopInOutage | LeaderLoss | LostAck | SlowRetry);
-        if needs_input && setup.from.is_none() {
-            Some("--from TOPIC")
-        } else if needs_writes && setup.from.is_some() && setup.to.is_none() {
-            Some("--to TOPIC")
-        } else {
-            None
+        let lacks_writes = setup.has_input() && setup.result_topics().next().is_none();
+        match self {
+            KillInOutage | Restart | Pause if !setup.has_input() => Some("--from TOPIC"),
+            KillAfterCommit | KillBeforeCommit | Rebalance | FailedCommit | KillAtStart | AbortedInput
+            | Backlog => (!setup.consumes()).then_some("--from TOPIC"),
+            KillInOutage | RejectedWrite | StopInOutage | LeaderLoss | LostAck | SlowRetry => {
+                lacks_writes.then_some("--to TOPIC")
+            }
+            Restart | Pause | Disconnect | BrokerKill | RollingRestart => None,
         }
     }
 
@@ -112,7 +101,9 @@ impl FaultKind {
             // A write that fails for good leaves a gap, which only a program with one record in flight can avoid.
             FaultKind::RejectedWrite if setup.ordered && !setup.is_exactly_once() => false,
             // Most libraries read aborted records by default, which is correct for topics without transactions.
-            FaultKind::AbortedInput if !setup.is_exactly_once() || setup.to.is_none() => false,
+            FaultKind::AbortedInput if !setup.is_exactly_once() || setup.result_topics().next().is_none() => {
+                false
+            }
             _ => self.missing_option(setup).is_none(),
         }
     }
@@ -120,11 +111,11 @@ impl FaultKind {
 
 /// Writes the steps of one fault.
 pub struct FaultWriter<'a> {
-    setup: &'a Setup,
-    rng: SimRng,
+    pub setup: &'a Setup,
+    pub rng: SimRng,
     /// Selects among the forms of a fault, so that consecutive uses of a kind cover all of them.
-    form: u64,
-    steps: Vec<Value>,
+    pub form: u64,
+    pub steps: Vec<Value>,
 }
 
 impl<'a> FaultWriter<'a> {
@@ -136,7 +127,7 @@ impl<'a> FaultWriter<'a> {
         let joins_late =
             kind == FaultKind::Rebalance && self.setup.instances > 1 && self.form.is_multiple_of(2);
         // A program without input may do all its work at once, so its fault must be ready when it starts.
-        if self.setup.from.is_some() && kind != FaultKind::KillAtStart && !joins_late {
+        if self.setup.has_input() && kind != FaultKind::KillAtStart && !joins_late {
             self.await_reading();
         }
         match kind {
@@ -171,7 +162,7 @@ impl<'a> FaultWriter<'a> {
             }
             // The setup adds a transactional client for this kind.
             FaultKind::AbortedInput => self.wait("3s"),
-            FaultKind::Backlog => self.steps.push(json!({ "start": BACKLOG })),
+            FaultKind::Backlog => self.backlog(),
             FaultKind::Disconnect => self.disconnect(),
             FaultKind::BrokerKill => self.broker_kill(),
             FaultKind::RollingRestart => self.rolling_restart(),
@@ -200,7 +191,7 @@ impl<'a> FaultWriter<'a> {
         self.wait("2s");
         self.release("outage");
         // A program without input would send everything again.
-        if self.setup.from.is_some() {
+        if self.setup.has_input() {
             self.start_after_grace(&instance);
         }
     }
@@ -278,6 +269,11 @@ impl<'a> FaultWriter<'a> {
         self.release("pause");
     }
 
+    fn backlog(&mut self) {
+        let sources = 0..self.setup.from.len();
+        self.steps.extend(sources.map(|index| json!({ "start": numbered(BACKLOG, index) })));
+    }
+
     fn disconnect(&mut self) {
         self.await_first_write();
         self.steps.push(json!({ "cut": { "between": [self.setup.name, "brokers"] } }));
@@ -305,21 +301,22 @@ impl<'a> FaultWriter<'a> {
 
     /// Waits until the program fetches, and then for a random time.
     fn await_reading(&mut self) {
-        self.intercept("reading", json!({ "api": "Fetch", "do": { "delay": "1ms" } }));
+        let api = if self.setup.consumes() { "Fetch" } else { "Produce" };
+        self.intercept("reading", json!({ "api": api, "do": { "delay": "1ms" } }));
         self.await_hit("reading", START_WAIT);
         self.wait_between(500, 3000);
     }
 
     /// Waits until a program without input has begun its work.
-    fn await_first_write(&mut self) {
-        if self.setup.from.is_none() {
+    pub fn await_first_write(&mut self) {
+        if !self.setup.has_input() {
             self.intercept("working", json!({ "api": ["Produce", "Fetch"], "do": { "delay": "1ms" } }));
             self.await_hit("working", COMMIT_WAIT);
         }
     }
 
     /// Fails all writes with a retriable error, so that records stay in the producer's queue.
-    fn refuse_writes(&mut self) {
+    pub fn refuse_writes(&mut self) {
         let errors = ["NOT_ENOUGH_REPLICAS", "NOT_LEADER_OR_FOLLOWER"];
         let refusal = json!({ "times": "always", "do": { "error": errors } });
         self.intercept("outage", self.writes(refusal));
@@ -334,13 +331,13 @@ impl<'a> FaultWriter<'a> {
     }
 
     /// Applies an action to the next request of these APIs, if one comes in time.
-    fn once(&mut self, name: &str, apis: Value, action: Value, within: &str) {
+    pub fn once(&mut self, name: &str, apis: Value, action: Value, within: &str) {
         self.intercept(name, json!({ "api": apis, "do": action }));
         self.await_hit(name, within);
         self.release(name);
     }
 
-    fn start_after_grace(&mut self, instance: &str) {
+    pub fn start_after_grace(&mut self, instance: &str) {
         self.wait(GRACE);
         self.steps.extend([json!({ "kill": instance }), json!({ "start": instance })]);
     }
@@ -348,7 +345,7 @@ impl<'a> FaultWriter<'a> {
     /// Starts a broker and waits until it is in sync, so that no two brokers are missing at once.
     fn start_broker(&mut self, broker: &str) {
         self.steps.push(json!({ "start": broker }));
-        match self.setup.to.as_ref().or(self.setup.from.as_ref()) {
+        match self.setup.result_topics().chain(&self.setup.topics).next() {
             Some(topic) => {
                 let in_sync = json!({ "topic": topic, "isr_size": BROKERS.len() });
                 self.steps.push(json!({ "expect": in_sync, "within": "30s", "optional": true }));
@@ -360,13 +357,14 @@ impl<'a> FaultWriter<'a> {
     // --- steps
 
     /// Restricts an intercept to the writes of results.
-    fn writes(&self, rest: Value) -> Value {
+    pub fn writes(&self, rest: Value) -> Value {
         let mut intercept = json!({ "api": "Produce" });
-        if let Some(topic) = &self.setup.to {
-            intercept["topic"] = topic.as_str().into();
+        let topics: Vec<&String> = self.setup.result_topics().collect();
+        if !topics.is_empty() {
+            intercept["topic"] = topics[(self.form % topics.len() as u64) as usize].as_str().into();
         }
         // A program without input that ends at its first write would leave nothing to check.
-        if self.setup.from.is_none() && rest["do"].get("error").is_some() {
+        if !self.setup.has_input() && rest["do"].get("error").is_some() {
             intercept["skip"] = 1.into();
         }
         extend(&mut intercept, rest);
@@ -375,35 +373,38 @@ impl<'a> FaultWriter<'a> {
 
     /// Returns the longest wait for a write, which for a program without input includes its start.
     fn write_wait(&self) -> &'static str {
-        if self.setup.from.is_some() { REQUEST_WAIT } else { COMMIT_WAIT }
+        if self.setup.has_input() { REQUEST_WAIT } else { COMMIT_WAIT }
     }
 
-    fn intercept(&mut self, name: &str, mut intercept: Value) {
-        extend(&mut intercept, json!({ "from": self.setup.name, "optional": true }));
+    pub fn intercept(&mut self, name: &str, mut intercept: Value) {
+        if intercept.get("from").is_none() {
+            intercept["from"] = self.setup.name.as_str().into();
+        }
+        intercept["optional"] = true.into();
         self.steps.push(json!({ "intercept": intercept, "as": name }));
     }
 
-    fn await_hit(&mut self, name: &str, within: &str) {
+    pub fn await_hit(&mut self, name: &str, within: &str) {
         let hit = json!({ "intercept": name, "hits": { "at_least": 1 } });
         self.steps.push(json!({ "expect": hit, "within": within, "optional": true }));
     }
 
-    fn release(&mut self, name: &str) {
+    pub fn release(&mut self, name: &str) {
         self.steps.push(json!({ "release": name }));
     }
 
-    fn wait(&mut self, time: &str) {
+    pub fn wait(&mut self, time: &str) {
         self.steps.push(json!({ "wait": time }));
     }
 
-    fn wait_between(&mut self, low_ms: u64, high_ms: u64) {
+    pub fn wait_between(&mut self, low_ms: u64, high_ms: u64) {
         let ms = low_ms + self.rng.below(high_ms - low_ms + 1);
         self.wait(&format!("{ms}ms"));
     }
 
     // --- choices
 
-    fn choose<T: Clone, const N: usize>(&self, forms: [T; N]) -> T {
+    pub fn choose<T: Clone, const N: usize>(&self, forms: [T; N]) -> T {
         forms[(self.form % N as u64) as usize].clone()
     }
 
@@ -411,7 +412,7 @@ impl<'a> FaultWriter<'a> {
         BROKERS[self.rng.below(BROKERS.len() as u64) as usize]
     }
 
-    fn instance(&mut self) -> String {
+    pub fn instance(&mut self) -> String {
         match self.setup.instances {
             1 => self.setup.name.clone(),
             count => format!("{}.{}", self.setup.name, 1 + self.rng.below(count.into())),

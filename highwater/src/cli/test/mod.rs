@@ -4,8 +4,15 @@
 //! stops at the first failure. That run is shrunk and saved, and the reports of a sweep then refer to the saved file.
 
 mod args;
+mod dependencies;
+mod document;
 mod faults;
+mod http;
+mod input;
+mod jvm;
+mod part;
 mod runs;
+mod schemas;
 mod setup;
 mod summary;
 
@@ -91,7 +98,7 @@ impl<'a> Test<'a> {
     fn run(mut self) -> Result<u8, String> {
         let args = self.args;
         let writes = [("--jsonl", &args.jsonl), ("--junit", &args.ci.junit), ("--sarif", &args.ci.sarif)];
-        let reads: Vec<&Path> = args.command.iter().map(Path::new).chain(args.values.as_deref()).collect();
+        let reads: Vec<&Path> = args.command.iter().map(Path::new).chain(self.setup.files()).collect();
         let reads: Vec<&Path> = reads.into_iter().filter(|path| path.is_file()).collect();
         files::check(&reads, &writes.map(|(option, path)| (option, path.as_ref())))?;
         args.html.as_deref().map_or(Ok(()), pages::prepare)?;

@@ -1,59 +1,56 @@
-//! The scenario of `highwater test` for each seed: a cluster, the input, the program, and a few faults.
+//! The checked options of `highwater test`, and the choice of faults for each seed.
 
+use std::error::Error;
 use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
-use scenario::ValueFileError;
 use scenario::secrets::Secrets;
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 use world::rng::derive;
 
 use super::args::TestArgs;
+use super::dependencies::Dependencies;
+use super::document::{BACKLOG, SHOP, UPSTREAM};
 use super::faults::{Fault, FaultKind, FaultWriter};
+use super::http::Http;
+use super::input::Input;
+use super::jvm::Jvm;
+use super::part::{Part, Sink, Source};
+use super::schemas::Schemas;
 
 pub const BROKERS: [&str; 3] = ["broker-1", "broker-2", "broker-3"];
-/// The producer of the steady input, and that of [`FaultKind::Backlog`].
-const SHOP: &str = "shop";
-pub const BACKLOG: &str = "backlog";
-/// The client that copies the input in transactions, and the topic that it reads, for [`FaultKind::AbortedInput`].
-const UPSTREAM: &str = "upstream";
-const UPSTREAM_TOPIC: &str = "highwater-upstream";
-
-const STDOUT: &str = "stdout";
-const DEFAULT_VALUE: &str = r#"{"id":"{message}","key":"{key}","amount":{number}}"#;
-/// Enough keys to reach all partitions, and few enough that batches in flight share one, so that reordering shows.
-const KEYS: u32 = 12;
+pub const STDOUT: &str = "stdout";
 
 /// The program and its test, as the options define them.
 #[derive(Clone, Debug)]
 pub struct Setup {
     /// The program's name as a client.
     pub name: String,
-    pub from: Option<String>,
-    /// The output topic. Without one, a program with input prints its results.
-    pub to: Option<String>,
+    pub from: Vec<Source>,
+    pub to: Vec<Sink>,
+    /// The topics that exist from the start.
+    pub topics: Vec<String>,
     pub ordered: bool,
     pub instances: u32,
     /// Not empty.
     pub kinds: Vec<FaultKind>,
-    guarantee: String,
-    only: Option<String>,
-    command: Vec<String>,
-    env: Map<String, Value>,
-    values: Vec<String>,
-    rate: u32,
+    pub guarantee: String,
+    pub only: Option<String>,
+    pub command: Vec<String>,
+    pub env: Map<String, Value>,
+    pub rate: u32,
+    pub input: Input,
+    pub schemas: Schemas,
+    pub dependencies: Dependencies,
+    pub http: Http,
+    pub jvm: Jvm,
 }
 
 /// Options that do not describe a test.
 #[derive(Debug, thiserror::Error)]
 pub enum SetupError {
-    #[error("--values {}: {error}\n  = help: name a text file with one input on each line", path.display())]
-    Values { path: PathBuf, error: ValueFileError },
-    #[error(
-        "this input lacks {{message}}, so no result could be tied to it: {0}\n  = help: put {{message}} into a field \
-         that the program copies to its result"
-    )]
-    NoMessage(String),
+    #[error("{0}")]
+    Part(Box<dyn Error>),
     #[error("{0} has no meaning without topics\n  = help: name the program's input with --from TOPIC")]
     NoTopics(&'static str),
     #[error("--faults {}: this kind of fault needs {option}", kind.name())]
@@ -62,26 +59,25 @@ pub enum SetupError {
     NoFaults,
 }
 
+impl SetupError {
+    fn part(error: impl Into<Box<dyn Error>>) -> SetupError {
+        SetupError::Part(error.into())
+    }
+}
+
 impl Setup {
     pub fn new(args: &TestArgs) -> Result<Setup, SetupError> {
-        if args.from.is_none() && args.to.as_deref() == Some(STDOUT) {
-            return Err(SetupError::NoTopics("--to stdout"));
-        }
-        if args.from.is_none() && args.to.is_none() && args.guarantee.is_some() {
-            return Err(SetupError::NoTopics("--guarantee"));
-        }
-        let values = match &args.values {
-            Some(path) => scenario::read_value_lines(path)
-                .map_err(|error| SetupError::Values { path: path.clone(), error })?,
-            None => vec![args.value.clone().unwrap_or_else(|| DEFAULT_VALUE.to_owned())],
-        };
-        if let Some(value) = values.iter().find(|value| !value.contains("{message}")) {
-            return Err(SetupError::NoMessage(value.chars().take(200).collect()));
-        }
+        let name = client_name(&Secrets::default().hide_arguments(&args.command));
         let mut setup = Setup {
-            name: client_name(&Secrets::default().hide_arguments(&args.command)),
-            from: args.from.clone(),
-            to: args.to.clone().filter(|to| to != STDOUT),
+            input: Input::new(args, &name).map_err(SetupError::part)?,
+            schemas: Schemas::new(args, &name).map_err(SetupError::part)?,
+            dependencies: Dependencies::new(args, &name).map_err(SetupError::part)?,
+            http: Http::new(args, &name).map_err(SetupError::part)?,
+            jvm: Jvm::new(args, &name).map_err(SetupError::part)?,
+            name,
+            from: Vec::new(),
+            to: Vec::new(),
+            topics: Vec::new(),
             ordered: args.ordered,
             instances: args.instances,
             kinds: Vec::new(),
@@ -89,9 +85,9 @@ impl Setup {
             only: args.only.clone(),
             command: args.command.clone(),
             env: args.env.iter().map(|(name, value)| (name.clone(), value.as_str().into())).collect(),
-            values,
             rate: args.rate.unwrap_or(20),
         };
+        setup.set_places(args)?;
         for &kind in &args.faults {
             kind.missing_option(&setup)
                 .map_or(Ok(()), |option| Err(SetupError::FaultNeeds { kind, option }))?;
@@ -102,6 +98,54 @@ impl Setup {
         };
         setup.kinds = FaultKind::value_variants().iter().copied().filter(is_chosen).collect();
         if setup.kinds.is_empty() { Err(SetupError::NoFaults) } else { Ok(setup) }
+    }
+
+    fn set_places(&mut self, args: &TestArgs) -> Result<(), SetupError> {
+        let topics = args.from.iter().cloned().map(Source::Topic);
+        self.from = without_repeats(topics.chain(self.parts().flat_map(Part::sources)));
+        // A URL names an HTTP stub.
+        let named = args.to.iter().filter(|to| !to.contains("://"));
+        let named = named.map(|to| if to == STDOUT { Sink::Stdout } else { Sink::Topic(to.clone()) });
+        self.to = without_repeats(named.chain(self.parts().flat_map(Part::sinks)));
+        if !self.has_input() && self.to.contains(&Sink::Stdout) {
+            return Err(SetupError::NoTopics("--to stdout"));
+        }
+        if !self.has_delivery() && args.guarantee.is_some() {
+            return Err(SetupError::NoTopics("--guarantee"));
+        }
+        if self.has_input() && self.to.is_empty() {
+            self.to.push(Sink::Stdout);
+        }
+        self.topics =
+            without_repeats(args.from.iter().chain(self.result_topics()).chain(&args.topic).cloned());
+        Ok(())
+    }
+
+    /// Returns the groups of options in the order in which they edit a scenario.
+    pub fn parts(&self) -> impl Iterator<Item = &dyn Part> {
+        let parts: [&dyn Part; 5] = [&self.input, &self.schemas, &self.dependencies, &self.http, &self.jvm];
+        parts.into_iter()
+    }
+
+    pub fn files(&self) -> Vec<&Path> {
+        self.parts().flat_map(Part::files).collect()
+    }
+
+    pub fn notes(&self) -> Vec<String> {
+        self.parts().flat_map(Part::notes).collect()
+    }
+
+    pub fn has_input(&self) -> bool {
+        !self.from.is_empty()
+    }
+
+    /// Returns true if the input comes from topics.
+    pub fn consumes(&self) -> bool {
+        matches!(self.from.first(), Some(Source::Topic(_)))
+    }
+
+    pub fn result_topics(&self) -> impl Iterator<Item = &String> {
+        self.to.iter().filter_map(|sink| if let Sink::Topic(topic) = sink { Some(topic) } else { None })
     }
 
     pub fn with_one_instance(&self) -> Setup {
@@ -119,16 +163,27 @@ impl Setup {
 
     /// Returns true if the program's results are checked, and not only its requests.
     pub fn has_delivery(&self) -> bool {
-        self.from.is_some() || self.to.is_some()
+        self.has_input() || !self.to.is_empty()
     }
 
     /// Describes the promise: `orders to invoices, at_least_once`.
     pub fn promise(&self) -> String {
         let order = if self.ordered { ", in order" } else { "" };
-        match (&self.from, self.to.as_deref()) {
-            (Some(from), to) => format!("{from} to {}, {}{order}", to.unwrap_or(STDOUT), self.guarantee),
-            (None, Some(to)) => format!("writes to {to}, {}", self.guarantee),
-            (None, None) => "requests only".to_owned(),
+        let from = self.from.iter().map(|source| match source {
+            Source::Topic(topic) => topic,
+            Source::Requests(_) => "requests",
+        });
+        let to = self.to.iter().map(|sink| match sink {
+            Sink::Topic(name) | Sink::Requests(name) => name,
+            Sink::Stdout => STDOUT,
+            Sink::Command(_) => "--results",
+        });
+        let from = from.collect::<Vec<_>>().join(" and ");
+        let to = to.collect::<Vec<_>>().join(" and ");
+        match (self.has_input(), self.has_delivery()) {
+            (true, _) => format!("{from} to {to}, {}{order}", self.guarantee),
+            (false, true) => format!("writes to {to}, {}", self.guarantee),
+            (false, false) => "requests only".to_owned(),
         }
     }
 
@@ -139,7 +194,7 @@ impl Setup {
         let (round, first) = (index / count, self.kinds[(index % count) as usize]);
         let mut rng = derive(seed, "test/kinds");
         let mut kinds = vec![(first, round)];
-        if round > 0 && self.from.is_some() {
+        if round > 0 && self.has_input() {
             let second = self.kinds[rng.below(count) as usize];
             let is_once_only =
                 matches!(second, FaultKind::KillAtStart | FaultKind::AbortedInput | FaultKind::Backlog);
@@ -157,92 +212,16 @@ impl Setup {
         };
         kinds.into_iter().enumerate().map(write).collect()
     }
-
-    /// Returns the scenario with these faults.
-    pub fn document(&self, faults: &[Fault]) -> Value {
-        let has = |kind: FaultKind| faults.iter().any(|fault| fault.kind == kind);
-        let mut topics: Vec<&str> = self.from.iter().chain(&self.to).map(String::as_str).collect();
-        topics.dedup();
-        let mut clients = Map::new();
-        if let Some(from) = &self.from {
-            let topic = if has(FaultKind::AbortedInput) { UPSTREAM_TOPIC } else { from };
-            clients.insert(SHOP.to_owned(), self.producer(topic, self.rate));
-            if has(FaultKind::Backlog) {
-                let mut backlog = self.producer(topic, 3000);
-                (backlog["producer"]["count"], backlog["producer"]["start"]) = (600.into(), "later".into());
-                clients.insert(BACKLOG.to_owned(), backlog);
-            }
-            if has(FaultKind::AbortedInput) {
-                topics.push(UPSTREAM_TOPIC);
-                clients.insert(UPSTREAM.to_owned(), upstream(from));
-            }
-        }
-        clients.insert(self.name.clone(), self.program());
-        let mut steps: Vec<Value> = faults.iter().flat_map(|fault| fault.steps.clone()).collect();
-        // The program must also cope with the input after the last fault. One without input needs time to finish.
-        steps.push(json!({ "wait": if self.from.is_some() && !faults.is_empty() { "3s" } else { "15s" } }));
-        let assignment = json!([[1, 2, 3], [2, 3, 1], [3, 1, 2]]);
-        let topics: Vec<Value> =
-            topics.iter().map(|name| json!({ "name": name, "assignment": assignment })).collect();
-        json!({
-            "title": format!("{}: {}", self.name, self.promise()),
-            "cluster": { "brokers": BROKERS.len(), "config": cluster_config() },
-            "topics": topics,
-            "clients": clients,
-            "steps": steps,
-            "finally": { "restore": true, "within": "60s" },
-        })
-    }
-
-    fn producer(&self, topic: &str, rate: u32) -> Value {
-        let value = if let [one] = &self.values[..] { json!(one) } else { json!(self.values) };
-        json!({ "producer": { "topic": topic, "rate": format!("{rate}/s"), "keys": KEYS, "value": value } })
-    }
-
-    fn program(&self) -> Value {
-        let mut program = json!({ "command": self.command, "restart": "1s" });
-        if !self.env.is_empty() {
-            program["env"] = self.env.clone().into();
-        }
-        if self.instances > 1 {
-            program["instances"] = self.instances.into();
-        }
-        if let Some(from) = &self.from {
-            program["delivery"]["from"] = from.as_str().into();
-        }
-        if self.has_delivery() {
-            program["delivery"]["to"] = self.to.as_deref().unwrap_or(STDOUT).into();
-            program["delivery"]["guarantee"] = self.guarantee.as_str().into();
-        }
-        if self.ordered {
-            program["delivery"]["ordered"] = true.into();
-        }
-        if let Some(only) = &self.only {
-            program["delivery"]["only"] = only.as_str().into();
-        }
-        json!({ "program": program })
-    }
 }
 
-/// Returns the settings of a durable cluster, with few internal partitions and short waits so that runs are short.
-fn cluster_config() -> Value {
-    json!({
-        "default.replication.factor": 3,
-        "min.insync.replicas": 2,
-        "num.partitions": 3,
-        "offsets.topic.num.partitions": 3,
-        "transaction.state.log.num.partitions": 3,
-        "group.initial.rebalance.delay.ms": 500,
-        "broker.heartbeat.interval.ms": 1000,
-        "broker.session.timeout.ms": 5000,
-    })
-}
-
-fn upstream(to: &str) -> Value {
-    json!({ "transactional": {
-        "from": UPSTREAM_TOPIC, "to": to, "group": UPSTREAM_TOPIC, "transaction_size": 10, "abort_every": 3,
-        "restart": "1s", "config": { "auto.offset.reset": "earliest" },
-    } })
+fn without_repeats<T: PartialEq>(items: impl IntoIterator<Item = T>) -> Vec<T> {
+    let mut unique = Vec::new();
+    for item in items {
+        if !unique.contains(&item) {
+            unique.push(item);
+        }
+    }
+    unique
 }
 
 /// Returns a client name for a command: that of its script, module or main class, or else of the executable.
@@ -265,10 +244,11 @@ fn client_name(command: &[String]) -> String {
     let name = name.or_else(|| Path::new(command.first()?).file_name()?.to_str()).unwrap_or_default();
     let plain = |c: char| if c.is_ascii_alphanumeric() || c == '_' { c } else { '-' };
     let name: String = name.chars().map(plain).take(40).collect();
-    let is_taken =
-        scenario::RESERVED.into_iter().chain([SHOP, BACKLOG, UPSTREAM, "sender"]).any(|taken| taken == name)
-            || name.starts_with("broker-")
-            || name.starts_with("controller-");
+    let stem = name.trim_end_matches(|c: char| c.is_ascii_digit());
+    let is_taken = scenario::RESERVED.into_iter().chain(["sender", "receiver"]).any(|taken| taken == name)
+        || [SHOP, BACKLOG, UPSTREAM].contains(&stem)
+        || name.starts_with("broker-")
+        || name.starts_with("controller-");
     if is_taken || !name.starts_with(|c: char| c.is_ascii_alphabetic()) { "service".to_owned() } else { name }
 }
 
@@ -318,9 +298,9 @@ mod tests {
     fn options_without_meaning_are_refused() {
         assert!(matches!(setup("--to stdout"), Err(SetupError::NoTopics(_))));
         assert!(matches!(setup("--guarantee exactly_once"), Err(SetupError::NoTopics(_))));
-        assert!(matches!(setup("--from a --value {}"), Err(SetupError::NoMessage(_))));
+        assert!(matches!(setup("--from a --value {}"), Err(SetupError::Part(_))));
         assert!(matches!(setup("--from a --faults lost-ack"), Err(SetupError::FaultNeeds { .. })));
-        assert!(matches!(setup("--from a --values ."), Err(SetupError::Values { .. })));
+        assert!(matches!(setup("--from a --values ."), Err(SetupError::Part(_))));
     }
 
     #[test]

@@ -107,7 +107,7 @@ pub fn scope(setup: &Setup, seen: &Observations) -> Vec<String> {
     let unchecked = (!setup.has_delivery()).then(|| UNCHECKED.to_owned());
     let habits = seen.warnings.iter().filter(|(name, ..)| name != RUN_WARNING);
     let habits = habits.map(|(_, text, seed)| format!("warning, seed {seed}: {text}"));
-    seen.counts().into_iter().chain(unchecked).chain(habits).collect()
+    seen.counts().into_iter().chain(unchecked).chain(setup.notes()).chain(habits).collect()
 }
 
 /// Renders the last lines.
@@ -128,9 +128,10 @@ pub fn footer(setup: &Setup, seen: &Observations, totals: &SweepTotals, info: &S
     };
     let counts = seen.counts().map_or(String::new(), |line| line + "\n");
     let scope = hanging("", &totals.counts.summary(&[]));
+    let notes: String = setup.notes().iter().map(|note| hanging("", note)).collect();
     let (name, promise, seconds) = (&setup.name, setup.promise(), totals.virtual_ms / 1000);
     format!(
-        "{word}  {name}: {promise}\n{counts}{scope}{seeds}, {seconds} s of cluster time in {:.1} s\n{note}",
+        "{word}  {name}: {promise}\n{counts}{notes}{scope}{seeds}, {seconds} s of cluster time in {:.1} s\n{note}",
         info.wall_seconds
     )
 }
