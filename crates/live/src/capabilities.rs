@@ -32,6 +32,9 @@ impl Capabilities for NodeKind {
             }
             NamedClusters => "real nodes run one cluster, which has no name: \"clusters\" is not supported",
             Security => "Apache Kafka's nodes are formatted without users",
+            BuiltinPrograms => {
+                "Highwater's HTTP client, HTTP stub and schema registry run only in the simulator"
+            }
             HostileClients => "hostile clients run only against simulated nodes",
             LinksBetweenPrograms => "programs connect to each other directly, not through Highwater",
             Jam => "real links can be cut, but not jammed",

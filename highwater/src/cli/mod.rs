@@ -196,6 +196,9 @@ pub fn main() -> ExitCode {
     if matches!(&arguments[..], [_, only] if only == world::program::SUPERVISE_ARGUMENT) {
         return supervisor::serve();
     }
+    if matches!(&arguments[..], [_, only] if only == scenario::builtin::ARGUMENT) {
+        return services::main();
+    }
     hangup::keep_ignored();
     if let Some(words) = kafka::cluster_command(&arguments) {
         return ExitCode::from(out::finish(kafka::run(words)));

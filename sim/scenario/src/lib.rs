@@ -38,6 +38,7 @@ pub use file::{LoadError, ScenarioFile, load, parse, parse_generated};
 pub use format::acls::Authorization;
 pub use format::addresses::advertise;
 pub use format::attack::Attack;
+pub use format::builtin;
 pub use format::clusters::{ClusterId, ClusterLink, Placement};
 pub use format::end::{ExpectedViolation, ExpectedViolations, Finally};
 pub use format::mirror::MirrorSpec;

@@ -287,6 +287,7 @@ pub(crate) fn process_factory(
             };
             ProcessFactory::Program(Arc::new(ProgramSpec {
                 command: program.command.clone(),
+                builtin: program.builtin.as_ref().map(|builtin| builtin.to_json()),
                 dir: program.dir.clone(),
                 env: program.env.clone(),
                 instance: index as u32 + 1,

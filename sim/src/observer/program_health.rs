@@ -46,6 +46,7 @@ struct Health {
     restarts: bool,
     has_delivery: bool,
     is_function: bool,
+    is_builtin: bool,
     /// The start of the current or last incarnation.
     started_at: Option<SimTime>,
     asked_to_stop: bool,
@@ -121,6 +122,7 @@ impl ProgramHealth {
                 restarts,
                 has_delivery,
                 is_function,
+                is_builtin: program.builtin.is_some(),
                 ..Health::default()
             };
             health.processes.extend(client.processes().into_iter().map(|name| (name, initial.clone())));
@@ -291,7 +293,9 @@ impl Health {
 
     /// Returns whether the process has connected, or is a server for other programs.
     fn works(&self, hidden_servers: bool) -> bool {
-        self.connected || (!self.has_delivery && !self.sent_request && (self.listens || hidden_servers))
+        self.is_builtin
+            || self.connected
+            || (!self.has_delivery && !self.sent_request && (self.listens || hidden_servers))
     }
 
     fn warnings(&self, name: &str) -> Vec<String> {

@@ -107,8 +107,7 @@ fn idle_mirror(flows: &[StartedFlow], report: &RunReport) -> Option<IdleClient> 
 /// To stop a producer only ends the workload.
 fn injects_fault(scenario: &Scenario, verb: &Verb) -> bool {
     let is_producer = |target: &Target| {
-        let mut producers =
-            scenario.clients.iter().filter(|it| matches!(it.kind, ClientKind::Producer { .. }));
+        let mut producers = scenario.clients.iter().filter(|it| it.kind.makes_inputs());
         matches!(target, Target::Name(name) if producers.any(|it| it.name == *name || it.processes().contains(name)))
     };
     match verb {

@@ -88,6 +88,8 @@ pub enum ProgramEvent {
         address: String,
     },
     Notice(supervisor::protocol::Notice),
+    /// Takes the place of `Stdout` for a built-in program.
+    Report(Box<crate::report::Report>),
 }
 
 /// A change in a process's lifecycle.

@@ -17,6 +17,7 @@
 // Each module imports only those of earlier groups.
 mod chunks;
 mod id;
+pub mod report;
 pub mod time;
 
 pub mod clock;

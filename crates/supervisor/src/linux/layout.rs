@@ -184,7 +184,10 @@ fn read_maps(process: Pid) -> Result<String> {
 /// Returns `/proc/self/maps` without the random addresses above the stack.
 pub fn visible_maps(process: Pid) -> Result<String> {
     let is_fixed = |line: &&str| parse_mapping(line).is_some_and(|mapping| mapping.range.end <= STACK.end);
-    Ok(read_maps(process)?.split_inclusive('\n').filter(is_fixed).collect())
+    let maps: String = read_maps(process)?.split_inclusive('\n').filter(is_fixed).collect();
+    // A built-in program reads this file, with a number of calls that must not depend on where Highwater is installed.
+    let own = format!(" {}\n", fs::read_link("/proc/self/exe")?.display());
+    Ok(maps.replace(&own, " /proc/self/exe\n"))
 }
 
 fn parse_mapping(line: &str) -> Option<Mapping> {

@@ -6,9 +6,11 @@ pub(crate) mod acls;
 pub(crate) mod addresses;
 pub(crate) mod attack;
 pub(crate) mod build;
+pub mod builtin;
 pub(crate) mod clusters;
 mod delivery;
 pub(crate) mod end;
+mod http;
 pub(crate) mod mirror;
 pub(crate) mod model;
 pub(crate) mod names;
@@ -237,13 +239,25 @@ const CLIENT: Schema = Schema::Object(&Object {
         opt("hostile", HOSTILE, "Sends invalid requests."),
         opt("mirror", mirror::MIRROR, "Copies topics from one cluster to another, as MirrorMaker 2 does."),
         opt("program", PROGRAM, "Runs your own executable. Needs --allow-programs."),
+        opt("http_client", http::HTTP_CLIENT, "Sends HTTP requests to a program. Needs --allow-programs."),
+        opt("http_stub", http::HTTP_STUB, "Answers the HTTP requests of programs. Needs --allow-programs."),
         opt("function", FUNCTION, "Runs your own async Rust function. Only the Rust library can supply one."),
     ],
 });
 
 /// Keys that select the kind of a client.
-pub const CLIENT_KINDS: [&str; 8] =
-    ["producer", "consumer", "transactional", "admin", "hostile", "mirror", "program", "function"];
+pub const CLIENT_KINDS: [&str; 10] = [
+    "producer",
+    "consumer",
+    "transactional",
+    "admin",
+    "hostile",
+    "mirror",
+    "program",
+    "http_client",
+    "http_stub",
+    "function",
+];
 
 pub(crate) const COMMON: [Field; 4] = [
     opt("config", CONFIG, "Kafka settings for the client."),

@@ -222,10 +222,10 @@ impl Client {
 }
 
 impl Scenario {
-    /// Returns the names of all producer processes in file order. They identify the origin of a record's
-    /// value.
+    /// Returns the names of all producer processes and HTTP clients in file order. They identify the origin of a
+    /// record's value.
     pub fn producer_names(&self) -> Vec<String> {
-        let produces = |c: &&Client| matches!(c.kind, ClientKind::Producer { .. });
+        let produces = |c: &&Client| c.kind.makes_inputs();
         self.clients.iter().filter(produces).flat_map(Client::processes).collect()
     }
 
@@ -234,6 +234,7 @@ impl Scenario {
     pub fn producer_keys(&self) -> Vec<u64> {
         let keys = |c: &Client| match c.kind {
             ClientKind::Producer { keys, .. } => vec![keys; c.processes().len()],
+            _ if c.kind.makes_inputs() => vec![0],
             _ => Vec::new(),
         };
         self.clients.iter().flat_map(keys).collect()

@@ -12,10 +12,11 @@ use crate::secrets::Secrets;
 use crate::text::shell_quote;
 use crate::{Client, ClientKind, Scenario};
 
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Program {
     /// The executable and its arguments. No shell interprets them. It is empty for a function.
     pub command: Vec<String>,
+    pub builtin: Option<super::builtin::Builtin>,
     /// The working directory, relative to the scenario's folder.
     pub dir: Option<String>,
     pub env: SortedMap<String, String>,
@@ -29,6 +30,9 @@ impl Program {
 
     /// Returns the command with its directory and the names of its variables, in a shell's syntax and without secrets.
     pub fn command_line(&self, secrets: &Secrets) -> String {
+        if let Some(builtin) = &self.builtin {
+            return builtin.describe().to_owned();
+        }
         let dir = self.dir.iter().map(|dir| format!("cd {} &&", shell_quote(dir)));
         let env = self.env.keys().map(|name| format!("{}={HIDDEN}", shell_quote(name)));
         let words =

@@ -88,6 +88,8 @@ pub enum ObjectId {
     HasLacks,
     Host,
     HostileClient,
+    HttpClient,
+    HttpStub,
     Intercept,
     InterceptAction,
     Latencies,

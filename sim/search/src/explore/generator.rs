@@ -267,6 +267,7 @@ impl ScenarioGenerator {
         // A transactional client needs two topics, programs and functions the user's code, and a mirror two clusters.
         let is_allowed = |kind: &&str| {
             !matches!(*kind, "program" | "function" | "mirror")
+                && !scenario::builtin::KINDS.contains(kind)
                 && (self.topics.len() > 1 || *kind != "transactional")
         };
         // Transactional clients have the most complex interaction with the cluster, so they get a higher

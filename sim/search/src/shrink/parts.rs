@@ -86,7 +86,10 @@ fn partitions(file: &Value, all: &mut Vec<Value>) {
 }
 
 fn is_program(file: &Value, client: &str) -> bool {
-    file["clients"][client].get("program").is_some()
+    scenario::builtin::KINDS
+        .iter()
+        .chain(&["program"])
+        .any(|kind| file["clients"][client].get(kind).is_some())
 }
 
 fn changed(file: &Value, change: impl FnOnce(&mut Map<String, Value>)) -> Value {

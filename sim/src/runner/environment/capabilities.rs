@@ -24,6 +24,7 @@ pub enum Capability {
     HostileClients,
     /// Clients of the kind `program`.
     Programs,
+    BuiltinPrograms,
     Cut,
     Jam,
     ConnectionReset,
@@ -151,7 +152,10 @@ pub fn check(scenario: &Scenario, environment: &dyn Capabilities) -> Result<(), 
     for client in scenario.clients.iter().filter(|client| matches!(client.kind, ClientKind::Hostile { .. })) {
         check.require(Capability::HostileClients, Origin::File, &client.name)?;
     }
-    for (client, _) in scenario.programs() {
+    for (client, program) in scenario.programs() {
+        if program.builtin.is_some() {
+            check.require(Capability::BuiltinPrograms, Origin::File, &client.name)?;
+        }
         check.require(Capability::Programs, Origin::File, &client.name)?;
     }
     scenario.steps.iter().try_for_each(|step| check.step(step))?;

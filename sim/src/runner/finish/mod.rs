@@ -91,7 +91,8 @@ impl ScenarioRunner {
         }
         // The cluster cannot become idle while other clients write or change it.
         self.stop_clients(env, |kind| {
-            !is_consumer(kind) && !matches!(kind, ClientKind::Program(_) | ClientKind::Mirror(_))
+            kind.makes_inputs()
+                || !is_consumer(kind) && !matches!(kind, ClientKind::Program(_) | ClientKind::Mirror(_))
         })
         .await?;
         let restores =

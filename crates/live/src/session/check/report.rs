@@ -211,6 +211,7 @@ fn with_clients(scenario: &Scenario, processes: &[Arc<str>]) -> Scenario {
         poison: Vec::new(),
         kind: ClientKind::Program(Box::new(Program {
             command: Vec::new(),
+            builtin: None,
             dir: None,
             env: Default::default(),
             delivery: None,

@@ -9,7 +9,7 @@ use crate::format::names::{Names, RESERVED};
 use crate::format::settings::{ConfigScope, check_client_config, settings};
 use crate::format::values::{parse_partition, strings};
 use crate::format::verbs::command;
-use crate::format::{mirror, placement, security};
+use crate::format::{http, mirror, placement, security};
 use crate::syntax::read;
 use crate::syntax::tree::Tree;
 use crate::{Attack, Client, ClientKind, Cluster, Commit, Duration, StartPosition, units};
@@ -51,6 +51,7 @@ pub(super) fn clients(root: &Tree, clusters: &[Cluster]) -> Result<Vec<Client>, 
         }
         clients.push(client);
     }
+    http::resolve_urls(root, &mut clients)?;
     crate::format::poison::check_messages(root, &clients)?;
     Ok(clients)
 }
@@ -119,6 +120,8 @@ fn client(name: &str, kind: &str, tree: &Tree, clusters: &[Cluster]) -> Result<C
             processing,
         },
         "mirror" => ClientKind::Mirror(Box::new(mirror.expect("the mirror was parsed above"))),
+        "http_client" => ClientKind::Program(Box::new(http::client(name, tree)?)),
+        "http_stub" => ClientKind::Program(Box::new(http::stub(tree)?)),
         "hostile" => hostile(tree, cluster)?,
         "function" => ClientKind::Program(Box::new(program::with_command(tree, Vec::new())?)),
         "program" => ClientKind::Program(Box::new(program::program(tree)?)),

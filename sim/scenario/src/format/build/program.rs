@@ -26,6 +26,7 @@ pub(super) fn command(words: &Tree) -> Result<Vec<String>, Diagnostic> {
 pub(super) fn with_command(tree: &Tree, command: Vec<String>) -> Result<Program, Diagnostic> {
     Ok(Program {
         command,
+        builtin: None,
         dir: tree.optional("dir", os_string)?,
         env: tree.optional("env", environment)?.unwrap_or_default(),
         delivery: tree.optional("delivery", delivery)?,

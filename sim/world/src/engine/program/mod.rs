@@ -10,6 +10,7 @@
 //! A [function] has the same slices, without a supervisor.
 
 mod buffers;
+pub mod builtin;
 pub mod function;
 mod host;
 mod sockets;
@@ -57,6 +58,8 @@ pub struct ProgramSpec {
     pub dir: Option<String>,
     /// The variables that the scenario sets.
     pub env: SortedMap<String, String>,
+    /// The content of [`builtin::CONFIG_FILE`], for a built-in program.
+    pub builtin: Option<String>,
     /// Counts from 1.
     pub instance: u32,
     pub code: ProgramCode,
@@ -112,6 +115,8 @@ pub enum ProgramError {
     Flood,
     #[error("has a task that is always ready to run; look for a loop that yields but never sleeps or polls")]
     Yields,
+    #[error("made a report that cannot be read ({0}); use a `highwater` executable of the library's version")]
+    InvalidReport(String),
 }
 
 impl ProgramError {
@@ -163,6 +168,7 @@ pub(super) struct ProgramSlot {
     sockets: Sockets,
     stdout: LineBuffer,
     stderr: LineBuffer,
+    partial_report: Vec<u8>,
 }
 
 impl ProgramSlot {
@@ -211,6 +217,7 @@ impl World {
             sockets: Sockets::default(),
             stdout: LineBuffer::default(),
             stderr: LineBuffer::default(),
+            partial_report: Vec::new(),
         })))
     }
 
@@ -227,6 +234,10 @@ impl World {
                 proc.state_dir.insert(Arc::new(dir))
             }
         };
+        if let Some(config) = &spec.builtin {
+            std::fs::write(state_dir.path().join(builtin::CONFIG_FILE), config)
+                .map_err(|error| ProgramError::StateDir(error.to_string()))?;
+        }
         let brokers: Vec<String> = spec.brokers.iter().map(|at| format!("{}:{}", at.host, at.port)).collect();
         let launch = Launch {
             command: spec.command.clone(),
@@ -322,6 +333,7 @@ impl World {
             Output::StopListening { port } => self.net.close_port(p, port),
             Output::Send { socket, bytes } => self.program_send(p, socket, &bytes),
             Output::Close { socket } => self.program_close(p, socket),
+            Output::Stdout(bytes) if program.spec.builtin.is_some() => self.read_reports(p, &bytes),
             Output::Stdout(bytes) => {
                 let lines = program.stdout.push(&bytes);
                 lines.into_iter().for_each(|line| self.print(p, Stream::Stdout, line));

@@ -1,0 +1,321 @@
+//! The client kinds `http_client`, whose requests are a service's inputs, and `http_stub`, which takes its calls.
+
+use serde::{Deserialize, Serialize};
+
+use super::builtin::Builtin;
+use super::program::Program;
+use super::{COMMON, CONFIG, RESTART, placement};
+use crate::diagnostic::Diagnostic;
+use crate::syntax::read;
+use crate::syntax::schema::{Object, ObjectId, Schema, opt, req};
+use crate::syntax::tree::Tree;
+use crate::{Client, ClientKind, Duration};
+
+const DEFAULT_PORT: u16 = 80;
+const DEFAULT_TIMEOUT: Duration = Duration(30_000_000_000);
+
+pub(super) const HTTP_CLIENT: Schema = Schema::Object(&Object {
+    id: ObjectId::HttpClient,
+    name: "an HTTP client",
+    doc: "Sends the requests NAME-0, NAME-1, … to the instances of a program that listen, in turn. Each has its own \
+          connection, and is never retried. The path, the headers and the body are templates, like a producer's value.",
+    fields: &[
+        COMMON[1],
+        placement::CLUSTER,
+        placement::LOCATION,
+        req("url", Schema::Text, "http://PROGRAM:PORT/PATH, with the name of a program or of one instance."),
+        opt("method", Schema::Text, "Default: POST."),
+        opt("headers", CONFIG, "Headers by name. A body that is JSON gets that Content-Type by default."),
+        opt(
+            "body",
+            Schema::Either(&[Schema::Text, Schema::List(&Schema::Text)], "a template or a list of templates"),
+            "Several templates are used in turn. Default: no body.",
+        ),
+        opt("rate", Schema::Rate, "Requests per second, minute or hour, at most 1000/s. Default: 10/s."),
+        opt("count", Schema::Int(0, i64::MAX), "Number of requests to send. Default: no limit."),
+        opt("first", Schema::Int(0, i32::MAX as i64), "The number of the first request. Default: 0."),
+        opt(
+            "keys",
+            Schema::Int(0, 1_000_000_000),
+            "Number of distinct values of {key}: k0, k1, … Default: 0.",
+        ),
+        opt("timeout", Schema::Duration, "Time to wait for a response, at most 5m. Default: 30s."),
+        opt(
+            "concurrency",
+            Schema::Int(1, HttpClient::MAX_OPEN as i64),
+            "An instance with this many open requests gets no further ones. Default: 16.",
+        ),
+    ],
+});
+
+pub(super) const HTTP_STUB: Schema = Schema::Object(&Object {
+    id: ObjectId::HttpStub,
+    name: "an HTTP stub",
+    doc: "An HTTP/1.1 server without TLS that records all requests, and gives each the same response.",
+    fields: &[
+        COMMON[1],
+        RESTART,
+        placement::CLUSTER,
+        placement::LOCATION,
+        opt("port", Schema::Int(1, 65_535), "The port to listen on. Default: 80."),
+        opt("status", Schema::Int(200, 599), "The status of the response. Default: 200."),
+        opt("headers", CONFIG, "Its headers. A body that is JSON gets that Content-Type by default."),
+        opt("body", Schema::Text, "Its body. Default: {}."),
+        opt(
+            "path",
+            Schema::Text,
+            "Only requests for this path, or for one below it, are results. Default: /.",
+        ),
+    ],
+});
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct HttpClient {
+    /// The `NAME` of its messages.
+    pub name: String,
+    pub method: String,
+    pub url: Url,
+    /// The processes for which the URL's host stands.
+    pub instances: Vec<String>,
+    pub headers: Vec<(String, String)>,
+    /// Not empty.
+    pub bodies: Vec<String>,
+    pub interval: std::time::Duration,
+    pub count: Option<u64>,
+    pub first: u64,
+    pub keys: u64,
+    pub timeout: std::time::Duration,
+    pub concurrency: usize,
+}
+
+impl HttpClient {
+    /// In requests per second. A program's timeouts last at least 1 ms.
+    pub const MAX_RATE: f64 = 1000.0;
+    /// The most open requests to all instances. A program has 1,024 descriptors.
+    pub const MAX_OPEN: usize = 1000;
+    /// The client waits for its open requests when it is stopped, for which the runner allows ten minutes.
+    const MAX_TIMEOUT: Duration = Duration(300_000_000_000);
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct HttpStub {
+    pub port: u16,
+    pub status: u16,
+    pub headers: Vec<(String, String)>,
+    pub body: String,
+    pub path: String,
+}
+
+impl HttpStub {
+    /// Returns whether a request for a path, which may have a query, can be a result.
+    pub fn selects(&self, path: &str) -> bool {
+        let rest = path.strip_prefix(self.path.trim_end_matches('/'));
+        rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(['/', '?']))
+    }
+}
+
+/// The parts of `[http://][HOST][:PORT][/PATH]`. The path may be a template, which no parser of URLs would accept.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Url {
+    pub host: String,
+    pub port: u16,
+    /// Begins with a slash, and includes the query.
+    pub path: String,
+}
+
+impl std::str::FromStr for Url {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Url, String> {
+        let rest = match text.split_once("://").filter(|(scheme, _)| !scheme.contains(['/', '?'])) {
+            None => text,
+            Some(("http", rest)) => rest,
+            Some((scheme, _)) => {
+                return Err(format!(
+                    "found {scheme}://, expected http://: only HTTP without TLS is supported"
+                ));
+            }
+        };
+        let (authority, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
+        if authority.contains('@') {
+            return Err("found a user in the URL; credentials belong in an Authorization header".to_owned());
+        }
+        let (host, port) = match authority.split_once(':') {
+            None => (authority, DEFAULT_PORT),
+            Some((host, port)) => match port.parse() {
+                Ok(port @ 1..) => (host, port),
+                _ => return Err(format!("found the port {port:?}, expected a number from 1 to 65535")),
+            },
+        };
+        if !host.chars().all(|c| c.is_ascii_alphanumeric() || "-._".contains(c)) {
+            return Err(format!("found the host {host:?}, expected letters, digits, \"-\", \".\" and \"_\""));
+        }
+        Ok(Url { host: host.to_owned(), port, path: format!("/{}", path.strip_prefix('/').unwrap_or(path)) })
+    }
+}
+
+impl std::fmt::Display for Url {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "http://{}:{}{}", self.host, self.port, self.path)
+    }
+}
+
+pub fn check_method(method: &str) -> Result<(), String> {
+    const METHODS: [&str; 5] = ["POST", "PUT", "PATCH", "DELETE", "GET"];
+    if METHODS.contains(&method) {
+        return Ok(());
+    }
+    Err(format!("found the method {method:?}, expected one of {}", METHODS.join(", ")))
+}
+
+/// Checks a header by RFC 9110, section 5.
+pub fn check_header(name: &str, value: &str) -> Result<(), String> {
+    const FRAMING: [&str; 3] = ["connection", "content-length", "transfer-encoding"];
+    if name.is_empty() || !name.chars().all(|c| c.is_ascii_alphanumeric() || "!#$%&'*+-.^_`|~".contains(c)) {
+        return Err(format!("found {name:?}, expected the name of an HTTP header, such as X-Request-Id"));
+    }
+    if FRAMING.contains(&name.to_ascii_lowercase().as_str()) {
+        return Err(format!("Highwater sets the header {name} itself; remove it"));
+    }
+    if value.chars().any(|c| c.is_ascii_control() && c != '\t') {
+        return Err(format!("the header {name} has a control character, which HTTP does not allow"));
+    }
+    Ok(())
+}
+
+fn headers(client: &Tree) -> Result<Vec<(String, String)>, Diagnostic> {
+    let mut headers = Vec::new();
+    for entry in client.field("headers").map_or(&[][..], Tree::entries) {
+        let value = read::scalar_to_string(&entry.value);
+        check_header(&entry.key, &value).map_err(|problem| entry.key_error(problem))?;
+        headers.push((entry.key.clone(), value));
+    }
+    Ok(headers)
+}
+
+/// Parses an `http_client`, whose instances [`resolve_urls`] fills in.
+pub(super) fn client(name: &str, tree: &Tree) -> Result<Program, Diagnostic> {
+    let url = tree.required("url")?;
+    let method = |tree: &Tree| {
+        check_method(read::text(tree)?).map_err(|problem| tree.error(problem))?;
+        read::string(tree)
+    };
+    let bodies = |tree: &Tree| match tree.one_or_many() {
+        [] => Err(tree.error("found an empty list, expected at least one template")),
+        texts => texts.iter().map(read::string).collect(),
+    };
+    let rate = |tree: &Tree| match read::rate(tree)? {
+        rate if rate <= HttpClient::MAX_RATE => Ok(rate),
+        rate => Err(tree
+            .error(format!("found {rate} requests a second, expected at most {}", HttpClient::MAX_RATE))
+            .help("add a second HTTP client")),
+    };
+    let timeout = |tree: &Tree| match read::duration(tree)? {
+        timeout if (Duration(1_000_000)..=HttpClient::MAX_TIMEOUT).contains(&timeout) => Ok(timeout),
+        timeout => Err(tree.error(format!("found a timeout of {timeout}, expected 1ms to 5m"))),
+    };
+    let rate = tree.optional("rate", rate)?.unwrap_or(10.0);
+    Ok(Program::of_builtin(Builtin::HttpClient(HttpClient {
+        name: name.to_owned(),
+        method: tree.optional("method", method)?.unwrap_or_else(|| "POST".to_owned()),
+        url: read::text(url)?.parse().map_err(|problem: String| url.error(problem))?,
+        instances: Vec::new(),
+        headers: headers(tree)?,
+        bodies: tree.optional("body", bodies)?.unwrap_or_else(|| vec![String::new()]),
+        interval: std::time::Duration::from_nanos((1e9 / rate) as u64),
+        count: tree.optional("count", read::integer)?,
+        first: tree.optional("first", read::integer)?.unwrap_or(0),
+        keys: tree.optional("keys", read::integer)?.unwrap_or(0),
+        timeout: std::time::Duration::from_nanos(
+            tree.optional("timeout", timeout)?.unwrap_or(DEFAULT_TIMEOUT).0,
+        ),
+        concurrency: tree.optional("concurrency", read::integer)?.unwrap_or(16),
+    })))
+}
+
+pub(super) fn stub(tree: &Tree) -> Result<Program, Diagnostic> {
+    let path =
+        |tree: &Tree| match read::string(tree)? {
+            path if path.starts_with('/') && !path.contains(['?', '{']) => Ok(path),
+            path => Err(tree
+                .error(format!("found {path:?}, expected the fixed start of a path, such as \"/charges\""))),
+        };
+    let status = tree.optional("status", read::integer)?.unwrap_or(200);
+    let has_body = !matches!(status, 204 | 304);
+    if let Some(body) = tree.field("body").filter(|body| !has_body && body.text() != Some("")) {
+        return Err(body.error(format!("a response with the status {status} has no body")).help("remove it"));
+    }
+    let default_body = if has_body { "{}" } else { "" };
+    Ok(Program::of_builtin(Builtin::HttpStub(HttpStub {
+        port: tree.optional("port", read::integer)?.unwrap_or(DEFAULT_PORT),
+        status,
+        headers: headers(tree)?,
+        body: tree.optional("body", read::string)?.unwrap_or_else(|| default_body.to_owned()),
+        path: tree.optional("path", path)?.unwrap_or_else(|| "/".to_owned()),
+    })))
+}
+
+/// Finds the processes to which each HTTP client sends.
+pub(super) fn resolve_urls(root: &Tree, clients: &mut [Client]) -> Result<(), Diagnostic> {
+    let mut hosts: Vec<(String, Vec<String>)> = Vec::new();
+    let can_listen = |it: &&Client| matches!(it.kind, ClientKind::Program(_)) && !it.kind.makes_inputs();
+    for server in clients.iter().filter(can_listen) {
+        hosts.push((server.name.clone(), server.processes()));
+        let instances = server.processes().into_iter().filter(|name| *name != server.name);
+        hosts.extend(instances.map(|name| (name.clone(), vec![name])));
+    }
+    for client in clients {
+        let ClientKind::Program(program) = &mut client.kind else { continue };
+        let Some(Builtin::HttpClient(http)) = &mut program.builtin else { continue };
+        let host = &http.url.host;
+        let Some((_, instances)) = hosts.iter().find(|(name, _)| name == host) else {
+            let url =
+                root.required("clients")?.required(&client.name)?.required("http_client")?.required("url")?;
+            let known: Vec<&str> = hosts.iter().map(|(name, _)| name.as_str()).collect();
+            return Err(url.error(format!("there is no program \"{host}\"")).suggest(host, &known));
+        };
+        http.instances = instances.clone();
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
+
+    use super::*;
+
+    #[test]
+    fn a_url_may_omit_each_part() {
+        for (text, whole) in [
+            (":8080/orders/{number}", "http://:8080/orders/{number}"),
+            ("http://pay.test", "http://pay.test:80/"),
+            ("pay:65535?next=http://x", "http://pay:65535/?next=http://x"),
+        ] {
+            assert_eq!(text.parse::<Url>().unwrap().to_string(), whole);
+        }
+        for text in ["https://pay", "pay:0", "pay:65536", "pay:", "a b", "me:secret@pay"] {
+            assert!(text.parse::<Url>().is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_stub_selects_whole_segments() {
+        let stub =
+            HttpStub { port: 80, status: 200, headers: vec![], body: String::new(), path: "/pay/".into() };
+        let selected = ["/pay", "/pay/7", "/pay?id=7", "/payouts", "/"].map(|path| stub.selects(path));
+        assert_eq!(selected, [true, true, true, false, false]);
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn a_printed_url_parses_to_itself(text in "(http://)?[a.é]{0,2}(:[0-9]{1,5})?[a:/?@{é]{0,6}") {
+            if let Ok(url) = text.parse::<Url>() {
+                prop_assert_eq!(url.to_string().parse::<Url>(), Ok(url));
+            }
+        }
+    }
+}

@@ -1,0 +1,45 @@
+//! What Highwater's built-in programs report to the world. Each report is a line of JSON on their standard output.
+
+use serde::{Deserialize, Serialize};
+
+/// An event of a built-in program.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Report {
+    /// An HTTP client has connected to the process `to`, and sends a request. It never uses a number twice.
+    Sent { number: u64, to: String, request: HttpMessage },
+    /// The body lacks its end if the connection was lost after the status.
+    Answered { number: u64, status: u16, headers: Vec<(String, String)>, body: String },
+    /// A request got no response, so the service may or may not have handled it.
+    Failed { number: u64, reason: String },
+    /// A stub has read a request, and responds with `status`.
+    Received { request: HttpMessage, status: u16 },
+    /// A server has closed a connection on which the client did not use HTTP/1.
+    BadRequest { is_tls: bool },
+}
+
+impl Report {
+    /// Returns what went wrong, as a predicate of the built-in program. It is the same for similar reports.
+    pub fn problem(&self) -> Option<String> {
+        Some(match self {
+            Report::Answered { status: status @ 300.., .. } => format!("got the status {status}"),
+            Report::Failed { reason, .. } => format!("gave up a request: {reason}"),
+            Report::BadRequest { is_tls: true } => {
+                "received a TLS handshake, but has no TLS; give your service its URL with http://".to_owned()
+            }
+            Report::BadRequest { is_tls: false } => {
+                "received something other than HTTP/1.1; it supports neither HTTP/2 nor gRPC".to_owned()
+            }
+            _ => return None,
+        })
+    }
+}
+
+/// An HTTP request. Invalid UTF-8 is replaced.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HttpMessage {
+    pub method: String,
+    /// Includes the query, and is not percent-encoded.
+    pub path: String,
+    pub headers: Vec<(String, String)>,
+    pub body: String,
+}
