@@ -24,6 +24,9 @@ pub struct Launch {
     pub address: Ipv4Addr,
     /// Decides the order of threads and all random bytes.
     pub seed: [u8; 32],
+    /// Under root, makes the program see itself as the user `nobody`, and root's files as its own. This is for servers
+    /// that refuse to run as root. It takes no rights away.
+    pub unprivileged: bool,
     /// Fills [`Slice::trace`].
     pub trace: bool,
 }
@@ -148,6 +151,9 @@ pub enum Notice {
     Preempted,
     #[error("used {feature}, which the simulator does not support; the call failed")]
     UnsupportedFeature { feature: String },
+    /// A call has succeeded, but not with the effect that it has on Linux.
+    #[error("{description}")]
+    Difference { description: String },
     #[error("sent UDP datagrams, which the simulator discards")]
     DatagramsDiscarded,
     #[error("has a thread that has spun in a loop without a system call for over a second")]

@@ -5,13 +5,12 @@ use libc::*;
 /// Calls that never wait, and whose results depend only on the program and its files.
 #[rustfmt::skip]
 const ALLOWED: &[c_long] = &[
-    SYS_rt_sigprocmask, SYS_mmap, SYS_mprotect, SYS_munmap, SYS_madvise, SYS_lseek, SYS_pread64, SYS_fstat,
+    SYS_rt_sigprocmask, SYS_mmap, SYS_mprotect, SYS_munmap, SYS_madvise, SYS_lseek, SYS_pread64,
     SYS_rt_sigaction, SYS_rt_sigreturn, SYS_sigaltstack, SYS_mremap, SYS_msync, SYS_mlock, SYS_mlock2, SYS_munlock,
     SYS_mlockall, SYS_munlockall, SYS_pkey_alloc, SYS_pkey_free, SYS_pkey_mprotect, SYS_membarrier, SYS_arch_prctl,
     SYS_set_robust_list, SYS_memfd_create, SYS_pwrite64, SYS_preadv, SYS_pwritev, SYS_getdents, SYS_getdents64,
     SYS_ftruncate, SYS_fallocate, SYS_fadvise64, SYS_readahead, SYS_fchdir, SYS_fchmod, SYS_fchown, SYS_umask,
-    SYS_fgetxattr, SYS_fsetxattr, SYS_flistxattr, SYS_fremovexattr, SYS_getuid, SYS_geteuid, SYS_getgid, SYS_getegid,
-    SYS_getresuid, SYS_getresgid, SYS_getgroups, SYS_capget, SYS_sched_get_priority_min, SYS_sched_get_priority_max,
+    SYS_fgetxattr, SYS_fsetxattr, SYS_flistxattr, SYS_fremovexattr, SYS_sched_get_priority_min, SYS_sched_get_priority_max,
 ];
 
 /// Calls that succeed without effect. The host never crashes in a run, so flushing a file would only cost real time.
@@ -23,7 +22,8 @@ const SKIPPED: &[c_long] = &[SYS_fsync, SYS_fdatasync, SYS_sync, SYS_syncfs, SYS
 const REFUSED: &[c_long] = &[
     SYS_rseq, SYS_clone3, SYS_close_range, SYS_pidfd_open, SYS_epoll_pwait2, SYS_io_uring_setup, SYS_openat2,
     SYS_copy_file_range, SYS_get_mempolicy, SYS_set_mempolicy, SYS_mbind, SYS_perf_event_open, SYS_userfaultfd,
-    SYS_preadv2, SYS_pwritev2, SYS_FCHMODAT2, SYS_MAP_SHADOW_STACK,
+    SYS_preadv2, SYS_pwritev2, SYS_FCHMODAT2, SYS_MAP_SHADOW_STACK, SYS_io_setup, SYS_move_pages, SYS_migrate_pages,
+    SYS_name_to_handle_at, SYS_kcmp, SYS_landlock_create_ruleset, SYS_memfd_secret, SYS_futex_waitv, SYS_mseal,
 ];
 const SYS_FCHMODAT2: c_long = 452;
 const SYS_MAP_SHADOW_STACK: c_long = 453;
@@ -35,6 +35,7 @@ const NOTIFIED: &[c_long] = &[
     SYS_futex, SYS_epoll_pwait, SYS_epoll_wait, SYS_poll, SYS_read, SYS_write, SYS_recvmsg, SYS_sendmsg, SYS_gettid,
     SYS_nanosleep, SYS_clock_nanosleep, SYS_sched_yield, SYS_readv, SYS_writev, SYS_recvfrom, SYS_sendto, SYS_ppoll,
     SYS_select, SYS_pselect6, SYS_epoll_ctl, SYS_getpid, SYS_sysinfo, SYS_getrandom, SYS_clock_gettime,
+    SYS_newfstatat, SYS_fstat, SYS_statx, SYS_stat, SYS_lstat, SYS_getuid, SYS_geteuid, SYS_getgid, SYS_getegid,
 ];
 
 const AUDIT_ARCH_X86_64: u32 = 0xc000_003e;

@@ -34,6 +34,11 @@ pub fn errno<T>(errno: i32) -> Result<T> {
     Err(Failure::Errno(errno))
 }
 
+/// Passes on the error of a call that the supervisor has made in the program's place.
+pub fn for_program<T>(result: io::Result<T>) -> Result<T> {
+    result.map_err(|error| Failure::Errno(error.raw_os_error().unwrap_or(libc::EIO)))
+}
+
 impl From<BadAddress> for Failure {
     fn from(_: BadAddress) -> Failure {
         Failure::Errno(libc::EFAULT)

@@ -45,6 +45,11 @@ impl Clock {
         self.page[NOW].load(Relaxed)
     }
 
+    /// Returns the wall clock in nanoseconds since 1970.
+    pub fn wall(&self) -> u64 {
+        self.now().saturating_add_signed(self.wall_offset())
+    }
+
     /// Returns the wall clock minus [`Clock::now`].
     pub fn wall_offset(&self) -> i64 {
         self.page[WALL_OFFSET].load(Relaxed) as i64

@@ -41,7 +41,7 @@ impl Kernel {
             SYS_clock_getres => super::time::clock_getres(call),
             SYS_sched_getaffinity => super::host::sched_getaffinity(call),
             SYS_getcpu => super::host::getcpu(call),
-            SYS_prctl => super::host::prctl(call),
+            SYS_prctl => self.prctl(call),
             SYS_prlimit64 | SYS_setrlimit => self.set_limit(call),
             SYS_rt_sigpending => self.sigpending(call),
             SYS_sched_getparam => call.memory.write_i32(call.args[1], 0).map_err(Into::into).and(SUCCESS),
@@ -54,9 +54,14 @@ impl Kernel {
             | SYS_setpriority
             | SYS_ioprio_get
             | SYS_ioprio_set => SUCCESS,
-            SYS_getrlimit | SYS_fstatfs | SYS_mincore | SYS_capset | SYS_setuid | SYS_setgid
-            | SYS_setreuid | SYS_setregid | SYS_setresuid | SYS_setresgid | SYS_setgroups | SYS_setfsuid
-            | SYS_setfsgid => Ok(Outcome::Pass),
+            SYS_getrlimit | SYS_fstatfs | SYS_mincore => Ok(Outcome::Pass),
+            SYS_stat | SYS_lstat | SYS_fstat | SYS_newfstatat | SYS_statx => self.stat(call),
+            SYS_getuid | SYS_geteuid | SYS_getgid | SYS_getegid | SYS_getresuid | SYS_getresgid
+            | SYS_getgroups | SYS_setuid | SYS_setgid | SYS_setreuid | SYS_setregid | SYS_setresuid
+            | SYS_setresgid | SYS_setgroups | SYS_setfsuid | SYS_setfsgid | SYS_capget | SYS_capset => {
+                self.identity_call(call)
+            }
+            SYS_shmget | SYS_shmat | SYS_shmdt | SYS_shmctl => self.shared_memory_call(call),
             // An unprivileged process in a container gets the same error.
             SYS_ptrace | SYS_unshare | SYS_setns | SYS_mount | SYS_chroot | SYS_settimeofday
             | SYS_clock_settime | SYS_sethostname | SYS_personality | SYS_bpf | SYS_keyctl | SYS_add_key => {
@@ -74,6 +79,7 @@ impl Kernel {
     pub(super) fn shared_call(&mut self, call: &Call) -> Result<Outcome> {
         match call.number {
             SYS_futex => self.futex(call),
+            SYS_semget | SYS_semop | SYS_semtimedop | SYS_semctl => self.semaphore_call(call),
             SYS_sched_yield => self.sched_yield(),
             SYS_nanosleep | SYS_clock_nanosleep => self.sleep(call),
             SYS_clock_gettime | SYS_gettimeofday | SYS_time => self.read_clock(call),

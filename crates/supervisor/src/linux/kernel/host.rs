@@ -5,6 +5,7 @@ use std::net::Ipv4Addr;
 use libc::{EINVAL, EPERM};
 use rand_core::Rng;
 
+use super::signal::MAX_SIGNAL;
 use super::time::{MICROSECOND, SECOND, split};
 use super::{Call, Id, Kernel, Outcome, SUCCESS};
 use crate::linux::layout::STACK;
@@ -40,15 +41,6 @@ pub fn getcpu(call: &Call) -> Result<Outcome> {
         call.memory.write_i32(address, 0)?;
     }
     SUCCESS
-}
-
-pub fn prctl(call: &Call) -> Result<Outcome> {
-    match call.int(0) {
-        // A process that is not dumpable would close its memory to the supervisor.
-        libc::PR_SET_DUMPABLE | libc::PR_SET_PTRACER => SUCCESS,
-        libc::PR_SET_TSC | libc::PR_SET_SECCOMP | PR_GET_AUXV => errno(EINVAL),
-        _ => Ok(Outcome::Pass),
-    }
 }
 
 /// Hides the features whose results differ between runs, and the number of the core.
@@ -94,6 +86,30 @@ impl Kernel {
         registers.rip += instruction.length();
         ptrace::set_registers(thread, &registers)?;
         Ok(true)
+    }
+
+    pub(super) fn prctl(&mut self, call: &Call) -> Result<Outcome> {
+        let process = self.process(call.process);
+        match call.int(0) {
+            // A process that is not dumpable would close its memory to the supervisor.
+            libc::PR_SET_DUMPABLE | libc::PR_SET_PTRACER => {}
+            libc::PR_SET_TSC | libc::PR_SET_SECCOMP | PR_GET_AUXV => return errno(EINVAL),
+            libc::PR_SET_KEEPCAPS => process.identity.keeps_capabilities = call.args[1] != 0,
+            libc::PR_GET_KEEPCAPS => return Ok(Outcome::Return(process.identity.keeps_capabilities.into())),
+            // With fewer real capabilities than the supervisor, a process could not open its clock.
+            libc::PR_CAPBSET_DROP | libc::PR_SET_SECUREBITS => {
+                self.differs("restricted its capabilities, which has no effect in the simulator")
+            }
+            libc::PR_SET_PDEATHSIG if call.args[1] > MAX_SIGNAL as u64 => return errno(EINVAL),
+            libc::PR_SET_PDEATHSIG => process.parent_death_signal = call.int(1),
+            libc::PR_GET_PDEATHSIG => call.memory.write_i32(call.args[1], process.parent_death_signal)?,
+            libc::PR_SET_CHILD_SUBREAPER if call.args[1] != 0 => {
+                self.differs("set PR_SET_CHILD_SUBREAPER, but in the simulator it adopts no orphans");
+                return Ok(Outcome::Pass);
+            }
+            _ => return Ok(Outcome::Pass),
+        }
+        SUCCESS
     }
 
     pub(super) fn getrandom(&mut self, call: &Call) -> Result<Outcome> {
@@ -196,6 +212,7 @@ impl Kernel {
                      SwapTotal: 0 kB\nSwapFree: 0 kB\n"
                 )
             }
+            ["proc", "sys", "kernel", "cap_last_cap"] => "40\n".into(),
             ["proc", "loadavg"] => "0.00 0.00 0.00 1/1 1\n".into(),
             ["proc", "uptime"] => format!("{}.00 0.00\n", (self.clock.now() + BOOT_NANOS) / SECOND),
             ["proc", "sys", "net", "core", "somaxconn"] => "4096\n".into(),
@@ -220,7 +237,8 @@ impl Kernel {
             "statm" => format!("{pages} {pages} 0 0 0 0 0\n"),
             "status" => format!(
                 "Name:\tprogram\nPid:\t{id}\nPPid:\t{parent}\n\
-                 VmSize:\t{kilobytes} kB\nVmRSS:\t{kilobytes} kB\nThreads:\t{threads}\n"
+                 VmSize:\t{kilobytes} kB\nVmRSS:\t{kilobytes} kB\nThreads:\t{threads}\n{}",
+                process.identity.status()
             ),
             _ => return None,
         })

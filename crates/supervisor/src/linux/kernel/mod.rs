@@ -9,8 +9,11 @@ mod dispatch;
 mod files;
 mod futex;
 mod host;
+mod identity;
 mod interfaces;
 mod io;
+mod ipc;
+mod metadata;
 mod paths;
 mod poll;
 mod process;
@@ -29,7 +32,7 @@ use rand_core::{Rng, SeedableRng};
 use super::sys::memory::Memory;
 use super::sys::ptrace::{self, Registers};
 use super::tracer::{self, Failure, Result, Tracer};
-use super::vdso::Clock;
+use super::vdso::{Clock, SYSCALL_INSTRUCTION};
 use super::{internal, launch, names};
 use crate::protocol::{Error, ExitStatus, Input, Launch, Notice, Output, Resume, Slice};
 use files::Files;
@@ -98,6 +101,7 @@ pub struct Kernel {
     processes: BTreeMap<Id, Process>,
     zombies: Vec<Zombie>,
     files: Files,
+    ipc: ipc::Ipc,
     hosts: String,
     next_id: Id,
     /// The thread that ran last. `None` makes the scheduler draw.
@@ -134,6 +138,7 @@ impl Kernel {
             processes: BTreeMap::new(),
             zombies: Vec::new(),
             files: Files::default(),
+            ipc: ipc::Ipc::default(),
             hosts: String::new(),
             next_id: FIRST_ID,
             current: None,
@@ -300,6 +305,17 @@ impl Kernel {
         tracer::call_result(thread.real)
     }
 
+    /// Executes another call after [`Kernel::real_call`]. Signals stay pending meanwhile.
+    fn further_call(&mut self, call: &Call, number: i64, args: &[u64]) -> Result<u64> {
+        let thread = &self.threads[&call.thread];
+        let mask = ptrace::signal_mask(thread.real)?;
+        ptrace::set_signal_mask(thread.real, u64::MAX)?;
+        let registers = Registers { rip: SYSCALL_INSTRUCTION, ..thread.registers };
+        let result = self.tracer.inject(thread.real, &registers, number, args);
+        ptrace::set_signal_mask(thread.real, mask)?;
+        result
+    }
+
     fn thread(&mut self, id: Id) -> &mut Thread {
         self.threads.get_mut(&id).expect("the thread is alive")
     }
@@ -313,6 +329,11 @@ impl Kernel {
             self.notices.push(notice.clone());
             self.slice.outputs.push(Output::Notice(notice));
         }
+    }
+
+    /// Warns of a call that succeeds with another effect than on Linux. The text follows the program's name.
+    fn differs(&mut self, description: &str) {
+        self.notice(Notice::Difference { description: description.to_owned() });
     }
 
     fn unsupported<T>(&mut self, feature: &str, errno: i32) -> Result<T> {

@@ -21,13 +21,13 @@ use super::files::{File, Kind};
 use super::{Call, Id, Kernel, Outcome};
 use crate::linux::launch::STATE_DIR;
 use crate::linux::layout::{self, SCRATCH};
-use crate::linux::sys;
+use crate::linux::sys::{self, Pid};
 use crate::linux::tracer::{Result, errno, shared_path};
 
 /// The directory within `HIGHWATER_DIR` that holds the private parts of the temporary directories.
 const PRIVATE_DIR: &str = ".private";
 
-enum Target {
+pub enum Target {
     Unchanged,
     Path(PathBuf),
     Content(Vec<u8>),
@@ -39,12 +39,12 @@ enum Target {
 /// Returns the positions of the paths among the arguments of a system call, if it has any.
 pub fn path_arguments(number: i64) -> Option<&'static [usize]> {
     Some(match number {
-        SYS_open | SYS_creat | SYS_stat | SYS_lstat | SYS_access | SYS_readlink | SYS_chdir | SYS_mkdir
-        | SYS_rmdir | SYS_unlink | SYS_truncate | SYS_chmod | SYS_chown | SYS_lchown | SYS_utime
-        | SYS_utimes | SYS_statfs | SYS_getxattr | SYS_lgetxattr | SYS_setxattr | SYS_lsetxattr
-        | SYS_listxattr | SYS_llistxattr | SYS_removexattr | SYS_lremovexattr => &[0],
-        SYS_openat | SYS_newfstatat | SYS_statx | SYS_faccessat | SYS_faccessat2 | SYS_readlinkat
-        | SYS_mkdirat | SYS_unlinkat | SYS_fchmodat | SYS_fchownat | SYS_utimensat | SYS_futimesat => &[1],
+        SYS_open | SYS_creat | SYS_access | SYS_readlink | SYS_chdir | SYS_mkdir | SYS_rmdir | SYS_unlink
+        | SYS_truncate | SYS_chmod | SYS_chown | SYS_lchown | SYS_utime | SYS_utimes | SYS_statfs
+        | SYS_getxattr | SYS_lgetxattr | SYS_setxattr | SYS_lsetxattr | SYS_listxattr | SYS_llistxattr
+        | SYS_removexattr | SYS_lremovexattr => &[0],
+        SYS_openat | SYS_faccessat | SYS_faccessat2 | SYS_readlinkat | SYS_mkdirat | SYS_unlinkat
+        | SYS_fchmodat | SYS_fchownat | SYS_utimensat | SYS_futimesat => &[1],
         SYS_rename | SYS_link | SYS_symlink => &[0, 1],
         SYS_symlinkat => &[0, 2],
         SYS_renameat | SYS_renameat2 | SYS_linkat => &[1, 3],
@@ -53,7 +53,7 @@ pub fn path_arguments(number: i64) -> Option<&'static [usize]> {
 }
 
 /// Copies a path into the program's scratch pages, and returns its address.
-fn place(call: &Call, slot: usize, path: &Path) -> Result<u64> {
+pub fn place(call: &Call, slot: usize, path: &Path) -> Result<u64> {
     let bytes = [path.as_os_str().as_bytes(), b"\0"].concat();
     if bytes.len() > PATH_MAX as usize {
         return errno(ENAMETOOLONG);
@@ -62,7 +62,46 @@ fn place(call: &Call, slot: usize, path: &Path) -> Result<u64> {
     Ok(SCRATCH[slot])
 }
 
+pub fn generated_file(content: &[u8]) -> Result<fs::File> {
+    let mut file = sys::memory_file()?;
+    file.write_all(content)?;
+    file.set_times(FileTimes::new().set_accessed(UNIX_EPOCH).set_modified(UNIX_EPOCH))?;
+    Ok(file)
+}
+
+/// Returns the supervisor's name for a descriptor of the calling thread, or for `AT_FDCWD`.
+pub fn descriptor_path(call: &Call, fd: i32) -> PathBuf {
+    let Pid(thread) = call.memory.0;
+    if fd == AT_FDCWD {
+        format!("/proc/{thread}/cwd").into()
+    } else {
+        format!("/proc/{thread}/fd/{fd}").into()
+    }
+}
+
+/// Returns the supervisor's name for the target of a path. It has its own working directory and `/proc/self`.
+pub fn reachable_path(call: &Call, directory: i32, name: &[u8], target: Target) -> PathBuf {
+    let path = match target {
+        Target::Path(path) => path,
+        Target::Descriptor(fd) => return descriptor_path(call, fd),
+        _ => OsStr::from_bytes(name).into(),
+    };
+    if path.is_relative() {
+        return descriptor_path(call, directory).join(path);
+    }
+    let Pid(thread) = call.memory.0;
+    match path.as_os_str().as_bytes().strip_prefix(b"/proc/self/") {
+        Some(rest) => OsStr::from_bytes(&[format!("/proc/{thread}/").as_bytes(), rest].concat()).into(),
+        None => path,
+    }
+}
+
 impl Kernel {
+    /// Returns the name by which the supervisor reaches a path of the program, which may be relative to `directory`.
+    pub(super) fn host_path(&self, call: &Call, directory: i32, name: &[u8]) -> Result<PathBuf> {
+        Ok(reachable_path(call, directory, name, self.resolve(call, directory, name)?))
+    }
+
     pub(super) fn path_call(&mut self, call: &Call, positions: &[usize]) -> Result<Outcome> {
         if matches!(call.number, SYS_readlink | SYS_readlinkat) {
             return self.readlink(call, positions[0]);
@@ -74,9 +113,7 @@ impl Kernel {
             match (self.target(call, position)?, open_flags) {
                 (Target::Path(path), _) => args[position] = place(call, slot, &path)?,
                 (Target::Content(content), _) => {
-                    let mut file = sys::memory_file()?;
-                    file.write_all(&content)?;
-                    file.set_times(FileTimes::new().set_accessed(UNIX_EPOCH).set_modified(UNIX_EPOCH))?;
+                    let file = generated_file(&content)?;
                     args[position] = place(call, slot, Path::new(&shared_path(&file)))?;
                     generated.push(file);
                 }
@@ -156,8 +193,11 @@ impl Kernel {
         if call.args[position] == 0 {
             return Ok(Target::Unchanged);
         }
-        let bytes = call.memory.read_path(call.args[position])?;
-        let path = Path::new(OsStr::from_bytes(&bytes));
+        self.resolve(call, AT_FDCWD, &call.memory.read_path(call.args[position])?)
+    }
+
+    pub(super) fn resolve(&self, call: &Call, _directory: i32, name: &[u8]) -> Result<Target> {
+        let path = Path::new(OsStr::from_bytes(name));
         if !path.is_absolute() {
             return Ok(Target::Unchanged);
         }
@@ -205,8 +245,8 @@ impl Kernel {
     }
 
     fn descriptor_target(&self, process: Id, fd: &str) -> Target {
-        let fd = fd.parse().ok().filter(|fd| self.processes[&process].descriptors.contains_key(fd));
-        fd.map_or(Target::Unchanged, Target::Descriptor)
+        let emulated = fd.parse().ok().filter(|fd| self.processes[&process].descriptors.contains_key(fd));
+        emulated.map_or_else(|| Target::Path(Path::new("/proc/self/fd").join(fd)), Target::Descriptor)
     }
 
     fn own_process_file(&self, id: Id, names: &[&str]) -> Result<Target> {

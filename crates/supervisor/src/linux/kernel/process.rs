@@ -9,6 +9,7 @@ use rand_core::Rng;
 
 use super::files::{File, FileId, Kind};
 use super::futex::ALL_BITS;
+use super::identity::Identity;
 use super::signal::Signal;
 use super::thread::{State, Thread};
 use super::time::Timer;
@@ -34,6 +35,12 @@ pub struct Process {
     pub parent: Id,
     pub group: Id,
     session: Id,
+    pub identity: Identity,
+    /// The thread whose end sends `parent_death_signal`, unless that is 0.
+    parent_thread: Id,
+    pub parent_death_signal: i32,
+    /// The ids of the attached System V segments, by address.
+    pub segments: BTreeMap<u64, i32>,
     /// The descriptors of emulated files. Each has a real placeholder, which reserves its number and answers `fstat`.
     pub descriptors: BTreeMap<i32, FileId>,
     /// The signals that all threads block.
@@ -52,12 +59,16 @@ pub struct Zombie {
 }
 
 impl Process {
-    fn new(real: Pid, parent: Id) -> Process {
+    fn new(real: Pid, parent: Id, identity: Identity) -> Process {
         Process {
             real,
             parent,
             group: FIRST_ID,
             session: FIRST_ID,
+            identity,
+            parent_thread: parent,
+            parent_death_signal: 0,
+            segments: BTreeMap::new(),
             descriptors: BTreeMap::new(),
             pending: BTreeMap::new(),
             alarm: Timer::default(),
@@ -71,7 +82,7 @@ impl Process {
 impl Kernel {
     pub(super) fn add_first_process(&mut self, real: Pid) -> Result<()> {
         self.next_id += 1;
-        self.processes.insert(FIRST_ID, Process::new(real, INIT));
+        self.processes.insert(FIRST_ID, Process::new(real, INIT, Identity::new(self.launch.unprivileged)));
         for (fd, kind) in [(1, Kind::Stdout), (2, Kind::Stderr)] {
             let file = self.files.add(File::new(kind));
             self.install(FIRST_ID, fd, file);
@@ -92,7 +103,11 @@ impl Kernel {
         self.entropy.fill_bytes(&mut random);
         self.process(id).auxv = layout::prepare(&mut self.tracer, real, &self.clock, random)?;
         self.thread(id).registers = ptrace::registers(real)?;
-        self.process(id).heap_end = HEAP.start;
+        let process = self.process(id);
+        process.heap_end = HEAP.start;
+        process.identity.on_execve();
+        process.segments.clear();
+        self.free_segments();
         self.clock.reset_readings();
         self.release_vfork_parent(id);
         Ok(())
@@ -185,7 +200,9 @@ impl Kernel {
             auxv: parent.auxv.clone(),
             heap_end: parent.heap_end,
             vfork_parent: is_vfork.then_some(call.thread),
-            ..Process::new(real, call.process)
+            parent_thread: call.thread,
+            segments: parent.segments.clone(),
+            ..Process::new(real, call.process, parent.identity.clone())
         };
         self.processes.insert(id, child);
         for (fd, file) in descriptors {
@@ -222,7 +239,16 @@ impl Kernel {
             };
         }
         self.wake_futex(call.process, exit_futex, ALL_BITS, 1);
+        for (child, signal) in self.parent_death_signals(|child| child.parent_thread == call.thread) {
+            self.signal_process(child, signal)?;
+        }
         Ok(Outcome::Done)
+    }
+
+    /// Returns the signals that the selected processes have asked for with `PR_SET_PDEATHSIG`.
+    fn parent_death_signals(&self, is_orphan: impl Fn(&Process) -> bool) -> Vec<(Id, Signal)> {
+        let orphans = self.processes.iter().filter(|(_, it)| it.parent_death_signal != 0 && is_orphan(it));
+        orphans.map(|(&id, it)| (id, Signal::from_process(it.parent_death_signal, it.parent))).collect()
     }
 
     /// Kills what is left of a process, and reports its end to its parent or to the world.
@@ -238,9 +264,15 @@ impl Kernel {
         for file in process.descriptors.into_values() {
             self.files.release(file);
         }
+        self.free_segments();
+        self.undo_semaphores(id);
         self.zombies.retain(|zombie| zombie.parent != id);
+        let signals = self.parent_death_signals(|child| child.parent == id);
         for orphan in self.processes.values_mut().filter(|child| child.parent == id) {
             orphan.parent = INIT;
+        }
+        for (orphan, signal) in signals {
+            self.signal_process(orphan, signal)?;
         }
         if process.parent == INIT {
             return Ok(());

@@ -22,7 +22,7 @@ use crate::linux::sys::{self, Pid};
 use crate::linux::tracer::{Result, errno};
 use crate::protocol::ExitStatus;
 
-const MAX_SIGNAL: i32 = 64;
+pub const MAX_SIGNAL: i32 = 64;
 
 #[derive(Clone, Copy)]
 pub struct Signal {

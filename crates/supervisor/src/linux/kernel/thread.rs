@@ -56,7 +56,8 @@ impl State {
         match self {
             State::Ready => false,
             State::Waiting(it) => {
-                it.deadline.is_none() && matches!(it.condition, Condition::Futex(_) | Condition::Child)
+                it.deadline.is_none()
+                    && matches!(it.condition, Condition::Futex(_) | Condition::Child | Condition::Semaphore)
             }
             State::Vfork | State::Exited => true,
         }

@@ -106,7 +106,7 @@ impl Kernel {
 
     /// Handles the readings that bypass the vDSO.
     pub(super) fn read_clock(&mut self, call: &Call) -> Result<Outcome> {
-        let wall = self.clock.now().saturating_add_signed(self.clock.wall_offset());
+        let wall = self.clock.wall();
         let write = |address, words: &[u64]| {
             if address == 0 { Ok(()) } else { call.memory.write_words(address, words) }
         };

@@ -33,6 +33,8 @@ pub enum Condition {
     Files(Vec<(i32, u32)>),
     Futex(FutexWait),
     Child,
+    /// A System V semaphore has changed.
+    Semaphore,
     /// One of a set of signals is pending.
     Signals(u64),
 }
@@ -192,7 +194,7 @@ impl Kernel {
         let result = match wait.mask {
             // This returns at once, and restores the thread's mask after the handler.
             Some(mask) => self.real_call(call, libc::SYS_rt_sigsuspend, &[mask.address, 8]),
-            None => self.real_call(call, libc::SYS_getuid, &[]),
+            None => self.real_call(call, libc::SYS_getppid, &[]),
         };
         match result {
             // A yield cannot fail.

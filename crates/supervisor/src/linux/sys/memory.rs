@@ -75,6 +75,20 @@ impl Memory {
         self.write(address, &value.to_le_bytes())
     }
 
+    pub fn read_u32s(self, address: u64, count: usize) -> Result<Vec<u32>, BadAddress> {
+        Ok(self
+            .read(address, 4 * count)?
+            .as_chunks()
+            .0
+            .iter()
+            .map(|&value| u32::from_le_bytes(value))
+            .collect())
+    }
+
+    pub fn write_u32s(self, address: u64, values: &[u32]) -> Result<(), BadAddress> {
+        self.write(address, &values.iter().flat_map(|value| value.to_le_bytes()).collect::<Vec<u8>>())
+    }
+
     pub fn read_words<const N: usize>(self, address: u64) -> Result<[u64; N], BadAddress> {
         let mut words = [[0; 8]; N];
         self.read_into(address, words.as_flattened_mut())?;

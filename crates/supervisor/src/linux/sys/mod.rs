@@ -35,6 +35,21 @@ pub fn user_id() -> u32 {
     unsafe { libc::getuid() }
 }
 
+pub fn group_id() -> u32 {
+    // SAFETY: getgid has no arguments and no effect.
+    unsafe { libc::getgid() }
+}
+
+/// Returns the supplementary groups of this process.
+pub fn groups() -> Vec<u32> {
+    // SAFETY: With a size of 0, getgroups only counts.
+    let count = unsafe { libc::getgroups(0, ptr::null_mut()) }.max(0);
+    let mut groups = vec![0; count as usize];
+    // SAFETY: The kernel writes at most `count` ids.
+    unsafe { libc::getgroups(count, groups.as_mut_ptr()) };
+    groups
+}
+
 pub fn current_core() -> Option<usize> {
     // SAFETY: sched_getcpu has no arguments and no effect.
     usize::try_from(unsafe { libc::sched_getcpu() }).ok()

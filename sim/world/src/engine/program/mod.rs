@@ -243,6 +243,7 @@ impl World {
             command: spec.command.clone(),
             env: spec.environment(&brokers.join(",")),
             working_dir: spec.working_dir(),
+            unprivileged: false,
             state_dir: state_dir.path().to_owned(),
             host_name: proc.name.to_string(),
             address: address_of(proc.host),
