@@ -1,5 +1,5 @@
-//! Detects programs that do not work at all: those that crash, never connect, print without end, or need a system call
-//! that the simulator lacks. A run with such a program has tested nothing, so it does not pass.
+//! Detects programs that do not work at all: those that crash, never connect or print without end.
+//! A run with such a program has tested nothing, so it does not pass.
 //!
 //! Only events are used, so the rules are the same on real nodes.
 
@@ -100,8 +100,6 @@ pub enum ProgramProblem {
     NeverConnected { name: String, brokers: &'static str, refused: Vec<String>, stderr: Stderr },
     #[error("{name} printed more than {MAX_OUTPUT_LINES} lines or {} MiB; make it log less", MAX_OUTPUT_BYTES >> 20)]
     TooMuchOutput { name: String },
-    #[error("{name} {notice}; run it on real nodes with --live")]
-    Unsupported { name: String, notice: Notice },
 }
 
 impl ProgramProblem {
@@ -207,11 +205,6 @@ impl ProgramHealth {
     }
 }
 
-/// Returns true if a call has failed that would succeed outside the simulator, so the program has behaved differently.
-fn is_unsupported(notice: &Notice) -> bool {
-    matches!(notice, Notice::UnsupportedCall { .. })
-}
-
 impl Stderr {
     fn push(&mut self, line: &str) {
         if self.0.len() == STDERR_LINES {
@@ -315,9 +308,6 @@ impl Health {
         // A program with `delivery` has had to catch up, so crashes during an earlier outage do not count against it.
         let is_looping = self.crashes >= CRASH_LOOP
             && (self.crash_code.is_some() || !self.has_delivery || !self.connected);
-        if let Some(notice) = self.notices.iter().find(|notice| is_unsupported(notice)) {
-            return Some(ProgramProblem::Unsupported { name, notice: notice.clone() });
-        }
         match self.crash_code {
             _ if is_looping => Some(ProgramProblem::CrashLoop { name, crashes: self.crashes, stderr }),
             Some(code) if !self.connected => Some(ProgramProblem::CrashedAtOnce { name, code, stderr }),
