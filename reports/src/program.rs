@@ -10,6 +10,8 @@ pub struct ProgramReport {
     /// `None` if the program has no guarantee to check.
     pub delivery: Option<DeliveryReport>,
     pub warnings: Vec<ProgramWarning>,
+    /// The most telling errors that it or its results commands printed. Not a part of the JSON report.
+    pub errors: Vec<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

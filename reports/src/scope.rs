@@ -54,6 +54,8 @@ pub enum Work {
     Read,
     Process,
     Copy,
+    /// To accept the connections of programs, as a database does.
+    Serve,
 }
 
 impl Scope {
@@ -69,6 +71,7 @@ impl IdleClient {
             Work::Read => "read",
             Work::Process => "processed",
             Work::Copy => "copied",
+            Work::Serve => return format!("no program connected to {}", self.name),
         };
         format!("{} {verb} nothing", self.name)
     }

@@ -49,8 +49,9 @@ pub fn refuse(command: &str, file: &ScenarioFile) -> Result<(), String> {
 
 /// Returns the flag that a scenario document needs, with a leading space, or an empty string.
 pub fn flag_for(document: &Value) -> &'static str {
-    let mut clients = document["clients"].as_object().into_iter().flat_map(|clients| clients.values());
-    if clients.any(|client| client.get("program").is_some()) { " --allow-programs" } else { "" }
+    let clients = document["clients"].as_object().into_iter().flat_map(|clients| clients.values());
+    let mut kinds = clients.filter_map(Value::as_object).flat_map(|client| client.keys());
+    if kinds.any(|kind| scenario::format::runs_executable(kind)) { " --allow-programs" } else { "" }
 }
 
 /// Prepares a document for being saved as `path`: sets each program's `dir` so that it starts where it does under `host`.
@@ -59,7 +60,9 @@ pub fn relocate(document: &mut Value, host: &ProgramHost, path: &Path) -> Arc<Pr
     let folder = path.parent().filter(|parent| !parent.as_os_str().is_empty());
     let new_host = self::host(folder.unwrap_or(Path::new(".")));
     let clients = document.get_mut("clients").and_then(Value::as_object_mut).into_iter().flatten();
-    for program in clients.filter_map(|(_, client)| client.get_mut("program")?.as_object_mut()) {
+    let kinds = clients.filter_map(|(_, client)| client.as_object_mut()).flatten();
+    let with_dir = kinds.filter(|(kind, _)| matches!(kind.as_str(), "program" | "postgres"));
+    for program in with_dir.filter_map(|(_, program)| program.as_object_mut()) {
         let dir = host.working_dir.join(program.get("dir").and_then(Value::as_str).unwrap_or("."));
         let dir = relative_path(&new_host.working_dir, &dir.canonicalize().unwrap_or(dir));
         if dir.as_os_str().is_empty() {

@@ -136,7 +136,7 @@ fn a_reason_that_a_finding_explains_is_printed_once() {
 #[test]
 fn warnings_about_programs_are_printed_at_every_level() {
     let warning = crate::ProgramWarning { name: "weak-acks", text: "billing uses acks=1.".into() };
-    let program = crate::ProgramReport { starts: 1, delivery: None, warnings: vec![warning] };
+    let program = crate::ProgramReport { starts: 1, warnings: vec![warning], ..Default::default() };
     let mut report = report();
     report.programs.insert("billing".into(), program);
     for level in [Verbosity::Quiet, Verbosity::Normal, Verbosity::Verbose] {

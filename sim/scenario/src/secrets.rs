@@ -100,7 +100,9 @@ impl Secrets {
                 // Output arrives line by line, also that of a key in PEM format.
                 known.extend(decoded.lines().chain([written]).map(str::to_owned));
             }
-            let named = ["name", "topic", "group", "user"].into_iter().flat_map(|key| values_of(text, key));
+            let named = ["name", "topic", "group", "user", "database"]
+                .into_iter()
+                .flat_map(|key| values_of(text, key));
             names.extend(named.map(|range| &text[range]));
         }
         known.sort();

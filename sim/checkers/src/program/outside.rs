@@ -311,7 +311,12 @@ impl<'a> OutsideClients<'a> {
         let ends = ends.iter().map(|(index, end)| (TopicPartition::new(&*from, *index), *end)).collect();
         let judgement = case.judge(&checked, Ending::Ongoing, &ends);
         let warnings = case.warnings(0).into_iter().chain(case.ambiguous_ids(delivery)).collect();
-        let report = ProgramReport { starts: 1, delivery: Some(judgement.report(&checked)), warnings };
+        let report = ProgramReport {
+            starts: 1,
+            delivery: Some(judgement.report(&checked)),
+            warnings,
+            errors: Vec::new(),
+        };
         DeliveryVerdict { findings: judgement.findings, problem: judgement.problem, report }
     }
 

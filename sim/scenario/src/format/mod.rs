@@ -9,6 +9,7 @@ pub(crate) mod build;
 pub mod builtin;
 pub(crate) mod clusters;
 mod delivery;
+pub(crate) mod dependencies;
 pub(crate) mod end;
 mod http;
 pub(crate) mod mirror;
@@ -20,6 +21,7 @@ mod poison;
 pub mod program;
 pub(crate) mod properties;
 pub(crate) mod security;
+pub mod server;
 pub(crate) mod setting_changes;
 pub(crate) mod settings;
 pub(crate) mod step;
@@ -241,12 +243,14 @@ const CLIENT: Schema = Schema::Object(&Object {
         opt("program", PROGRAM, "Runs your own executable. Needs --allow-programs."),
         opt("http_client", http::HTTP_CLIENT, "Sends HTTP requests to a program. Needs --allow-programs."),
         opt("http_stub", http::HTTP_STUB, "Answers the HTTP requests of programs. Needs --allow-programs."),
+        opt("postgres", server::POSTGRES, "Runs the installed PostgreSQL. Needs --allow-programs."),
+        opt("redis", server::REDIS, "Runs the installed Redis. Needs --allow-programs."),
         opt("function", FUNCTION, "Runs your own async Rust function. Only the Rust library can supply one."),
     ],
 });
 
 /// Keys that select the kind of a client.
-pub const CLIENT_KINDS: [&str; 10] = [
+pub const CLIENT_KINDS: [&str; 12] = [
     "producer",
     "consumer",
     "transactional",
@@ -256,8 +260,15 @@ pub const CLIENT_KINDS: [&str; 10] = [
     "program",
     "http_client",
     "http_stub",
+    "postgres",
+    "redis",
     "function",
 ];
+
+/// Returns whether a client of this kind runs an executable on this machine.
+pub fn runs_executable(kind: &str) -> bool {
+    matches!(kind, "program" | "postgres" | "redis") || builtin::KINDS.contains(&kind)
+}
 
 pub(crate) const COMMON: [Field; 4] = [
     opt("config", CONFIG, "Kafka settings for the client."),
@@ -453,7 +464,9 @@ const PROGRAM: Schema = Schema::Object(&Object {
             Schema::Text,
             "The working directory, relative to the folder of this file. Default: that folder.",
         ),
-        opt("env", CONFIG, "Environment variables."),
+        opt("env", CONFIG, "Environment variables. $HIGHWATER_DIR in a value is replaced."),
+        dependencies::NEEDS,
+        dependencies::ALIASES,
         opt("delivery", DELIVERY, "The guarantee that the program must give."),
     ],
 });

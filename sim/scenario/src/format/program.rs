@@ -8,9 +8,10 @@ pub use super::delivery::{
     Counts, Delivery, Expected, Guarantee, IdSource, IdSourceError, InputFilter, Sink, Source,
     has_dead_letter_name,
 };
+pub use super::server::{Postgres, Redis, Server};
 use crate::secrets::Secrets;
 use crate::text::shell_quote;
-use crate::{Client, ClientKind, Scenario};
+use crate::{Client, Scenario};
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Program {
@@ -21,6 +22,14 @@ pub struct Program {
     pub dir: Option<String>,
     pub env: SortedMap<String, String>,
     pub delivery: Option<Delivery>,
+    /// The names of the programs that are ready before this one starts.
+    pub needs: Vec<String>,
+    /// Further names of its host.
+    pub aliases: Vec<String>,
+    /// The variables of the programs that need this one.
+    pub exports: SortedMap<String, String>,
+    /// For a server, `command` is only the name of its executable.
+    pub server: Option<Server>,
 }
 
 impl Program {
@@ -37,7 +46,13 @@ impl Program {
         let env = self.env.keys().map(|name| format!("{}={HIDDEN}", shell_quote(name)));
         let words =
             secrets.hide_arguments(&self.command).into_iter().map(|word| shell_quote(&word).into_owned());
-        dir.chain(env).chain(words).collect::<Vec<_>>().join(" ")
+        // An SQL file can run commands too.
+        let init = match &self.server {
+            Some(Server::Postgres(postgres)) => &postgres.init[..],
+            _ => &[],
+        };
+        let init = init.iter().map(|path| format!("& psql -f {}", shell_quote(path)));
+        dir.chain(env).chain(words).chain(init).collect::<Vec<_>>().join(" ")
     }
 }
 
@@ -66,10 +81,7 @@ impl ProgramsNotAllowed {
 impl Scenario {
     /// Returns the clients that are programs or functions, in file order.
     pub fn programs(&self) -> impl Iterator<Item = (&Client, &Program)> {
-        self.clients.iter().filter_map(|client| match &client.kind {
-            ClientKind::Program(program) => Some((client, &**program)),
-            _ => None,
-        })
+        self.clients.iter().filter_map(|client| Some((client, client.program()?)))
     }
 
     fn executables(&self) -> impl Iterator<Item = (&Client, &Program)> {

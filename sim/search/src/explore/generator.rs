@@ -266,8 +266,8 @@ impl ScenarioGenerator {
         let (mut all, count) = (Map::new(), 2 + self.rng.below(5));
         // A transactional client needs two topics, programs and functions the user's code, and a mirror two clusters.
         let is_allowed = |kind: &&str| {
-            !matches!(*kind, "program" | "function" | "mirror")
-                && !scenario::builtin::KINDS.contains(kind)
+            !scenario::format::runs_executable(kind)
+                && !matches!(*kind, "function" | "mirror")
                 && (self.topics.len() > 1 || *kind != "transactional")
         };
         // Transactional clients have the most complex interaction with the cluster, so they get a higher

@@ -86,10 +86,7 @@ fn partitions(file: &Value, all: &mut Vec<Value>) {
 }
 
 fn is_program(file: &Value, client: &str) -> bool {
-    scenario::builtin::KINDS
-        .iter()
-        .chain(&["program"])
-        .any(|kind| file["clients"][client].get(kind).is_some())
+    keys(&file["clients"][client]).iter().any(|kind| scenario::format::runs_executable(kind))
 }
 
 fn changed(file: &Value, change: impl FnOnce(&mut Map<String, Value>)) -> Value {

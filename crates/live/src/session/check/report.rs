@@ -209,13 +209,7 @@ fn with_clients(scenario: &Scenario, processes: &[Arc<str>]) -> Scenario {
         location: None,
         login: None,
         poison: Vec::new(),
-        kind: ClientKind::Program(Box::new(Program {
-            command: Vec::new(),
-            builtin: None,
-            dir: None,
-            env: Default::default(),
-            delivery: None,
-        })),
+        kind: ClientKind::Program(Box::<Program>::default()),
     };
     let clients = processes[scenario.cluster.nodes.len()..].iter().map(client).collect();
     Scenario { name: "check".to_owned(), title: TITLE.to_owned(), clients, ..scenario.clone() }

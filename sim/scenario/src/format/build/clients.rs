@@ -2,7 +2,7 @@
 
 use wire::sorted::SortedSet;
 
-use super::program;
+use super::{program, server};
 use crate::diagnostic::Diagnostic;
 use crate::format::CLIENT_KINDS;
 use crate::format::names::{Names, RESERVED};
@@ -53,6 +53,7 @@ pub(super) fn clients(root: &Tree, clusters: &[Cluster]) -> Result<Vec<Client>, 
     }
     http::resolve_urls(root, &mut clients)?;
     crate::format::poison::check_messages(root, &clients)?;
+    crate::format::dependencies::check(root, &clients, clusters)?;
     Ok(clients)
 }
 
@@ -123,6 +124,8 @@ fn client(name: &str, kind: &str, tree: &Tree, clusters: &[Cluster]) -> Result<C
         "http_client" => ClientKind::Program(Box::new(http::client(name, tree)?)),
         "http_stub" => ClientKind::Program(Box::new(http::stub(tree)?)),
         "hostile" => hostile(tree, cluster)?,
+        "postgres" => ClientKind::Program(Box::new(server::postgres(name, tree)?)),
+        "redis" => ClientKind::Program(Box::new(server::redis(name, tree)?)),
         "function" => ClientKind::Program(Box::new(program::with_command(tree, Vec::new())?)),
         "program" => ClientKind::Program(Box::new(program::program(tree)?)),
         _ => {

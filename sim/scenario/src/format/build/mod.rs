@@ -7,6 +7,7 @@ mod clusters;
 mod delivery;
 mod program;
 mod program_expectations;
+mod server;
 mod topics;
 mod totals;
 

@@ -6,6 +6,7 @@ use world::program::{DIR_VARIABLE, INSTANCE_VARIABLE};
 use super::delivery::delivery;
 use crate::diagnostic::Diagnostic;
 use crate::format::program::Program;
+use crate::format::values::strings;
 use crate::syntax::read::scalar_to_string;
 use crate::syntax::tree::Tree;
 
@@ -30,11 +31,14 @@ pub(super) fn with_command(tree: &Tree, command: Vec<String>) -> Result<Program,
         dir: tree.optional("dir", os_string)?,
         env: tree.optional("env", environment)?.unwrap_or_default(),
         delivery: tree.optional("delivery", delivery)?,
+        needs: strings(tree.field("needs")),
+        aliases: strings(tree.field("aliases")),
+        ..Program::default()
     })
 }
 
 /// Parses a value that is passed to the operating system, whose strings end at a NUL.
-fn os_string(tree: &Tree) -> Result<String, Diagnostic> {
+pub(super) fn os_string(tree: &Tree) -> Result<String, Diagnostic> {
     let text = scalar_to_string(tree);
     if text.contains('\0') {
         return Err(tree.error("a program cannot be given the character NUL"));

@@ -30,7 +30,7 @@ pub use state_dir::StateDir;
 use wire::sorted::SortedMap;
 
 use super::World;
-use super::process::{InboxItem, Slot};
+use super::process::{InboxItem, ProcessFactory, Slot};
 use crate::digest::ItemKind;
 use crate::rng::derive_seed;
 use crate::time::WALL_EPOCH_MS;
@@ -60,6 +60,8 @@ pub struct ProgramSpec {
     pub env: SortedMap<String, String>,
     /// The content of [`builtin::CONFIG_FILE`], for a built-in program.
     pub builtin: Option<String>,
+    /// Further names of its host, which only programs resolve.
+    pub aliases: Vec<String>,
     /// Counts from 1.
     pub instance: u32,
     pub code: ProgramCode,
@@ -310,7 +312,9 @@ impl World {
             let addresses =
                 self.net.addresses().iter().filter(|(_, name)| self.net.resolve(at, name).is_some());
             let addresses = addresses.map(|(host, name)| (name.clone(), address_of(*host)));
-            inputs.push(Input::Hosts(known.map(entry).chain(addresses).collect()));
+            inputs.push(Input::Hosts(
+                known.map(entry).chain(addresses).chain(self.program_aliases(at)).collect(),
+            ));
         }
         if let Some(capture) = self.capture.as_mut().filter(|_| timed_out) {
             capture.other_input(p);
@@ -323,6 +327,23 @@ impl World {
             });
         }
         Ok(inputs)
+    }
+
+    /// Returns the aliases of programs that resolve at a host. One that several programs have leads to `localhost`,
+    /// where the port selects among them.
+    fn program_aliases(&self, at: u32) -> SortedMap<String, Ipv4Addr> {
+        let mut aliases = SortedMap::new();
+        for proc in self.procs.iter().filter(|proc| self.net.resolve(at, self.host_name(proc.host)).is_some())
+        {
+            let ProcessFactory::Program(spec) = &proc.spec.factory else { continue };
+            for alias in &spec.aliases {
+                let address = aliases.entry(alias.clone()).or_insert(address_of(proc.host));
+                if *address != address_of(proc.host) {
+                    *address = Ipv4Addr::LOCALHOST;
+                }
+            }
+        }
+        aliases
     }
 
     fn apply_program_output(&mut self, p: u32, output: Output) {
