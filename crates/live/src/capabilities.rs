@@ -116,6 +116,11 @@ mod tests {
                 Some("link"),
             ),
             (r#"{ "expect": { "node": "broker-1", "event": "BecameLeader" } }"#, None, Some("event")),
+            (
+                r#"{ "intercept": { "api": "SqlCommit", "do": "hold" } }"#,
+                Some("SqlCommit"),
+                Some("SqlCommit"),
+            ),
             (missed, None, None),
             (&missed_after_deletion, None, Some("missed")),
         ] {

@@ -1,6 +1,7 @@
 //! Counts and describes the hits of intercepts.
 
-use world::intercept::{Action, Hit, Impossible, RuleId};
+use world::ProcId;
+use world::intercept::{Action, Hit, Impossible, Receiver, RuleId};
 
 /// The number of hits of one intercept that appear in the timeline.
 const MAX_HIT_ENTRIES: u64 = 20;
@@ -16,6 +17,8 @@ pub(crate) struct Entry {
     pub requests: String,
     pub action: String,
     pub optional: bool,
+    /// The programs to which its requests can go, with their names.
+    pub programs: Vec<(ProcId, String)>,
     pub hits: u64,
     /// The first client whose request could not get the intercept's error, and why.
     pub not_injected: Option<(String, Impossible)>,
@@ -65,10 +68,17 @@ impl Entry {
         let name = self.name.as_ref().map_or(String::new(), |name| format!(" by {name}"));
         // Only the step has the names of processes, and only the hit has the error that was chosen.
         let action = match &hit.action {
-            Action::Error(codes) => Action::<&str>::Error(codes.clone()).to_string(),
-            Action::ErrorAfterApplying(code) => Action::<&str>::ErrorAfterApplying(*code).to_string(),
+            Action::Error(codes) => Action::<&str>::Error(codes.clone()).describe(hit.api),
+            Action::ErrorAfterApplying(code) => Action::<&str>::ErrorAfterApplying(*code).describe(hit.api),
             _ => self.action.clone(),
         };
-        format!("{} to broker {} intercepted{name}: {action}", hit.api, hit.broker)
+        let receiver = match hit.receiver {
+            Receiver::Broker(id) => format!("broker {id}"),
+            Receiver::Program(proc) => {
+                let program = self.programs.iter().find(|(known, _)| *known == proc);
+                program.expect("the rule selects only these programs").1.clone()
+            }
+        };
+        format!("{} to {receiver} intercepted{name}: {action}", hit.api)
     }
 }

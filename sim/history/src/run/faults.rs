@@ -9,6 +9,7 @@ use std::ops::RangeInclusive;
 use reports::Cause;
 use wire::ApiKey;
 use wire::sans_io::Nanos;
+use world::intercept::Api;
 use world::{Direction, FaultKind, LinkSpec, ProcId, SimTime};
 
 use super::{RunHistory, StepId};
@@ -49,7 +50,7 @@ pub enum How {
     NewDisk,
     Disk(FaultKind),
     /// Lasts from the first hit of an intercept to its last.
-    Intercepted(ApiKey),
+    Intercepted(Api),
     /// A fault of the link to this process.
     Link(LinkFaultKind, ProcId),
 }
@@ -212,7 +213,7 @@ impl RunHistory {
         apis: &[ApiKey],
     ) -> impl Iterator<Item = Fault> {
         let all = self.faults_between(from, to).chain(self.faults_of(to)).chain(self.faults_of(from));
-        all.filter(move |it| !matches!(it.how, How::Intercepted(api) if !apis.contains(&api)))
+        all.filter(move |it| !matches!(it.how, How::Intercepted(api) if !api.kafka().is_some_and(|api| apis.contains(&api))))
     }
 
     /// Describes a fault in the past tense.
@@ -228,7 +229,15 @@ impl RunHistory {
             How::NewDisk => ("new_disk", format!("{name} got another disk")),
             How::Disk(FaultKind::Slow(_)) => ("slow_disk", format!("the disk of {name} was slow")),
             How::Disk(kind) => ("disk_fault", format!("on the disk of {name}, {kind}")),
-            How::Intercepted(api) => ("intercepted", format!("a {api} request of {name} was intercepted")),
+            How::Intercepted(api) => {
+                let request = match api {
+                    Api::Kafka(key) => &format!("a {key} request"),
+                    Api::SqlCommit => "a database commit",
+                    Api::HttpRequest => "an HTTP request",
+                    Api::TcpWrite => "a TCP write",
+                };
+                ("intercepted", format!("{request} of {name} was intercepted"))
+            }
             How::Link(kind, peer) => {
                 let peer = self.name(peer);
                 let text = match kind {

@@ -19,7 +19,7 @@ use scenario::{ClusterId, Step, Verb};
 use wire::sans_io::Nanos;
 use wire::sorted::SortedMap;
 use wire::{ApiKey, ErrorCode};
-use world::intercept::Action;
+use world::intercept::{Action, Api, Receiver};
 use world::{FaultKind, ProcEvent, ProcId, SimEventKind, SimTime, World};
 
 pub(crate) use chain::Chain;
@@ -173,7 +173,7 @@ pub(crate) struct FailedBatch {
     pub error: ErrorCode,
 }
 
-/// The last request of a client on which an intercept acted.
+/// The last request of a client to a broker on which an intercept acted.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Hit {
     pub at: SimTime,
@@ -400,7 +400,9 @@ impl RunHistory {
             Action::ErrorAfterApplying(code) => Some(*code),
             _ => None,
         };
-        process.hit = Some(Hit { at, api: hit.api, broker: hit.broker, step, error });
+        if let (Api::Kafka(api), Receiver::Broker(broker)) = (hit.api, hit.receiver) {
+            process.hit = Some(Hit { at, api, broker, step, error });
+        }
         match process.faults.iter_mut().rfind(|it| it.step == Some(step) && it.how == how) {
             Some(fault) => fault.until = Some(at),
             None => process.faults.push(Fault {

@@ -110,6 +110,8 @@ pub(crate) struct Names<'a> {
     /// The clusters in whose data centre a client is located.
     pub locations: Vec<ClusterId>,
     pub clients: Vec<String>,
+    /// The clients and instances that are programs.
+    pub programs: Vec<String>,
     /// The `client.id`s that have connected, if the cluster has outside clients. Others may connect later.
     pub outside_clients: Option<SortedSet<String>>,
     /// The declared topics of all clusters, without prefix.
@@ -151,6 +153,11 @@ impl<'a> Names<'a> {
                 .collect(),
             clients: clients
                 .iter()
+                .flat_map(|c| std::iter::once(c.name.clone()).chain(c.processes()))
+                .collect(),
+            programs: clients
+                .iter()
+                .filter(|c| matches!(c.kind, crate::ClientKind::Program(_)))
                 .flat_map(|c| std::iter::once(c.name.clone()).chain(c.processes()))
                 .collect(),
             outside_clients: None,

@@ -34,7 +34,7 @@ pub enum Capability {
     LinkModel,
     /// A `cut` or a `link` with a node on each side.
     LinksBetweenNodes,
-    /// A `cut` or a `link` with a program on each side.
+    /// A `cut`, a `link` or an `intercept` with a program on each side.
     LinksBetweenPrograms,
     NameResolution,
     /// `intercept` and `release`.
@@ -217,6 +217,9 @@ impl Check<'_> {
             }
             Verb::Reset(_) => require(Capability::ConnectionReset)?,
             Verb::Names(_) => require(Capability::NameResolution)?,
+            Verb::Intercept(intercept) if intercept.is_between_programs() => {
+                self.require(Capability::LinksBetweenPrograms, origin, intercept.apis[0].name())?;
+            }
             Verb::Intercept(_) | Verb::Release(_) => require(Capability::Intercepts)?,
             Verb::PowerOff(..) => require(Capability::PowerLoss)?,
             Verb::Wipe(_) | Verb::Snapshot(_) | Verb::Restore(_) | Verb::Disk(_) => {

@@ -32,7 +32,10 @@ impl ScenarioRunner {
         let from = if intercept.from.is_empty() { &everybody } else { &intercept.from };
         let (mut brokers, mut processes, by_process) =
             (Vec::new(), Vec::new(), self.scenario.has_named_clusters());
-        for target in &intercept.to {
+        let programs = self.receiving_programs(probe, intercept)?;
+        let to_brokers = if intercept.is_between_programs() { &[][..] } else { &intercept.to };
+        processes.extend(programs.iter().map(|(proc, _)| *proc));
+        for target in to_brokers {
             if !by_process {
                 brokers.extend(self.resolve_node_ids(probe, target)?);
                 continue;
@@ -48,8 +51,8 @@ impl ScenarioRunner {
                 apis: intercept.apis.clone(),
                 // Without declared clients, all outside ones are selected.
                 clients: (!from.is_empty()).then(|| self.client_processes(probe, from)).transpose()?,
-                brokers: (!intercept.to.is_empty() && !by_process).then_some(brokers),
-                broker_processes: (!processes.is_empty()).then_some(processes),
+                brokers: (!to_brokers.is_empty() && !by_process).then_some(brokers),
+                receivers: (!processes.is_empty()).then_some(processes),
                 topic: intercept.topic.clone(),
                 group: intercept.group.clone(),
             },
@@ -57,7 +60,7 @@ impl ScenarioRunner {
             times: intercept.times,
             action: intercept.action.try_map(|victims| self.client_processes(probe, victims))?,
         };
-        let (requests, action) = (describe_requests(intercept), intercept.action.to_string());
+        let (requests, action) = (describe_requests(intercept), intercept.action.describe(intercept.apis[0]));
         let name = step.alias.as_ref().map_or(String::new(), |name| format!(" as {name}"));
         self.log_step(env.now(), step, format!("intercept {requests}{name}: {action}"));
         let entry = Entry {
@@ -65,11 +68,33 @@ impl ScenarioRunner {
             requests,
             action,
             optional: intercept.optional,
+            programs,
             hits: 0,
             not_injected: None,
         };
         self.observer.intercepts.0.push(entry);
         control(env, Control::Add(Box::new(rule)))
+    }
+
+    /// Returns the process and the name of each program to which the intercept's requests can go.
+    fn receiving_programs(
+        &self,
+        probe: &impl ClusterProbe,
+        intercept: &Intercept,
+    ) -> Result<Vec<(ProcId, String)>, RunFailure> {
+        if !intercept.is_between_programs() {
+            return Ok(Vec::new());
+        }
+        let known: Vec<String> =
+            self.scenario.programs().flat_map(|(client, _)| client.processes()).collect();
+        let mut names = if intercept.to.is_empty() { known.clone() } else { Vec::new() };
+        for target in &intercept.to {
+            names.extend(self.resolve(probe, target)?);
+        }
+        if let Some(name) = names.iter().find(|name| !known.contains(name)) {
+            return Err(RunFailure::in_verb("intercept", format!("{name} is not a program")));
+        }
+        names.into_iter().map(|name| Ok((process_named(probe, &name)?, name))).collect()
     }
 
     /// Ends every intercept with this name. A `repeat` can have started several.

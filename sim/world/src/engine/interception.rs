@@ -3,6 +3,8 @@
 //! The interceptor is at the brokers' sockets: a request passes it when the broker reads it, and a response when the broker writes
 //! it. Links therefore apply to both as usual, also to an injected error. While no rule acts, frames pass without
 //! taking time, and the digest is that of a run without it.
+//!
+//! Between two programs, it is at the socket of the one that has accepted the connection.
 
 use bytes::Bytes;
 use wire::Rope;
@@ -10,7 +12,7 @@ use wire::sans_io::{ConnError, ConnId};
 use wire::sorted::SortedMap;
 
 use super::World;
-use super::process::{InboxItem, ProcessFactory};
+use super::process::{InboxItem, ProcessFactory, Slot};
 use super::step::Step;
 use crate::ProcId;
 use crate::SimTime;
@@ -33,13 +35,13 @@ pub(super) struct Interception {
     signals: Vec<(ProcId, Signal)>,
 }
 
-/// A node's end of a connection from a client.
+/// The end of a connection that a node or a program has accepted.
 #[derive(Clone, Copy)]
 struct Socket {
     node: u32,
     conn: ConnId,
-    /// The reason that the node is given when the connection ends.
-    error: ConnError,
+    /// The reason that the node is given when the connection ends; `None` if it has closed the connection itself.
+    error: Option<ConnError>,
 }
 
 /// An input of a node that has passed the interceptor.
@@ -79,19 +81,24 @@ impl World {
         Step::Internal
     }
 
-    /// Registers a connection that `p` has accepted, if it is from a client to a node.
+    /// Registers a connection that `p` has accepted, if it is from a client to a node, or between two programs.
     pub(super) fn intercept_accepted(&mut self, p: u32, conn: ConnId, end: EndRef) {
         let Some(state) = &mut self.interception else { return };
-        let ProcessFactory::Node(setup) = &self.procs[p as usize].spec.factory else { return };
-        let (client, broker) = (ProcId(self.net.proc_at(end.peer())), setup.config.node_id);
-        if matches!(self.procs[client.0 as usize].spec.factory, ProcessFactory::Node(_)) {
-            return;
-        }
+        let (key, client) = (ConnKey(state.opened + 1), ProcId(self.net.proc_at(end.peer())));
+        let opened = match [client.0, p].map(|proc| &self.procs[proc as usize].spec.factory) {
+            [ProcessFactory::Node(_), _] => return,
+            [_, ProcessFactory::Node(setup)] => {
+                Input::Opened { conn: key, client, broker: setup.config.node_id }
+            }
+            [ProcessFactory::Program(_), ProcessFactory::Program(_)] if client.0 != p => {
+                Input::StreamOpened { conn: key, client, server: ProcId(p) }
+            }
+            _ => return,
+        };
         state.opened += 1;
-        let key = ConnKey(state.opened);
         state.keys.insert((p, conn), key);
-        state.sockets.insert(key, Socket { node: p, conn, error: ConnError::Closed });
-        self.intercept(Input::Opened { conn: key, client, broker });
+        state.sockets.insert(key, Socket { node: p, conn, error: Some(ConnError::Closed) });
+        self.intercept(opened);
         if let Some(state) = &mut self.interception {
             state.machine.set_broker_process(key, ProcId(p));
         }
@@ -128,8 +135,22 @@ impl World {
         let (Some(key), Some(state)) = (self.intercepted(p, conn), &mut self.interception) else {
             return false;
         };
-        state.sockets.insert(key, Socket { node: p, conn, error });
+        if let Some(Socket { error: Some(reason), .. }) = state.sockets.get_mut(&key) {
+            *reason = error;
+        }
         self.intercept(Input::ClientClosed { conn: key });
+        true
+    }
+
+    /// Takes a program's close of a connection, which must follow a response that is held. Returns false unless the
+    /// program has accepted the connection from another.
+    pub(super) fn intercept_close(&mut self, p: u32, conn: ConnId) -> bool {
+        let (Some(key), Some(state)) = (self.intercepted(p, conn), &mut self.interception) else {
+            return false;
+        };
+        state.sockets.insert(key, Socket { node: p, conn, error: None });
+        self.digest.text(ItemKind::Close, self.now, p, conn.0, "");
+        self.intercept(Input::BrokerClosed { conn: key });
         true
     }
 
@@ -166,7 +187,7 @@ impl World {
     fn intercept_between_steps(&mut self, input: Input) {
         self.intercept(input);
         for p in 0..self.procs.len() {
-            if matches!(self.procs[p].slot, super::process::Slot::Node(_)) {
+            if matches!(self.procs[p].slot, Slot::Node(_) | Slot::Program(_)) {
                 self.drain_inbox(p as u32);
             }
         }
@@ -196,12 +217,16 @@ impl World {
                 let socket = *state.sockets.get(&conn)?;
                 let mut sized = Rope::from(Bytes::copy_from_slice(&(frame.len() as u32).to_be_bytes()));
                 sized.append(frame);
-                self.transmit(socket.node, socket.conn, sized);
+                match self.procs[socket.node as usize].slot {
+                    // The capture would take the bytes for a response of Kafka.
+                    Slot::Program(_) => self.put_on_link(socket.node, socket.conn, sized),
+                    _ => self.transmit(socket.node, socket.conn, sized),
+                }
             }
             Output::CloseBroker { conn } => {
                 let socket = *state.sockets.get(&conn)?;
                 state.remove(conn);
-                self.forward(socket, Forwarded::Closed(socket.error));
+                self.forward(socket, Forwarded::Closed(socket.error?));
             }
             Output::CloseClient { conn } => {
                 let Socket { node, conn, .. } = *state.sockets.get(&conn)?;
@@ -223,7 +248,7 @@ impl World {
                     self.now,
                     hit.client.0,
                     u64::from(hit.rule.0),
-                    hit.api as u64,
+                    hit.api.kafka().map_or(u64::MAX, |api| api as u64),
                 );
                 let (proc, kind) = (Some(hit.client), SimEventKind::Intercept(Box::new(hit)));
                 self.events.push(SimEvent { at: self.now, proc, frame: None, kind });

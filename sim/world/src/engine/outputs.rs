@@ -132,7 +132,7 @@ impl World {
     }
 
     #[inline(always)]
-    fn put_on_link(&mut self, p: u32, conn: ConnId, frame: Rope) {
+    pub(super) fn put_on_link(&mut self, p: u32, conn: ConnId, frame: Rope) {
         if let Some(bytes_left) = self.net.send(&mut self.queue, self.now, p, conn, frame) {
             self.procs[p as usize].inbox.push_back(InboxItem::Sent { conn, bytes_left });
         }

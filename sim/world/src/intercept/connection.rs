@@ -3,19 +3,16 @@
 
 use std::collections::VecDeque;
 
-use wire::sans_io::Nanos;
 use wire::{ApiKey, ErrorCode, Rope};
 
+use super::effect::Effect;
 use super::error_response::{error_frame, fail_applied};
 use super::possible::{Impossible, stage_of};
 use super::request::{FetchSession, Header, Request};
-use super::rule::{Action, Hit, ProcessFault, Rule, RuleId, Stage};
-use super::{ConnKey, Context, Expiry, Output, Pause, Shared, Signal};
+use super::rule::{Action, Api, Hit, Receiver, Rule, RuleId, Stage};
+use super::{ConnKey, Context, Expiry, MAX_QUEUED_BYTES, Output, Shared};
 use crate::{ProcId, SimTime};
 
-/// The size of the requests behind a held frame at which the client is disconnected, in bytes. TCP would block the
-/// sender instead, until its request timeout.
-const MAX_QUEUED_BYTES: usize = 64 << 20;
 /// The number of responses behind a held one at which no more requests are forwarded.
 const MAX_OWED: usize = 1024;
 
@@ -222,7 +219,7 @@ impl Connection {
     /// that whether it is applied does not depend on timing.
     fn is_blocked(&self) -> bool {
         let is_doomed = matches!(self.owed.back(),
-            Some(Owed::Awaited { claim: Some((_, action)), .. }) if action.loses_frame_of(self.client));
+            Some(Owed::Awaited { claim: Some((_, action)), .. }) if action.loses_frame(self.client, Receiver::Broker(self.broker)));
         let is_congested = self.owed.len() >= MAX_OWED && matches!(self.owed.front(), Some(Owed::Held(_)));
         self.held_request.is_some() || self.is_broken() || is_doomed || is_congested
     }
@@ -278,7 +275,7 @@ impl Connection {
     /// Returns the response that makes a client repeat all partitions of its fetch session, if a rule needs them.
     fn evict_unknown_session(&self, request: &Request<'_>, cx: &Context<'_>) -> Option<Rope> {
         let needs_partitions = |Rule { filter, action, .. }: &Rule| {
-            filter.apis.contains(&ApiKey::Fetch)
+            filter.apis.contains(&Api::Kafka(ApiKey::Fetch))
                 && filter.clients.as_ref().is_none_or(|clients| clients.contains(&self.client))
                 && (filter.topic.is_some() || matches!(action, Action::Error(_)))
         };
@@ -295,11 +292,11 @@ impl Connection {
         let has_place = |code: &ErrorCode| response(*code).is_some();
         let matches = |rule: &Rule| {
             let filter = &rule.filter;
-            filter.apis.contains(&request.header.api)
+            filter.apis.contains(&Api::Kafka(request.header.api))
                 && filter.clients.as_ref().is_none_or(|clients| clients.contains(&self.client))
                 && filter.brokers.as_ref().is_none_or(|brokers| brokers.contains(&self.broker))
                 && filter
-                    .broker_processes
+                    .receivers
                     .as_ref()
                     .is_none_or(|all| self.broker_process.is_some_and(|p| all.contains(&p)))
                 && filter.topic.as_ref().is_none_or(|topic| request.has_topic(topic, topics, &self.session))
@@ -335,7 +332,7 @@ impl Connection {
     ) -> Option<Result<Action, Impossible>> {
         let actions = codes.map(|code| match stage_of(code, request, &self.classic_member)? {
             Stage::Request => Ok(Action::Error(vec![code])),
-            Stage::Response => Ok(Action::ErrorAfterApplying(code)),
+            Stage::Response | Stage::Answered => Ok(Action::ErrorAfterApplying(code)),
         });
         actions.min_by_key(Result::is_err)
     }
@@ -346,54 +343,19 @@ impl Connection {
             // The sender of a late request may have been replaced by another incarnation.
             (Action::Process { .. }, _) => is_open,
             (_, Stage::Request) => true,
-            (_, Stage::Response) => is_open && request.header.has_response,
+            (_, Stage::Response | Stage::Answered) => is_open && request.header.has_response,
         }
     }
 
     /// Applies an action to a request or a response. A request without a response is also treated as its response, and
     /// then always passes: the broker applies it.
     fn apply(&self, rule: RuleId, action: Action, header: Header, frame: Rope, cx: &mut Context<'_>) -> Fate {
-        let Header { api, correlation_id, .. } = header;
-        let (client, broker) = (self.client, self.broker);
-        cx.out.push(Output::Hit(Hit { rule, client, broker, api, correlation_id, action: action.clone() }));
-        let delay = |frame, by: Nanos, cx: &mut Context<'_>| {
-            let until = SimTime(cx.now.0.saturating_add(by.0));
-            cx.shared.wakeups.push(until);
-            Fate::Held(Held { frame, rule, until: Some(until) })
-        };
-        match action {
-            Action::Drop { close: false, .. } if self.client_side == ClientSide::Open => {
-                Fate::Lost(Owed::Silence(rule))
-            }
-            Action::Drop { .. } | Action::Error(_) => Fate::Lost(Owed::Close),
-            Action::ErrorAfterApplying(_) => Fate::Passes(frame),
-            Action::Hold(_) => Fate::Held(Held { frame, rule, until: None }),
-            Action::Delay { by, .. } => delay(frame, by, cx),
-            Action::Process { stage, fault, victim } => {
-                let victims = victim.resolve(client);
-                victims.iter().for_each(|proc| signal(rule, *proc, fault, cx));
-                let is_affected =
-                    victims.contains(&client) && (stage == Stage::Request || header.has_response);
-                match fault {
-                    ProcessFault::Kill if is_affected => Fate::Lost(Owed::Close),
-                    ProcessFault::Pause(span) if is_affected => delay(frame, span, cx),
-                    _ => Fate::Passes(frame),
-                }
-            }
+        let (receiver, api) = (Receiver::Broker(self.broker), Api::Kafka(header.api));
+        match cx.apply(Hit { rule, client: self.client, receiver, api, action }, header.has_response) {
+            Effect::Passes => Fate::Passes(frame),
+            Effect::Held { until } => Fate::Held(Held { frame, rule, until }),
+            Effect::Silenced if self.client_side == ClientSide::Open => Fate::Lost(Owed::Silence(rule)),
+            Effect::Silenced | Effect::Lost => Fate::Lost(Owed::Close),
         }
     }
-}
-
-fn signal(rule: RuleId, proc: ProcId, fault: ProcessFault, cx: &mut Context<'_>) {
-    let signal = match fault {
-        ProcessFault::Kill => Signal::Kill,
-        ProcessFault::Stop => Signal::Stop,
-        ProcessFault::Pause(span) => {
-            // The latest pause of a process decides when it resumes.
-            cx.shared.pauses.retain(|pause| pause.proc != proc);
-            cx.shared.pauses.push(Pause { rule, proc, until: SimTime(cx.now.0.saturating_add(span.0)) });
-            Signal::Pause
-        }
-    };
-    cx.out.push(Output::Signal { proc, signal });
 }

@@ -10,12 +10,16 @@
 //!
 //! As on TCP, requests and responses of one connection keep their order: whatever follows a held frame waits for it, and
 //! nothing follows a dropped one.
+//!
+//! The simulated world also reports the connections between programs, with [`Input::StreamOpened`].
 
 mod connection;
+mod effect;
 mod error_response;
 mod possible;
 mod request;
 mod rule;
+mod stream;
 #[cfg(test)]
 mod tests;
 
@@ -30,7 +34,12 @@ pub use possible::{Impossible, can_return};
 use request::Topics;
 pub use request::{client_apis, names_group, names_topic};
 use rule::Rules;
-pub use rule::{Action, Filter, Hit, ProcessFault, Rule, RuleId, Stage, Victim};
+pub use rule::{Action, Api, Filter, Hit, ProcessFault, Receiver, Rule, RuleId, Stage, Victim};
+use stream::Stream;
+
+/// The size of the frames behind a held one at which the client is disconnected, in bytes. TCP would block the sender
+/// instead, until its request timeout.
+const MAX_QUEUED_BYTES: usize = 64 << 20;
 
 /// Identifies a connection. The driver chooses it, and never reuses it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -45,6 +54,13 @@ pub enum Input {
         conn: ConnKey,
         client: ProcId,
         broker: i32,
+    },
+    /// The program `client` has connected to the program `server`, which other inputs and outputs call the broker. A
+    /// frame is any bytes, or none for a half-close. The last output is always [`Output::CloseBroker`].
+    StreamOpened {
+        conn: ConnKey,
+        client: ProcId,
+        server: ProcId,
     },
     Request {
         conn: ConnKey,
@@ -117,10 +133,11 @@ pub enum Signal {
     Resume,
 }
 
-/// The rules, and the state of all connections between clients and brokers.
+/// The rules, and the state of all connections.
 #[derive(Clone, Debug, Default)]
 pub struct Interceptor {
     connections: SortedMap<ConnKey, Connection>,
+    streams: SortedMap<ConnKey, Stream>,
     shared: Shared,
 }
 
@@ -172,7 +189,7 @@ struct Context<'a> {
 }
 
 impl Interceptor {
-    /// Sets the process that has accepted an open connection, for [`Filter::broker_processes`].
+    /// Sets the process that has accepted an open connection, for [`Filter::receivers`].
     pub(crate) fn set_broker_process(&mut self, conn: ConnKey, process: ProcId) {
         if let Some(connection) = self.connections.get_mut(&conn) {
             connection.broker_process = Some(process);
@@ -190,10 +207,27 @@ impl Interceptor {
                 let previous = self.connections.insert(conn, Connection::new(conn, client, broker));
                 assert!(previous.is_none(), "the driver reused {conn:?}");
             }
-            Input::Request { conn, frame } => self.update(now, conn, out, |c, cx| c.on_request(frame, cx)),
-            Input::Response { conn, frame } => self.update(now, conn, out, |c, cx| c.on_response(frame, cx)),
-            Input::ClientClosed { conn } => self.update(now, conn, out, Connection::on_client_closed),
-            Input::BrokerClosed { conn } => self.update(now, conn, out, Connection::on_broker_closed),
+            Input::StreamOpened { conn, client, server } => {
+                let previous = self.streams.insert(conn, Stream::new(conn, client, server));
+                assert!(previous.is_none(), "the driver reused {conn:?}");
+            }
+            // A key is in at most one of the two tables.
+            Input::Request { conn, frame } => {
+                self.update_stream(now, conn, out, |stream| stream.on_request(&frame));
+                self.update(now, conn, out, |c, cx| c.on_request(frame, cx));
+            }
+            Input::Response { conn, frame } => {
+                self.update_stream(now, conn, out, |stream| stream.on_response(&frame));
+                self.update(now, conn, out, |c, cx| c.on_response(frame, cx));
+            }
+            Input::ClientClosed { conn } => {
+                self.update_stream(now, conn, out, Stream::on_client_closed);
+                self.update(now, conn, out, Connection::on_client_closed);
+            }
+            Input::BrokerClosed { conn } => {
+                self.update_stream(now, conn, out, Stream::on_server_closed);
+                self.update(now, conn, out, Connection::on_broker_closed);
+            }
         }
     }
 
@@ -212,7 +246,7 @@ impl Interceptor {
         self.shared.topics.learn_for_all(metadata);
     }
 
-    /// Returns true if all frames pass unchanged and at once until a rule is added.
+    /// Returns true if all frames of Kafka pass unchanged and at once until a rule is added.
     pub fn is_idle(&self) -> bool {
         !self.shared.rules.any_active(|_| true) && self.connections.values().all(Connection::is_unaffected)
     }
@@ -232,6 +266,20 @@ impl Interceptor {
         }
     }
 
+    fn update_stream(
+        &mut self,
+        now: SimTime,
+        conn: ConnKey,
+        out: &mut Vec<Output>,
+        change: impl FnOnce(&mut Stream),
+    ) {
+        let Some(stream) = self.streams.get_mut(&conn) else { return };
+        change(stream);
+        if !stream.advance(&mut Context { now, shared: &mut self.shared, out }) {
+            self.streams.remove(&conn);
+        }
+    }
+
     fn expire(&mut self, now: SimTime, expiry: Expiry, out: &mut Vec<Output>) {
         let shared = &mut self.shared;
         shared.rules.remove(|rule| expiry.selects(rule, None));
@@ -245,6 +293,11 @@ impl Interceptor {
             connection.expire(Expiry::DueAt(now), &mut cx);
             connection.expire(expiry, &mut cx);
             connection.advance(&mut cx)
+        });
+        self.streams.retain(|_, stream| {
+            stream.expire(Expiry::DueAt(now));
+            stream.expire(expiry);
+            stream.advance(&mut cx)
         });
     }
 }

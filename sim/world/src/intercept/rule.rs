@@ -23,15 +23,57 @@ pub struct Rule {
     pub action: Action,
 }
 
+/// A kind of request. All but Kafka's are sent from one program to another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Api {
+    Kafka(ApiKey),
+    /// The request to PostgreSQL that commits a write.
+    SqlCommit,
+    HttpRequest,
+    /// A write of the program that has connected. Its response is the next write of the other.
+    TcpWrite,
+}
+
+impl Api {
+    pub const BETWEEN_PROGRAMS: [Api; 3] = [Api::SqlCommit, Api::HttpRequest, Api::TcpWrite];
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Api::Kafka(key) => key.name(),
+            Api::SqlCommit => "SqlCommit",
+            Api::HttpRequest => "HttpRequest",
+            Api::TcpWrite => "TcpWrite",
+        }
+    }
+
+    pub fn kafka(self) -> Option<ApiKey> {
+        if let Api::Kafka(key) = self { Some(key) } else { None }
+    }
+}
+
+impl fmt::Display for Api {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+/// The process to which a request was sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Receiver {
+    /// A node id.
+    Broker(i32),
+    Program(ProcId),
+}
+
 /// The conditions that a request must meet. `None` accepts everything.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Filter {
-    pub apis: Vec<ApiKey>,
+    pub apis: Vec<Api>,
     pub clients: Option<Vec<ProcId>>,
     /// Node ids.
     pub brokers: Option<Vec<i32>>,
-    /// The processes of brokers. With several clusters, ids are not unique.
-    pub broker_processes: Option<Vec<ProcId>>,
+    /// The processes of programs or brokers. With several clusters, node ids are not unique.
+    pub receivers: Option<Vec<ProcId>>,
     pub topic: Option<String>,
     pub group: Option<String>,
 }
@@ -43,6 +85,8 @@ pub enum Stage {
     Request,
     /// After the broker has applied the request, and before the client has the response.
     Response,
+    /// After the whole response has left. Only signals between programs have this stage.
+    Answered,
 }
 
 /// The action on a request. `P` names processes: a scenario has names, and a rule has ids.
@@ -58,6 +102,8 @@ pub enum Action<P = ProcId> {
     Error(Vec<ErrorCode>),
     /// What `Error` becomes for an error that Kafka returns only after it has applied the request.
     ErrorAfterApplying(ErrorCode),
+    /// Responds with this status to an HTTP request, which the receiver never gets, and closes the connection.
+    Status(u16),
     Delay {
         stage: Stage,
         by: Nanos,
@@ -73,11 +119,11 @@ pub enum Action<P = ProcId> {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProcessFault {
-    /// SIGKILL. If it ends the sender, the frame is lost.
+    /// SIGKILL. If it ends the sender or the receiver, the frame is lost.
     Kill,
     /// SIGTERM.
     Stop,
-    /// SIGSTOP, and SIGCONT after this time. If it pauses the sender, the frame is delayed for as long.
+    /// SIGSTOP, and SIGCONT after this time. If it pauses one of the two, the frame is delayed for as long.
     Pause(Nanos),
 }
 
@@ -85,13 +131,15 @@ pub enum ProcessFault {
 pub enum Victim<P = ProcId> {
     /// The process that sent the request.
     Sender,
+    /// The program to which it was sent.
+    Receiver,
     Processes(Vec<P>),
 }
 
 impl<P> Action<P> {
     pub fn stage(&self) -> Stage {
         match self {
-            Action::Error(_) => Stage::Request,
+            Action::Error(_) | Action::Status(_) => Stage::Request,
             Action::ErrorAfterApplying(_) => Stage::Response,
             Action::Drop { stage, .. }
             | Action::Delay { stage, .. }
@@ -107,10 +155,12 @@ impl<P> Action<P> {
             Action::Error(ref codes) => Action::Error(codes.clone()),
             Action::ErrorAfterApplying(code) => Action::ErrorAfterApplying(code),
             Action::Delay { stage, by } => Action::Delay { stage, by },
+            Action::Status(status) => Action::Status(status),
             Action::Hold(stage) => Action::Hold(stage),
             Action::Process { stage, fault, ref victim } => {
                 let victim = match victim {
                     Victim::Sender => Victim::Sender,
+                    Victim::Receiver => Victim::Receiver,
                     Victim::Processes(procs) => Victim::Processes(convert(procs)?),
                 };
                 Action::Process { stage, fault, victim }
@@ -120,12 +170,12 @@ impl<P> Action<P> {
 }
 
 impl Action {
-    /// Returns true if the action loses a frame of `sender`, and with it the rest of the connection.
-    pub(super) fn loses_frame_of(&self, sender: ProcId) -> bool {
+    /// Returns true if the action loses the frame of its stage, and with it the rest of the connection.
+    pub(super) fn loses_frame(&self, sender: ProcId, receiver: Receiver) -> bool {
         match self {
             Action::Drop { .. } => true,
             Action::Process { fault: ProcessFault::Kill, victim, .. } => {
-                victim.resolve(sender).contains(&sender)
+                victim.includes_an_end(sender, receiver)
             }
             _ => false,
         }
@@ -133,44 +183,57 @@ impl Action {
 }
 
 impl Victim {
-    pub(super) fn resolve(&self, sender: ProcId) -> Vec<ProcId> {
-        match self {
-            Victim::Sender => vec![sender],
-            Victim::Processes(procs) => procs.clone(),
+    pub(super) fn resolve(&self, sender: ProcId, receiver: Receiver) -> Vec<ProcId> {
+        match (self, receiver) {
+            (Victim::Sender, _) => vec![sender],
+            (Victim::Receiver, Receiver::Program(proc)) => vec![proc],
+            (Victim::Receiver, Receiver::Broker(_)) => {
+                unreachable!("a scenario cannot signal a receiving broker")
+            }
+            (Victim::Processes(procs), _) => procs.clone(),
         }
+    }
+
+    pub(super) fn includes_an_end(&self, sender: ProcId, receiver: Receiver) -> bool {
+        self.resolve(sender, receiver)
+            .iter()
+            .any(|proc| *proc == sender || Receiver::Program(*proc) == receiver)
     }
 }
 
-/// Writes the action as an instruction: `drop the response and close the connection`.
-impl<P: fmt::Display> fmt::Display for Action<P> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (frame, when) = match self.stage() {
-            Stage::Request => ("request", "before"),
-            Stage::Response => ("response", "after"),
+impl<P: fmt::Display> Action<P> {
+    /// Returns the action on requests of `api` as an instruction: `drop the response and close the connection`.
+    pub fn describe(&self, api: Api) -> String {
+        let frame = if self.stage() == Stage::Request { "request" } else { "response" };
+        let when = match (self.stage(), api) {
+            (Stage::Request, Api::Kafka(_)) => "before the broker has applied the request",
+            (Stage::Response, Api::Kafka(_)) => "after the broker has applied the request",
+            (Stage::Request, _) => "before the request arrives",
+            (Stage::Response, _) => "between the request and its response",
+            (Stage::Answered, _) => "after the response has left",
         };
         match self {
-            Action::Drop { close: true, .. } => write!(f, "drop the {frame} and close the connection"),
-            Action::Drop { close: false, .. } => write!(f, "drop the {frame} and all that follows it"),
+            Action::Drop { close: true, .. } => format!("drop the {frame} and close the connection"),
+            Action::Drop { close: false, .. } => format!("drop the {frame} and all that follows it"),
             Action::Error(codes) => {
                 let names: Vec<&str> = codes.iter().map(|code| code.name()).collect();
-                write!(f, "respond with {}", names.join(" or "))
+                format!("respond with {}", names.join(" or "))
             }
-            Action::ErrorAfterApplying(code) => {
-                write!(f, "respond with {code} after the broker has applied the request")
-            }
-            Action::Delay { by, .. } => write!(f, "delay the {frame} by {}", Duration(by.0)),
-            Action::Hold(_) => write!(f, "hold the {frame}"),
+            Action::ErrorAfterApplying(code) => format!("respond with {code} {when}"),
+            Action::Status(status) => format!("respond with status {status}"),
+            Action::Delay { by, .. } => format!("delay the {frame} by {}", Duration(by.0)),
+            Action::Hold(_) => format!("hold the {frame}"),
             Action::Process { fault, victim, .. } => {
                 let victim = match victim {
                     Victim::Sender => "the sender".to_owned(),
+                    Victim::Receiver => "the receiver".to_owned(),
                     Victim::Processes(procs) => procs.iter().map(P::to_string).collect::<Vec<_>>().join(", "),
                 };
                 match fault {
-                    ProcessFault::Kill => write!(f, "kill {victim}")?,
-                    ProcessFault::Stop => write!(f, "stop {victim}")?,
-                    ProcessFault::Pause(span) => write!(f, "pause {victim} for {}", Duration(span.0))?,
+                    ProcessFault::Kill => format!("kill {victim} {when}"),
+                    ProcessFault::Stop => format!("stop {victim} {when}"),
+                    ProcessFault::Pause(span) => format!("pause {victim} for {} {when}", Duration(span.0)),
                 }
-                write!(f, " {when} the broker has applied the request")
             }
         }
     }
@@ -181,11 +244,21 @@ impl<P: fmt::Display> fmt::Display for Action<P> {
 pub struct Hit {
     pub rule: RuleId,
     pub client: ProcId,
-    /// The id of the node to which the request was sent.
-    pub broker: i32,
-    pub api: ApiKey,
-    pub correlation_id: i32,
+    pub receiver: Receiver,
+    pub api: Api,
     pub action: Action,
+}
+
+impl Hit {
+    /// Returns true if the request is neither applied nor answered.
+    pub fn loses_request(&self) -> bool {
+        self.action.stage() == Stage::Request && self.action.loses_frame(self.client, self.receiver)
+    }
+
+    /// Returns true if the request was applied, and its sender gets no response.
+    pub fn loses_response(&self) -> bool {
+        self.action.stage() == Stage::Response && self.action.loses_frame(self.client, self.receiver)
+    }
 }
 
 /// The rules in the order in which they were added. Their `skip` and `times` count down.

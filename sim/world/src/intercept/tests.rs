@@ -76,7 +76,7 @@ impl Proxy {
 fn rule(api: ApiKey, action: Action) -> Rule {
     Rule {
         id: RuleId(0),
-        filter: Filter { apis: vec![api], ..Filter::default() },
+        filter: Filter { apis: vec![Api::Kafka(api)], ..Filter::default() },
         skip: 0,
         times: Some(1),
         action,

@@ -2,7 +2,7 @@
 
 use wire::sans_io::Nanos;
 use wire::{ApiKey, ErrorCode};
-use world::intercept::{self, Action, ProcessFault, Stage, Victim};
+use world::intercept::{self, Action, Api, ProcessFault, Stage, Victim};
 
 use super::{VerbInput, VerbSpec};
 use crate::diagnostic::Diagnostic;
@@ -32,10 +32,11 @@ pub(super) static RELEASE: VerbSpec = VerbSpec {
 /// A fault on the requests that meet all conditions.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Intercept {
-    pub apis: Vec<ApiKey>,
+    /// At least one. Either all are Kafka's, or none is.
+    pub apis: Vec<Api>,
     /// Clients and instances; all if empty.
     pub from: Vec<Target>,
-    /// Brokers; all if empty.
+    /// Brokers or programs; all if empty.
     pub to: Vec<Target>,
     pub topic: Option<String>,
     pub group: Option<String>,
@@ -48,8 +49,15 @@ pub struct Intercept {
     pub action: Action<Target>,
 }
 
-/// The word for the process that sent the request.
-const SENDER: &str = "sender";
+impl Intercept {
+    pub fn is_between_programs(&self) -> bool {
+        are_between_programs(&self.apis)
+    }
+}
+
+fn are_between_programs(apis: &[Api]) -> bool {
+    apis.iter().any(|api| api.kafka().is_none())
+}
 
 const NAMES: Schema =
     Schema::Either(&[Schema::Text, Schema::List(&Schema::Text)], "a name, or a list of names");
@@ -59,9 +67,13 @@ const INTERCEPT_SCHEMA: Schema = Schema::Object(&Object {
     name: "an intercept",
     doc: "An intercept acts on the requests that meet all its conditions. \"as\" in its step gives it a name.",
     fields: &[
-        req("api", NAMES, "The API under Kafka's name, such as \"Produce\", or a list of them."),
+        req(
+            "api",
+            NAMES,
+            "The API under Kafka's name, such as \"Produce\", or a list of them. Between programs: \"SqlCommit\" (PostgreSQL commits a write), \"HttpRequest\" (HTTP/1) or \"TcpWrite\" (any bytes).",
+        ),
         opt("from", NAMES, "The clients or instances that send the request. Default: all clients."),
-        opt("to", TARGETS, "The brokers that receive it. Default: all."),
+        opt("to", TARGETS, "The brokers or programs that receive it. Default: all."),
         opt("topic", Schema::Text, "A topic that the request concerns."),
         opt("group", Schema::Text, "A group that the request concerns."),
         opt("skip", Schema::Int(0, i64::MAX), "The number of matching requests that pass first. Default: 0."),
@@ -92,7 +104,7 @@ const ACTION: Schema = Schema::Either(
 );
 
 /// The keys of which an action has exactly one.
-const ACTION_KEYS: [&str; 6] = ["error", "delay", "delay_response", "kill", "stop", "pause"];
+const ACTION_KEYS: [&str; 7] = ["error", "status", "delay", "delay_response", "kill", "stop", "pause"];
 
 const ACTION_OBJECT: Object = Object {
     id: ObjectId::InterceptAction,
@@ -104,16 +116,25 @@ const ACTION_OBJECT: Object = Object {
             NAMES,
             "Respond with this error, or with the first of these that Kafka can return to the request.",
         ),
+        opt(
+            "status",
+            Schema::Int(400, 599),
+            "Respond with this status to an HttpRequest, which is not delivered.",
+        ),
         opt("delay", Schema::Duration, "Delay the request."),
         opt("delay_response", Schema::Duration, "Delay the response."),
-        opt("kill", NAMES, "kill -9 of these clients, or of the \"sender\" of the request."),
-        opt("stop", NAMES, "SIGTERM for these clients, or for the \"sender\"."),
-        opt("pause", NAMES, "SIGSTOP for these clients, or for the \"sender\"."),
+        opt(
+            "kill",
+            NAMES,
+            "kill -9 of these clients, or of the request's \"sender\", or of the program that is its \"receiver\".",
+        ),
+        opt("stop", NAMES, "SIGTERM, likewise."),
+        opt("pause", NAMES, "SIGSTOP, likewise."),
         opt("for", Schema::Duration, "pause: the time until SIGCONT."),
         opt(
             "when",
-            Schema::Words(&["before", "after"]),
-            "kill, stop, pause: before or after the broker has applied the request. Default: \"before\".",
+            Schema::Words(&["before", "after", "answered"]),
+            "kill, stop, pause: before or after the request is applied, or once a program's response has left. Default: \"before\".",
         ),
     ],
 };
@@ -133,6 +154,12 @@ pub(super) fn intercept_name(tree: &Tree, names: &Names<'_>) -> Result<String, D
 fn intercept(verb: &VerbInput<'_>, names: &mut Names<'_>) -> Result<Intercept, Diagnostic> {
     let tree = verb.value;
     let apis = apis(tree.required("api")?)?;
+    if are_between_programs(&apis) && names.programs.is_empty() {
+        return Err(tree
+            .required("api")?
+            .error(format!("{} goes from one program to another, but there is no program", apis[0]))
+            .help("use an API of Kafka, such as \"Produce\""));
+    }
     check_condition(tree, "topic", &apis, intercept::names_topic)?;
     check_condition(tree, "group", &apis, intercept::names_group)?;
     if let Some(topic) = tree.field("topic") {
@@ -147,9 +174,15 @@ fn intercept(verb: &VerbInput<'_>, names: &mut Names<'_>) -> Result<Intercept, D
         Some(always) if always.text().is_some() => None,
         times => Some(times.map(read::integer).transpose()?.unwrap_or(1)),
     };
+    let (from, to) = if are_between_programs(&apis) {
+        let programs = |tree: &Tree| programs(tree, apis[0], names);
+        (tree.optional("from", programs)?, tree.optional("to", programs)?)
+    } else {
+        (tree.optional("from", |from| clients(from, names))?, tree.optional("to", |to| brokers(to, names))?)
+    };
     let intercept = Intercept {
-        from: tree.optional("from", |from| clients(from, names))?.unwrap_or_default(),
-        to: tree.optional("to", |to| brokers(to, names))?.unwrap_or_default(),
+        from: from.unwrap_or_default(),
+        to: to.unwrap_or_default(),
         topic: tree.optional("topic", read::string)?,
         group: tree.optional("group", read::string)?,
         skip: tree.optional("skip", read::integer)?.unwrap_or(0),
@@ -167,7 +200,9 @@ fn check_possible(intercept: &Intercept, action: &Tree) -> Result<(), Diagnostic
     let Intercept { action: Action::Error(codes), optional: false, apis, .. } = intercept else {
         return Ok(());
     };
-    let is_possible = |code: &ErrorCode| apis.iter().any(|api| intercept::can_return(*api, *code));
+    let is_possible = |code: &ErrorCode| {
+        apis.iter().filter_map(|api| api.kafka()).any(|api| intercept::can_return(api, *code))
+    };
     if codes.iter().any(is_possible) {
         return Ok(());
     }
@@ -185,29 +220,33 @@ fn non_empty(tree: &Tree) -> Result<&[Tree], Diagnostic> {
     }
 }
 
-fn apis(tree: &Tree) -> Result<Vec<ApiKey>, Diagnostic> {
-    let known = || intercept::client_apis().iter().copied();
+fn apis(tree: &Tree) -> Result<Vec<Api>, Diagnostic> {
+    let known = || intercept::client_apis().iter().copied().map(Api::Kafka).chain(Api::BETWEEN_PROGRAMS);
     let api = |item: &Tree| {
         let name = read::text(item)?;
         known().find(|api| api.name() == name).ok_or_else(|| {
-            let help = match nearest(name, known().map(ApiKey::name)) {
+            let help = match nearest(name, known().map(Api::name)) {
                 Some(near) => format!("did you mean \"{near}\"?"),
-                None => format!("APIs: {}", known().map(ApiKey::name).collect::<Vec<_>>().join(", ")),
+                None => format!("APIs: {}", known().map(Api::name).collect::<Vec<_>>().join(", ")),
             };
             item.error(format!("\"{name}\" is not an API that a broker serves")).help(help)
         })
     };
-    non_empty(tree)?.iter().map(api).collect()
+    let apis: Vec<Api> = non_empty(tree)?.iter().map(api).collect::<Result<_, _>>()?;
+    match apis.iter().find(|api| api.kafka().is_some() != apis[0].kafka().is_some()) {
+        Some(other) => Err(tree
+            .error(format!("of {} and {other}, one goes to a broker and one to a program", apis[0]))
+            .help("use an intercept for each")),
+        None => Ok(apis),
+    }
 }
 
 /// Rejects a condition that the requests of one of the APIs could never meet.
-fn check_condition(
-    tree: &Tree,
-    key: &str,
-    apis: &[ApiKey],
-    has: fn(ApiKey) -> bool,
-) -> Result<(), Diagnostic> {
-    let Some((value, api)) = tree.field(key).zip(apis.iter().find(|api| !has(**api))) else { return Ok(()) };
+fn check_condition(tree: &Tree, key: &str, apis: &[Api], has: fn(ApiKey) -> bool) -> Result<(), Diagnostic> {
+    let Some((value, api)) = tree.field(key).zip(apis.iter().find(|api| !api.kafka().is_some_and(has)))
+    else {
+        return Ok(());
+    };
     let possible: Vec<&str> =
         intercept::client_apis().iter().filter(|api| has(**api)).map(|api| api.name()).collect();
     Err(value
@@ -231,6 +270,19 @@ fn clients(tree: &Tree, names: &Names<'_>) -> Result<Vec<Target>, Diagnostic> {
     non_empty(tree)?.iter().map(client).collect()
 }
 
+fn programs(tree: &Tree, api: Api, names: &Names<'_>) -> Result<Vec<Target>, Diagnostic> {
+    let program = |item: &Tree| {
+        let name = read::string(item)?;
+        if names.programs.contains(&name) || names.aliases.contains(&name) {
+            return Ok(Target::Name(name));
+        }
+        let known: Vec<&str> = names.programs.iter().map(String::as_str).collect();
+        let message = format!("there is no program \"{name}\", and {api} goes from one program to another");
+        Err(item.error(message).suggest(&name, &known))
+    };
+    non_empty(tree)?.iter().map(program).collect()
+}
+
 fn brokers(tree: &Tree, names: &mut Names<'_>) -> Result<Vec<Target>, Diagnostic> {
     let all = only_nodes(targets(tree, names)?, tree, names)
         .map_err(|diagnostic| diagnostic.help("\"to\" selects brokers, and \"from\" clients"))?;
@@ -243,7 +295,7 @@ fn brokers(tree: &Tree, names: &mut Names<'_>) -> Result<Vec<Target>, Diagnostic
     }
 }
 
-fn action(intercept: &Tree, apis: &[ApiKey], names: &Names<'_>) -> Result<Action<Target>, Diagnostic> {
+fn action(intercept: &Tree, apis: &[Api], names: &Names<'_>) -> Result<Action<Target>, Diagnostic> {
     let (tree, close) = (intercept.required("do")?, intercept.field("close"));
     let drop = |stage| Action::Drop { stage, close: close.and_then(Tree::boolean).unwrap_or(true) };
     let action = match tree.text() {
@@ -258,7 +310,7 @@ fn action(intercept: &Tree, apis: &[ApiKey], names: &Names<'_>) -> Result<Action
     })
 }
 
-fn action_object(tree: &Tree, apis: &[ApiKey], names: &Names<'_>) -> Result<Action<Target>, Diagnostic> {
+fn action_object(tree: &Tree, apis: &[Api], names: &Names<'_>) -> Result<Action<Target>, Diagnostic> {
     let Some(entry) = tree.entries().iter().find(|entry| ACTION_KEYS.contains(&entry.key.as_str())) else {
         return Err(tree
             .error("this action does nothing")
@@ -277,25 +329,51 @@ fn action_object(tree: &Tree, apis: &[ApiKey], names: &Names<'_>) -> Result<Acti
     let span = |tree: &Tree| read::duration(tree).map(|duration| Nanos(duration.0));
     let fault = match key {
         "error" => return error(value, apis),
+        "status" => return status(value, apis),
         "delay" => return Ok(Action::Delay { stage: Stage::Request, by: span(value)? }),
         "delay_response" => return Ok(Action::Delay { stage: Stage::Response, by: span(value)? }),
         "kill" => ProcessFault::Kill,
         "stop" => ProcessFault::Stop,
         _ => ProcessFault::Pause(span(tree.required("for")?)?),
     };
-    let stage = if tree.field("when").and_then(Tree::text) == Some("after") {
-        Stage::Response
-    } else {
-        Stage::Request
-    };
-    // A client may itself be called "sender".
-    let is_sender = value.text() == Some(SENDER) && !names.clients.iter().any(|client| client == SENDER);
-    let victim = if is_sender { Victim::Sender } else { Victim::Processes(clients(value, names)?) };
-    Ok(Action::Process { stage, fault, victim })
+    Ok(Action::Process { stage: stage(tree, apis)?, fault, victim: victim(value, apis, names)? })
 }
 
-fn error(tree: &Tree, apis: &[ApiKey]) -> Result<Action<Target>, Diagnostic> {
-    if let Some(api) = apis.iter().find(|api| !intercept::can_fail(**api)) {
+fn stage(action: &Tree, apis: &[Api]) -> Result<Stage, Diagnostic> {
+    let Some(when) = action.field("when") else { return Ok(Stage::Request) };
+    match when.text() {
+        Some("after") => Ok(Stage::Response),
+        Some("answered") if are_between_programs(apis) => Ok(Stage::Answered),
+        Some("answered") => {
+            Err(when.error("\"answered\" goes only with requests between programs").help("use \"after\""))
+        }
+        _ => Ok(Stage::Request),
+    }
+}
+
+fn victim(tree: &Tree, apis: &[Api], names: &Names<'_>) -> Result<Victim<Target>, Diagnostic> {
+    // A client may itself be called "sender" or "receiver".
+    match tree.text().filter(|word| !names.clients.iter().any(|client| client == word)) {
+        Some("sender") => Ok(Victim::Sender),
+        Some("receiver") if are_between_programs(apis) => Ok(Victim::Receiver),
+        Some("receiver") if !names.aliases.contains("receiver") => Err(tree
+            .error(format!("the receiver of {} is a broker, which an intercept cannot signal", apis[0]))
+            .help("hold the request or its response, and signal the broker in a step")),
+        _ => clients(tree, names).map(Victim::Processes),
+    }
+}
+
+fn status(tree: &Tree, apis: &[Api]) -> Result<Action<Target>, Diagnostic> {
+    match apis.iter().find(|api| **api != Api::HttpRequest) {
+        Some(api) => Err(tree
+            .error(format!("{api} requests cannot be answered with a status"))
+            .help("use \"api\": \"HttpRequest\", or drop_request")),
+        None => read::integer(tree).map(Action::Status),
+    }
+}
+
+fn error(tree: &Tree, apis: &[Api]) -> Result<Action<Target>, Diagnostic> {
+    if let Some(api) = apis.iter().find(|api| !api.kafka().is_some_and(intercept::can_fail)) {
         return Err(tree
             .error(format!("{api} requests cannot be answered with an error"))
             .help("use drop_request"));

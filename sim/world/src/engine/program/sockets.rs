@@ -151,19 +151,21 @@ impl World {
         }
     }
 
-    /// Sends bytes that neither the capture nor an intercept may take for a request.
+    /// Sends bytes that the capture must not take for a frame of Kafka.
     fn send_to_program(&mut self, p: u32, conn: ConnId, bytes: &[u8]) {
         let frame = Bytes::from([&(bytes.len() as u32).to_be_bytes(), bytes].concat());
         self.digest.bytes(ItemKind::FrameSent, self.now, p, conn.0, std::slice::from_ref(&frame));
-        if let Some(bytes_left) = self.net.send(&mut self.queue, self.now, p, conn, frame.into()) {
-            self.procs[p as usize].inbox.push_back(InboxItem::Sent { conn, bytes_left });
+        if let Some(frame) = self.intercept_response(p, conn, frame.into()) {
+            self.put_on_link(p, conn, frame);
         }
     }
 
     pub(super) fn program_close(&mut self, p: u32, socket: SocketId) {
         if let Some(&conn) = self.sockets(p).conns.get(&socket) {
             self.remove_socket(p, conn);
-            self.close(p, conn, "");
+            if !self.intercept_close(p, conn) {
+                self.close(p, conn, "");
+            }
         }
     }
 

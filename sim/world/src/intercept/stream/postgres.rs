@@ -1,0 +1,188 @@
+//! Finds the messages that commit a write in version 3 of PostgreSQL's frontend/backend protocol.
+//!
+//! That is a Query with a COMMIT or with a write outside a transaction block, the Execute of a COMMIT, or the Sync
+//! that ends an implicit transaction. Clients pipeline, so the transaction's state is predicted from their statements,
+//! and corrected by ReadyForQuery whenever the server has caught up.
+
+use std::collections::BTreeMap;
+
+use super::protocol::{Meaning, NoPart, Part};
+use super::sql::{self, Statement};
+use crate::intercept::Api;
+
+const SSL_REQUEST: u32 = 80_877_103;
+const GSS_REQUEST: u32 = 80_877_104;
+/// The server's own limits.
+const MAX_STARTUP_BYTES: u32 = 10_000;
+const MAX_MESSAGE_BYTES: u32 = 1 << 30;
+
+#[derive(Clone, Debug, Default)]
+pub struct Postgres {
+    /// The number of messages that ReadyForQuery answers, of which the startup message is the first.
+    sent: u64,
+    answered: u64,
+    /// Whether the server's next byte accepts or declines encryption.
+    negotiates: bool,
+    /// Whether the last statement came with Execute, and not with Query.
+    is_extended: bool,
+    /// Whether an Execute has come since the last Sync.
+    needs_sync: bool,
+    statements: BTreeMap<Vec<u8>, Statement>,
+    portals: BTreeMap<Vec<u8>, Statement>,
+    transaction: Transaction,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Transaction {
+    is_block: bool,
+    has_written: bool,
+    has_failed: bool,
+}
+
+impl Transaction {
+    /// Returns true if a write is committed.
+    fn commit(&mut self) -> bool {
+        let ended = std::mem::take(self);
+        ended.has_written && !ended.has_failed
+    }
+}
+
+impl Postgres {
+    pub fn begins(bytes: &[u8]) -> bool {
+        match (number_at(bytes, 0), number_at(bytes, 4)) {
+            (Ok(8), Ok(SSL_REQUEST | GSS_REQUEST)) => true,
+            // Kafka's Metadata request has the same beginning, but no parameter's name after it.
+            (Ok(9..=MAX_STARTUP_BYTES), Ok(version)) => {
+                version >> 16 == 3 && bytes.get(8).is_none_or(u8::is_ascii_graphic)
+            }
+            _ => false,
+        }
+    }
+
+    pub fn request(&mut self, bytes: &[u8]) -> Result<Part, NoPart> {
+        if self.sent == 0 {
+            return self.startup(bytes);
+        }
+        let (kind, body) = message(bytes)?;
+        let (exchange, is_last) = (self.sent, matches!(kind, b'Q' | b'S' | b'F'));
+        let mut commits = self.on_message(kind, body);
+        if is_last {
+            self.sent += 1;
+            self.needs_sync = false;
+        }
+        if is_last && !self.transaction.is_block {
+            self.portals.clear();
+            commits |= self.transaction.commit();
+        }
+        let meaning = if commits { Meaning::Request(Api::SqlCommit) } else { Meaning::None };
+        Ok(Part { len: 5 + body.len(), exchange, meaning, is_last })
+    }
+
+    fn startup(&mut self, bytes: &[u8]) -> Result<Part, NoPart> {
+        let (len, code) = (number_at(bytes, 0)? as usize, number_at(bytes, 4)?);
+        if !Postgres::begins(bytes) {
+            return Err(NoPart::OtherProtocol);
+        } else if bytes.len() < len {
+            return Err(NoPart::Incomplete);
+        }
+        self.negotiates = matches!(code, SSL_REQUEST | GSS_REQUEST);
+        self.sent = u64::from(!self.negotiates);
+        Ok(Part::opaque(len))
+    }
+
+    /// Returns true if the message executes the COMMIT of a write.
+    fn on_message(&mut self, kind: u8, body: &[u8]) -> bool {
+        let mut strings = body.split(|byte| *byte == 0);
+        let (first, second) = (strings.next().unwrap_or_default(), strings.next().unwrap_or_default());
+        let mut commits = false;
+        match (kind, first) {
+            (b'Q', text) => {
+                self.is_extended = false;
+                for statement in sql::statements(text) {
+                    commits |= self.execute(statement);
+                }
+            }
+            (b'P', name) => {
+                self.statements.insert(name.to_vec(), sql::statements(second).pop().unwrap_or_default());
+            }
+            (b'B', portal) => {
+                self.portals
+                    .insert(portal.to_vec(), self.statements.get(second).cloned().unwrap_or_default());
+            }
+            (b'E', portal) => {
+                (self.is_extended, self.needs_sync) = (true, true);
+                commits = self.execute(self.portals.get(portal).cloned().unwrap_or_default());
+            }
+            (b'C', [b'S', name @ ..]) => _ = self.statements.remove(name),
+            // CopyDone and CopyFail. The server has ignored the Sync behind the COPY, and another one follows.
+            (b'c' | b'f', _) if self.is_extended => self.sent = self.answered.max(1),
+            _ => {}
+        }
+        commits
+    }
+
+    fn execute(&mut self, statement: Statement) -> bool {
+        let transaction = &mut self.transaction;
+        match statement {
+            Statement::Begin => transaction.is_block = true,
+            Statement::Write => transaction.has_written = true,
+            Statement::Commit { chains } => {
+                let commits = transaction.commit();
+                transaction.is_block = chains;
+                return commits;
+            }
+            Statement::Rollback { chains } => {
+                *transaction = Transaction { is_block: chains, ..Transaction::default() }
+            }
+            Statement::RollbackToSavepoint => transaction.has_failed = false,
+            Statement::Prepare { name, writes } => {
+                self.statements.insert(name, if writes { Statement::Write } else { Statement::Other });
+            }
+            Statement::Execute(name) => {
+                transaction.has_written |= self.statements.get(&name) == Some(&Statement::Write);
+            }
+            Statement::Other => {}
+        }
+        false
+    }
+
+    pub fn response(&mut self, bytes: &[u8]) -> Result<Part, NoPart> {
+        if std::mem::take(&mut self.negotiates) {
+            return if bytes.starts_with(b"N") { Ok(Part::opaque(1)) } else { Err(NoPart::OtherProtocol) };
+        }
+        let (kind, body) = message(bytes)?;
+        let meaning = match (kind, body) {
+            (b'E', _) | (b'C', b"ROLLBACK\0") => Meaning::Failed,
+            (b'Z', _) | (b'C', b"COMMIT\0") => Meaning::Applied,
+            _ => Meaning::None,
+        };
+        let part = Part { len: 5 + body.len(), exchange: self.answered, meaning, is_last: kind == b'Z' };
+        self.answered += u64::from(part.is_last);
+        if kind == b'E' && self.answered == self.sent {
+            // Some clients send their Sync only when they have the result.
+            self.transaction.has_failed = true;
+        } else if part.is_last && self.answered >= self.sent && !self.needs_sync {
+            self.sent = self.answered;
+            self.transaction = match body {
+                b"I" => Transaction::default(),
+                _ => Transaction { is_block: true, has_failed: body == b"E", ..self.transaction },
+            };
+        }
+        Ok(part)
+    }
+}
+
+fn number_at(bytes: &[u8], at: usize) -> Result<u32, NoPart> {
+    let number = bytes.get(at..).and_then(<[u8]>::first_chunk).ok_or(NoPart::Incomplete)?;
+    Ok(u32::from_be_bytes(*number))
+}
+
+/// Returns the type and the body of the first message.
+fn message(bytes: &[u8]) -> Result<(u8, &[u8]), NoPart> {
+    match number_at(bytes, 1)? {
+        len @ 4..=MAX_MESSAGE_BYTES if bytes[0].is_ascii_alphanumeric() => {
+            Ok((bytes[0], bytes.get(5..1 + len as usize).ok_or(NoPart::Incomplete)?))
+        }
+        _ => Err(NoPart::OtherProtocol),
+    }
+}

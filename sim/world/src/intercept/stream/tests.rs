@@ -1,0 +1,202 @@
+use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
+
+use super::sql::{Statement, statements};
+use super::*;
+use crate::intercept::{Control, Filter, Input, Interceptor, ProcessFault, Victim};
+
+const CONN: ConnKey = ConnKey(1);
+const STARTUP: &[u8] = b"\0\0\0\x10\0\x03\0\0user\0u\0\0";
+const GET: &[u8] = b"GET / HTTP/1.1\r\n\r\n";
+const OK: &[u8] = b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n";
+const DROP_RESPONSE: Action = Action::Drop { stage: Stage::Response, close: true };
+
+/// A connection from process 1 to process 2. In its outputs, `>` is a write to the server and `<` one to the client.
+#[derive(Default)]
+struct Relay {
+    machine: Interceptor,
+    to_server: Vec<u8>,
+    to_client: Vec<u8>,
+}
+
+impl Relay {
+    fn new(api: Api, skip: u64, action: Action) -> Relay {
+        let mut relay = Relay::default();
+        let filter = Filter { apis: vec![api], ..Filter::default() };
+        let rule = Rule { id: RuleId(0), filter, skip, times: Some(1), action };
+        relay.handle(Input::StreamOpened { conn: CONN, client: ProcId(1), server: ProcId(2) });
+        relay.handle(Input::Control(Control::Add(Box::new(rule))));
+        relay
+    }
+
+    fn postgres(skip: u64, action: Action) -> Relay {
+        let mut relay = Relay::new(Api::SqlCommit, skip, action);
+        relay.request(b"\0\0\0\x08\x04\xd2\x16\x2f");
+        relay.respond(b"N");
+        relay.request(STARTUP);
+        relay.respond(&messages("ZI"));
+        relay
+    }
+
+    fn handle(&mut self, input: Input) -> String {
+        let mut outputs = Vec::new();
+        self.machine.handle(SimTime::ZERO, input, &mut outputs);
+        let words = outputs.into_iter().filter_map(|output| match output {
+            Output::ToBroker { frame, .. } => {
+                self.to_server.extend(frame.to_bytes());
+                Some(">".to_owned())
+            }
+            Output::ToClient { frame, .. } => {
+                self.to_client.extend(frame.to_bytes());
+                Some("<".to_owned())
+            }
+            Output::CloseClient { .. } => Some("close".to_owned()),
+            Output::Signal { proc, signal } => Some(format!("{signal:?}-{}", proc.0)),
+            Output::Hit(_) => Some("hit".to_owned()),
+            Output::CloseBroker { .. } | Output::NotInjected { .. } => None,
+        });
+        words.collect::<Vec<_>>().join(" ")
+    }
+
+    fn request(&mut self, bytes: &[u8]) -> String {
+        self.handle(Input::Request { conn: CONN, frame: Bytes::copy_from_slice(bytes).into() })
+    }
+
+    fn respond(&mut self, bytes: &[u8]) -> String {
+        self.handle(Input::Response { conn: CONN, frame: Bytes::copy_from_slice(bytes).into() })
+    }
+}
+
+/// Encodes PostgreSQL's messages, which `|` separates. Each is its type and its body, in which `.` is NUL.
+fn messages(text: &str) -> Vec<u8> {
+    let encode = |message: &str| {
+        let (kind, body) = message.split_at(1);
+        [kind.as_bytes(), &(body.len() as u32 + 4).to_be_bytes(), body.replace('.', "\0").as_bytes()].concat()
+    };
+    text.split('|').flat_map(encode).collect()
+}
+
+fn kill_receiver(stage: Stage) -> Action {
+    Action::Process { stage, fault: ProcessFault::Kill, victim: Victim::Receiver }
+}
+
+#[test]
+fn only_the_commit_of_a_write_loses_its_response() {
+    let (write, commit) = (("Qbegin; insert.", "CINSERT 0 1.|ZT"), ("Qcommit.", "CCOMMIT.|ZI"));
+    let autocommit = ("P.update t.|B..|E.|S", "CUPDATE 1.|ZI");
+    for dialogue in [
+        &[("Qbegin; select 1.", "ZT"), commit, write, commit][..],
+        &[("Qbegin.", "ZT"), ("PS_1.COMMIT.|B.S_1.|E.|S", commit.1), write, ("B.S_1.|E.|S", commit.1)],
+        &[write, ("Qrollback.", "CROLLBACK.|ZI"), commit, autocommit],
+        &[("Qinsert.", "E.|ZI"), write, ("Qcommit.", "E.|ZI"), autocommit],
+        &[write, ("Qinsert.", "E.|ZE"), ("Qrollback to s.", "CROLLBACK.|ZT"), commit],
+        &[
+            ("Pa.insert.|S", "1|ZI"),
+            ("B.a.|E.|H", "E."),
+            ("S", "ZI"),
+            ("B.a.|E.|H", "CINSERT 0 1."),
+            ("S", "ZI"),
+        ],
+        &[("Qbegin.", "ZT"), ("P.copy t from stdin.|B..|E.|S", "G"), ("d1|c|S", "CCOPY 1.|ZT"), commit],
+        &[("Qcopy t from stdin.", "G"), ("d1|c", "CCOPY 1.|ZI")],
+        &[("Qprepare p as delete from t.", "ZI"), ("Qexecute p.", "CDELETE 1.|ZI")],
+    ] {
+        let mut relay = Relay::postgres(0, DROP_RESPONSE);
+        for (number, (request, response)) in (1..).zip(dialogue) {
+            assert_eq!(relay.request(&messages(request)), ">", "{dialogue:?}");
+            let expected = if number == dialogue.len() { "hit close" } else { "<" };
+            assert_eq!(relay.respond(&messages(response)), expected, "{number} of {dialogue:?}");
+        }
+    }
+}
+
+#[test]
+fn pipelined_commits_are_counted_one_by_one() {
+    let mut relay = Relay::postgres(1, kill_receiver(Stage::Response));
+    relay.request(&messages("Qinsert 1.|Qinsert 2.|Qinsert 3."));
+    assert_eq!(relay.respond(&messages("C1.|ZI|C2.|ZI")), "< hit Kill-2 close");
+    assert!(relay.to_server.ends_with(b"insert 2\0"));
+    assert!(relay.to_client.ends_with(&messages("C1.|ZI")));
+}
+
+#[test]
+fn keywords_in_literals_and_comments_do_not_count() {
+    for text in [
+        "select '; commit', \"; commit\", E'\\'; commit', $a$ $$; commit $a$, $1",
+        "/* /* */ ; commit */ select 1 -- ; commit",
+        "with a as (select 1 for update) select 'insert into';",
+        "copy (select * from t) to stdout",
+    ] {
+        assert_eq!(statements(text.as_bytes()), [Statement::Other], "{text}");
+    }
+    let found = statements(b"-- name\nWITH a AS (UPDATE t SET b = '\\') SELECT 1;END AND CHAIN");
+    assert_eq!(found, [Statement::Write, Statement::Commit { chains: true }]);
+}
+
+#[test]
+fn status_waits_for_the_body_and_for_earlier_responses() {
+    let mut relay = Relay::new(Api::HttpRequest, 1, Action::Status(503));
+    assert_eq!(relay.request(GET), ">");
+    assert_eq!(relay.request(b"POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\n"), "hit");
+    assert_eq!(relay.respond(OK), "<");
+    assert_eq!(relay.request(b"0\r\n\r\n"), "< close");
+    assert_eq!(relay.to_server, GET);
+    assert_eq!(relay.to_client, [OK, &http::rejection(503)].concat());
+}
+
+#[test]
+fn answered_waits_for_the_end_of_the_response() {
+    for (head, expected) in
+        [("Content-Length: 1\r\n", ["< hit Kill-2", "close"]), ("", ["<", "hit Kill-2 close"])]
+    {
+        let mut relay = Relay::new(Api::HttpRequest, 0, kill_receiver(Stage::Answered));
+        relay.request(GET);
+        assert_eq!(relay.respond(b"HTTP/1.1 100 Continue\r\n\r\n"), "<");
+        assert_eq!(relay.respond(format!("HTTP/1.1 200 OK\r\n{head}\r\n").as_bytes()), "<");
+        assert_eq!([relay.respond(b"a"), relay.handle(Input::BrokerClosed { conn: CONN })], expected);
+    }
+}
+
+#[test]
+fn held_bytes_outlive_their_sender() {
+    let mut relay = Relay::new(Api::HttpRequest, 0, Action::Hold(Stage::Response));
+    relay.request(GET);
+    assert_eq!([relay.respond(OK), relay.handle(Input::BrokerClosed { conn: CONN })], ["hit", ""]);
+    assert_eq!(relay.handle(Input::Control(Control::EndAll)), "< close");
+
+    let mut relay = Relay::new(Api::TcpWrite, 1, Action::Hold(Stage::Request));
+    assert_eq!([b"a", b"b", b"c"].map(|write| relay.request(write)), [">", "hit", ""]);
+    relay.handle(Input::ClientClosed { conn: CONN });
+    relay.handle(Input::Control(Control::EndAll));
+    assert_eq!(relay.to_server, b"abc");
+}
+
+fn fragments() -> impl Strategy<Value = Vec<u8>> {
+    let http: &[&[u8]] =
+        &[GET, OK, b"PUT / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n", b"2\r\nab\r\n", b"0\r\n\r\n"];
+    let fragment = prop_oneof![
+        prop::sample::select(http).prop_map(<[u8]>::to_vec),
+        "[QPBESZCc](insert |commit|[-e'$/*;.\\\\I]){0,8}".prop_map(|text| messages(&text)),
+        prop::collection::vec(any::<u8>(), 0..3),
+    ];
+    prop::collection::vec(fragment, 0..8).prop_map(|all| all.concat())
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+    #[test]
+    fn a_hold_loses_no_byte(is_http: bool, requests in fragments(), responses in fragments(), size in 1_usize..40) {
+        let (api, first) = if is_http { (Api::HttpRequest, GET) } else { (Api::SqlCommit, STARTUP) };
+        let mut relay = Relay::new(api, 0, Action::Hold(Stage::Response));
+        for write in [first].into_iter().chain(requests.chunks(size)).chain([&[][..]]) {
+            relay.request(write);
+        }
+        for write in responses.chunks(size).chain([&[][..]]) {
+            relay.respond(write);
+        }
+        relay.handle(Input::Control(Control::EndAll));
+        prop_assert_eq!(relay.to_server, [first, &requests].concat());
+        prop_assert_eq!(relay.to_client, responses);
+    }
+}
