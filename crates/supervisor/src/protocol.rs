@@ -9,6 +9,9 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
+/// The start of the name of a [`Launch::state_dir`] in a temporary directory, by which programs' listings leave it out.
+pub const STATE_DIR_PREFIX: &str = "highwater-program-";
+
 /// The parameters of one incarnation of a program.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Launch {

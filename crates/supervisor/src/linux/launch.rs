@@ -13,7 +13,7 @@ use super::sys::ptrace::{self, Stop, Until};
 use super::sys::spawn::{self, Child, SETUP_FAILED};
 use super::sys::{self, Pid};
 use super::tracer::TICK_MS;
-use super::{filter, internal};
+use super::{filter, internal, layout};
 use crate::protocol::{Error, Launch};
 
 /// The value of `HIGHWATER_DIR`. It has one component, because `realpath` examines each.
@@ -48,6 +48,11 @@ pub fn launch(launch: &Launch) -> Result<(Pid, Option<Listener>), Error> {
         .map(|(name, value)| c_string(format!("{name}={value}").as_bytes()))
         .collect::<Result<_, _>>()?;
 
+    if layout::is_address_space_limited() && sys::disable_random_addresses().is_err() {
+        let reason = "this host cannot give it fixed addresses within the address space of `ulimit -v`; \
+                      remove that limit, or add --live";
+        return Err(cannot_run(reason.to_owned()));
+    }
     sys::reset_signals();
     sys::start_ticks(TICK_MS).map_err(|error| internal("start its timer", error))?;
     sys::cpu::set_traps().map_err(|error| internal("handle SIGSEGV", error))?;

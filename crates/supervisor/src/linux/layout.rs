@@ -2,6 +2,7 @@
 //!
 //! Containers refuse `personality(ADDR_NO_RANDOMIZE)`. So the program and its loader are moved to fixed places, the stack
 //! is built anew, and every gap above [`MMAP_TOP`] is reserved. The kernel then allocates downwards from there.
+//! Reserved gaps count towards `ulimit -v`, so under that limit only `personality` can fix the remaining addresses.
 
 use std::fs;
 use std::ops::Range;
@@ -11,11 +12,11 @@ use libc::{
 };
 
 use super::internal;
-use super::sys::Pid;
 use super::sys::cpu::ARCH_SET_CPUID;
 use super::sys::memory::{Memory, PAGE_BYTES};
 use super::sys::ptrace::{self, Registers};
 use super::sys::spawn::STACK_BYTES;
+use super::sys::{self, Pid};
 use super::tracer::{Failure, Result, Tracer, shared_path};
 use super::vdso::{Clock, SYSCALL_INSTRUCTION};
 
@@ -34,6 +35,10 @@ const USER_END: u64 = 0x7fff_ffff_f000;
 
 pub const ANONYMOUS: i32 = MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED | MAP_NORESERVE;
 const CODE_SEGMENT_64_BIT: u64 = 0x33;
+
+pub fn is_address_space_limited() -> bool {
+    sys::limits(libc::RLIMIT_AS)[0] < USER_END
+}
 
 /// Prepares a process that is stopped in its `execve`. Returns its new auxiliary vector.
 pub fn prepare(tracer: &mut Tracer, process: Pid, clock: &Clock, random: [u8; 16]) -> Result<Vec<u64>> {
@@ -115,6 +120,20 @@ impl Loader<'_> {
         let (rsp, bytes) = stack.rebuild(random, moved);
         Memory(self.process).write(rsp, &bytes)?;
 
+        if !is_address_space_limited() {
+            self.reserve_gaps()?;
+        }
+
+        match self.call(libc::SYS_arch_prctl, &[ARCH_SET_CPUID, 0]) {
+            // Not every host can trap `cpuid`.
+            Ok(_) | Err(Failure::Errno(_)) => {}
+            Err(failure) => return Err(failure),
+        }
+        ptrace::set_registers(self.process, &Registers { rip: moved(start.rip), rsp, ..start })?;
+        Ok(stack.auxv.concat())
+    }
+
+    fn reserve_gaps(&mut self) -> Result<()> {
         let mut free = MMAP_TOP;
         let taken = self
             .mappings()?
@@ -127,14 +146,7 @@ impl Loader<'_> {
             }
             free = range.end;
         }
-
-        match self.call(libc::SYS_arch_prctl, &[ARCH_SET_CPUID, 0]) {
-            // Not every host can trap `cpuid`.
-            Ok(_) | Err(Failure::Errno(_)) => {}
-            Err(failure) => return Err(failure),
-        }
-        ptrace::set_registers(self.process, &Registers { rip: moved(start.rip), rsp, ..start })?;
-        Ok(stack.auxv.concat())
+        Ok(())
     }
 
     /// Maps the vDSO and the pages after it. Until then, calls use a `syscall` instruction patched into the entry point.
@@ -183,7 +195,10 @@ fn read_maps(process: Pid) -> Result<String> {
 
 /// Returns `/proc/self/maps` without the random addresses above the stack.
 pub fn visible_maps(process: Pid) -> Result<String> {
-    let is_fixed = |line: &&str| parse_mapping(line).is_some_and(|mapping| mapping.range.end <= STACK.end);
+    let end = if is_address_space_limited() { USER_END } else { STACK.end };
+    let is_fixed = |line: &&str| {
+        parse_mapping(line).is_some_and(|mapping| mapping.range.end <= end && mapping.name != "[stack]")
+    };
     let maps: String = read_maps(process)?.split_inclusive('\n').filter(is_fixed).collect();
     // A built-in program reads this file, with a number of calls that must not depend on where Highwater is installed.
     let own = format!(" {}\n", fs::read_link("/proc/self/exe")?.display());

@@ -157,6 +157,7 @@ impl Kernel {
                     thread.real,
                     &Registers { rip, rax, orig_rax: u64::MAX, ..thread.registers },
                 )?;
+                self.thread(call.thread).retries_lock = true;
                 self.park(call.thread, LOCK_RETRY_NANOS);
                 Ok(Outcome::Done)
             }

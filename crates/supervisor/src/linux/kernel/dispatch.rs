@@ -18,13 +18,18 @@ impl Kernel {
             SYS_gettid => value(call.thread),
             SYS_getpid => value(call.process),
             SYS_getppid => value(self.processes[&call.process].parent),
-            SYS_read | SYS_readv | SYS_write | SYS_writev | SYS_close | SYS_dup if is_real_file() => {
+            SYS_read | SYS_readv | SYS_dup if is_real_file() => Ok(Outcome::Pass),
+            SYS_close if is_real_file() => {
+                self.process(call.process).listings.remove(&call.int(0));
                 Ok(Outcome::Pass)
             }
+            SYS_write | SYS_writev | SYS_sendfile if is_real_file() => self.write_real_file(call),
+            SYS_pwrite64 | SYS_pwritev | SYS_ftruncate | SYS_fallocate => self.write_real_file(call),
+            SYS_getdents | SYS_getdents64 => self.getdents(call),
+            SYS_statfs | SYS_fstatfs => self.statfs(call),
             SYS_ioctl | SYS_fcntl if is_real_file() && !super::descriptors::waits_for_lock(call) => {
                 Ok(Outcome::Pass)
             }
-            SYS_sendfile if is_real_file() => Ok(Outcome::Pass),
             // Callers fall back to `read` and `write`.
             SYS_sendfile | SYS_splice | SYS_tee | SYS_vmsplice => errno(EINVAL),
             SYS_getcwd => self.getcwd(call),
@@ -54,7 +59,7 @@ impl Kernel {
             | SYS_setpriority
             | SYS_ioprio_get
             | SYS_ioprio_set => SUCCESS,
-            SYS_getrlimit | SYS_fstatfs | SYS_mincore => Ok(Outcome::Pass),
+            SYS_getrlimit | SYS_mincore => Ok(Outcome::Pass),
             SYS_stat | SYS_lstat | SYS_fstat | SYS_newfstatat | SYS_statx => self.stat(call),
             SYS_getuid | SYS_geteuid | SYS_getgid | SYS_getegid | SYS_getresuid | SYS_getresgid
             | SYS_getgroups | SYS_setuid | SYS_setgid | SYS_setreuid | SYS_setregid | SYS_setresuid
@@ -69,8 +74,7 @@ impl Kernel {
             }
             // Runtimes probe for these and can do without them.
             SYS_sched_getattr | SYS_sched_setattr | SYS_get_robust_list | SYS_seccomp => errno(ENOSYS),
-            SYS_timer_create => self.unsupported("POSIX timers", ENOSYS),
-            SYS_inotify_init | SYS_inotify_init1 => self.unsupported("inotify", ENOSYS),
+            SYS_inotify_add_watch => self.add_watch(call),
             SYS_mknod | SYS_mknodat => self.unsupported("named pipes or device files", EPERM),
             number => self.path_call(call, paths::path_arguments(number)?),
         })
@@ -85,6 +89,10 @@ impl Kernel {
             SYS_clock_gettime | SYS_gettimeofday | SYS_time => self.read_clock(call),
             SYS_alarm | SYS_setitimer | SYS_getitimer => self.interval_timer(call),
             SYS_timerfd_settime | SYS_timerfd_gettime => self.timerfd_time(call),
+            SYS_timer_create => self.timer_create(call),
+            SYS_timer_settime | SYS_timer_gettime | SYS_timer_getoverrun | SYS_timer_delete => {
+                self.timer_call(call)
+            }
 
             SYS_read | SYS_readv | SYS_recvfrom | SYS_recvmsg => self.read(call),
             SYS_write | SYS_writev | SYS_sendto | SYS_sendmsg => self.write(call),
@@ -97,6 +105,8 @@ impl Kernel {
                 self.create_file(call)
             }
             SYS_signalfd | SYS_signalfd4 => self.signalfd(call),
+            SYS_inotify_init | SYS_inotify_init1 => self.inotify_init(call),
+            SYS_inotify_rm_watch => self.remove_watch(call),
             SYS_pipe | SYS_pipe2 => self.pipe(call),
             SYS_close => self.close(call),
             SYS_dup | SYS_dup2 | SYS_dup3 => self.duplicate(call),

@@ -1,9 +1,10 @@
 //! The emulated files: everything that a thread can wait for.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::ops::{Index, IndexMut};
 
+use super::inotify::Watcher;
 use super::signal::Signal;
 use super::time::Timer;
 use crate::protocol::{Error, Output, SocketError, SocketId};
@@ -58,6 +59,7 @@ pub enum Kind {
         queue: BTreeMap<i32, Signal>,
     },
     Epoll(Epoll),
+    Watcher(Watcher),
 }
 
 pub struct Socket {
@@ -167,6 +169,8 @@ pub struct Files {
     pub listeners: BTreeMap<u16, FileId>,
     pub ports_assigned: u64,
     pub timers: BTreeMap<FileId, Timer>,
+    /// The inotify instances that get events from the host.
+    pub watchers: BTreeSet<FileId>,
     /// Whether a file has changed since the waiting threads were last examined.
     pub changed: bool,
     pub outputs: Vec<Output>,
@@ -210,6 +214,7 @@ impl Files {
         self.disconnect(id);
         self.stop_listening(id);
         self.timers.remove(&id);
+        self.watchers.remove(&id);
         self.files.remove(&id);
         for file in self.files.values_mut() {
             if let Kind::Epoll(epoll) = &mut file.kind {
@@ -296,6 +301,7 @@ impl Files {
     pub fn unread(&self, id: FileId) -> usize {
         match &self[id].kind {
             Kind::Stream(stream) => stream.inbox.len(),
+            Kind::Watcher(watcher) => watcher.unread(),
             _ => 0,
         }
     }
@@ -325,6 +331,7 @@ impl Files {
             Kind::Listener { backlog } => when(!backlog.is_empty(), READABLE),
             Kind::Counter { value, .. } => when(*value > 0, READABLE) | when(*value < u64::MAX - 1, WRITABLE),
             Kind::Timer { expirations, .. } => when(*expirations > 0, READABLE),
+            Kind::Watcher(watcher) => when(watcher.is_readable(), READABLE),
             Kind::Signals { queue, .. } => when(!queue.is_empty(), READABLE),
             Kind::Epoll(epoll) => {
                 when(epoll.interests.iter().any(|(key, it)| self.due_events(key.1, it) != 0), READABLE)

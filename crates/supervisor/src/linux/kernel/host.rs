@@ -8,12 +8,12 @@ use rand_core::Rng;
 use super::signal::MAX_SIGNAL;
 use super::time::{MICROSECOND, SECOND, split};
 use super::{Call, Id, Kernel, Outcome, SUCCESS};
-use crate::linux::layout::STACK;
+use crate::linux::layout::{STACK, is_address_space_limited};
 use crate::linux::sys::Pid;
 use crate::linux::sys::cpu::{self, Trapped};
 use crate::linux::sys::memory::{Memory, PAGE_BYTES};
 use crate::linux::sys::ptrace;
-use crate::linux::sys::spawn::{MAX_FILES, STACK_BYTES};
+use crate::linux::sys::spawn::{STACK_BYTES, max_files};
 use crate::linux::tracer::{Result, errno};
 use crate::linux::vdso::{BOOT_NANOS, READING_NANOS};
 
@@ -27,6 +27,10 @@ const RESIDENT_BYTES: u64 = 64 << 20;
 const NANOS_PER_TICK: u64 = SECOND / 100;
 const MAX_RANDOM_BYTES: u64 = 1 << 20;
 const PR_GET_AUXV: i32 = 0x4155_5856;
+
+const MOUNTS: &str = "/dev/root / ext4 rw,relatime 0 0\ntmpfs /dev/shm tmpfs rw,relatime 0 0\n";
+const MOUNT_INFO: &str =
+    "1 1 8:1 / / rw,relatime - ext4 /dev/root rw\n2 1 0:2 / /dev/shm rw,relatime - tmpfs tmpfs rw\n";
 
 pub fn sched_getaffinity(call: &Call) -> Result<Outcome> {
     if (call.args[1] as u32) < 8 {
@@ -160,13 +164,24 @@ impl Kernel {
         if first == 1 && ![0, call.process].contains(&call.int(0)) {
             return errno(EPERM);
         }
-        let bounds =
-            [(libc::RLIMIT_NOFILE, MAX_FILES), (libc::RLIMIT_STACK, STACK_BYTES), (libc::RLIMIT_CORE, 0)];
-        let bound = bounds.iter().find(|(resource, _)| i64::from(*resource) == i64::from(call.int(first)));
-        if let (Some(&(_, bound)), address @ 1..) = (bound, call.args[first + 1])
-            && call.memory.read_words::<2>(address)?[1] > bound
-        {
-            return errno(EPERM);
+        if let address @ 1.. = call.args[first + 1] {
+            let [soft, hard] = call.memory.read_words(address)?;
+            match call.int(first) as _ {
+                libc::RLIMIT_NOFILE if hard > max_files() => return errno(EPERM),
+                libc::RLIMIT_CORE if hard > 0 => return errno(EPERM),
+                libc::RLIMIT_STACK if hard > STACK_BYTES => {
+                    return self.unsupported("a stack limit above 8 MiB", EPERM);
+                }
+                // The reserved gaps between its fixed addresses exceed any limit.
+                libc::RLIMIT_AS if soft != libc::RLIM_INFINITY && !is_address_space_limited() => {
+                    self.differs("limited its address space, which has no effect in the simulator");
+                    let old = if first == 1 { call.args[3] } else { 0 };
+                    return self
+                        .real_call(call, libc::SYS_prlimit64, &[0, call.args[first], 0, old])
+                        .and(SUCCESS);
+                }
+                _ => {}
+            }
         }
         self.real_call(call, call.number, &[0][..first]).map(Outcome::Return)
     }
@@ -213,6 +228,8 @@ impl Kernel {
                 )
             }
             ["proc", "sys", "kernel", "cap_last_cap"] => "40\n".into(),
+            ["etc", "mtab"] | ["proc", "mounts"] => MOUNTS.into(),
+            ["proc", "filesystems"] => "\text4\nnodev\ttmpfs\n".into(),
             ["proc", "loadavg"] => "0.00 0.00 0.00 1/1 1\n".into(),
             ["proc", "uptime"] => format!("{}.00 0.00\n", (self.clock.now() + BOOT_NANOS) / SECOND),
             ["proc", "sys", "net", "core", "somaxconn"] => "4096\n".into(),
@@ -221,7 +238,7 @@ impl Kernel {
         })
     }
 
-    /// Returns the content of one of the files in `/proc/self` from which runtimes read their use of memory.
+    /// Returns the content of one of the files in `/proc/self` from which runtimes read their use of memory and the mounts.
     pub(super) fn process_status(&self, id: Id, name: &str) -> Option<String> {
         let (process, pages) = (&self.processes[&id], RESIDENT_BYTES / PAGE_BYTES);
         let (parent, group, kilobytes) = (process.parent, process.group, RESIDENT_BYTES / 1024);
@@ -234,6 +251,8 @@ impl Kernel {
                 STACK.end - PAGE_BYTES,
                 " 0".repeat(24)
             ),
+            "mounts" => MOUNTS.into(),
+            "mountinfo" => MOUNT_INFO.into(),
             "statm" => format!("{pages} {pages} 0 0 0 0 0\n"),
             "status" => format!(
                 "Name:\tprogram\nPid:\t{id}\nPPid:\t{parent}\n\

@@ -144,6 +144,7 @@ impl Kernel {
             Kind::Timer { expirations, .. } if length >= 8 => {
                 (*expirations > 0).then(|| std::mem::take(expirations).to_le_bytes().to_vec())
             }
+            Kind::Watcher(watcher) => watcher.read(length)?,
             Kind::Signals { queue, .. } if length >= SIGNALFD_RECORD_BYTES => {
                 queue.pop_first().map(|(_, it)| it.record())
             }

@@ -17,6 +17,17 @@ const SECTOR_BYTES: u64 = 512;
 const BASIC_FIELDS: u32 = 0x7ff;
 const STATX_SYNC_FLAGS: i32 = 0x6000;
 
+/// The blocks and the inodes of every file system, of which half are free.
+const DISK_BLOCKS: u64 = (128 << 30) / BLOCK_BYTES;
+const DISK_INODES: u64 = 8 << 20;
+
+/// The numbers of a device and of an inode, which identify a file.
+pub type Inode = (u64, u64);
+
+pub fn inode(file: &Metadata) -> Inode {
+    (file.dev(), file.ino())
+}
+
 fn pair(low: u32, high: u32) -> u64 {
     u64::from(low) | u64::from(high) << 32
 }
@@ -33,14 +44,20 @@ impl Kernel {
         };
         let file = self.metadata(call, directory, path, flags)?;
         let (user, group) = self.processes[&call.process].identity.visible_owner(file.uid(), file.gid());
-        let time = [file.mtime() as u64, file.mtime_nsec() as u64];
+        let (time, links) = match self.temp_dirs.name_of(&file) {
+            // Other processes of the host change the real directory. One link means that their number is unknown.
+            Some(name) => {
+                (self.private_dir(name).metadata().map_or(self.start_of_run(), |it| self.file_time(&it)), 1)
+            }
+            None => (self.file_time(&file), file.nlink()),
+        };
         // The real values depend on a directory's history, and on when the host allocates blocks.
         let size = if file.is_dir() { BLOCK_BYTES } else { file.size() };
         let sectors = size.next_multiple_of(BLOCK_BYTES) / SECTOR_BYTES;
         let words = if call.number == SYS_statx {
             let device = |number| pair(major(number), minor(number));
             [
-                &[pair(BASIC_FIELDS, BLOCK_BYTES as u32), 0, pair(file.nlink() as u32, user)][..],
+                &[pair(BASIC_FIELDS, BLOCK_BYTES as u32), 0, pair(links as u32, user)][..],
                 &[pair(group, file.mode()), file.ino(), size, sectors, 0],
                 [time; 4].as_flattened(),
                 &[device(file.rdev()), device(file.dev())],
@@ -49,7 +66,7 @@ impl Kernel {
             .concat()
         } else {
             [
-                &[file.dev(), file.ino(), file.nlink(), pair(file.mode(), user), group.into()][..],
+                &[file.dev(), file.ino(), links, pair(file.mode(), user), group.into()][..],
                 &[file.rdev(), size, BLOCK_BYTES, sectors],
                 [time; 3].as_flattened(),
                 &[0; 3],
@@ -57,6 +74,17 @@ impl Kernel {
             .concat()
         };
         call.memory.write_words(buffer, &words)?;
+        SUCCESS
+    }
+
+    /// Reports a disk of a fixed size. The type of the file system stays real, because ZGC and `shm_open` check it.
+    pub(super) fn statfs(&mut self, call: &Call) -> Result<Outcome> {
+        let args = if call.number == SYS_statfs { self.with_real_path(call, 0)? } else { call.args };
+        self.real_call(call, call.number, &args)?;
+        let (free, id, name_bytes) = (DISK_BLOCKS / 2, 0, 255);
+        let words =
+            [BLOCK_BYTES, DISK_BLOCKS, free, free, DISK_INODES, DISK_INODES / 2, id, name_bytes, BLOCK_BYTES];
+        call.memory.write_words(call.args[1] + 8, &words)?;
         SUCCESS
     }
 

@@ -5,26 +5,32 @@
 //! before and after it the seed may choose another thread.
 
 mod descriptors;
+mod directories;
 mod dispatch;
+mod file_times;
 mod files;
 mod futex;
 mod host;
 mod identity;
+mod inotify;
 mod interfaces;
 mod io;
 mod ipc;
 mod metadata;
 mod paths;
 mod poll;
+mod posix_timers;
 mod process;
 mod run;
 mod signal;
 mod socket;
+mod temp_dirs;
 mod thread;
 mod time;
 mod wait;
 
 use std::collections::BTreeMap;
+use std::os::unix::fs::MetadataExt;
 
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
@@ -33,7 +39,7 @@ use super::sys::memory::Memory;
 use super::sys::ptrace::{self, Registers};
 use super::tracer::{self, Failure, Result, Tracer};
 use super::vdso::{Clock, SYSCALL_INSTRUCTION};
-use super::{internal, launch, names};
+use super::{internal, launch, names, sys};
 use crate::protocol::{Error, ExitStatus, Input, Launch, Notice, Output, Resume, Slice};
 use files::Files;
 use process::{Process, Zombie};
@@ -102,6 +108,9 @@ pub struct Kernel {
     zombies: Vec<Zombie>,
     files: Files,
     ipc: ipc::Ipc,
+    temp_dirs: temp_dirs::TempDirs,
+    /// The real seconds and nanoseconds at which the instance's directory was created.
+    real_start: (i64, i64),
     hosts: String,
     next_id: Id,
     /// The thread that ran last. `None` makes the scheduler draw.
@@ -123,6 +132,9 @@ impl Kernel {
         launch.state_dir =
             launch.state_dir.canonicalize().map_err(|error| internal("find HIGHWATER_DIR", error))?;
         let clock = Clock::new().map_err(|error| internal("create the clock", error))?;
+        let new_file = clock.file.metadata().map_err(|error| internal("create the clock", error))?;
+        let real_start =
+            sys::fs::birth_time(&launch.state_dir).unwrap_or((new_file.ctime(), new_file.ctime_nsec()));
         let (first, listener) = launch::launch(&launch)?;
         let stream = |number| {
             let mut rng = ChaCha8Rng::from_seed(launch.seed);
@@ -139,6 +151,8 @@ impl Kernel {
             zombies: Vec::new(),
             files: Files::default(),
             ipc: ipc::Ipc::default(),
+            temp_dirs: temp_dirs::TempDirs::new(&launch.working_dir),
+            real_start,
             hosts: String::new(),
             next_id: FIRST_ID,
             current: None,

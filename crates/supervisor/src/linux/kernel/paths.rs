@@ -1,8 +1,7 @@
 //! The program's view of the file system, which is the host's with these exceptions:
 //!
 //! - `HIGHWATER_DIR` has the same name in every run.
-//! - What the program creates directly in a temporary directory is private. Names drawn from the seed would otherwise
-//!   collide with those of other runs.
+//! - What the program creates directly in a temporary directory is private.
 //! - The resolver's files describe the world, and the random devices follow the seed.
 //! - `/proc` and `/sys` hold only a few files.
 
@@ -17,15 +16,14 @@ use std::time::UNIX_EPOCH;
 
 use libc::*;
 
+use super::file_times::Change;
 use super::files::{File, Kind};
+use super::temp_dirs::PRIVATE_DIR;
 use super::{Call, Id, Kernel, Outcome};
 use crate::linux::launch::STATE_DIR;
 use crate::linux::layout::{self, SCRATCH};
 use crate::linux::sys::{self, Pid};
 use crate::linux::tracer::{Result, errno, shared_path};
-
-/// The directory within `HIGHWATER_DIR` that holds the private parts of the temporary directories.
-const PRIVATE_DIR: &str = ".private";
 
 pub enum Target {
     Unchanged,
@@ -40,9 +38,9 @@ pub enum Target {
 pub fn path_arguments(number: i64) -> Option<&'static [usize]> {
     Some(match number {
         SYS_open | SYS_creat | SYS_access | SYS_readlink | SYS_chdir | SYS_mkdir | SYS_rmdir | SYS_unlink
-        | SYS_truncate | SYS_chmod | SYS_chown | SYS_lchown | SYS_utime | SYS_utimes | SYS_statfs
-        | SYS_getxattr | SYS_lgetxattr | SYS_setxattr | SYS_lsetxattr | SYS_listxattr | SYS_llistxattr
-        | SYS_removexattr | SYS_lremovexattr => &[0],
+        | SYS_truncate | SYS_chmod | SYS_chown | SYS_lchown | SYS_utime | SYS_utimes | SYS_getxattr
+        | SYS_lgetxattr | SYS_setxattr | SYS_lsetxattr | SYS_listxattr | SYS_llistxattr | SYS_removexattr
+        | SYS_lremovexattr => &[0],
         SYS_openat | SYS_faccessat | SYS_faccessat2 | SYS_readlinkat | SYS_mkdirat | SYS_unlinkat
         | SYS_fchmodat | SYS_fchownat | SYS_utimensat | SYS_futimesat => &[1],
         SYS_rename | SYS_link | SYS_symlink => &[0, 1],
@@ -50,6 +48,15 @@ pub fn path_arguments(number: i64) -> Option<&'static [usize]> {
         SYS_renameat | SYS_renameat2 | SYS_linkat => &[1, 3],
         _ => return None,
     })
+}
+
+/// Returns the descriptor of the directory to which the path at `position` is relative.
+pub fn directory_of(call: &Call, position: usize) -> i32 {
+    if position == 0 || matches!(call.number, SYS_rename | SYS_link | SYS_symlink) {
+        AT_FDCWD
+    } else {
+        call.int(position - 1)
+    }
 }
 
 /// Copies a path into the program's scratch pages, and returns its address.
@@ -106,7 +113,11 @@ impl Kernel {
         if matches!(call.number, SYS_readlink | SYS_readlinkat) {
             return self.readlink(call, positions[0]);
         }
-        let open_flags = matches!(call.number, SYS_open | SYS_openat).then(|| call.int(positions[0] + 1));
+        let open_flags = match call.number {
+            SYS_open | SYS_openat => Some(call.int(positions[0] + 1)),
+            SYS_creat => Some(O_CREAT | O_TRUNC | O_WRONLY),
+            _ => None,
+        };
         // The files of generated content must stay open until the call has ended.
         let (mut args, mut generated) = (call.args, Vec::new());
         for (slot, &position) in positions.iter().enumerate() {
@@ -130,15 +141,16 @@ impl Kernel {
                 _ => {}
             }
         }
-        if args == call.args {
-            Ok(Outcome::Pass)
-        } else {
-            self.real_call(call, call.number, &args).map(Outcome::Return)
+        match Change::of(call, open_flags).filter(|_| generated.is_empty()) {
+            Some(change) => self.change_files(call, &args, positions, change).map(Outcome::Return),
+            None if args == call.args => Ok(Outcome::Pass),
+            None => self.real_call(call, call.number, &args).map(Outcome::Return),
         }
     }
 
-    pub(super) fn executable_arguments(&mut self, call: &Call) -> Result<[u64; 6]> {
-        let (mut args, position) = (call.args, usize::from(call.number == SYS_execveat));
+    /// Returns the arguments of a call, with the path at `position` replaced by the real one.
+    pub(super) fn with_real_path(&self, call: &Call, position: usize) -> Result<[u64; 6]> {
+        let mut args = call.args;
         if let Target::Path(path) = self.target(call, position)? {
             args[position] = place(call, 0, &path)?;
         }
@@ -193,13 +205,18 @@ impl Kernel {
         if call.args[position] == 0 {
             return Ok(Target::Unchanged);
         }
-        self.resolve(call, AT_FDCWD, &call.memory.read_path(call.args[position])?)
+        let name = call.memory.read_path(call.args[position])?;
+        // The relative target of a symbolic link refers to the directory of the link.
+        if position == 0 && matches!(call.number, SYS_symlink | SYS_symlinkat) && !name.starts_with(b"/") {
+            return Ok(Target::Unchanged);
+        }
+        self.resolve(call, directory_of(call, position), &name)
     }
 
-    pub(super) fn resolve(&self, call: &Call, _directory: i32, name: &[u8]) -> Result<Target> {
+    pub(super) fn resolve(&self, call: &Call, directory: i32, name: &[u8]) -> Result<Target> {
         let path = Path::new(OsStr::from_bytes(name));
         if !path.is_absolute() {
-            return Ok(Target::Unchanged);
+            return self.temp_target(call, directory, path);
         }
         let names: Vec<_> =
             path.components().skip(1).map(|name| name.as_os_str().to_string_lossy()).collect();
@@ -210,24 +227,15 @@ impl Kernel {
         Ok(match names[..] {
             [first] if first == &STATE_DIR[1..] => Target::Path(self.launch.state_dir.clone()),
             [first, ..] if first == &STATE_DIR[1..] => Target::Path(below(self.launch.state_dir.clone(), 1)),
-            // A JVM would delete the files of other JVMs there, whose process ids it takes for unused.
-            ["tmp", name, ..] if name.starts_with("hsperfdata_") => return errno(EACCES),
-            ["tmp", name, ..] | ["var", "tmp", name, ..] | ["dev", "shm", name, ..] if name != ".." => {
-                let entry: PathBuf =
-                    path.components().skip(1).take(if names[0] == "tmp" { 2 } else { 3 }).collect();
-                let private = self.launch.state_dir.join(PRIVATE_DIR);
-                let exists = |base: &Path| base.join(&entry).symlink_metadata().is_ok();
-                if exists(Path::new("/")) && !exists(&private) {
-                    return Ok(Target::Unchanged);
-                }
-                fs::create_dir_all(private.join(&entry).parent().unwrap_or(&private))?;
-                Target::Path(below(private, 0))
+            ["tmp", ..] | ["var", "tmp", ..] | ["dev", "shm", ..] => {
+                self.temp_target(call, directory, path)?
             }
             ["dev", "random" | "urandom"] => Target::Random,
             ["dev", "tty"] => return errno(ENXIO),
             ["dev", "stdin"] => self.descriptor_target(call.process, "0"),
             ["dev", "stdout"] => self.descriptor_target(call.process, "1"),
             ["dev", "stderr"] => self.descriptor_target(call.process, "2"),
+            ["dev", "fd"] => Target::Path("/proc/self/fd".into()),
             ["dev", "fd", fd] => self.descriptor_target(call.process, fd),
             ["proc"] => Target::Unchanged,
             ["proc", owner, ref rest @ ..] if owner == "self" || owner.parse() == Ok(call.process) => {

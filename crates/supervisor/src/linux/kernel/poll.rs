@@ -9,7 +9,7 @@ use super::signal::read_mask;
 use super::time::{MICROSECOND, MILLISECOND, read_duration, read_timeout, split};
 use super::wait::{Condition, Timeout, Wait};
 use super::{Call, Id, Kernel, Outcome, SUCCESS};
-use crate::linux::sys::spawn::MAX_FILES;
+use crate::linux::sys::spawn::{DEFAULT_FILES, MAX_FILES};
 use crate::linux::tracer::{Result, errno};
 
 const INVALID: u32 = libc::POLLNVAL as u32;
@@ -76,7 +76,11 @@ impl Kernel {
     }
 
     pub(super) fn select(&mut self, call: &Call) -> Result<Outcome> {
-        let Ok(count) = usize::try_from(call.int(0).min(MAX_FILES as i32)) else { return errno(EINVAL) };
+        // Programs pass their limit on open files with a smaller set. Linux reads only as far as descriptors exist.
+        let in_use = self.processes[&call.process].descriptors.last_key_value().map_or(0, |(fd, _)| fd + 1);
+        let Ok(count) = usize::try_from(call.int(0).min(in_use.max(DEFAULT_FILES as i32))) else {
+            return errno(EINVAL);
+        };
         let set_bytes = count.div_ceil(64) * 8;
         let (mut results, mut fds, mut ready) = (Vec::new(), Vec::new(), 0);
         for (&address, wanted) in

@@ -7,10 +7,12 @@ use std::collections::BTreeMap;
 use libc::{CLONE_FILES, CLONE_PARENT, CLONE_THREAD, CLONE_VFORK, ECHILD, EINVAL, EPERM, ESRCH, SIGCHLD};
 use rand_core::Rng;
 
+use super::directories::Listing;
 use super::files::{File, FileId, Kind};
 use super::futex::ALL_BITS;
 use super::identity::Identity;
-use super::signal::Signal;
+use super::posix_timers::PosixTimer;
+use super::signal::{Signal, SignalQueue};
 use super::thread::{State, Thread};
 use super::time::Timer;
 use super::wait::{Condition, RESTART_ALWAYS, Timeout, Wait};
@@ -44,8 +46,11 @@ pub struct Process {
     /// The descriptors of emulated files. Each has a real placeholder, which reserves its number and answers `fstat`.
     pub descriptors: BTreeMap<i32, FileId>,
     /// The signals that all threads block.
-    pub pending: BTreeMap<i32, Signal>,
+    pub pending: SignalQueue,
     pub alarm: Timer,
+    pub timers: BTreeMap<i32, PosixTimer>,
+    /// The directories that are being read, by descriptor.
+    pub listings: BTreeMap<i32, Listing>,
     pub auxv: Vec<u64>,
     heap_end: u64,
     vfork_parent: Option<Id>,
@@ -59,6 +64,11 @@ pub struct Zombie {
 }
 
 impl Process {
+    /// Returns the time at which one of its timers next sends a signal.
+    pub fn next_alarm(&self) -> Option<u64> {
+        self.timers.values().filter_map(|it| it.timer.next).chain(self.alarm.next).min()
+    }
+
     fn new(real: Pid, parent: Id, identity: Identity) -> Process {
         Process {
             real,
@@ -70,8 +80,10 @@ impl Process {
             parent_death_signal: 0,
             segments: BTreeMap::new(),
             descriptors: BTreeMap::new(),
-            pending: BTreeMap::new(),
+            pending: SignalQueue::default(),
             alarm: Timer::default(),
+            timers: BTreeMap::new(),
+            listings: BTreeMap::new(),
             auxv: Vec::new(),
             heap_end: HEAP.start,
             vfork_parent: None,
@@ -107,6 +119,7 @@ impl Kernel {
         process.heap_end = HEAP.start;
         process.identity.on_execve();
         process.segments.clear();
+        process.timers.clear();
         self.free_segments();
         self.clock.reset_readings();
         self.release_vfork_parent(id);
@@ -121,7 +134,7 @@ impl Kernel {
     }
 
     pub(super) fn execve(&mut self, call: &Call) -> Result<Outcome> {
-        let args = self.executable_arguments(call)?;
+        let args = self.with_real_path(call, usize::from(call.number == libc::SYS_execveat))?;
         let thread = &self.threads[&call.thread];
         ptrace::set_registers(thread.real, &tracer::with_args(&thread.registers, &args))?;
         if self.tracer.complete_call(thread.real)? != Stop::Executed {

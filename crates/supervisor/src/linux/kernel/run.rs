@@ -7,7 +7,7 @@
 use xxhash_rust::xxh3::Xxh3;
 
 use super::time::SECOND;
-use super::wait::Attempt;
+use super::wait::{Attempt, RESTART_IF_ASKED};
 use super::{Id, Kernel};
 use crate::linux::sys::Pid;
 use crate::linux::sys::memory::Memory;
@@ -83,10 +83,17 @@ enum Probe {
 impl Kernel {
     pub(super) fn run(&mut self, id: Id) -> Result<()> {
         self.take_process_signals(id, None)?;
+        if std::mem::take(&mut self.thread(id).retries_lock) && self.has_signal(id, None)? {
+            self.thread(id).set_result(-i64::from(RESTART_IF_ASKED))?;
+        }
         for _ in 0..MAX_LOCAL_STOPS {
             match self.next_stop(id)? {
-                None => return Ok(()),
+                None => {
+                    self.finish_write(id, None);
+                    return Ok(());
+                }
                 Some(Stop::Signal(signal)) => {
+                    self.finish_write(id, None);
                     self.thread(id).signal_to_deliver = self.on_signal(id, signal)?
                 }
                 Some(stop @ (Stop::Seccomp | Stop::Notified(_))) => {
@@ -96,6 +103,7 @@ impl Kernel {
                         _ => thread.registers = ptrace::registers(thread.real)?,
                     }
                     let call = self.call_of(id);
+                    self.finish_write(id, Some(&call));
                     let Some(outcome) = self.local_call(&call) else {
                         let thread = self.thread(id);
                         thread.attempt = Some(Attempt::default());
@@ -160,7 +168,7 @@ impl Kernel {
 
     /// Whether nothing in the program can happen before this thread makes a call.
     fn runs_alone(&self, id: Id) -> bool {
-        self.processes.values().all(|process| process.alarm.next.is_none())
+        self.processes.values().all(|process| process.next_alarm().is_none())
             && self
                 .threads
                 .iter()

@@ -24,21 +24,30 @@ use crate::protocol::ExitStatus;
 
 pub const MAX_SIGNAL: i32 = 64;
 
+/// From this number on, equal signals queue up instead of merging.
+const FIRST_REAL_TIME_SIGNAL: i32 = 32;
+const MAX_QUEUED_SIGNALS: usize = 8192;
+
 #[derive(Clone, Copy)]
 pub struct Signal {
     pub number: i32,
     code: i32,
-    sender: Id,
-    status: i32,
+    origin: Origin,
+}
+
+#[derive(Clone, Copy)]
+enum Origin {
+    Process { sender: Id, status: i32 },
+    Timer { id: i32, overruns: i32, value: u64 },
 }
 
 impl Signal {
     pub fn from_process(number: i32, sender: Id) -> Signal {
-        Signal { number, code: libc::SI_USER, sender, status: 0 }
+        Signal { number, code: libc::SI_USER, origin: Origin::Process { sender, status: 0 } }
     }
 
     pub fn from_kernel(number: i32) -> Signal {
-        Signal { number, code: libc::SI_KERNEL, sender: 0, status: 0 }
+        Signal { code: libc::SI_KERNEL, ..Signal::from_process(number, 0) }
     }
 
     pub fn from_child(sender: Id, status: ExitStatus) -> Signal {
@@ -46,20 +55,20 @@ impl Signal {
             ExitStatus::Code(code) => (libc::CLD_EXITED, code),
             ExitStatus::Signal(signal) => (libc::CLD_KILLED, signal),
         };
-        Signal { number: SIGCHLD, code, sender, status }
+        Signal { number: SIGCHLD, code, origin: Origin::Process { sender, status } }
+    }
+
+    pub fn from_timer(number: i32, id: i32, overruns: i32, value: u64) -> Signal {
+        Signal { number, code: libc::SI_TIMER, origin: Origin::Timer { id, overruns, value } }
     }
 
     fn info(self) -> SignalInfo {
         let mut info = SignalInfo::default();
-        info[..7].copy_from_slice(&[
-            self.number,
-            0,
-            self.code,
-            0,
-            self.sender,
-            sys::user_id() as i32,
-            self.status,
-        ]);
+        info[..3].copy_from_slice(&[self.number, 0, self.code]);
+        info[4..8].copy_from_slice(&match self.origin {
+            Origin::Process { sender, status } => [sender, sys::user_id() as i32, status, 0],
+            Origin::Timer { id, overruns, value } => [id, overruns, value as i32, (value >> 32) as i32],
+        });
         info
     }
 
@@ -73,10 +82,46 @@ impl Signal {
 
     /// Returns a `signalfd_siginfo`.
     pub fn record(self) -> Vec<u8> {
-        let mut record = SignalInfo::default();
-        record[..5].copy_from_slice(&[self.number, 0, self.code, self.sender, sys::user_id() as i32]);
-        record[10] = self.status;
+        let (info, mut record) = (self.info(), SignalInfo::default());
+        record[..3].copy_from_slice(&info[..3]);
+        // The index of each further field in the record, and in a `siginfo_t`.
+        let fields: &[(usize, usize)] = match self.origin {
+            Origin::Process { .. } => &[(3, 4), (4, 5), (10, 6)],
+            Origin::Timer { .. } => &[(6, 4), (8, 5), (11, 6), (12, 6), (13, 7)],
+        };
+        for &(to, from) in fields {
+            record[to] = info[from];
+        }
         record.map(i32::to_le_bytes).concat()
+    }
+}
+
+/// Signals that wait for delivery, in its order: by number, then by arrival.
+#[derive(Default)]
+pub struct SignalQueue(Vec<Signal>);
+
+impl SignalQueue {
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    fn numbers(&self) -> u64 {
+        self.0.iter().fold(0, |set, signal| set | bit(signal.number))
+    }
+
+    fn push(&mut self, signal: Signal) {
+        let index = self.0.partition_point(|queued| queued.number <= signal.number);
+        let merges = signal.number < FIRST_REAL_TIME_SIGNAL || self.0.len() >= MAX_QUEUED_SIGNALS;
+        match self.0[..index].last_mut() {
+            Some(last) if merges && last.number == signal.number => *last = signal,
+            _ => self.0.insert(index, signal),
+        }
+    }
+
+    /// Removes the first signal that is in a set.
+    fn take(&mut self, set: u64) -> Option<Signal> {
+        let index = self.0.iter().position(|signal| set & bit(signal.number) != 0)?;
+        Some(self.0.remove(index))
     }
 }
 
@@ -193,7 +238,7 @@ impl Kernel {
                 return Ok(());
             }
         }
-        self.process(process).pending.insert(signal.number, signal);
+        self.process(process).pending.push(signal);
         Ok(())
     }
 
@@ -206,7 +251,7 @@ impl Kernel {
             return Ok(());
         }
         ptrace::send_signal(process, thread.real, signal.number)?;
-        thread.sent.insert(signal.number, signal);
+        thread.sent.push(signal);
         // If the signal is blocked, the next attempt waits again.
         if matches!(thread.state, State::Waiting(_)) {
             thread.state = State::Ready;
@@ -221,14 +266,22 @@ impl Kernel {
             return Ok(());
         }
         let blocked = self.blocked_signals(id, mask)?;
-        for (number, signal) in std::mem::take(&mut self.process(process).pending) {
-            if blocked & bit(number) == 0 {
-                self.signal_thread(id, signal)?;
-            } else {
-                self.process(process).pending.insert(number, signal);
-            }
+        while let Some(signal) = self.process(process).pending.take(!blocked) {
+            self.signal_thread(id, signal)?;
         }
         Ok(())
+    }
+
+    /// Returns the signal of a timer's earlier expiration, if it has not been delivered yet.
+    pub(super) fn waiting_timer_signal(&mut self, process: Id, timer: i32) -> Result<Option<&mut Signal>> {
+        let threads = self.threads.iter().filter(|(_, thread)| thread.process == process);
+        for id in threads.map(|(&id, _)| id).collect::<Vec<_>>() {
+            self.thread_signals(id)?;
+        }
+        let sent = self.threads.values_mut().filter(|it| it.process == process).map(|it| &mut it.sent);
+        let pending = self.processes.get_mut(&process).map(|it| &mut it.pending);
+        let mut signals = sent.chain(pending).flat_map(|queue| &mut queue.0);
+        Ok(signals.find(|signal| matches!(signal.origin, Origin::Timer { id, .. } if id == timer)))
     }
 
     /// Returns the signals that are pending for a thread in the host's kernel.
@@ -238,7 +291,7 @@ impl Kernel {
             return Ok(0);
         }
         let [pending] = signal_sets(thread.real, ["SigPnd"])?;
-        thread.sent.retain(|&number, _| pending & bit(number) != 0);
+        thread.sent.0.retain(|signal| pending & bit(signal.number) != 0);
         Ok(pending)
     }
 
@@ -265,14 +318,16 @@ impl Kernel {
         if number == SIGSEGV && code == libc::SI_KERNEL && self.emulate_instruction(real)? {
             return Ok(0);
         }
-        if let Some(signal) = self.thread(id).sent.get(&number).filter(|_| code == libc::SI_TKILL) {
+        if code == libc::SI_TKILL
+            && let Some(signal) = self.thread(id).sent.take(bit(number))
+        {
             ptrace::set_signal_info(real, &signal.info())?;
         }
         Ok(number)
     }
 
     pub(super) fn sigpending(&mut self, call: &Call) -> Result<Outcome> {
-        let of_process = self.process(call.process).pending.keys().fold(0, |set, &number| set | bit(number));
+        let of_process = self.process(call.process).pending.numbers();
         call.memory.write_words(call.args[0], &[of_process | self.thread_signals(call.thread)?])?;
         SUCCESS
     }
@@ -281,14 +336,9 @@ impl Kernel {
         let [set] = call.memory.read_words(call.args[0])?;
         let signal = if self.thread_signals(call.thread)? & set != 0 {
             let number = self.real_call(call, call.number, &[call.args[0], 0, 0])? as i32;
-            Some(self.thread(call.thread).sent.get(&number).copied().unwrap_or(Signal::from_kernel(number)))
+            Some(self.thread(call.thread).sent.take(bit(number)).unwrap_or(Signal::from_kernel(number)))
         } else {
-            let pending = &mut self.process(call.process).pending;
-            pending
-                .keys()
-                .copied()
-                .find(|&number| set & bit(number) != 0)
-                .and_then(|number| pending.remove(&number))
+            self.process(call.process).pending.take(set)
         };
         let Some(signal) = signal else {
             let timeout = read_timeout(call.memory, call.args[2])?;
@@ -315,7 +365,7 @@ impl Kernel {
         {
             *set = new_set;
         }
-        for signal in std::mem::take(&mut self.process(call.process).pending).into_values() {
+        for signal in std::mem::take(&mut self.process(call.process).pending).0 {
             self.signal_process(call.process, signal)?;
         }
         Ok(Outcome::Return(fd as u64))

@@ -1,10 +1,9 @@
 //! The state of one thread, and the two ways in which the supervisor holds it at a system call.
 
-use std::collections::BTreeMap;
-
 use super::Id;
+use super::file_times::PendingWrite;
 use super::run::Spin;
-use super::signal::Signal;
+use super::signal::SignalQueue;
 use super::wait::{Attempt, Condition, RESTART_CODES, TemporaryMask, Waiting};
 use crate::linux::sys::Pid;
 use crate::linux::sys::listener::Notification;
@@ -21,12 +20,15 @@ pub struct Thread {
     /// `Some` while the thread is stopped at a shared call.
     pub attempt: Option<Attempt>,
     /// The signals that the supervisor has sent to the real thread, and that may not have been delivered yet.
-    pub sent: BTreeMap<i32, Signal>,
+    pub sent: SignalQueue,
     pub signal_to_deliver: i32,
     pub empty_polls: u32,
     /// The number of consecutive times that the thread was parked for making only local calls.
     pub local_loops: u32,
     pub spin: Option<Spin>,
+    pub pending_write: Option<PendingWrite>,
+    /// Whether the thread is parked before another attempt to take a file lock.
+    pub retries_lock: bool,
     /// The futex word that is cleared when the thread ends, or 0.
     pub exit_futex: u64,
 }
@@ -73,11 +75,13 @@ impl Thread {
             registers,
             hold: Hold::Ptrace,
             attempt: None,
-            sent: BTreeMap::new(),
+            sent: SignalQueue::default(),
             signal_to_deliver: 0,
             empty_polls: 0,
             local_loops: 0,
             spin: None,
+            pending_write: None,
+            retries_lock: false,
             exit_futex: 0,
         }
     }

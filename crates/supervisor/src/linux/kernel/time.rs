@@ -17,7 +17,7 @@ pub const MICROSECOND: u64 = 1_000;
 /// A periodic timer fires no more often than this, so that virtual time advances.
 const MIN_INTERVAL_NANOS: u64 = 50 * MICROSECOND;
 
-/// The timer of `setitimer` or of a timerfd.
+/// The timer of `setitimer`, of `timer_create` or of a timerfd.
 #[derive(Clone, Copy, Default)]
 pub struct Timer {
     pub next: Option<u64>,
@@ -44,7 +44,7 @@ impl Timer {
     }
 
     /// Writes an `itimerval` or `itimerspec`, unless the address is null.
-    fn write(&self, memory: Memory, address: u64, now: u64, unit: u64) -> Result<()> {
+    pub fn write(&self, memory: Memory, address: u64, now: u64, unit: u64) -> Result<()> {
         if address != 0 {
             memory.write_words(
                 address,
@@ -179,6 +179,19 @@ impl Kernel {
         Ok(())
     }
 
+    /// Reads the new setting of `timerfd_settime` or `timer_settime`, which have the same arguments and flag.
+    pub(super) fn read_timer(&self, call: &Call, clock: i32) -> Result<Timer> {
+        let interval = read_timespec(call.memory, call.args[2])?;
+        let next = match read_timespec(call.memory, call.args[2] + 16)? {
+            0 => None,
+            value if call.int(1) & libc::TIMER_ABSTIME != 0 => {
+                Some(self.world_time(value, is_wall_clock(clock)))
+            }
+            value => Some(self.clock.now().saturating_add(value)),
+        };
+        Ok(Timer::new(next, interval))
+    }
+
     pub(super) fn timerfd_time(&mut self, call: &Call) -> Result<Outcome> {
         let (now, id) = (self.clock.now(), self.file_of(call, EINVAL)?);
         let Kind::Timer { clock, .. } = self.files[id].kind else { return errno(EINVAL) };
@@ -186,15 +199,8 @@ impl Kernel {
         if call.number == libc::SYS_timerfd_gettime {
             return old.write(call.memory, call.args[1], now, 1).and(SUCCESS);
         }
-        let interval = read_timespec(call.memory, call.args[2])?;
-        let next = match read_timespec(call.memory, call.args[2] + 16)? {
-            0 => None,
-            value if call.int(1) & libc::TFD_TIMER_ABSTIME != 0 => {
-                Some(self.world_time(value, is_wall_clock(clock)))
-            }
-            value => Some(now.saturating_add(value)),
-        };
-        self.files.timers.insert(id, Timer::new(next, interval));
+        let timer = self.read_timer(call, clock)?;
+        self.files.timers.insert(id, timer);
         self.files[id].kind = Kind::Timer { clock, expirations: 0 };
         old.write(call.memory, call.args[3], now, 1).and(SUCCESS)
     }

@@ -214,6 +214,8 @@ impl Kernel {
     pub(super) fn wake_waiters(&mut self) -> Result<()> {
         let now = self.clock.now();
         self.fire_alarms(now)?;
+        self.fire_posix_timers(now)?;
+        self.collect_file_events();
         self.files.fire_timers(now);
         let files_changed = std::mem::take(&mut self.files.changed);
         for thread in self.threads.values_mut() {
@@ -239,7 +241,7 @@ impl Kernel {
             State::Waiting(waiting) => waiting.deadline,
             State::Vfork | State::Exited => None,
         });
-        let alarms = self.processes.values().filter_map(|process| process.alarm.next);
+        let alarms = self.processes.values().filter_map(|process| process.next_alarm());
         threads.chain(alarms).chain(self.files.next_timer()).min().filter(|_| !self.threads.is_empty())
     }
 

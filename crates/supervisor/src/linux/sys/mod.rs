@@ -1,6 +1,7 @@
 //! Thin, safe wrappers of the system calls and instructions that the standard library lacks.
 
 pub mod cpu;
+pub mod fs;
 pub mod listener;
 pub mod memory;
 pub mod ptrace;
@@ -48,6 +49,20 @@ pub fn groups() -> Vec<u32> {
     // SAFETY: The kernel writes at most `count` ids.
     unsafe { libc::getgroups(count, groups.as_mut_ptr()) };
     groups
+}
+
+/// Returns the soft and the hard limit of this process. The type of `resource` depends on the C library.
+pub fn limits(resource: impl Into<i64>) -> [u64; 2] {
+    let mut limits = [libc::RLIM_INFINITY; 2];
+    // SAFETY: The kernel writes two words.
+    unsafe { libc::syscall(libc::SYS_getrlimit, resource.into(), &raw mut limits) };
+    limits
+}
+
+/// Turns off random addresses for the programs that this process starts.
+pub fn disable_random_addresses() -> io::Result<()> {
+    // SAFETY: The call takes no pointers, and has an effect only at an `execve`.
+    check(unsafe { libc::personality(libc::ADDR_NO_RANDOMIZE as _) }).map(drop)
 }
 
 pub fn current_core() -> Option<usize> {

@@ -7,10 +7,16 @@ use std::os::fd::AsRawFd;
 use std::os::unix::net::UnixDatagram;
 use std::ptr;
 
-use super::{Pid, check, listener, ptrace, reset_signals};
+use super::{Pid, check, limits, listener, ptrace, reset_signals};
 
 pub const STACK_BYTES: u64 = 8 << 20;
-pub const MAX_FILES: u64 = 1024;
+/// The soft limit on open files, and the hard limit on a host that allows as many.
+pub const DEFAULT_FILES: u64 = 1024;
+pub const MAX_FILES: u64 = 65_536;
+
+pub fn max_files() -> u64 {
+    limits(libc::RLIMIT_NOFILE)[1].clamp(DEFAULT_FILES, MAX_FILES)
+}
 
 /// The exit code of a child that could not install its filter or its limits. Any other is the errno of `execve`.
 pub const SETUP_FAILED: i32 = 255;
@@ -63,10 +69,12 @@ pub fn spawn(child: &Child) -> io::Result<Pid> {
         for &fd in open_files.iter().filter(|&&fd| fd > 2 && fd != child.listener_socket.as_raw_fd()) {
             libc::close(fd);
         }
-        for (resource, limit) in
-            [(libc::RLIMIT_STACK, STACK_BYTES), (libc::RLIMIT_NOFILE, MAX_FILES), (libc::RLIMIT_CORE, 0)]
-        {
-            ready &= libc::setrlimit(resource, &libc::rlimit { rlim_cur: limit, rlim_max: limit }) == 0;
+        for (resource, rlim_cur, rlim_max) in [
+            (libc::RLIMIT_STACK, STACK_BYTES, STACK_BYTES),
+            (libc::RLIMIT_NOFILE, DEFAULT_FILES, max_files()),
+            (libc::RLIMIT_CORE, 0, 0),
+        ] {
+            ready &= libc::setrlimit(resource, &libc::rlimit { rlim_cur, rlim_max }) == 0;
         }
         libc::umask(0o022);
         ready &= libc::prctl(libc::PR_SET_NO_NEW_PRIVS, 1u64, 0u64, 0u64, 0u64) == 0;

@@ -5,6 +5,8 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use supervisor::protocol::STATE_DIR_PREFIX;
+
 /// The directories that exist. An interrupted sweep abandons its runs, so they never drop theirs.
 static EXISTING: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
 
@@ -26,7 +28,7 @@ impl StateDir {
         let parent = std::path::absolute(std::env::temp_dir())?;
         let mut number = 0_u64;
         loop {
-            let path = parent.join(format!("highwater-program-{}-{number}", std::process::id()));
+            let path = parent.join(format!("{STATE_DIR_PREFIX}{}-{number}", std::process::id()));
             match builder.create(&path) {
                 Ok(()) => {
                     existing().push(path.clone());
