@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::plain::counted;
+
 /// The activity of a program in a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProgramReport {
@@ -30,7 +32,9 @@ pub struct DeliveryReport {
     pub without_result: u64,
     /// Whether the final state is the expected one, if one is expected.
     pub same_state: Option<bool>,
-    /// Not a part of the JSON report. It is empty for outside clients.
+    /// Whether the delivery accepts any results or any state.
+    pub accepts_any: bool,
+    /// Not a part of the JSON report. It lists no inputs of outside clients.
     pub outcomes: Outcomes,
 }
 
@@ -38,6 +42,24 @@ impl DeliveryReport {
     /// Returns the number of inputs that lack a result.
     pub fn missing(&self) -> u64 {
         self.inputs.saturating_sub(self.handled())
+    }
+
+    /// Returns phrases for what the counts of processed and missing inputs do not show.
+    pub fn remarks(&self) -> Vec<String> {
+        let dead_letters = self.dead_letters.iter();
+        let mut remarks: Vec<String> = dead_letters
+            .map(|(topic, count)| format!("{} in {topic}", counted(*count, "dead letter")))
+            .collect();
+        if self.without_result > 0 {
+            remarks.push(format!("{} that needed no result", counted(self.without_result, "input")));
+        }
+        if let Some(is_same) = self.same_state {
+            remarks.push(format!("the final state is {}the expected one", if is_same { "" } else { "not " }));
+        }
+        if self.accepts_any {
+            remarks.push("what the delivery gives as \"any\" was not checked".to_owned());
+        }
+        remarks
     }
 
     /// Returns the number of inputs with an accepted outcome.
@@ -52,7 +74,7 @@ pub struct Outcomes {
     pub inputs: Vec<InputOutcome>,
     /// The places of the delivery's `to`, and all other topics that the program wrote to.
     pub places: BTreeMap<String, PlaceRole>,
-    /// The final state of each command and topic in `to`.
+    /// The final state of each command in `to`, and of each topic in `state`.
     pub state: BTreeMap<String, FinalState>,
 }
 

@@ -160,17 +160,21 @@ struct Latency {
 #[derive(Serialize)]
 struct Program<'a> {
     starts: u64,
-    delivery: Option<Delivery>,
+    delivery: Option<Delivery<'a>>,
     warnings: Vec<Warning<'a>>,
 }
 
 #[derive(Serialize)]
-struct Delivery {
+struct Delivery<'a> {
     guarantee: &'static str,
     inputs: u64,
     processed: u64,
     missing: u64,
     duplicates: u64,
+    dead_letters: &'a BTreeMap<String, u64>,
+    without_result: u64,
+    same_state: Option<bool>,
+    accepts_any: bool,
 }
 
 #[derive(Serialize)]
@@ -276,6 +280,10 @@ fn program(program: &ProgramReport) -> Program<'_> {
         processed: delivery.processed,
         missing: delivery.missing(),
         duplicates: delivery.duplicates,
+        dead_letters: &delivery.dead_letters,
+        without_result: delivery.without_result,
+        same_state: delivery.same_state,
+        accepts_any: delivery.accepts_any,
     });
     let warnings = program.warnings.iter().map(|warning| Warning { name: warning.name, text: &warning.text });
     Program { starts: program.starts, delivery, warnings: warnings.collect() }

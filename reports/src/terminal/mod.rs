@@ -348,6 +348,13 @@ fn programs(page: &mut Page, report: &RunReport) {
     if rows.len() > 1 {
         table(page, &rows, &[false, false, true, true, true, true, true], None);
     }
+    for (name, program) in &report.programs {
+        let remarks = program.delivery.as_ref().map(|delivery| delivery.remarks()).unwrap_or_default();
+        if !remarks.is_empty() {
+            wrapped(page, "", "  ", &format!("{name}: {}.", remarks.join("; ")), Style::new());
+            let _ = writeln!(page);
+        }
+    }
     program_warnings(page, report);
 }
 

@@ -14,6 +14,8 @@ pub struct Handling {
     pub partition: TopicPartition,
     /// The offset of the input.
     pub offset: Option<i64>,
+    /// Whether the input lacks a result, and has others.
+    pub is_partial: bool,
     /// In order, each with its instance. Of many repetitions, only the first and the last are listed.
     pub steps: Vec<(SimTime, Arc<str>, Action)>,
 }
@@ -65,7 +67,26 @@ pub enum Action {
     Exited {
         code: i32,
     },
+    /// The process of the step is a stub, which answered a request for the message with success.
+    Called,
+    /// The process of the step is a dependency, whose fault began.
+    Dependency {
+        fault: DependencyFault,
+    },
     /// An action that a later build has added.
     #[serde(other)]
     Other,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum DependencyFault {
+    Down,
+    Paused,
+    CutOff,
+    CommitResponseLost,
+    ResponseLost,
+    RequestLost,
+    /// An intercept answered an HTTP request with this status.
+    Status(u16),
 }

@@ -13,6 +13,10 @@ pub enum Mistake {
     FailureIgnored,
     ExitWithoutFlush,
     CommitBeforeResult,
+    /// An input was committed with results in some places and without those in others.
+    PartialResults,
+    /// An input without a result was committed, and a dependency had a fault since its fetch.
+    CommitDespiteFault,
     /// A producer stated that a message was sent before it was acknowledged.
     StatedBeforeAck,
     ReadUncommitted,
@@ -25,6 +29,8 @@ pub enum Mistake {
     CommitWentBack,
     /// An input was fetched again because its offset was not committed, and its result was repeated.
     Redelivery,
+    /// As `Redelivery`, for results that a Kafka transaction may not cover.
+    NotIdempotent,
     CrashLoop,
     Exited,
     PollInterval,
@@ -60,6 +66,15 @@ impl Mistake {
             }
             Mistake::CommitBeforeResult => {
                 "Commit or store an offset only after the results of all records before it are complete."
+            }
+            Mistake::PartialResults => {
+                "Writes to two places are not atomic: after a failure or a redelivery, make every result that may be missing, or use an outbox."
+            }
+            Mistake::CommitDespiteFault => {
+                "If a call to a dependency fails, repeat it, or stop without committing the offset."
+            }
+            Mistake::NotIdempotent => {
+                "Kafka delivers such records again: make the handler idempotent, for example with a unique key."
             }
             Mistake::StatedBeforeAck => "Consider a message sent only after its acknowledgement.",
             Mistake::ReadUncommitted => "Set isolation.level=read_committed.",

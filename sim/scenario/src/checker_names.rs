@@ -131,6 +131,8 @@ checkers! {
     ReorderedResult = "reordered-result",
     /// A program has not caught up with its inputs after all faults were healed.
     NoProgress = "no-progress",
+    /// The final state of a program is not the expected one.
+    DifferentState = "different-state",
 }
 
 impl std::fmt::Display for Checker {

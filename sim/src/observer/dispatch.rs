@@ -115,6 +115,9 @@ impl Observer {
         if let Some((builder, world)) = self.recorder.builder().zip(world) {
             builder.inspect(world, sim_event);
         }
+        if let Some((verdicts, world)) = self.verdicts.as_mut().zip(world) {
+            verdicts.on_network_event(world, sim_event);
+        }
         let known = sim_event.proc.and_then(|proc| Some((proc, self.roles.get(proc.0 as usize)?.clone()?)));
         // Events of the network have no process; the step that causes them writes their timeline entry.
         let Some((proc, process)) = known else { return };

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use checkers::handling::DependencyFault;
 use checkers::program::{ProgramVerdict, Programs};
 use checkers::suite::{Checkers, FinalEvidence};
 use client::ClientEvent;
@@ -10,7 +11,8 @@ use reports::ProgramReport;
 use scenario::Scenario;
 use wire::TopicPartition;
 use wire::sorted::SortedMap;
-use world::{SimEventKind, SimTime};
+use world::intercept::{Action, Api, Hit, Receiver};
+use world::{SimEvent, SimEventKind, SimTime, World};
 
 use super::subscriber::{Observed, Subscriber};
 use super::{Clients, Observer, Role};
@@ -42,6 +44,42 @@ impl ProgramVerdicts {
             indexes,
             reports: BTreeMap::new(),
         }))
+    }
+
+    /// Records the faults of the network between programs.
+    pub(super) fn on_network_event(&mut self, world: &World, event: &SimEvent) {
+        match &event.kind {
+            SimEventKind::Link(_) if event.proc.is_none() => self.record_cuts(world, event.at),
+            SimEventKind::Intercept(hit) => self.record_hit(world, event.at, hit),
+            _ => {}
+        }
+    }
+
+    fn record_hit(&mut self, world: &World, at: SimTime, hit: &Hit) {
+        let Receiver::Program(receiver) = hit.receiver else { return };
+        let fault = match hit.action {
+            Action::Status(status) => DependencyFault::Status(status),
+            _ if hit.loses_response() && hit.api == Api::SqlCommit => DependencyFault::CommitResponseLost,
+            _ if hit.loses_response() => DependencyFault::ResponseLost,
+            _ if hit.loses_request() => DependencyFault::RequestLost,
+            _ => return,
+        };
+        self.programs.on_intercept(world.name(hit.client), world.name(receiver), at, fault);
+    }
+
+    fn record_cuts(&mut self, world: &World, at: SimTime) {
+        let (mut services, mut dependencies) = (Vec::new(), Vec::new());
+        for (client, program) in self.scenario.programs() {
+            let side = if program.delivery.is_some() { &mut services } else { &mut dependencies };
+            side.extend(client.processes().iter().filter_map(|name| world.proc(name)));
+        }
+        for service in services {
+            for &dependency in &dependencies {
+                let (one, other) = (world.host_of(service), world.host_of(dependency));
+                let is_cut = world.links().blocked(one, other) || world.links().blocked(other, one);
+                self.programs.on_link(world.name(service), world.name(dependency), at, is_cut);
+            }
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! The wording of findings, of programs' mistakes, and of the steps in a lane.
 
-use history::film::format::{Action, Mistake};
+use history::film::format::{Action, DependencyFault, Mistake};
 use scenario::Checker;
 use serde::Serialize;
 
@@ -60,6 +60,7 @@ pub(crate) fn finding(checker: Checker, it: &str) -> String {
         AbortedInput => format!("{it} has processed an aborted record."),
         DuplicateResult => format!("{it} has processed an input twice."),
         ReorderedResult => format!("The results of {it} are out of order."),
+        DifferentState => format!("The final state of {it} is not the expected one."),
         NoProgress => format!("{it} has not caught up with its inputs."),
     }
 }
@@ -89,6 +90,8 @@ pub(crate) fn mistake(mistake: Mistake) -> Option<&'static str> {
         Mistake::FailureIgnored => "ignored a failed send",
         Mistake::ExitWithoutFlush => "exited without flushing its producer",
         Mistake::CommitBeforeResult => "committed the offset too early",
+        Mistake::PartialResults => "made only some of its results",
+        Mistake::CommitDespiteFault => "committed despite a fault of a dependency",
         Mistake::StatedBeforeAck => "did not wait for the acknowledgement",
         Mistake::ReadUncommitted => "reads with read_uncommitted",
         Mistake::RetryWithoutIdempotence => "retried a send without idempotence",
@@ -96,7 +99,7 @@ pub(crate) fn mistake(mistake: Mistake) -> Option<&'static str> {
         Mistake::CommitOneShort => "committed an offset that is one too low",
         Mistake::FormerOwner => "kept working on a revoked partition",
         Mistake::CommitWentBack => "committed an older offset",
-        Mistake::Redelivery => "processed a redelivered input again",
+        Mistake::Redelivery | Mistake::NotIdempotent => "processed a redelivered input again",
         Mistake::CrashLoop => "crashes in a loop",
         Mistake::Exited => "exited and was not started again",
         Mistake::PollInterval => "exceeds max.poll.interval.ms",
@@ -114,6 +117,19 @@ pub(crate) fn observation(checker: Option<Checker>, decisive: Option<&Action>) -
         (Checker::MissingResult, Some(Action::Committed { .. })) => "committed its offset anyway",
         _ => return None,
     })
+}
+
+/// Returns what happens to a dependency, as a predicate.
+fn dependency_fault(fault: DependencyFault) -> String {
+    match fault {
+        DependencyFault::Down => "goes down".to_owned(),
+        DependencyFault::Paused => "is paused".to_owned(),
+        DependencyFault::CutOff => "is cut off".to_owned(),
+        DependencyFault::CommitResponseLost => "commits, but its response is lost".to_owned(),
+        DependencyFault::ResponseLost => "responds, but the response is lost".to_owned(),
+        DependencyFault::RequestLost => "misses a request".to_owned(),
+        DependencyFault::Status(status) => format!("answers a request with {status}"),
+    }
 }
 
 /// The rows of a lane, from top to bottom.
@@ -152,7 +168,11 @@ impl Lane {
         format!(
             "{} {}",
             self.message.as_deref().unwrap_or("A record"),
-            harm(self.finding.checker(), self.input.is_some())
+            if self.is_partial {
+                "lacks a result"
+            } else {
+                harm(self.finding.checker(), self.input.is_some())
+            }
         )
     }
 
@@ -167,6 +187,7 @@ impl Lane {
                 | Action::TransactionAborted
                 | Action::CommitFailed { .. }
                 | Action::Killed
+                | Action::Dependency { .. }
                 | Action::Exited { .. }
         );
         let labels = [format!("{short}{addition}"), short.to_owned()];
@@ -188,7 +209,10 @@ impl Lane {
         let message = self.message.as_deref().unwrap_or("the record");
         let result = if self.input.is_some() { "the result" } else { message };
         let again = if self.is_repetition(index) { " again" } else { "" };
-        let has_peers = self.steps.iter().any(|it| it.process != step.process && it.action != Lost);
+        let has_peers = self
+            .steps
+            .iter()
+            .any(|it| it.process != step.process && !matches!(it.action, Lost | Called | Dependency { .. }));
         let by = if has_peers { format!(" by {}", step.process) } else { again.to_owned() };
         let plain = |row, label, text: &str| (row, label, String::new(), text.to_owned());
         match &step.action {
@@ -253,6 +277,16 @@ impl Lane {
                     format!(" offset {offset}: {outcome}"),
                     format!("tries to commit offset {offset}: {outcome}"),
                 )
+            }
+            Called => (
+                Row::Result,
+                "called",
+                format!(" {}{again}", step.process),
+                format!("accepts a request for {message}{again}"),
+            ),
+            Dependency { fault } => {
+                let text = dependency_fault(*fault);
+                (Row::Process, "fault", format!(": {} {text}", step.process), text)
             }
             AskedToStop => plain(Row::Process, "SIGTERM", "gets SIGTERM"),
             Killed => plain(Row::Process, "killed", "is killed"),

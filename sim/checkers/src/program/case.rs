@@ -3,7 +3,7 @@
 use wire::sans_io::Nanos;
 
 use super::ClusterEvidence;
-use super::journal::{Act, Attempt, End, Journal, RunId, SentRecord, Stamp};
+use super::journal::{Act, Attempt, End, Journal, RunId, SentRecord, Shared, Stamp};
 use super::log::{FinalLog, Placement, SendId, sends};
 use super::names::MessageNames;
 use crate::evidence::Exemption;
@@ -23,6 +23,7 @@ pub struct Case<'a> {
     pub index: usize,
     pub journal: &'a Journal,
     pub names: &'a MessageNames,
+    pub shared: &'a Shared,
     pub log: &'a FinalLog,
     pub placement: &'a Placement,
     pub cluster: &'a dyn ClusterEvidence,

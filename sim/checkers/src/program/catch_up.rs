@@ -10,7 +10,8 @@ use wire::sans_io::Nanos;
 use wire::{ApiKey, TopicPartition};
 use world::SimTime;
 
-use super::journal::{Journal, PartitionId};
+use super::journal::Journal;
+use super::progress::Progress;
 use crate::history::Message;
 
 /// The time without activity after which a program that has committed everything is taken to repeat nothing more.
@@ -29,6 +30,14 @@ const MAX_TIMEOUT: Nanos = Nanos::from_millis(900_000);
 const FOREIGN_TRANSACTION_TIME: Nanos = Nanos::from_millis(72_000);
 /// The number of crashes of each instance on a healthy cluster after which more time would not help.
 const MAX_CRASHES: usize = 10;
+/// The time without activity after which no further results are awaited, if their number is not known in advance and
+/// all inputs have equally many.
+const QUIET_WHEN_UNIFORM: Nanos = Nanos::from_millis(10_000);
+/// A state may change for ever, as a clock does. Its changes extend the wait by at most this many times `within`.
+const MAX_EXTENSIONS: u64 = 10;
+/// The time between two runs of a results command doubles from the first of these to the second.
+const MIN_COMMAND_INTERVAL: Nanos = Nanos::from_millis(500);
+const MAX_COMMAND_INTERVAL: Nanos = Nanos::from_millis(8_000);
 
 /// The reason why the wait for a program has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,12 +68,6 @@ pub struct Situation {
     pub is_running: bool,
 }
 
-impl Situation {
-    fn input_ends(&self, journal: &Journal) -> BTreeMap<PartitionId, i64> {
-        self.ends.iter().filter_map(|(at, end)| Some((journal.input.index_of(at)?, *end))).collect()
-    }
-}
-
 /// The wait for one program.
 #[derive(Clone, Debug)]
 pub struct Wait {
@@ -75,8 +78,12 @@ pub struct Wait {
     stale_request: SimTime,
     /// The input that had no result at the last poll, which usually still has none.
     unresolved: Option<Message>,
-    /// The number of inputs with a result, and the time at which it last grew.
+    /// The number of results, and the time at which it last grew.
     progress: (usize, SimTime),
+    /// The [`Progress::version`], and the time at which it last changed.
+    version: (u64, SimTime),
+    /// The time at which the results commands were last asked for, and the interval until the next time.
+    commands: (SimTime, Nanos),
     wants_results: bool,
 }
 
@@ -89,6 +96,8 @@ impl Wait {
             stale_request: healed,
             unresolved: None,
             progress: (0, healed),
+            version: (0, healed),
+            commands: (healed, Nanos::ZERO),
             wants_results: false,
         }
     }
@@ -102,14 +111,9 @@ impl Wait {
         self.available_since.is_some()
     }
 
-    /// Returns the reason to stop waiting for the program `index`, if there is one.
-    pub(super) fn poll(
-        &mut self,
-        journals: &[Journal],
-        index: usize,
-        situation: &Situation,
-    ) -> Option<Ending> {
-        let (journal, now) = (&journals[index], situation.now);
+    /// Returns the reason to stop waiting for the program, if there is one.
+    pub(super) fn poll(&mut self, progress: &Progress<'_>, situation: &Situation) -> Option<Ending> {
+        let (journal, now) = (progress.journal, situation.now);
         if situation.is_available {
             self.available_since.get_or_insert(now);
         }
@@ -118,17 +122,23 @@ impl Wait {
         {
             self.stale_request = now;
         }
+        self.wants_results = false;
+        self.note_progress(progress, now);
         if !situation.is_running {
-            return Some(Ending::NotRunning);
+            // A relay may still be passing on the program's last results.
+            let is_relaying = progress.has_running_writer()
+                && now < self.progress.1 + self.within
+                && self.has_unresolved(progress);
+            return (!is_relaying).then_some(Ending::NotRunning);
         }
-        let is_done = match journal.input.topics.first() {
-            Some(_) => self.consumer_is_done(journals, index, situation),
-            None => self.producer_is_done(journal, now),
+        let is_done = match progress.delivery.from.is_empty() {
+            true => self.producer_is_done(journal, now),
+            false => self.consumer_is_done(progress, situation),
         };
-        self.wants_results = journal.rows.is_empty() && is_drained(journals, index, situation, true);
         if is_done {
             return Some(Ending::CaughtUp);
         }
+        self.schedule_commands(progress, now);
         let Some(available) = self.available_since else {
             return (now >= self.healed + self.within + FOREIGN_TRANSACTION_TIME)
                 .then_some(Ending::ClusterUnavailable);
@@ -137,13 +147,40 @@ impl Wait {
         if crashes.count() >= MAX_CRASHES * journal.latest.len() {
             return Some(Ending::TimedOut { since: self.healed, until: now });
         }
-        let results = count_results(journals, index);
-        if results > self.progress.0 && !journal.input.topics.is_empty() {
+        let is_over = now >= available.max(self.stale_request).max(self.last_progress()) + self.within
+            && (!progress.has_backlog() || now >= self.timeouts_end(journal) + self.within);
+        is_over.then_some(Ending::TimedOut { since: self.healed, until: now })
+    }
+
+    fn note_progress(&mut self, progress: &Progress<'_>, now: SimTime) {
+        let (results, version) = (progress.count_results(), progress.version());
+        if results > self.progress.0 && !progress.delivery.from.is_empty() {
             self.progress = (results, now);
         }
-        let is_over = now >= available.max(self.stale_request).max(self.progress.1) + self.within
-            && (!has_backlog(journals, index, situation) || now >= self.timeouts_end(journal) + self.within);
-        is_over.then_some(Ending::TimedOut { since: self.healed, until: now })
+        if version != self.version.0 && now.since(self.healed).0 / MAX_EXTENSIONS <= self.within.0 {
+            self.version = (version, now);
+        }
+    }
+
+    fn last_progress(&self) -> SimTime {
+        self.progress.1.max(self.version.1)
+    }
+
+    /// Asks for the results commands as soon as they may show all results, and until then only to see progress.
+    fn schedule_commands(&mut self, progress: &Progress<'_>, now: SimTime) {
+        if progress.delivery.commands().next().is_none() {
+            return;
+        }
+        let longest = MAX_COMMAND_INTERVAL.min(Nanos(self.within.0 / 4));
+        let (last, interval) = self.commands;
+        let (due, next) = match progress.has_fetched_all() {
+            true => (last + interval, Nanos(2 * interval.0).max(MIN_COMMAND_INTERVAL).min(longest)),
+            false => (last + longest, interval),
+        };
+        self.wants_results = now >= due;
+        if self.wants_results {
+            self.commands = (now, next);
+        }
     }
 
     /// A producer may never be idle. It is stopped once it has had the chance to send what the faults held up.
@@ -154,37 +191,37 @@ impl Wait {
         !is_held_up && now >= available + RECONNECT_TIME
     }
 
-    fn consumer_is_done(&mut self, journals: &[Journal], index: usize, situation: &Situation) -> bool {
-        let journal = &journals[index];
-        let lacks_result = |message: &Message| !has_result(journals, index, *message);
+    fn has_unresolved(&mut self, progress: &Progress<'_>) -> bool {
+        let is_unresolved = |message: &Message| !progress.is_resolved(*message);
+        self.unresolved =
+            self.unresolved.filter(is_unresolved).or_else(|| progress.inputs().rfind(is_unresolved));
+        self.unresolved.is_some()
+    }
+
+    fn consumer_is_done(&mut self, progress: &Progress<'_>, situation: &Situation) -> bool {
+        let (journal, delivery) = (progress.journal, progress.delivery);
         let is_in_transaction = journal.output.undecided().any(|open| journal.is_alive(open.began.run));
         if !situation.has_all_ends || is_in_transaction {
             return false;
         }
+        let quiet = situation.now.since(progress.last_activity().max(self.version.1));
+        if delivery.accepts_any() {
+            let is_settled = situation.now >= self.last_progress() + self.within
+                || quiet >= QUIET_WHEN_UNIFORM && delivery.state.is_empty() && progress.is_uniform();
+            return is_settled && progress.is_drained(true);
+        }
         if journal.forbids_loss() {
-            if situation
-                .input_ends(journal)
-                .iter()
-                .any(|(at, end)| journal.input.partition(*at).first_unfetched() < *end)
-            {
-                return false;
-            }
-            let mut fetched = journal
-                .input
-                .required()
-                .map(|(message, ..)| *message)
-                .chain(journal.accepted.iter().copied());
-            self.unresolved = self.unresolved.filter(lacks_result).or_else(|| fetched.rfind(lacks_result));
-            if self.unresolved.is_some() {
+            if !progress.has_fetched_all() || self.has_unresolved(progress) {
                 return false;
             }
             // A result with weak acks may be lost, and be made again by an instance that has yet to fetch its input.
-            if !journal.forbids_duplicates() && !journal.output.has_weak_acks {
+            if !progress.minds_redelivery() && !journal.output.has_weak_acks {
                 return true;
             }
         }
-        let quiet = situation.now.since(journal.last_activity.max(self.healed));
-        quiet >= QUIET_AFTER_COMMIT && is_drained(journals, index, situation, quiet >= QUIET_AFTER_FETCH)
+        quiet >= QUIET_AFTER_COMMIT
+            && progress.is_drained(quiet >= QUIET_AFTER_FETCH)
+            && progress.has_expected_state()
     }
 
     /// Returns the time by which Kafka has removed the members and aborted the transactions that the faults left.
@@ -210,76 +247,4 @@ impl Wait {
 /// Returns the time by which a coordinator has aborted an abandoned transaction.
 pub(crate) fn abort_time(began: SimTime, timeout: Nanos) -> SimTime {
     began + timeout.min(MAX_TIMEOUT) + ABORT_DELAY
-}
-
-/// Returns whether the records of the program `writer` in the result topic of the program `index` are results of the
-/// latter. A program may hand its work to another one that has no guarantee of its own for that topic.
-pub(crate) fn writes_results_of(journals: &[Journal], writer: usize, index: usize) -> bool {
-    writer == index || journals[writer].result_topic() != journals[index].result_topic()
-}
-
-/// Returns whether a result for a message was printed, or acknowledged and committed.
-fn has_result(journals: &[Journal], index: usize, message: Message) -> bool {
-    let Some(topic) = journals[index].result_topic() else {
-        return journals[index].output.printed.contains_key(&message);
-    };
-    let mut writers = (0..journals.len()).filter(|writer| writes_results_of(journals, *writer, index));
-    writers.any(|writer| {
-        journals[writer].output.durable.get(topic).is_some_and(|named| named.contains(&message))
-    })
-}
-
-/// Returns a number that grows whenever an input gets its first result.
-fn count_results(journals: &[Journal], index: usize) -> usize {
-    match journals[index].result_topic() {
-        Some(topic) => journals
-            .iter()
-            .filter_map(|writer| writer.output.durable.get(topic))
-            .map(|named| named.len())
-            .sum(),
-        None => journals[index].output.printed.len(),
-    }
-}
-
-/// Returns whether the group has yet to deliver an input: one that is not fetched, or lacks both result and commit.
-fn has_backlog(journals: &[Journal], index: usize, situation: &Situation) -> bool {
-    let journal = &journals[index];
-    let committed: BTreeMap<PartitionId, Option<i64>> =
-        situation.input_ends(journal).keys().map(|at| (*at, journal.committed(*at))).collect();
-    let is_passed =
-        |partition: &PartitionId, offset: i64| committed.get(partition).is_some_and(|c| *c > Some(offset));
-    let is_unfetched = |(at, end): (&PartitionId, &i64)| {
-        let furthest = (0..journal.runs.len()).filter_map(|run| journal.input.reach(run, *at)).max();
-        furthest.unwrap_or(0) < *end && !is_passed(at, end - 1)
-    };
-    let is_open = |(message, at, offset): &(Message, PartitionId, i64)| {
-        !is_passed(at, *offset) && (journal.forbids_duplicates() || !has_result(journals, index, *message))
-    };
-    situation.input_ends(journal).iter().any(is_unfetched) || journal.input.required().any(is_open)
-}
-
-/// Returns whether no partition has inputs that the program has yet to be given, for the first time or again.
-fn is_drained(journals: &[Journal], index: usize, situation: &Situation, is_long_quiet: bool) -> bool {
-    let journal = &journals[index];
-    let mut last_inputs: BTreeMap<PartitionId, (i64, Message)> = BTreeMap::new();
-    for (message, partition, offset) in journal.input.required() {
-        let last = last_inputs.entry(*partition).or_insert((*offset, *message));
-        *last = (*last).max((*offset, *message));
-    }
-    situation.input_ends(journal).iter().filter(|(_, end)| **end > 0).all(|(partition, end)| {
-        let has_reached_end = |run: usize| journal.input.reach(run, *partition) >= Some(*end);
-        let (last, committed) = (last_inputs.get(partition), journal.committed(*partition));
-        let is_finished = last.is_none_or(|(_, message)| has_result(journals, index, *message));
-        let is_committed = committed >= Some(*end)
-            || last.is_some_and(|(offset, _)| committed > Some(*offset))
-                && (0..journal.runs.len()).any(has_reached_end);
-        // An instance that began beyond the last input will make no result for it.
-        let has_last = |run: usize| {
-            let mut copies = last.into_iter().flat_map(|(_, message)| journal.input.copies(*message));
-            copies.any(|(.., copy)| copy.acts.iter().any(|act| act.run == run))
-        };
-        let is_done =
-            |run: &usize| journal.is_alive(*run) && has_reached_end(*run) && (is_finished || !has_last(*run));
-        is_committed && is_finished || is_long_quiet && (is_committed || journal.latest.values().any(is_done))
-    })
 }

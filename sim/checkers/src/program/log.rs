@@ -11,14 +11,18 @@ use world::SimTime;
 
 use super::ClusterEvidence;
 use super::journal::{Answer, Attempt, Journal, SentRecord, fingerprint, key_hash, quotation};
+use super::last_values::LastValues;
 use super::names::MessageNames;
 use crate::history::Message;
 
 const RESTAMPED: i64 = i64::MIN;
 
-/// The records of each partition, in the order of their offsets.
 #[derive(Clone, Debug, Default)]
-pub struct FinalLog(BTreeMap<TopicPartition, Vec<LogRecord>>);
+pub struct FinalLog {
+    /// The records of each partition, in the order of their offsets.
+    partitions: BTreeMap<TopicPartition, Vec<LogRecord>>,
+    pub last_values: LastValues,
+}
 
 #[derive(Clone, Debug)]
 pub struct LogRecord {
@@ -139,7 +143,8 @@ impl FinalLog {
                 }))
             };
         }
-        let records = self.0.entry(partition.clone()).or_default();
+        self.last_values.add(partition, record);
+        let records = self.partitions.entry(partition.clone()).or_default();
         match position(records, entry.offset) {
             Ok(index) => records[index] = entry,
             Err(index) => records.insert(index, entry),
@@ -149,7 +154,7 @@ impl FinalLog {
     /// Sets all records of a partition.
     pub fn insert(&mut self, partition: TopicPartition, records: Vec<LogRecord>) {
         assert!(records.is_sorted_by_key(|record| record.offset));
-        self.0.insert(partition, records);
+        self.partitions.insert(partition, records);
     }
 
     /// Returns the records of a topic, by partition and offset.
@@ -157,15 +162,16 @@ impl FinalLog {
         &'a self,
         topic: &str,
     ) -> impl Iterator<Item = (&'a TopicPartition, i64, &'a LogRecord)> + use<'a> {
-        let partitions =
-            self.0.range(TopicPartition::new(topic, i32::MIN)..=TopicPartition::new(topic, i32::MAX));
+        let partitions = self
+            .partitions
+            .range(TopicPartition::new(topic, i32::MIN)..=TopicPartition::new(topic, i32::MAX));
         partitions.flat_map(|(partition, records)| {
             records.iter().map(move |record| (partition, record.offset, record))
         })
     }
 
     pub fn get(&self, partition: &TopicPartition, offset: i64) -> Option<&LogRecord> {
-        let records = self.0.get(partition)?;
+        let records = self.partitions.get(partition)?;
         Some(&records[position(records, offset).ok()?])
     }
 }
@@ -331,7 +337,7 @@ impl Placement {
             }
         }
         for (partition, attempts) in partitions {
-            let records = log.0.get(partition).map_or(&[][..], Vec::as_slice);
+            let records = log.partitions.get(partition).map_or(&[][..], Vec::as_slice);
             let sends = PartitionSends { journals, cluster, partition, attempts, records };
             placement.tie(&sends);
             let has_records = log.records(&partition.topic).next().is_some();
@@ -421,7 +427,7 @@ impl Placement {
 
     /// Returns the send that wrote a record of `log`, if a program did.
     pub fn origin(&self, log: &FinalLog, partition: &TopicPartition, offset: i64) -> Option<SendId> {
-        let index = position(log.0.get(partition)?, offset).ok()?;
+        let index = position(log.partitions.get(partition)?, offset).ok()?;
         self.origins.get(partition)?[index].map(PackedId::unpack)
     }
 }

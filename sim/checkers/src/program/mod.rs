@@ -2,7 +2,7 @@
 //!
 //! 1. During the run, `frames` decodes requests and responses, and a `journal` for each program keeps what it fetched,
 //!    committed, sent and printed. `names` finds the inputs that a result belongs to.
-//! 2. After the faults, `catch_up` decides how long each program runs on.
+//! 2. After the faults, `catch_up` decides how long each program runs on, by its `progress` and the `needs` of its inputs.
 //! 3. The final reader reads the topics, and `log` ties its records to the requests that wrote them.
 //! 4. `writes`, `reads` and `commits` check the client history, `delivery` checks the guarantee, and `warnings` names
 //!    risky habits. `operations` lists the history for other tools.
@@ -16,13 +16,17 @@ mod case;
 mod catch_up;
 mod commits;
 mod delivery;
+mod dependencies;
 mod frames;
 mod ids;
 mod journal;
+mod last_values;
 mod log;
 mod names;
+mod needs;
 mod operations;
 pub mod outside;
+mod progress;
 mod reads;
 mod stored;
 #[cfg(test)]
@@ -44,6 +48,7 @@ use wire::sans_io::Nanos;
 use world::{SimEventKind, SimTime};
 
 use crate::evidence::Exemption;
+use crate::handling::DependencyFault;
 use crate::history::FinalRead;
 pub use crate::mistake::Mistake;
 use case::Case;
@@ -55,6 +60,7 @@ pub use log::Acknowledgement;
 use log::{FinalLog, Placement};
 use names::MessageNames;
 pub use operations::{Operations, Outcome, PollOperation, RecordId, SendOperation};
+use progress::Progress;
 use writes::Anomaly;
 pub use writes::{ProgramWrites, WriteFates};
 
@@ -160,10 +166,17 @@ impl Programs {
     }
 
     fn with_names(names: MessageNames, programs: Vec<(String, Option<Delivery>)>) -> Programs {
+        let (mut shared, mut log) = (Shared::new(names), FinalLog::default());
+        for delivery in programs.iter().filter_map(|(_, delivery)| delivery.as_ref()) {
+            for topic in delivery.result_topics().filter(|topic| delivery.state.contains_key(*topic)) {
+                shared.acked_values.track(topic);
+                log.last_values.track(topic);
+            }
+        }
         Programs {
             journals: programs.into_iter().map(|(name, delivery)| Journal::new(name, delivery)).collect(),
-            shared: Shared::new(names),
-            log: FinalLog::default(),
+            shared,
+            log,
             endings: BTreeMap::new(),
         }
     }
@@ -176,14 +189,48 @@ impl Programs {
         at: SimTime,
         event: &SimEventKind,
     ) -> Effects {
-        self.shared.tick(at);
+        let now = self.shared.tick(at);
+        if self.journals[program].delivery.is_none() {
+            self.shared.incidents.on_event(process, now, event);
+        }
         self.journals[program].on_event(&mut self.shared, process, event)
     }
 
     /// Records the lines of a results command that started at `at`, in place of its earlier ones. `sink` is its index in
     /// the delivery's `to`.
     pub fn on_results(&mut self, program: usize, sink: usize, at: SimTime, lines: Vec<String>) {
-        self.journals[program].rows.insert(sink, (at, lines));
+        self.shared.tick(at);
+        self.journals[program].on_results(&self.shared, sink, lines);
+    }
+
+    /// Records a request that the HTTP stub `stub` has answered. Its key is the path, and its value the body.
+    pub fn on_stub_request(&mut self, stub: &str, at: SimTime, request: &WholeRecord, status: u16) {
+        self.shared.tick(at);
+        for journal in &mut self.journals {
+            journal.on_stub_request(&self.shared, stub, request, status);
+        }
+    }
+
+    /// Records whether the network now separates the process `client` from the process `dependency`.
+    pub fn on_link(&mut self, client: &Arc<str>, dependency: &Arc<str>, at: SimTime, is_cut: bool) {
+        let now = self.shared.tick(at);
+        match is_cut {
+            true => self.shared.incidents.begin(dependency, Some(client), DependencyFault::CutOff, now),
+            false => self.shared.incidents.end(dependency, Some(client), DependencyFault::CutOff, now),
+        }
+    }
+
+    /// Records that an intercept has disturbed one request of the process `client` to the process `dependency`.
+    pub fn on_intercept(
+        &mut self,
+        client: &Arc<str>,
+        dependency: &Arc<str>,
+        at: SimTime,
+        fault: DependencyFault,
+    ) {
+        let now = self.shared.tick(at);
+        self.shared.incidents.begin(dependency, Some(client), fault, now);
+        self.shared.incidents.end(dependency, Some(client), fault, now);
     }
 
     /// Records that the last run of a results command has failed, so that the delivery cannot be judged.
@@ -214,7 +261,9 @@ impl Programs {
 
     /// Returns the reason to stop waiting for a program, if there is one.
     pub fn poll(&self, program: usize, wait: &mut Wait, situation: &Situation) -> Option<Ending> {
-        wait.poll(&self.journals, program, situation)
+        let input = &self.journals[program].input;
+        let ends = situation.ends.iter().filter_map(|(at, end)| Some((input.index_of(at)?, *end)));
+        wait.poll(&Progress::new(&self.journals, program, &self.shared, ends.collect()), situation)
     }
 
     /// Records that the wait for a program is over. Later inputs need no result.
@@ -239,7 +288,16 @@ impl Programs {
     ) -> impl Iterator<Item = Case<'a>> {
         let (journals, names, log) = (&self.journals[..], &self.shared.names, &self.log);
         let started = journals.iter().enumerate().filter(|(_, journal)| !journal.runs.is_empty());
-        started.map(move |(index, journal)| Case { journals, index, journal, names, log, placement, cluster })
+        started.map(move |(index, journal)| Case {
+            journals,
+            index,
+            journal,
+            names,
+            shared: &self.shared,
+            log,
+            placement,
+            cluster,
+        })
     }
 
     /// Lists the sends and the fetches of all programs, after the final read.

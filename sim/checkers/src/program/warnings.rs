@@ -4,20 +4,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use reports::ProgramWarning;
+use reports::{PlaceRole, ProgramWarning};
 use wire::sans_io::Nanos;
 
 use super::STOP_GRACE;
 use super::case::{Case, times};
-use super::journal::{Answer, Commit, JumpReason, PartitionId, Stamp};
+use super::delivery::Medium;
+use super::journal::{Answer, Commit, JumpReason, PartitionId};
 use super::log::Fate;
-use crate::history::Message;
 
 impl Case<'_> {
     pub fn warnings(&self, abandoned: u64) -> Vec<ProgramWarning> {
         let journal = self.journal;
         let may_lose = journal.delivery.is_none() || journal.forbids_loss();
         let is_ordered = journal.delivery.as_ref().is_none_or(|delivery| delivery.ordered);
+        let only_produces = journal.delivery.as_ref().is_none_or(|delivery| delivery.from.is_empty());
         let not_running = || {
             format!("No instance of {} ran at the end, so {abandoned} inputs were not checked.", journal.name)
         };
@@ -34,7 +35,7 @@ impl Case<'_> {
             ("read-uncommitted", self.read_uncommitted()),
             ("weak-acks", self.weak_acks().filter(|_| may_lose)),
             ("no-idempotence", self.no_idempotence().filter(|_| is_ordered || journal.forbids_duplicates())),
-            ("not-sent-again", self.not_sent_again().filter(|_| may_lose && journal.input.topics.is_empty())),
+            ("not-sent-again", self.not_sent_again().filter(|_| may_lose && only_produces)),
             ("poll-interval", self.poll_interval()),
             ("ignores-sigterm", self.ignores_sigterm()),
             ("not-running", (abandoned > 0).then(not_running)),
@@ -50,22 +51,14 @@ impl Case<'_> {
     }
 
     fn commit_before_result(&self) -> Option<String> {
-        let printed = self.journal.output.printed.iter();
-        let mut complete: BTreeMap<Message, Stamp> =
-            printed.map(|(message, (_, acts))| (*message, acts[0].at)).collect();
-        for (_, attempt, record) in self
-            .sends()
-            .filter(|(_, attempt, _)| Some(&*attempt.partition.topic) == self.journal.result_topic())
-        {
-            let at = match attempt.answer {
-                Answer::Acked { at, .. } => at,
-                _ if attempt.acks == 0 => attempt.act.at,
-                _ => continue,
-            };
-            for message in &record.names {
-                complete.entry(*message).and_modify(|first| *first = at.min(*first)).or_insert(at);
-            }
+        // A row has no time, and may be that of an outbox, from which the other results are made after the commit.
+        let delivery = self.journal.delivery.as_ref()?;
+        if delivery.from.is_empty() || delivery.commands().next().is_some() {
+            return None;
         }
+        let results = self.results();
+        let unless =
+            if self.journal.uses_programs { ", unless another program has stored it by then" } else { "" };
         // For each partition: the commits that raised its offset.
         let mut raises: BTreeMap<PartitionId, Vec<&Commit>> = BTreeMap::new();
         for (partition, commit) in self.journal.all_effective_commits() {
@@ -73,16 +66,17 @@ impl Case<'_> {
             known.extend(known.last().is_none_or(|last| commit.offset > last.offset).then_some(commit));
         }
         self.journal.input.fetched.keys().find_map(|(message, partition, offset)| {
-            let (raises, complete) = (raises.get(partition)?, *complete.get(message)?);
+            let (raises, (complete, medium)) = (raises.get(partition)?, results.secured_at(*message)?);
             let commit = raises.get(raises.partition_point(|commit| commit.offset <= *offset))?;
-            let (verb, delay) = match self.journal.result_topic() {
-                Some(_) => ("acknowledged", Nanos::ZERO),
-                None => ("printed", self.cluster.output_delay()),
-            };
+let (verb, delay) = match medium {
+Medium::Line => ("printed", self.cluster.output_delay()),
+Medium::Request => ("received", self.cluster.output_delay()),
+Medium::Record | Medium::Row { .. } => ("acknowledged", Nanos::ZERO),
+};
             let is_early = commit.act.at < complete && commit.act.at.time + delay <= complete.time;
             (commit.transaction.is_none() && is_early).then(|| {
                 format!(
-                    "{}, and the result for {}, at offset {offset}, was {verb} only at {}. A crash in between can lose it.",
+                    "{}, and the result for {}, at offset {offset}, was {verb} only at {}. A crash in between can lose it{unless}.",
                     self.commit_clause(*partition, commit),
                     self.names.format(*message),
                     self.time(complete)
@@ -133,9 +127,8 @@ impl Case<'_> {
 
     fn offsets_outside_transaction(&self) -> Option<String> {
         let mut commits = self.journal.all_effective_commits();
-        let mut results = self
-            .sends()
-            .filter(|(_, attempt, _)| Some(&*attempt.partition.topic) == self.journal.result_topic());
+        let mut results =
+            self.sends().filter(|(_, attempt, _)| self.journal.is_result_topic(&attempt.partition.topic));
         let is_transactional = results.any(|(_, attempt, _)| attempt.transaction.is_some());
         let has_own_offsets = commits.clone().any(|(_, commit)| commit.transaction.is_some());
         let (partition, commit) = commits.next().filter(|_| is_transactional && !has_own_offsets)?;
@@ -192,9 +185,10 @@ let partition = self.journal.input.name_of(*index);
         ))
     }
 
-    /// Returns whether the records of a topic are the program's results. Without a guarantee, all of them may be.
+    /// Returns whether the records of a topic are the program's outcomes. Without a guarantee, all of them may be.
     fn matters(&self, topic: &str) -> bool {
-        self.journal.delivery.is_none() || self.journal.result_topic() == Some(topic)
+        self.journal.delivery.is_none()
+            || matches!(self.journal.role_of(topic), PlaceRole::Results | PlaceRole::DeadLetters)
     }
 
     /// Finds records that failed for good, unless the program was killed or has stated what it considers sent.

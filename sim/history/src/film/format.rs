@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use broker_core::event::ConfigResource;
-pub use checkers::handling::Action;
+pub use checkers::handling::{Action, DependencyFault};
 pub use checkers::program::Mistake;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize, Serializer};
@@ -201,6 +201,8 @@ pub struct Trace {
     pub message: Option<String>,
     pub partition: usize,
     pub offset: Option<i64>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub partial: bool,
     pub steps: Vec<TraceStep>,
 }
 

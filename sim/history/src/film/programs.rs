@@ -66,6 +66,7 @@ impl FilmBuilder {
             message: handling.message.clone(),
             partition: *self.partition_indexes.get(&(cluster, handling.partition.clone()))? as usize,
             offset: handling.offset,
+            partial: handling.is_partial,
             steps: handling.steps.iter().map(step).collect(),
         })
     }

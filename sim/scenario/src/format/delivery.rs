@@ -208,6 +208,11 @@ impl Delivery {
         !self.state.contains_key(&self.place(sink)) || alternatives.any(|counts| counts[sink] > 0)
     }
 
+    /// Returns whether any results or any state are accepted, as in a run that finds out what to expect.
+    pub fn accepts_any(&self) -> bool {
+        self.expects_any || self.state.values().any(Option::is_none)
+    }
+
     /// Returns whether a topic is declared for dead letters, or is named like one and has no other role.
     pub fn is_dead_letter_topic(&self, topic: &str) -> bool {
         let has_role = || self.input_topics().chain(self.result_topics()).any(|other| other == topic);

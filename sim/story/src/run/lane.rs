@@ -17,6 +17,8 @@ pub struct Lane {
     pub partition: usize,
     /// The partition and the offset of the input.
     pub input: Option<(usize, i64)>,
+    /// Whether the input lacks a result, and has others.
+    pub is_partial: bool,
     /// Empty if the program never got near the message.
     pub steps: Vec<TraceStep>,
     /// An index into `steps`.
@@ -49,6 +51,7 @@ impl Lane {
                 Some(*to) <= offset
             }
             (Mistake::OffsetsOutsideTransaction, Committed { .. } | CommitFailed { .. }) => true,
+            (Mistake::NotIdempotent, Fetched) => self.is_repetition(*index),
             (Mistake::FormerOwner, Sent { .. } | Printed) => {
                 let owner = self.steps[..*index].iter().rfind(|step| step.action == Assigned);
                 owner.is_some_and(|owner| owner.process != self.steps[*index].process)
@@ -71,7 +74,7 @@ impl Lane {
 impl Run {
     /// `commits` has the time, the partition and the offset of each commit that has taken effect.
     pub(super) fn read_lane(&mut self, trace: Trace, commits: &[[i64; 3]]) {
-        let Trace { violation, mistake, message, mut partition, offset, mut steps } = trace;
+        let Trace { violation, mistake, message, mut partition, offset, partial, mut steps } = trace;
         let finding = self.findings[violation].clone();
         let input = offset.map(|offset| (partition, offset));
         steps.iter_mut().for_each(|step| step.at = step.at.min(self.end));
@@ -83,8 +86,18 @@ impl Run {
             0 => finding.subject.clone(),
             earlier => format!("{}/{}", finding.subject, earlier + 1),
         };
-        let mut lane =
-            Lane { name, finding, mistake, message, partition, input, steps, decisive: None, opening: 0 };
+        let mut lane = Lane {
+            name,
+            finding,
+            mistake,
+            message,
+            partition,
+            input,
+            is_partial: partial,
+            steps,
+            decisive: None,
+            opening: 0,
+        };
         lane.decisive = lane.find_decisive();
         let is_its_effect = |[at, of, offset]: &&[i64; 3]| {
             *at >= lane.moment()

@@ -14,7 +14,7 @@ impl Case<'_> {
         traces: &Traces<'_, Message>,
         findings: &mut Vec<ProgramFinding>,
     ) {
-        for input in inputs.iter().filter(|_| self.journal.forbids_loss()) {
+        for input in inputs.iter().filter(|input| input.distinct > 0 && self.journal.forbids_loss()) {
             let trace = &traces.of(&input.message);
             let places = trace.results.iter().filter_map(|result| result.place.as_ref());
             let is_new =
@@ -38,7 +38,7 @@ impl Case<'_> {
             };
             let finding = explanation.finding(Checker::MissingResult, self.subject(), &headline);
             ProgramFinding { count: input.distinct - results, ..finding }
-                .add_with(findings, &|| self.input_handling(input, trace, None));
+                .add_with(findings, &|| self.input_handling(input, std::slice::from_ref(trace), None));
         }
     }
 }

@@ -1,13 +1,16 @@
 //! Explains why a message has no result.
 
-use super::{Input, Trace};
+use super::loss::Gap;
+use super::{Input, Medium, Trace};
+use crate::history::Message;
 use crate::mistake::Mistake;
 use crate::program::case::{Case, Explanation};
 use crate::program::journal::{Act, Answer, Attempt, Commit, End, Jump, JumpReason, Stamp};
 
 impl<'a> Case<'a> {
     /// Explains an input that the program has left behind without a result.
-    pub(super) fn explain_missing(&self, input: &Input<'_>, trace: &Trace) -> Explanation {
+    pub(super) fn explain_missing(&self, input: &Input<'_>, gap: &Gap<'_>) -> Explanation {
+        let trace = &gap.trace;
         if let Some(gone) = self.gone(&trace.sends) {
             return self.explain_gone(gone, "it");
         }
@@ -27,14 +30,16 @@ impl<'a> Case<'a> {
         };
         let attempts = trace.sends.iter().map(|id| self.attempt(*id));
         let attempt = attempts.rev().find(|attempt| attempt.act.run == commit.act.run);
-        if let Some(explanation) = self.explain_transaction(input, *fetch, attempt, commit) {
+        if trace.medium.is_own_act()
+            && let Some(explanation) = self.explain_transaction(input, *fetch, attempt, commit)
+        {
             return explanation;
         }
         match attempt {
             Some(attempt) => {
                 self.explain_failed_send(attempt, Some((commit.act.at, self.committed(input, commit))))
             }
-            None => self.explain_unsent(input, *fetch, commit),
+            None => self.explain_unsent(input, gap, *fetch, commit),
         }
     }
 
@@ -76,7 +81,12 @@ impl<'a> Case<'a> {
         match (trace.sends.last(), self.fetches(input).last()) {
             (Some(send), _) => self.explain_failed_send(self.attempt(*send), None).facts,
             (None, Some(fetch)) => {
-                format!("{place}, and {} fetched it at {}.", self.who(fetch.run), self.time(fetch.at))
+                let incidents = self.incident_facts("Then", &self.incidents(Some(fetch.run), fetch.at, None));
+                format!(
+                    "{place}, and {} fetched it at {}.{incidents}",
+                    self.who(fetch.run),
+                    self.time(fetch.at)
+                )
             }
             (None, None) => format!("{place}, and {} never fetched it.", self.journal.name),
         }
@@ -184,7 +194,7 @@ impl<'a> Case<'a> {
         let has_inputs = !self.journal.input.topics.is_empty();
         let is_shutdown =
             end.exit_code == Some(0) || asked_to_stop.is_some_and(|asked| asked < done.at || !has_inputs);
-        match (is_shutdown && end.exit_code.is_some() && self.journal.result_topic().is_some(), has_inputs) {
+        match (is_shutdown && end.exit_code.is_some(), has_inputs) {
             (true, _) => Mistake::ExitWithoutFlush,
             (false, true) => Mistake::CommitBeforeResult,
             (false, false) => Mistake::StatedBeforeAck,
@@ -192,23 +202,31 @@ impl<'a> Case<'a> {
     }
 
     /// Explains an input that the run of the commit had fetched, and for which it sent nothing.
-    fn explain_unsent(&self, input: &Input<'_>, fetch: Act, commit: &Commit) -> Explanation {
+    fn explain_unsent(&self, input: &Input<'_>, gap: &Gap<'_>, fetch: Act, commit: &Commit) -> Explanation {
         let (who, committed) = (self.who(commit.act.run), self.committed(input, commit));
-        let produced = if self.journal.result_topic().is_some() { "produced" } else { "printed" };
+        let medium = gap.trace.medium;
         let end = self.journal.runs[commit.act.run].end;
         // An instance that was paused, or has a backlog, may end long after its commit without having worked since.
         let is_cut_short = |end: &End| {
             self.end_soon_after(commit.act).is_some()
                 || self.journal.stopped_at > Some(end.at) && self.is_idle_after(commit.act)
         };
-        let Some(end) = end.filter(is_cut_short).filter(|_| !self.has_passed(input, commit.act.run)) else {
+        let end = end.filter(is_cut_short).filter(|_| !self.has_passed(input, gap, commit.act.run));
+        let first = self.fetches(input)[0];
+        let has_incidents = !self.incidents(None, first.at, Some(commit.act.at)).is_empty();
+        let may_be_half_done =
+            first != fetch && (gap.is_partial || self.journal.uses_programs && end.is_none());
+        if !medium.is_own_act() || has_incidents || may_be_half_done {
+            return self.explain_with_dependencies(input, gap, (fetch, commit), end);
+        }
+        let result = if gap.is_partial || gap.trace.count > 0 { "the rest" } else { "a result" };
+        let produced = medium.verb();
+        let Some(end) = end else {
             let fetched = self.time(fetch.at);
             return Mistake::Unknown.because(format!(
-                "{who} fetched it at {fetched}, at offset {}, and {committed} without having {produced} a result.",
-                input.offset
-            ));
+"{who} fetched it at {fetched}, at offset {}, and {committed} without having {produced} {result}.", input.offset));
         };
-        let facts = format!("{who} {committed}, and {} before it had {produced} a result.", self.ended(end));
+        let facts = format!("{who} {committed}, and {} before it had {produced} {result}.", self.ended(end));
         let mut commits = self.journal.all_effective_commits().filter(|_| commit.offset == input.offset + 1);
         match commits.find(|(_, other)| other.beyond_fetched == Some(other.offset - 1)) {
             Some((index, other)) => Mistake::CommitBeyondFetched.because(format!(
@@ -217,8 +235,63 @@ impl<'a> Case<'a> {
                 other.offset,
                 self.journal.input.name_of(index)
             )),
+            None if medium == Medium::Line => Mistake::CommitBeforeResult.because(facts),
             None => self.early_end(commit.act, end).because(facts),
         }
+    }
+
+    /// Explains an input whose handling the frames show only in part. It names a mistake only if the facts leave one.
+    /// `end` is that of the run of the commit, if it may have interrupted the work.
+    fn explain_with_dependencies(
+        &self,
+        input: &Input<'_>,
+        gap: &Gap<'_>,
+        (fetch, commit): (Act, &Commit),
+        end: Option<End>,
+    ) -> Explanation {
+        let first = self.fetches(input)[0];
+        let (mut facts, mut again) = (String::new(), "");
+        if first != fetch {
+            let (why, incidents) = (
+                self.commit_facts(input, first, fetch),
+                self.dependency_facts(first.run, first.at, fetch.at),
+            );
+            facts = format!(
+                "{} fetched the input at {}. {why}.{incidents} ",
+                self.who(first.run),
+                self.time(first.at)
+            );
+            again = " again";
+        }
+        let incidents = self.incidents(Some(fetch.run), fetch.at, Some(commit.act.at));
+        let (lasting, between) = incidents.split_at(incidents.partition_point(|it| it.from < fetch.at));
+        let lasting: Vec<String> = lasting.iter().map(|incident| incident.clause()).collect();
+        let lasting =
+            if lasting.is_empty() { String::new() } else { format!(" while {},", lasting.join(" and ")) };
+        facts += &format!(
+            "{} fetched it{again} at {},{lasting} and {}.",
+            self.who(fetch.run),
+            self.time(fetch.at),
+            self.committed(input, commit)
+        );
+        facts += &self.incident_facts("In between", between);
+        let refusal = self.refusal(input, gap);
+        let has_failure = !incidents.is_empty() || refusal.is_some();
+        facts.extend(refusal);
+        let end = end.filter(|end| Some(end.at) < self.journal.stopped_at);
+        facts.extend(end.map(|end| format!(" {} {}.", self.who(fetch.run), self.ended(end))));
+        // The work may follow the commit, and a database may lose a row that it had.
+        let later =
+            if has_failure { Vec::new() } else { self.incidents(Some(fetch.run), commit.act.at, None) };
+        facts += &self.incident_facts("Later", &later);
+        let is_half_done = gap.is_partial && (first != fetch || has_failure);
+        let mistake = match (end, later.is_empty()) {
+            (None, true) if is_half_done => Mistake::PartialResults,
+            (None, true) if has_failure => Mistake::CommitDespiteFault,
+            (Some(_), true) if !has_failure && !is_half_done => Mistake::CommitBeforeResult,
+            _ => Mistake::Unknown,
+        };
+        mistake.because(facts)
     }
 
     /// Returns whether a run sent no batch after this act.
@@ -233,7 +306,7 @@ impl<'a> Case<'a> {
 
     /// Returns whether a run made a result for an input of the same partition that it fetched over a second after this
     /// one. Its end is then not the likely reason why this one has none.
-    fn has_passed(&self, input: &Input<'_>, run: usize) -> bool {
+    fn has_passed(&self, input: &Input<'_>, gap: &Gap<'_>, run: usize) -> bool {
         let fetch_by_run = |acts: &[Act]| acts.iter().rfind(|act| act.run == run).map(|act| act.at.time);
         let Some(fetched) = fetch_by_run(self.fetches(input)) else { return false };
         let is_much_later = |message| {
@@ -241,14 +314,42 @@ impl<'a> Case<'a> {
             copies
                 .any(|(.., copy)| fetch_by_run(&copy.acts).is_some_and(|at| at.0 > fetched.0 + 1_000_000_000))
         };
-        let output = &self.journal.output;
-        let sent = output.attempts.iter().rev().filter(|attempt| attempt.act.run == run).take(RECENT_BATCHES);
-        let sent = sent.flat_map(|attempt| &attempt.records).flat_map(|record| record.names.iter().copied());
-        let printed =
-            output.printed.iter().rev().filter(|(_, (_, acts))| acts.iter().any(|act| act.run == run));
-        sent.chain(printed.take(RECENT_BATCHES).map(|(message, _)| *message)).any(is_much_later)
+        if gap.trace.medium != Medium::Record {
+            // A row does not show its writer, so it counts only if no other run has fetched its input.
+            let is_only_reader = |message| {
+                self.journal
+                    .input
+                    .copies(message)
+                    .all(|(.., copy)| copy.acts.iter().all(|act| act.run == run))
+            };
+            let Some(lines) = self.journal.lines(gap.index) else { return false };
+            let is_by_run = |message: Message| {
+                lines
+                    .of(message)
+                    .1
+                    .iter()
+                    .any(|line| line.run.map_or_else(|| is_only_reader(message), |by| by == run))
+            };
+            return lines
+                .messages_after(input.message)
+                .take(FOLLOWING_LINES)
+                .any(|it| is_much_later(it) && is_by_run(it));
+        }
+        let sent = self
+            .journal
+            .output
+            .attempts
+            .iter()
+            .rev()
+            .filter(|attempt| attempt.act.run == run)
+            .take(RECENT_BATCHES);
+        sent.flat_map(|attempt| &attempt.records)
+            .flat_map(|record| record.names.iter().copied())
+            .any(is_much_later)
     }
 }
 
-/// The number of a run's last batches or lines that show how far it got.
+/// The number of a run's last batches that show how far it got.
 const RECENT_BATCHES: usize = 32;
+/// The number of messages after a missing one whose lines show the same.
+const FOLLOWING_LINES: usize = 4096;

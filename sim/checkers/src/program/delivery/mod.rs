@@ -1,18 +1,21 @@
 //! Checks a program's guarantee: ties each result to the inputs that it names, and counts.
 
 mod copies;
+mod loss;
 mod missing;
 mod order;
 mod producer;
 mod repeated;
+mod results;
 mod setup;
 mod stall;
+mod state;
 mod steps;
 mod traces;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use reports::DeliveryReport;
+use reports::{DeliveryReport, InputOutcome, Outcomes};
 use scenario::program::Delivery;
 use wire::TopicPartition;
 use wire::sorted::ColdSort;
@@ -23,6 +26,8 @@ use super::journal::{Act, Fetched, PartitionId};
 use crate::history::Message;
 use crate::mistake::Mistake;
 use crate::{Checker, ExemptionKind};
+use results::{Results, Status};
+pub use traces::Medium;
 use traces::{Outcome, Trace, Traces};
 
 /// The outcome of the check of one guarantee.
@@ -32,28 +37,37 @@ pub struct Judgement {
     /// The reason why the guarantee could not be checked. Such a run does not pass.
     pub problem: Option<String>,
     pub inputs: u64,
-    /// The number of inputs that have a result.
+    /// The number of inputs that have all their results.
     pub processed: u64,
-    /// The number of results beyond the first for each input.
+    /// The number of results beyond those that each input needs.
     pub duplicates: u64,
     /// The number of inputs that were left because the scenario had stopped or killed all instances.
     pub abandoned: u64,
+    /// This and the following fields are those of [`DeliveryReport`].
+    pub dead_letters: BTreeMap<String, u64>,
+    pub without_result: u64,
+    pub same_state: Option<bool>,
+    pub outcomes: Outcomes,
 }
 
 impl Judgement {
     pub fn report(&self, delivery: &Delivery) -> DeliveryReport {
-        let Judgement { inputs, processed, duplicates, .. } = *self;
+        let Judgement { inputs, processed, duplicates, without_result, same_state, .. } = *self;
         DeliveryReport {
             guarantee: delivery.guarantee.name(),
             inputs,
             processed,
             duplicates,
-            ..DeliveryReport::default()
+            dead_letters: self.dead_letters.clone(),
+            without_result,
+            same_state,
+            accepts_any: delivery.accepts_any(),
+            outcomes: self.outcomes.clone(),
         }
     }
 }
 
-/// A message at its first place in the input topic.
+/// A message at its first place in the input topics.
 #[derive(Clone, Debug)]
 struct Input<'a> {
     message: Message,
@@ -83,10 +97,16 @@ impl<'a> Case<'a> {
         if let Some(problem) = self.unreadable(delivery) {
             return Judgement { problem: Some(problem), ..Judgement::default() };
         }
-        let mut judgement = match (delivery.from.first(), self.journal.result_topic()) {
-            (Some(_), _) => self.judge_consumer(delivery, ending, ends),
-            (None, topic) => {
-                self.judge_producer(delivery, topic.expect("printed results have an input topic"))
+        let mut judgement = match delivery.from.is_empty() {
+            true => self
+                .judge_producer(delivery, delivery.result_topics().next().expect("a producer has a topic")),
+            false => {
+                let (inputs, results) = (self.inputs(ends), self.results());
+                let mut judgement = self.judge_consumer(delivery, &inputs, &results, ending);
+                self.check_state(delivery, &inputs, &mut judgement);
+                judgement.outcomes.places =
+                    results.places.into_iter().map(|place| (place.name, place.role)).collect();
+                judgement
             }
         };
         judgement.findings.cold_sort_by_key(|finding| (finding.violation.checker, finding.mistake()));
@@ -96,32 +116,58 @@ impl<'a> Case<'a> {
     fn judge_consumer(
         &self,
         delivery: &Delivery,
+        inputs: &[Input<'a>],
+        results: &Results<'_>,
         ending: Ending,
-        ends: &BTreeMap<TopicPartition, i64>,
     ) -> Judgement {
-        let (inputs, traces) = (self.inputs(ends), self.result_traces());
-        let mut judgement = Judgement::default();
-        for input in &inputs {
-            let (trace, expected) = (traces.of(&input.message), input.distinct.max(input.is_counted.into()));
-            judgement.inputs += expected;
-            judgement.processed += trace.count.min(expected);
-            judgement.duplicates += trace.count.saturating_sub(input.copies as u64);
+        let mut judgement = self.count_inputs(inputs, results);
+        if self.names.ids().is_none() {
+            let counted = inputs.iter().filter(|input| input.is_counted);
+            judgement.outcomes.inputs = counted.map(|input| self.input_outcome(input, results)).collect();
         }
-        let pending = self.check_missing(&inputs, &traces, ending, &mut judgement.findings);
-        self.check_copies(&inputs, &traces, &mut judgement.findings);
-        let aborted = self.check_aborted(&inputs, &traces, &mut judgement.findings);
+        let pending = self.check_missing(inputs, results, ending, &mut judgement.findings);
+        let mut aborted = BTreeSet::new();
+        for place in results.counted() {
+            self.check_copies(inputs, &place.traces, &mut judgement.findings);
+            self.check_aborted(inputs, &place.traces, &mut aborted, &mut judgement.findings);
+            if delivery.ordered {
+                self.check_order(inputs, &place.traces, &mut judgement.findings);
+            }
+        }
         if self.journal.forbids_duplicates() {
             let rest = inputs.iter().filter(|input| !aborted.contains(&input.message));
-            self.check_repeated(rest, &traces, &mut judgement.findings);
+            self.check_repeated(rest, results, &mut judgement);
         }
-        if delivery.ordered {
-            self.check_order(&inputs, &traces, &mut judgement.findings);
-        }
-        self.check_backlog(&pending, &traces, ending, &mut judgement);
-        if let Some(problem) = self.wrong_setup(delivery, &inputs, &traces, &judgement) {
+        self.check_backlog(&pending, results, ending, &mut judgement);
+        if let Some(problem) = self.wrong_setup(delivery, inputs, results, &judgement) {
             (judgement.problem, judgement.findings) = (Some(problem), Vec::new());
         }
         judgement
+    }
+
+    fn count_inputs(&self, inputs: &[Input<'_>], results: &Results<'_>) -> Judgement {
+        let mut judgement = Judgement::default();
+        for input in inputs {
+            let assessment = results.assess(input.message, input.copies as u64);
+            match input.distinct.max(input.is_counted.into()) {
+                1 => self.count(&mut judgement, results, &assessment),
+                // Only outside clients have several equal inputs, and they have one sink.
+                count => {
+                    judgement.inputs += count;
+                    judgement.processed += assessment.found[0].min(count);
+                    judgement.duplicates += assessment.surplus;
+                }
+            }
+        }
+        judgement
+    }
+
+    fn input_outcome(&self, input: &Input<'_>, results: &Results<'_>) -> InputOutcome {
+        InputOutcome {
+            is_fetched: self.fetched(input).is_some(),
+            is_committed: self.journal.committed(input.index) > Some(input.offset),
+            ..self.outcome(results, input.message, &input.partition.topic)
+        }
     }
 
     /// Returns every copy of every input, with `copies` still 1.
@@ -131,6 +177,9 @@ impl<'a> Case<'a> {
         let records = || self.journal.input.topics.iter().flat_map(|topic| self.log.records(topic));
         let mut all = Vec::with_capacity(records().count());
         for (partition, offset, record) in records() {
+            if self.journal.is_result_topic(&partition.topic) && self.is_own_record(partition, offset) {
+                continue;
+            }
             let index = self.journal.input.index_of(partition).expect("the topic is an input");
             let is_old = offset < self.cluster.observed_offsets(partition).start;
             for &message in record.identity() {
@@ -228,7 +277,7 @@ impl<'a> Case<'a> {
     fn check_missing<'i>(
         &self,
         inputs: &'i [Input<'a>],
-        traces: &Traces<'_, Message>,
+        results: &Results<'_>,
         ending: Ending,
         findings: &mut Vec<ProgramFinding>,
     ) -> Vec<&'i Input<'a>> {
@@ -238,11 +287,15 @@ impl<'a> Case<'a> {
         for inputs in inputs.chunk_by(|one, next| one.partition == next.partition) {
             let index = inputs[0].index;
             let (committed, partition) = (self.journal.committed(index), self.journal.input.partition(index));
-            let last_processed =
-                inputs.iter().rfind(|input| traces.of(&input.message).count > 0).map(|input| input.offset);
-            for input in
-                inputs.iter().filter(|input| input.needs_result && traces.of(&input.message).lacks_result())
-            {
+            let last_processed = inputs
+                .iter()
+                .rfind(|input| results.assess(input.message, 1).status == Status::Complete)
+                .map(|input| input.offset);
+            for input in inputs.iter().filter(|input| input.needs_result) {
+                let assessment = results.assess(input.message, 1);
+                if assessment.status != Status::Missing {
+                    continue;
+                }
                 let is_overtaken = last_processed > Some(input.offset);
                 let is_left_behind = committed > Some(input.offset)
                     || ending == Ending::CaughtUp
@@ -255,15 +308,7 @@ impl<'a> Case<'a> {
                 if !self.journal.forbids_loss() {
                     pending.extend((!is_left_behind && !is_overtaken).then_some(input));
                 } else if is_left_behind {
-                    let trace = &traces.of(&input.message);
-                    let headline = match trace.sends.is_empty() {
-                        true => format!("{} was never processed.", self.names.format(input.message)),
-                        false => format!("The result for {} is lost.", self.names.format(input.message)),
-                    };
-                    let explanation = self.explain_missing(input, trace);
-                    explanation
-                        .finding(Checker::MissingResult, self.subject(), &headline)
-                        .add_with(findings, &|| self.input_handling(input, trace, None));
+                    self.report_loss(input, results, &assessment, findings);
                 } else {
                     pending.push(input);
                 }

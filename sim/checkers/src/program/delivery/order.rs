@@ -5,18 +5,18 @@
 
 use std::collections::BTreeMap;
 
-use super::{Input, Outcome, Trace, Traces};
+use super::{Input, Medium, Outcome, Trace, Traces};
 use crate::Checker;
 use crate::handling::Action;
 use crate::history::Message;
 use crate::mistake::Mistake;
 use crate::program::case::{Case, Explanation, ProgramFinding};
-use crate::program::journal::{Answer, Stamp};
+use crate::program::journal::Answer;
 use crate::program::writes::has_failed;
 
-/// Returns the offset of a record, or the stamp of a line.
-fn position(result: &Outcome) -> (i64, Option<Stamp>) {
-    result.place.as_ref().map_or((0, result.act.map(|act| act.at)), |(_, offset)| (*offset, None))
+/// Returns the offset of a record, or the number of a line or a request.
+fn position(result: &Outcome) -> i64 {
+    result.place.as_ref().map_or(result.number as i64, |(_, offset)| *offset)
 }
 
 fn first_result(trace: &Trace) -> Option<&Outcome> {
@@ -49,6 +49,9 @@ impl Case<'_> {
                 (Some((partition, at)), Some((_, older_at))) => {
                     format!(", at offsets {at} and {older_at} of {partition}")
                 }
+                _ if matches!(trace.medium, Medium::Row { .. }) => {
+                    format!(", in lines {} and {} of the results command", result.number, older_result.number)
+                }
                 _ => String::new(),
             };
             let headline = format!(
@@ -58,7 +61,9 @@ impl Case<'_> {
             let overtaking = || result.act.map(|act| (act, Action::Overtaken { by: name.clone() }));
             explanation
                 .finding(Checker::ReorderedResult, self.subject(), &headline)
-                .add_with(findings, &|| self.input_handling(older, &older_trace, overtaking()));
+                .add_with(findings, &|| {
+                    self.input_handling(older, std::slice::from_ref(&older_trace), overtaking())
+                });
         }
     }
 

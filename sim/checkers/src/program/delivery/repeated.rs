@@ -1,8 +1,9 @@
-//! Finds and explains results that should not exist: those beyond the first, and those for aborted inputs.
+//! Finds and explains results that should not exist: those beyond the expected ones, and those for aborted inputs.
 
 use std::collections::BTreeSet;
 
-use super::{Input, Outcome, Trace, Traces};
+use super::results::Assessment;
+use super::{Input, Judgement, Medium, Outcome, Results, Trace, Traces};
 use crate::Checker;
 use crate::history::Message;
 use crate::mistake::Mistake;
@@ -11,15 +12,16 @@ use crate::program::journal::{Act, Answer, Commit, PartitionId};
 use crate::program::writes::has_failed;
 
 impl<'a> Case<'a> {
-    /// Reports the results that were made from aborted records, and returns their messages.
+    /// Reports the results that were made from aborted records, and adds their messages to `found`.
     pub(super) fn check_aborted(
         &self,
         inputs: &[Input<'_>],
         traces: &Traces<'_, Message>,
+        found: &mut BTreeSet<Message>,
         findings: &mut Vec<ProgramFinding>,
-    ) -> BTreeSet<Message> {
+    ) {
         if self.journal.input.first_dirty_read.is_none() {
-            return BTreeSet::new();
+            return;
         }
         let committed: BTreeSet<Message> = inputs.iter().map(|input| input.message).collect();
         let usual =
@@ -34,7 +36,6 @@ impl<'a> Case<'a> {
                 && self.log.get(&partition, offset).is_none()
                 && !self.cluster.may_compact(&partition.topic)
         };
-        let mut found = BTreeSet::new();
         for (&(message, index, offset), aborted) in
             self.journal.input.fetched.iter().filter(|(_, fetched)| fetched.dirty)
         {
@@ -46,11 +47,11 @@ impl<'a> Case<'a> {
             let others =
                 self.journal.input.copies(message).filter(|(index, offset, _)| !is_aborted(*index, *offset));
             let first_other = others.clone().map(|(.., other)| other.acts[0].at).min();
-            let mut acts =
-                trace.results.iter().filter_map(|result| result.act).filter(|act| act.at > fetch.at);
-            let is_early = acts.any(|act| first_other.is_none_or(|other| act.at < other));
-            let explicable =
-                others.map(|(.., other)| u64::from(other.count)).sum::<u64>() * usual.unwrap_or(1);
+            let mut times = trace.results.iter().filter_map(|result| result.at).filter(|at| *at > fetch.at);
+            let is_early = times.any(|at| first_other.is_none_or(|other| at < other))
+                || matches!(trace.medium, Medium::Row { .. }) && trace.count > 0 && first_other.is_none();
+            let explicable = others.map(|(.., other)| u64::from(other.count)).sum::<u64>()
+                * usual.unwrap_or(1).max(self.journal.needs.most);
             let is_extra =
                 trace.count > explicable && trace.sends.iter().all(|id| self.attempt(*id).answer.is_acked());
             if !(is_early || is_extra && explicable > 0) {
@@ -84,44 +85,153 @@ impl<'a> Case<'a> {
             Mistake::ReadUncommitted
                 .because(facts)
                 .finding(Checker::AbortedInput, self.subject(), &headline)
-                .add_with(findings, &|| self.input_handling(&input, &trace, None));
+                .add_with(findings, &|| self.input_handling(&input, std::slice::from_ref(&trace), None));
         }
-        found
     }
 
     pub(super) fn check_repeated<'i>(
         &self,
         inputs: impl Iterator<Item = &'i Input<'i>>,
-        traces: &Traces<'_, Message>,
-        findings: &mut Vec<ProgramFinding>,
+        results: &Results<'_>,
+        judgement: &mut Judgement,
     ) {
         let is_one_short = self.journal.commits_one_short();
         for input in inputs {
-            let trace = &traces.of(&input.message);
-            if trace.count <= input.copies as u64 {
+            let assessment = results.assess(input.message, input.copies as u64);
+            let name = || self.names.format(input.message);
+            let exceeded = (0..assessment.allowed.len())
+                .find(|sink| assessment.traces[*sink].count > assessment.allowed[*sink]);
+            let (headline, explanation) = if let Some(sink) = exceeded {
+                let (trace, intended) =
+                    (&assessment.traces[sink], assessment.allowed[sink] / input.copies as u64);
+                let amount = results.places[sink].amount(trace.count);
+                let headline = match intended {
+                    1 if trace.medium.is_own_act() => self.repeated_headline(&name(), "results", trace),
+                    1 => format!("{} has {amount}, {}.", name(), self.first_two(trace)),
+                    _ => format!("{} has {amount} instead of {intended}.", name()),
+                };
+                (headline, self.explain_repeated(input, trace, intended, is_one_short))
+            } else if let Some(sinks) = self.exclusive_sinks(input, &assessment) {
+                judgement.duplicates += 1;
+                let [one, other] =
+                    sinks.map(|sink| results.places[sink].amount(assessment.traces[sink].count));
+                (
+                    format!("{} has both {one} and {other}, which are alternatives.", name()),
+                    self.explain_by_fetches(input),
+                )
+            } else {
                 continue;
-            }
-            let (first, second) = (&trace.results[0], &trace.results[1]);
-            let explanation = match first.act.zip(second.act) {
-                _ if input.copies > 1 => Mistake::Unknown
-                    .because(format!("It is in {} only {} times.", input.partition.topic, input.copies)),
-                Some((one, other)) => (self.explain_resend(first, second, self.fetches(input)))
-                    .or_else(|| {
-                        self.explain_former_owner(input, one)
-                            .or_else(|| self.explain_former_owner(input, other))
-                    })
-                    .unwrap_or_else(|| self.explain_refetch(input, first, (one, other), is_one_short)),
-                None => Mistake::Unknown.because(String::new()),
             };
-            let headline = self.repeated_headline(&self.names.format(input.message), "results", trace);
             let finding = explanation.finding(Checker::DuplicateResult, self.subject(), &headline);
-            ProgramFinding { count: trace.count - input.copies as u64, ..finding }
-                .add_with(findings, &|| self.input_handling(input, trace, None));
+            ProgramFinding { count: assessment.surplus.max(1), ..finding }
+                .add_with(&mut judgement.findings, &|| self.input_handling(input, &assessment.traces, None));
         }
+    }
+
+    /// Returns two sinks with results for an input that was fetched again, if its alternatives have each and never both:
+    /// an order that was approved at first and rejected the second time.
+    fn exclusive_sinks(&self, input: &Input<'_>, assessment: &Assessment) -> Option<[usize; 2]> {
+        let is_redelivered = input.copies == 1 && self.fetches(input).len() > 1;
+        let alternatives =
+            self.journal.needs.declared(self.names, input.message).filter(|_| is_redelivered)?;
+        let is_expected =
+            |sinks: &[usize]| alternatives.iter().any(|counts| sinks.iter().all(|sink| counts[*sink] > 0));
+        let used =
+            (0..assessment.found.len()).filter(|sink| assessment.found[*sink] > 0 && is_expected(&[*sink]));
+        used.clone()
+            .flat_map(|one| used.clone().map(move |other| [one, other]))
+            .find(|pair| !is_expected(pair))
+    }
+
+    /// Explains why an input has more than the `intended` number of results in one place.
+    fn explain_repeated(
+        &self,
+        input: &Input<'_>,
+        trace: &Trace,
+        intended: u64,
+        is_one_short: bool,
+    ) -> Explanation {
+        if input.copies > 1 {
+            return Mistake::Unknown
+                .because(format!("It is in {} only {} times.", input.partition.topic, input.copies));
+        }
+        let all = &trace.results;
+        let (first, second) = (&all[0], &all[(intended as usize).min(all.len() - 1)]);
+        let Some((one, other)) = first.act.zip(second.act) else {
+            return self.explain_relayed_twice(trace).unwrap_or_else(|| self.explain_by_fetches(input));
+        };
+        let resend = |(index, one): (usize, &Outcome)| {
+            let other = all[index + 1..]
+                .iter()
+                .find(|other| intended == 1 || other.fingerprint == one.fingerprint)?;
+            self.explain_resend(one, other, self.fetches(input))
+        };
+        (all.iter().enumerate().take(intended as usize).find_map(resend))
+            .or_else(|| self.explain_former_owner(input, one, trace.medium))
+            .or_else(|| self.explain_former_owner(input, other, trace.medium))
+            .unwrap_or_else(|| {
+                let mut explanation =
+                    self.explain_refetch(input, first, (one, other), is_one_short, trace.medium);
+                explanation.facts += &self.dependency_facts(one.run, one.at, other.at);
+                explanation
+            })
+    }
+
+    fn explain_relayed_twice(&self, trace: &Trace) -> Option<Explanation> {
+        let [first, .., last] = trace.relayed[..] else { return None };
+        let (one, other) = (self.attempt(first).act, self.attempt(last).act);
+        Some(Mistake::Unknown.because(format!(
+            "{} first sent one at {}, and {} last at {}.{}",
+            self.journals[first.journal].runs[one.run].process,
+            self.time(one.at),
+            self.journals[last.journal].runs[other.run].process,
+            self.time(other.at),
+            self.incident_facts("Meanwhile", &self.incidents(None, one.at, Some(other.at)))
+        )))
+    }
+
+    /// Explains repeated results of which it is not known which run made them.
+    fn explain_by_fetches(&self, input: &Input<'_>) -> Explanation {
+        let Some(&fetch) = self.fetches(input).first() else {
+            return Mistake::Unknown.because(String::new());
+        };
+        let (who, fetched) = (self.who(fetch.run), self.time(fetch.at));
+        let Some(&again) = self.fetches(input).get(1) else {
+            let until = self.commit_beyond(input).map(|commit| commit.act.at);
+            let incidents = self.incident_facts("Then", &self.incidents(Some(fetch.run), fetch.at, until));
+            return Mistake::Unknown
+                .because(format!("{who} fetched the input once, at {fetched}.{incidents}"));
+        };
+        let mistake = if self.commit_between(input, fetch, again).is_some() {
+            Mistake::Unknown
+        } else {
+            Mistake::NotIdempotent
+        };
+        let lost_offsets = self
+            .commit_between(input, fetch, again)
+            .and_then(|it| self.cluster.offsets_loss(&it.group, it.act.at.time));
+        let facts = format!(
+            "{who} fetched the input at {fetched}. {}.{} {} fetched it again at {}.",
+            self.commit_facts(input, fetch, again),
+            self.dependency_facts(fetch.run, fetch.at, again.at),
+            self.who(again.run),
+            self.time(again.at)
+        );
+        mistake.because(facts).allowed_by(lost_offsets)
+    }
+
+    /// Returns a commit beyond an input that took effect between two of its fetches.
+    fn commit_between(&self, input: &Input<'_>, fetch: Act, again: Act) -> Option<&'a Commit> {
+        let mut commits = self.journal.effective_commits(input.index);
+        commits.find(|commit| commit.offset > input.offset && (fetch.at..again.at).contains(&commit.act.at))
     }
 
     /// Returns a sentence such as "shop-7 has 2 results, at offsets 3 and 9 of invoices-0."
     pub(super) fn repeated_headline(&self, name: &str, nouns: &str, trace: &Trace) -> String {
+        format!("{name} has {} {nouns}, {}.", trace.count, self.first_two(trace))
+    }
+
+    fn first_two(&self, trace: &Trace) -> String {
         let (first, second) = (&trace.results[0], &trace.results[1]);
         let places = match (&first.place, &second.place) {
             (Some((one, at)), Some((other, again))) if one == other => {
@@ -130,14 +240,18 @@ impl<'a> Case<'a> {
             (Some((one, at)), Some((other, again))) => {
                 format!("at offset {at} of {one} and offset {again} of {other}")
             }
+            _ if matches!(trace.medium, Medium::Row { .. }) => {
+                format!("in lines {} and {} of the output", first.number, second.number)
+            }
             _ => {
                 let times: Vec<String> =
-                    [first, second].iter().filter_map(|line| Some(self.time(line.act?.at))).collect();
-                format!("printed at {}", times.join(" and "))
+                    [first, second].iter().filter_map(|line| Some(self.time(line.at?))).collect();
+                let verb = if trace.medium == Medium::Line { "printed" } else { "received" };
+                format!("{verb} at {}", times.join(" and "))
             }
         };
         let which = if trace.count > 2 { "the first two " } else { "" };
-        format!("{name} has {} {nouns}, {which}{places}.", trace.count)
+        format!("{which}{places}")
     }
 
     /// Explains a second record that comes from the producer's side, without another fetch of its input.
@@ -180,11 +294,7 @@ impl<'a> Case<'a> {
         self.fetches(input).iter().rfind(|fetch| fetch.run == act.run && fetch.at < act.at).copied()
     }
 
-    fn verb(&self) -> &'static str {
-        if self.journal.result_topic().is_some() { "produced" } else { "printed" }
-    }
-
-    fn explain_former_owner(&self, input: &Input<'_>, result: Act) -> Option<Explanation> {
+    fn explain_former_owner(&self, input: &Input<'_>, result: Act, medium: Medium) -> Option<Explanation> {
         let partition = self.journal.input.partition(input.index);
         let (fetch, owner) = (self.fetch_before(input, result)?, partition.owner_at(result.at)?);
         (owner.run != result.run && owner.at > fetch.at && partition.groups.len() <= 1).then(|| {
@@ -192,7 +302,7 @@ impl<'a> Case<'a> {
                 "{} fetched it at {} and {} a result at {}, although {} had been assigned to {} at {}.",
                 self.who(result.run),
                 self.time(fetch.at),
-                self.verb(),
+                medium.verb(),
                 self.time(result.at),
                 input.partition,
                 self.who(owner.run),
@@ -208,12 +318,13 @@ impl<'a> Case<'a> {
         first: &Outcome,
         (one, other): (Act, Act),
         is_one_short: bool,
+        medium: Medium,
     ) -> Explanation {
         let Some((fetch, again)) = self.fetch_before(input, one).zip(self.fetch_before(input, other)) else {
             return Mistake::Unknown.because(String::new());
         };
         if fetch == again {
-            return self.explain_without_refetch(input, fetch);
+            return self.explain_without_refetch(input, fetch, medium);
         }
         let (who, index) = (self.who(one.run), input.index);
         let refetched = format!("{} fetched the input again at {}", self.who(again.run), self.time(again.at));
@@ -246,7 +357,7 @@ impl<'a> Case<'a> {
                 self.committed(input, short)
             ));
         }
-        let why = self.why_uncommitted(input, fetch, again);
+        let why = self.commit_facts(input, fetch, again);
         let transaction = first.send.and_then(|id| self.attempt(id).transaction);
         let commits = &self.journal.input.partition(index).commits;
         if transaction.is_some() && !commits.iter().any(|commit| commit.transaction == transaction) {
@@ -259,13 +370,13 @@ impl<'a> Case<'a> {
         let mistake = if transaction.is_some() { Mistake::Unknown } else { Mistake::Redelivery };
         mistake.because(format!(
             "{who} {} the first at {}. {why}. {refetched}.",
-            self.verb(),
+            medium.verb(),
             self.time(one.at)
         ))
     }
 
     /// Explains two results of one run between which the run did not fetch their input.
-    fn explain_without_refetch(&self, input: &Input<'_>, fetch: Act) -> Explanation {
+    fn explain_without_refetch(&self, input: &Input<'_>, fetch: Act, medium: Medium) -> Explanation {
         let (who, fetched) = (self.who(fetch.run), self.time(fetch.at));
         let Some(before) = self.fetch_before(input, fetch) else {
             return Mistake::Unknown.because(format!("{who} had fetched it once, at {fetched}."));
@@ -274,7 +385,7 @@ impl<'a> Case<'a> {
         let facts = format!(
             "{who} fetched it at {} and again at {fetched}, before it {} either",
             self.time(before.at),
-            self.verb()
+            medium.verb()
         );
         match owners.iter().rfind(|owner| before.at < owner.at && owner.at < fetch.at) {
             Some(owner) => Mistake::FormerOwner.because(format!(
@@ -286,8 +397,11 @@ impl<'a> Case<'a> {
         }
     }
 
-    /// Returns a clause that says why the run of `fetch` had not committed beyond an input when it was fetched `again`.
-    fn why_uncommitted(&self, input: &Input<'_>, fetch: Act, again: Act) -> String {
+    /// Returns a clause that says what became of the commit of an input between `fetch` and `again`.
+    pub(super) fn commit_facts(&self, input: &Input<'_>, fetch: Act, again: Act) -> String {
+        if let Some(commit) = self.commit_between(input, fetch, again) {
+            return format!("{} {}", self.who(commit.act.run), self.committed(input, commit));
+        }
         let partition = self.journal.input.partition(input.index);
         let is_try = |commit: &&Commit| {
             commit.act.run == fetch.run

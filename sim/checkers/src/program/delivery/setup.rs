@@ -4,14 +4,20 @@ use reports::condense;
 use scenario::program::Delivery;
 use wire::sorted::SortedSet;
 
-use super::{Input, Judgement, Traces};
+use super::{Input, Judgement, Medium, Results, Traces};
 use crate::history::Message;
 use crate::mistake::Mistake;
 use crate::program::case::Case;
 
 impl Case<'_> {
-    /// Describes a partition of the input or result topic that the final read has not read to its end.
+    /// Describes a place of inputs or results that was not read to its end.
     pub(super) fn unreadable(&self, delivery: &Delivery) -> Option<String> {
+        if delivery.commands().any(|(sink, _)| !self.journal.external.contains_key(&sink)) {
+            return Some(format!(
+                "the delivery of {} could not be checked, because its results command did not run",
+                self.journal.name
+            ));
+        }
         let mut topics = delivery.input_topics().chain(delivery.result_topics());
         let partition = topics.find_map(|topic| self.cluster.unread_partition(topic))?;
         Some(format!(
@@ -24,17 +30,17 @@ impl Case<'_> {
         &self,
         delivery: &Delivery,
         inputs: &[Input<'_>],
-        traces: &Traces<'_, Message>,
+        results: &Results<'_>,
         judgement: &Judgement,
     ) -> Option<String> {
-        let (name, from, input) = (&self.journal.name, delivery.input_topics().next()?, &self.journal.input);
+        let (name, from) = (&self.journal.name, self.journal.input.topics.join(" or "));
         if delivery.only.is_some() && !inputs.is_empty() && judgement.inputs == 0 {
             return Some(format!(
                 "\"only\" matches no value in {from}, so the delivery of {name} was not checked. Correct the pattern"
             ));
         }
         if self.names.ids().is_some() {
-            return self.wrong_outside_setup(delivery, inputs, traces);
+            return self.wrong_outside_setup(delivery, inputs, &results.places[0].traces);
         }
         let Some(first) = inputs.iter().find(|input| input.is_counted) else {
             return Some(format!(
@@ -46,34 +52,77 @@ impl Case<'_> {
                 "the delivery of {name} is ordered by key, but no message in {from} has a key. Give its producer \"keys\""
             ));
         }
-        let is_named = |input: &Input<'_>| traces.contains(&input.message);
-        if inputs.iter().any(is_named) {
+        let is_named =
+            |input: &Input<'_>| results.counted().any(|place| place.traces.contains(&input.message));
+        let has_results = inputs.iter().any(is_named);
+        if let Some(problem) = self.unfetched_topic(inputs, results) {
+            return Some(problem);
+        }
+        if judgement.dead_letters.values().sum::<u64>() == judgement.inputs {
+            let topics = condense::list(judgement.dead_letters.keys(), ", ");
+            return Some(format!(
+                "every input of {name} is a dead letter in {topics}, so its delivery was not checked{}",
+                self.last_words()
+            ));
+        }
+        if has_results || self.journal.needs.counted.is_empty() {
             return None;
         }
-        let last_words =
+        self.unnamed_results(first.message, results, judgement)
+    }
+
+    /// Returns the last line on the program's standard error as a sentence after a full stop, or an empty string.
+    fn last_words(&self) -> String {
+        let line =
             self.journal.runs.len().checked_sub(1).map(|run| self.last_error_line(run)).unwrap_or_default();
-        let last_words =
-            if last_words.is_empty() { last_words } else { format!(".{}", last_words.trim_end_matches('.')) };
-        if input.partitions.values().all(|partition| partition.last_request.is_none()) {
-            let others = match input.other_topics.is_empty() {
-                true => String::new(),
-                false => format!(
-                    ", but from {}. Correct \"from\"",
-                    condense::list(input.other_topics.iter(), ", ")
-                ),
-            };
-            return Some(format!("{name} never fetched from {from}{others}{last_words}"));
-        }
-        let example = self.names.format(first.message);
-        let place = self
+        if line.is_empty() { line } else { format!(".{}", line.trim_end_matches('.')) }
+    }
+
+    /// Describes a topic whose inputs have no results because the program does not read it.
+    fn unfetched_topic(&self, inputs: &[Input<'_>], results: &Results<'_>) -> Option<String> {
+        let is_named =
+            |input: &Input<'_>| results.counted().any(|place| place.traces.contains(&input.message));
+        let fetched = &self.journal.reads.topics;
+        let mut topics = inputs.chunk_by(|one, next| one.partition.topic == next.partition.topic);
+        let ignored = topics
+            .find(|inputs| !fetched.contains(&inputs[0].partition.topic) && !inputs.iter().any(is_named))?;
+        let others = match fetched.is_empty() {
+            true => String::new(),
+            false => format!(", but from {}. Correct \"from\"", condense::list(fetched.iter(), ", ")),
+        };
+        Some(format!(
+            "{} never fetched from {}{others}{}",
+            self.journal.name,
+            ignored[0].partition.topic,
+            self.last_words()
+        ))
+    }
+
+    /// Describes sinks in which nothing names an input, unless a proven mistake explains that.
+    fn unnamed_results(
+        &self,
+        example: Message,
+        results: &Results<'_>,
+        judgement: &Judgement,
+    ) -> Option<String> {
+        let (name, example) = (&self.journal.name, self.names.format(example));
+        let places = results.counted().map(|place| match place.traces.medium {
+            Medium::Record => format!("in {}", place.name),
+            Medium::Line => "on its standard output".to_owned(),
+            Medium::Row { .. } => format!("in the output of the results {}", place.name),
+            Medium::Request => format!("in the successful requests to {}", place.name),
+        });
+        let place = Vec::from_iter(places).join(" or ");
+        let record = self
             .journal
-            .result_topic()
-            .map_or_else(|| "on its standard output".to_owned(), |to| format!("in {to}"));
-        if let Some(sample) =
-            self.journal.output.sample.as_ref().filter(|_| self.journal.result_topic().is_some())
-        {
+            .output
+            .sample
+            .as_ref()
+            .map(|it| (it, "the value, the key or a header of each result"));
+        let line = self.journal.external.values().find_map(|it| Some((it.sample.as_ref()?, "each result")));
+        if let Some((sample, part)) = record.or(line) {
             return Some(format!(
-                "no result of {name} {place} contains the name of an input, such as {example}; the first is \"{sample}\". Keep the name in the value, the key or a header of each result"
+                "no result of {name} {place} contains the name of an input, such as {example}; the first is \"{sample}\". Keep the name in {part}"
             ));
         }
         let is_proven =
@@ -82,7 +131,8 @@ impl Case<'_> {
         if others.is_empty() && judgement.findings.iter().any(|finding| is_proven(finding.mistake())) {
             return None;
         }
-        let last_words = if others.is_empty() { last_words } else { String::new() };
+        let last_words = if others.is_empty() { self.last_words() } else { String::new() };
+        let from = self.journal.input.topics.join(" and ");
         Some(format!(
             "{name} fetched from {from}, but nothing {place} contains the name of an input, such as {example}{others}{last_words}"
         ))
@@ -94,7 +144,7 @@ impl Case<'_> {
         inputs: &[Input<'_>],
         traces: &Traces<'_, Message>,
     ) -> Option<String> {
-        let (from, to) = (delivery.input_topics().next()?, self.journal.result_topic()?);
+        let (from, to) = (delivery.input_topics().next()?, delivery.result_topics().next()?);
         let Some(first) = inputs.iter().find(|input| input.is_counted) else {
             return Some(format!(
                 "no committed record with a value was written to {from} or fetched from it, so the delivery to {to} was not checked"

@@ -4,9 +4,8 @@ use scenario::Duration;
 use wire::sans_io::Nanos;
 use world::SimTime;
 
-use super::{Input, Judgement, Traces};
+use super::{Input, Judgement, Results};
 use crate::Checker;
-use crate::history::Message;
 use crate::mistake::Mistake;
 use crate::program::case::{Case, Explanation, times};
 use crate::program::catch_up::Ending;
@@ -22,7 +21,7 @@ impl Case<'_> {
     pub(super) fn check_backlog(
         &self,
         pending: &[&Input<'_>],
-        traces: &Traces<'_, Message>,
+        results: &Results<'_>,
         ending: Ending,
         judgement: &mut Judgement,
     ) {
@@ -30,7 +29,13 @@ impl Case<'_> {
         let (name, count) = (&self.journal.name, pending.len());
         let place =
             format!("{} at offset {} of {}", self.names.format(first.message), first.offset, first.partition);
+        let is_partial = pending.iter().any(|input| results.assess(input.message, 1).has_any_result());
+        let assessment = results.assess(first.message, 1);
+        let is_somewhere = is_partial || assessment.traces.iter().any(|trace| trace.count > 0);
+        let shortfall = self.shortfall(results, &assessment);
         let left = match count {
+            1 if is_somewhere => format!("{place} {shortfall}"),
+            _ if is_somewhere => format!("{count} inputs lack a result; the first, {place}, {shortfall}"),
             1 => format!("{place} has no result"),
             _ => format!("{count} inputs have no result, the first of them {place}"),
         };
@@ -39,11 +44,11 @@ impl Case<'_> {
                 let waited = until.since(since).0 / 1_000_000_000;
                 let headline =
                     format!("{name} had not caught up {waited} s after all faults were healed: {left}.");
-                (headline, self.explain_stall(first, traces, until))
+                (headline, self.explain_stall(first, results, until))
             }
             Ending::Ongoing => (
                 format!("{name} has not caught up: {left}."),
-                Mistake::Behind.because(self.stall_facts(first, traces)),
+                Mistake::Behind.because(self.stall_facts(first, results)),
             ),
             Ending::NotRunning => {
                 let last = self
@@ -69,7 +74,7 @@ impl Case<'_> {
                 return;
             }
         };
-        let handling = || self.input_handling(first, &traces.of(&first.message), None);
+        let handling = || self.input_handling(first, &assessment.traces, None);
         explanation
             .finding(Checker::NoProgress, self.subject(), &headline)
             .add_with(&mut judgement.findings, &handling);
@@ -81,10 +86,18 @@ impl Case<'_> {
         unasked.filter_map(|(id, run)| Some((id, run.end.filter(|end| end.exit_code.is_some())?)))
     }
 
-    fn explain_stall(&self, first: &Input<'_>, traces: &Traces<'_, Message>, until: SimTime) -> Explanation {
+    fn explain_stall(&self, first: &Input<'_>, results: &Results<'_>, until: SimTime) -> Explanation {
         let name = self.names.format(first.message);
-        let first_results = traces.all().filter_map(|trace| trace.results.first()?.act);
-        let progress = first_results.filter(|act| act.at.time <= until).map(|act| act.at).max();
+        let first_results = results
+            .counted()
+            .flat_map(|place| place.traces.all())
+            .filter_map(|trace| trace.results.first()?.at);
+        let progress = first_results.filter(|at| at.time <= until).max();
+        // Rows have no times, so the last commit stands in for them.
+        let progress = progress.or_else(|| {
+            let commits = self.journal.all_effective_commits().filter(|_| !self.journal.external.is_empty());
+            commits.map(|(_, commit)| commit.act.at).filter(|at| at.time + RECENTLY < until).max()
+        });
         let fetches = self.fetches(first);
         let has_fetched = |(run, _): &(RunId, End)| fetches.iter().any(|fetch| fetch.run == *run);
         let crashes: Vec<_> =
@@ -117,11 +130,11 @@ impl Case<'_> {
             return Mistake::Slow
                 .because(format!("It still made new results, the last at {}.", self.time(progress)));
         }
-        Mistake::Unknown.because(self.stall_facts(first, traces))
+        Mistake::Unknown.because(self.stall_facts(first, results))
     }
 
     /// States what happened to an input and what the instance that should process it did last.
-    fn stall_facts(&self, first: &Input<'_>, traces: &Traces<'_, Message>) -> String {
+    fn stall_facts(&self, first: &Input<'_>, results: &Results<'_>) -> String {
         let name = self.names.format(first.message);
         let partition = self.journal.input.partition(first.index);
         let last_fetch =
@@ -133,7 +146,12 @@ impl Case<'_> {
             }
             None => format!("It never fetched {name}."),
         };
-        if let Some(send) = traces.of(&first.message).sends.last() {
+        let gap = self.gap(results, &results.assess(first.message, 1));
+        if let Some((_, fetch)) = last_fetch {
+            facts += &self.incident_facts("Then", &self.incidents(Some(fetch.run), fetch.at, None));
+        }
+        facts.extend(self.refusal(first, &gap));
+        if let Some(send) = gap.trace.sends.last() {
             let failed = self.explain_failed_send(self.attempt(*send), None).facts;
             facts = format!("{facts} As for its result, {failed}");
         }

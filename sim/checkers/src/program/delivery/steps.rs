@@ -1,5 +1,6 @@
 //! Collects the [`Handling`] of one message from a journal.
 
+use scenario::program::Sink;
 use wire::TopicPartition;
 use wire::sorted::ColdSort;
 
@@ -16,12 +17,17 @@ const KEPT_AT_EACH_END: usize = 10;
 
 impl Case<'_> {
     /// `extra` is a step that concerns another message.
-    pub(super) fn input_handling(&self, input: &Input<'_>, trace: &Trace, extra: Option<Step>) -> Handling {
-        let mut steps = self.send_steps(&trace.sends);
+    pub(super) fn input_handling(
+        &self,
+        input: &Input<'_>,
+        traces: &[Trace],
+        extra: Option<Step>,
+    ) -> Handling {
+        let mut steps: Vec<Step> = traces.iter().flat_map(|trace| self.send_steps(&trace.sends)).collect();
         steps.extend(extra);
         steps.extend(self.fetches(input).iter().map(|act| (*act, Action::Fetched)));
         steps.extend(self.jump_over(input).map(|jump| (jump.act, Action::Skipped { to: jump.to })));
-        let lines = trace.results.iter().filter(|result| result.place.is_none());
+        let lines = traces.iter().flat_map(|trace| &trace.results).filter(|result| result.place.is_none());
         steps.extend(lines.filter_map(|line| Some((line.act?, Action::Printed))));
         let times = steps.iter().map(|(act, _)| act.at);
         let work = times.clone().min()..times.max();
@@ -30,11 +36,22 @@ impl Case<'_> {
             owners.iter().filter(|act| work.contains(&Some(act.at))).map(|act| (*act, Action::Assigned)),
         );
         steps.extend(self.deciding_commits(input).map(|commit| self.commit_step(commit)));
-        Handling {
-            message: Some(self.names.format(input.message)),
-            offset: Some(input.offset),
-            ..self.handling(input.partition.clone(), steps)
+        let times = steps.iter().map(|(act, _)| act.at);
+        let incidents = times.clone().min().map(|first| self.incidents(None, first, times.max()));
+        let mut handling = self.handling(input.partition.clone(), steps);
+        for incident in incidents.unwrap_or_default() {
+            let action = Action::Dependency { fault: incident.fault };
+            handling.steps.push((incident.from.time, incident.dependency.clone(), action));
         }
+        for (index, sink) in self.journal.sinks().iter().enumerate() {
+            let (Sink::Requests(stub), Some(requests)) = (sink, self.journal.lines(index)) else { continue };
+            let requests = requests.of(input.message).1.iter().take(KEPT_AT_EACH_END);
+            handling
+                .steps
+                .extend(requests.map(|request| (request.at.time, stub.as_str().into(), Action::Called)));
+        }
+        handling.steps.cold_sort_by_key(|(at, ..)| *at);
+        Handling { message: Some(self.names.format(input.message)), offset: Some(input.offset), ..handling }
     }
 
     /// Returns the handling of a record of a program without inputs. `stated` is its id, and the line with it.
@@ -74,7 +91,13 @@ impl Case<'_> {
             steps.drain(KEPT_AT_EACH_END..steps.len() - KEPT_AT_EACH_END);
         }
         let named = |(act, action): Step| (act.at.time, self.journal.runs[act.run].process.clone(), action);
-        Handling { message: None, partition, offset: None, steps: steps.into_iter().map(named).collect() }
+        Handling {
+            message: None,
+            partition,
+            offset: None,
+            is_partial: false,
+            steps: steps.into_iter().map(named).collect(),
+        }
     }
 
     /// Returns whether a run ended soon after its `last` step, and the message never had a result.

@@ -10,28 +10,60 @@ use wire::sorted::ColdSort;
 
 use crate::history::Message;
 use crate::program::case::Case;
-use crate::program::catch_up::writes_results_of;
-use crate::program::journal::Act;
-use crate::program::log::{Fate, PackedId, SendId};
+use crate::program::journal::{Act, Stamp};
+use crate::program::log::{Fate, PackedId, SendId, acked_offset, sends};
+use crate::program::needs::writes_results_of;
 
-/// A record in the result topic, or a printed line.
-#[derive(Clone, Debug)]
-pub(super) struct Outcome {
-    /// `None` if another program wrote it.
-    pub act: Option<Act>,
-    pub send: Option<SendId>,
-    /// `None` for a printed line.
-    pub place: Option<(TopicPartition, i64)>,
+/// The form of the results in a place.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Medium {
+    #[default]
+    Record,
+    /// A line on the program's standard output.
+    Line,
+    /// A line of a results command.
+    Row { is_only_command: bool },
+    /// A request that a stub has answered with success.
+    Request,
 }
 
-/// Everything about the results for one message.
+impl Medium {
+    /// Returns whether the journal shows each attempt of a run to make such a result.
+    pub fn is_own_act(self) -> bool {
+        matches!(self, Medium::Record | Medium::Line)
+    }
+
+    pub fn verb(self) -> &'static str {
+        if self == Medium::Line { "printed" } else { "produced" }
+    }
+}
+
+/// One result.
+#[derive(Clone, Debug)]
+pub(super) struct Outcome {
+    /// `None` unless a run of this program is known to have made it.
+    pub act: Option<Act>,
+    pub send: Option<SendId>,
+    /// `None` unless it is a record.
+    pub place: Option<(TopicPartition, i64)>,
+    /// The time at which any program sent or printed it. A row has none.
+    pub at: Option<Stamp>,
+    pub fingerprint: u64,
+    /// The position of a line or a request among all in its place, from 1.
+    pub number: usize,
+}
+
+/// Everything about the results for one message in one place.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Trace {
-    /// In the order in which they were sent. Of printed lines there are only the first ones.
+    /// In the order in which they were sent. Of lines and requests there are only the first ones.
     pub results: Vec<Outcome>,
     pub count: u64,
     /// The program's own attempts to write a result, in order.
     pub sends: Vec<SendId>,
+    /// The attempts of other programs on its behalf, in order.
+    pub relayed: Vec<SendId>,
+    pub medium: Medium,
     /// Whether an attempt may have written a result that the final read cannot show.
     pub is_uncertain: bool,
 }
@@ -45,6 +77,9 @@ impl Trace {
 /// The traces of all messages that results or attempts name.
 pub(super) struct Traces<'a, K> {
     case: Case<'a>,
+    pub medium: Medium,
+    /// The journal of another program that writes the topic, if this one never does.
+    pub relay: Option<usize>,
     /// Sorted.
     mentions: Vec<(K, Mention<'a>)>,
 }
@@ -55,7 +90,8 @@ enum Mention<'a> {
     /// The first send that was acknowledged at an offset which has been removed since.
     Removed(PackedId, i64),
     Send(PackedId),
-    Printed(Message),
+    /// All results for a message in the sink with this index, which is no topic.
+    Lines(usize, Message),
 }
 
 impl<'a, K: Ord> Traces<'a, K> {
@@ -85,9 +121,12 @@ impl<'a, K: Ord> Traces<'a, K> {
                 act: send.map(|id| case.attempt(id).act),
                 send,
                 place: Some((partition.clone(), offset)),
+                at: origin.map(|id| case.attempt(id).act.at),
+                fingerprint: origin.map_or(0, |id| case.record(id).fingerprint),
+                number: 0,
             }
         };
-        let mut trace = Trace::default();
+        let mut trace = Trace { medium: self.medium, ..Trace::default() };
         for (_, mention) in mentions {
             match *mention {
                 Mention::Record(partition, offset) => {
@@ -98,31 +137,46 @@ impl<'a, K: Ord> Traces<'a, K> {
                     let id = id.unpack();
                     trace.results.push(outcome(Some(id), &case.attempt(id).partition, offset));
                 }
-                Mention::Send(id) => trace.sends.push(id.unpack()),
-                Mention::Printed(message) => {
-                    let (count, acts) = &case.journal.output.printed[&message];
-                    let results = acts.iter().map(|act| Outcome { act: Some(*act), send: None, place: None });
-                    return Trace { results: results.collect(), count: *count, ..trace };
+                Mention::Send(id) if id.unpack().journal == case.index => trace.sends.push(id.unpack()),
+                Mention::Send(id) => trace.relayed.push(id.unpack()),
+                Mention::Lines(sink, message) => {
+                    let (count, lines) =
+                        case.journal.lines(sink).expect("the mention is from there").of(message);
+                    let results = lines.iter().map(|line| Outcome {
+                        act: line.run.map(|run| Act { run, at: line.at }),
+                        send: None,
+                        place: None,
+                        at: (!matches!(self.medium, Medium::Row { .. })).then_some(line.at),
+                        fingerprint: line.fingerprint,
+                        number: line.number,
+                    });
+                    return Trace { results: results.collect(), count, ..trace };
                 }
             }
         }
         trace.count = trace.results.len() as u64;
-        trace.is_uncertain = trace.sends.iter().any(|id| case.placement.fate(*id) == Fate::Unknown);
-        trace.results.cold_sort_by_key(|result| result.act.map(|act| act.at));
+        trace.is_uncertain =
+            trace.sends.iter().chain(&trace.relayed).any(|id| case.placement.fate(*id) == Fate::Unknown);
+        trace.results.cold_sort_by_key(|result| result.at);
+        trace.relayed.cold_sort_by_key(|id| case.attempt(*id).act.at);
         trace.sends.cold_sort_by_key(|id| case.attempt(*id).act.at);
         trace
     }
 }
 
 impl<'a> Case<'a> {
-    pub(super) fn result_traces(&self) -> Traces<'a, Message> {
-        if let Some(topic) = self.journal.result_topic() {
-            return self.traces(topic, &|_, names| names.to_vec());
-        }
-        let printed = self.journal.output.printed.keys();
-        Traces {
-            case: *self,
-            mentions: printed.map(|message| (*message, Mention::Printed(*message))).collect(),
+    /// Collects the results in a sink that is no topic.
+    pub(super) fn line_traces(&self, sink: usize, medium: Medium) -> Traces<'a, Message> {
+        let messages = self.journal.lines(sink).into_iter().flat_map(|lines| lines.messages());
+        let mentions = messages.map(|message| (message, Mention::Lines(sink, message))).collect();
+        Traces { case: *self, medium, relay: None, mentions }
+    }
+
+    /// Returns whether a record of the log was written by the program, or on its behalf.
+    pub(super) fn is_own_record(&self, partition: &TopicPartition, offset: i64) -> bool {
+        match self.placement.origin(self.log, partition, offset) {
+            Some(id) => writes_results_of(self.journals, id.journal, self.index, &partition.topic),
+            None => !self.cluster.has_simulated_writer(&partition.topic),
         }
     }
 
@@ -132,30 +186,41 @@ impl<'a> Case<'a> {
         topic: &str,
         names_of: &dyn Fn(u64, &[Message]) -> Vec<K>,
     ) -> Traces<'a, K> {
-        let sends = self.sends().filter(|(_, attempt, _)| *attempt.partition.topic == *topic);
+        let writers = (0..self.journals.len())
+            .filter(|writer| writes_results_of(self.journals, *writer, self.index, topic));
+        let sends = writers.flat_map(|writer| sends(writer, &self.journals[writer]));
+        let sends = sends.filter(|(_, attempt, _)| *attempt.partition.topic == *topic);
+        let relay = sends
+            .clone()
+            .map(|(id, ..)| id.journal)
+            .min_by_key(|writer| *writer != self.index)
+            .filter(|writer| *writer != self.index);
+        // Of the other topics of outside clients, only the acknowledgements are known.
+        let is_unread = self.names.ids().is_some() && !self.journal.is_result_topic(topic);
         let mut mentions = Vec::with_capacity(self.log.records(topic).count() + sends.clone().count());
         let mut add = |fingerprint, names: &[Message], mention| {
             mentions.extend(names_of(fingerprint, names).into_iter().map(|name| (name, mention)));
         };
         for (partition, offset, record) in self.log.records(topic) {
-            let is_result = match self.placement.origin(self.log, partition, offset) {
-                Some(id) => writes_results_of(self.journals, id.journal, self.index),
-                None => !self.cluster.has_simulated_writer(topic),
-            };
-            if is_result {
+            if self.is_own_record(partition, offset) {
                 add(record.fingerprint, record.names(), Mention::Record(partition, offset));
             }
         }
         let mut removed = BTreeSet::new();
         for (id, attempt, record) in sends {
             add(record.fingerprint, &record.names, Mention::Send(PackedId::new(id)));
-            if let Fate::Removed(offset) = self.placement.fate(id)
+            let offset = match self.placement.fate(id) {
+                Fate::Removed(offset) => Some(offset),
+                _ => acked_offset(id, attempt)
+                    .filter(|_| is_unread && self.journal.output.is_confirmed(attempt)),
+            };
+            if let Some(offset) = offset
                 && removed.insert((&attempt.partition, offset))
             {
                 add(record.fingerprint, &record.names, Mention::Removed(PackedId::new(id), offset));
             }
         }
         mentions.sort_unstable();
-        Traces { case: *self, mentions }
+        Traces { case: *self, medium: Medium::Record, relay, mentions }
     }
 }

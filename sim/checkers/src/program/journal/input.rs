@@ -15,8 +15,6 @@ use crate::program::frames::{FetchedPartition, batch_end, whole_records};
 /// The timestamps with which ListOffsets asks for the end and the start of a log.
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
-/// The number of other topics that are kept for the message about a wrong setup.
-const MAX_OTHER_TOPICS: usize = 8;
 
 /// A partition of an input topic, in less space than its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,8 +37,6 @@ pub struct Input {
     /// The records that Fetch responses had, by message, partition and offset. A client may have discarded one before
     /// the application saw it. Aborted records that a `read_committed` client must skip are left out.
     pub fetched: BTreeMap<(Message, PartitionId, i64), Fetched>,
-    /// The other topics that were fetched.
-    pub other_topics: SortedSet<Arc<str>>,
     /// The first Fetch response that had transactional records, at the level `read_uncommitted`.
     pub first_dirty_read: Option<(PartitionId, Act)>,
     readers: SortedMap<(RunId, PartitionId), Reader>,
@@ -176,7 +172,6 @@ impl Input {
             only: delivery.and_then(|delivery| delivery.only.clone()),
             partitions: SortedMap::new(),
             fetched: BTreeMap::new(),
-            other_topics: SortedSet::new(),
             first_dirty_read: None,
             readers: SortedMap::new(),
         }
@@ -241,9 +236,6 @@ impl Input {
         let mut fetch = OpenFetch { broker, read_committed, offsets: Vec::new() };
         for (partition, offset) in offsets {
             let Some(index) = self.index_of(partition) else {
-                if self.other_topics.len() < MAX_OTHER_TOPICS {
-                    self.other_topics.insert(partition.topic.clone());
-                }
                 continue;
             };
             fetch.offsets.push((index, *offset));

@@ -3,15 +3,17 @@
 //! A journal keeps a few facts for each message, commit and start. Repetitions, such as the retries of a batch or the
 //! fetches of a record, are kept only up to a fixed number.
 
+mod external;
 mod input;
 mod output;
 mod reads;
+mod tally;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
-use scenario::program::{Delivery, Guarantee};
+use scenario::program::{Delivery, Guarantee, Sink};
 use scenario::secrets::Secrets;
 use wire::sans_io::{ConnId, Nanos};
 use wire::sorted::{SortedMap, SortedSet};
@@ -19,13 +21,18 @@ use wire::{ApiKey, ErrorCode, Rope, TopicPartition};
 use world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
 
 use super::commits::Commits;
+use super::dependencies::Incidents;
 use super::frames::{self, Decoder, Header, Request, Response};
+use super::last_values::LastValues;
 use super::names::MessageNames;
+use super::needs::Needs;
 use crate::history::Message;
+use external::External;
 pub use input::{Commit, Fetched, Input, Jump, JumpReason, PartitionId};
 use output::Transaction;
 pub use output::{Attempt, Output, SentRecord, fingerprint, key_hash};
 pub use reads::{Read, ReadRecord, Reads};
+pub use tally::Tally;
 
 /// The number of repetitions of one thing that are kept.
 const MAX_REPEATS: usize = 8;
@@ -192,6 +199,9 @@ pub struct Shared {
     pub names: MessageNames,
     pub decoder: Decoder,
     pub commits: Commits,
+    pub incidents: Incidents,
+    /// The values in the records of programs that are acknowledged and committed.
+    pub acked_values: LastValues,
     /// The stamp of the current event.
     now: Stamp,
     effects: Effects,
@@ -205,6 +215,8 @@ impl Shared {
             names,
             decoder,
             commits,
+            incidents: Incidents::default(),
+            acked_values: LastValues::default(),
             now: Stamp::default(),
             effects: Effects::default(),
         }
@@ -222,6 +234,7 @@ pub struct Journal {
     /// The client's name.
     pub name: String,
     pub delivery: Option<Delivery>,
+    pub needs: Needs,
     pub runs: Vec<Run>,
     /// The latest run of each instance.
     pub latest: SortedMap<Arc<str>, RunId>,
@@ -230,8 +243,10 @@ pub struct Journal {
     pub reads: Reads,
     /// The HTTP requests that the program has accepted as inputs.
     pub accepted: BTreeSet<Message>,
-    /// The start and the lines of the latest run of each results command, by the index of its sink.
-    pub rows: BTreeMap<usize, (SimTime, Vec<String>)>,
+    /// The results of commands and stubs, by the index of the sink.
+    pub external: BTreeMap<usize, External>,
+    /// Whether it has connected to another program.
+    pub uses_programs: bool,
     /// The number of times that an instance left its group after `max.poll.interval.ms` and joined again, and the
     /// last of them.
     pub poll_timeouts: Option<(u64, Act)>,
@@ -248,7 +263,9 @@ impl Journal {
             input: Input::new(delivery.as_ref()),
             reads: Reads::default(),
             accepted: BTreeSet::new(),
-            rows: BTreeMap::new(),
+            external: BTreeMap::new(),
+            uses_programs: false,
+            needs: delivery.as_ref().map(Needs::new).unwrap_or_default(),
             output: Output::new(delivery.as_ref()),
             delivery,
             runs: Vec::new(),
@@ -259,9 +276,20 @@ impl Journal {
         }
     }
 
-    /// Returns the topic of the results, unless they are printed.
-    pub(crate) fn result_topic(&self) -> Option<&str> {
-        self.delivery.as_ref()?.result_topics().next()
+    pub(crate) fn sinks(&self) -> &[Sink] {
+        self.delivery.as_ref().map_or(&[], |delivery| &delivery.to)
+    }
+
+    pub(crate) fn is_result_topic(&self, topic: &str) -> bool {
+        self.sinks().iter().any(|sink| sink.topic() == Some(topic))
+    }
+
+    /// Returns the results so far in a sink that is no topic.
+    pub(crate) fn lines(&self, sink: usize) -> Option<&Tally> {
+        match self.sinks()[sink] {
+            Sink::Stdout => Some(&self.output.printed),
+            _ => self.external.get(&sink).map(|external| &external.tally),
+        }
     }
 
     pub(crate) fn forbids_loss(&self) -> bool {
@@ -344,6 +372,7 @@ impl Journal {
             SimEventKind::Program(ProgramEvent::Response { conn, frame }) => {
                 self.on_response(shared, act, *conn, frame);
             }
+            SimEventKind::Program(ProgramEvent::ConnectedToProgram) => self.uses_programs = true,
             SimEventKind::Program(ProgramEvent::Closed { conn }) => self.on_closed(act, *conn),
             _ => {}
         }

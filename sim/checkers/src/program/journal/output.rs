@@ -12,7 +12,7 @@ use wire::sorted::SortedMap;
 use wire::{ErrorCode, TopicPartition};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use super::{Act, Answer, MAX_REPEATS, RunId, Shared, Stamp, Write, quotation};
+use super::{Act, Answer, MAX_REPEATS, RunId, Shared, Stamp, Tally, Write, quotation};
 use crate::history::Message;
 use crate::ledger::Ack;
 use crate::program::frames::{ProducedBatch, whole_records};
@@ -27,23 +27,27 @@ const MIN_REQUEST_TIMEOUT: Nanos = Nanos::from_millis(1_000);
 
 #[derive(Clone, Debug, Default)]
 pub struct Output {
-    /// The place of the results of a program that has inputs.
-    sink: Option<Sink>,
+    /// The places of the results of a program that has inputs.
+    sinks: Vec<Sink>,
     /// The topic of a program that has no inputs.
     stated_topic: Option<String>,
     pub attempts: Vec<Attempt>,
     pub transactions: Vec<Transaction>,
-    /// The lines on standard output that name each message: their number, and the first ones.
-    pub printed: BTreeMap<Message, (u64, Vec<Act>)>,
+    /// The lines on standard output, if they are results.
+    pub printed: Tally,
     /// The first statement of each id.
     pub stated: BTreeMap<String, Act>,
     /// The first line that begins like a statement and is none.
     pub malformed_statement: Option<String>,
     /// The records that were sent to `stated_topic`, by fingerprint. An id may be stated after its record was sent.
     pub contents: BTreeMap<u64, WholeRecord>,
-    /// The messages that acknowledged and committed records name, by topic.
-    pub durable: BTreeMap<Arc<str>, BTreeSet<Message>>,
-    /// The beginning of the first result.
+    /// The acknowledged and committed records, by topic. Outside clients are not waited for, and have none.
+    pub durable: BTreeMap<Arc<str>, Tally>,
+    /// The messages that have a record or a printed line in any sink.
+    processed: BTreeSet<Message>,
+    /// The records for topics whose state is checked, by attempt, until it is confirmed.
+    unconfirmed_values: BTreeMap<usize, Vec<WholeRecord>>,
+    /// The beginning of the first record for a result topic.
     pub sample: Option<String>,
     /// Whether a request had `acks` 0 or 1.
     pub has_weak_acks: bool,
@@ -168,7 +172,7 @@ impl Output {
                 stated_topic: delivery.result_topics().next().map(str::to_owned),
                 ..Output::default()
             },
-            Some(delivery) => Output { sink: delivery.to.first().cloned(), ..Output::default() },
+            Some(delivery) => Output { sinks: delivery.to.clone(), ..Output::default() },
             _ => Output::default(),
         }
     }
@@ -191,16 +195,13 @@ impl Output {
                 self.stated.entry(id.to_owned()).or_insert(act);
             }
         }
-        if self.sink != Some(Sink::Stdout) || line.trim().is_empty() {
+        if !self.sinks.contains(&Sink::Stdout) || line.trim().is_empty() {
             return false;
         }
-        self.sample.get_or_insert_with(quote);
         let names = shared.names.in_line(line);
+        self.printed.add(&names, act.at, Some(act.run), xxh3_64(line.as_bytes()));
         for message in &names {
-            let (count, acts) = self.printed.entry(*message).or_default();
-            shared.effects.processed += u64::from(*count == 0);
-            *count += 1;
-            acts.extend((acts.len() < MAX_REPEATS).then_some(act));
+            shared.effects.processed += u64::from(self.processed.insert(*message));
         }
         !names.is_empty()
     }
@@ -212,6 +213,7 @@ impl Output {
         let records: Vec<SentRecord> =
             whole_records(&batch).iter().map(|record| self.on_record(shared, &partition, record)).collect();
         let count = records.len() as u64;
+        let values = shared.acked_values.is_tracked(&partition.topic).then(|| whole_records(&batch));
         let id = request.transactional_id.as_ref().filter(|_| header.is_transactional());
         let transaction = id.map(|id| self.open_transaction(act, id));
         let seed =
@@ -260,6 +262,7 @@ impl Output {
             transaction.producer = Some((header.producer_id, header.producer_epoch));
             transaction.attempts.extend((transaction.attempts.last() != Some(&index)).then_some(index));
         }
+        self.unconfirmed_values.extend(values.map(|values| (index, values)));
         self.has_weak_acks |= acks != -1;
         self.confirm(shared, index);
         index
@@ -273,7 +276,7 @@ impl Output {
             names: shared.names.in_result(record).into(),
         };
         let is_stated = self.stated_topic.as_deref() == Some(&*partition.topic);
-        if is_stated || matches!(&self.sink, Some(Sink::Topic(topic)) if **topic == *partition.topic) {
+        if is_stated || self.is_sink(&partition.topic) {
             self.sample.get_or_insert_with(|| quotation(&record.value));
         }
         if is_stated {
@@ -309,16 +312,29 @@ impl Output {
     /// Counts the records of an attempt as durable, if they now are.
     fn confirm(&mut self, shared: &mut Shared, index: usize) {
         let attempt = &self.attempts[index];
-        if self.is_confirmed(attempt) {
-            shared.effects.acked += attempt.records.len() as u64;
-            shared.effects.acks.push((attempt.partition.clone(), attempt.ack()));
-            let durable = self.durable.entry(attempt.partition.topic.clone()).or_default();
-            let known = durable.len();
-            durable.extend(attempt.records.iter().flat_map(|record| &record.names));
-            if matches!(&self.sink, Some(Sink::Topic(topic)) if **topic == *attempt.partition.topic) {
-                shared.effects.processed += (durable.len() - known) as u64;
+        if !self.is_confirmed(attempt) {
+            return;
+        }
+        shared.effects.acked += attempt.records.len() as u64;
+        shared.effects.acks.push((attempt.partition.clone(), attempt.ack()));
+        if shared.names.ids().is_some() {
+            return;
+        }
+        let is_sink = self.is_sink(&attempt.partition.topic);
+        let durable = self.durable.entry(attempt.partition.topic.clone()).or_default();
+        for record in &attempt.records {
+            durable.add(&record.names, shared.now, Some(attempt.act.run), record.fingerprint);
+            for message in record.names.iter().filter(|_| is_sink) {
+                shared.effects.processed += u64::from(self.processed.insert(*message));
             }
         }
+        for record in self.unconfirmed_values.remove(&index).unwrap_or_default() {
+            shared.acked_values.add(&attempt.partition, &record);
+        }
+    }
+
+    fn is_sink(&self, topic: &str) -> bool {
+        self.sinks.iter().any(|sink| sink.topic() == Some(topic))
     }
 
     pub(super) fn on_init(&mut self, act: Act, id: String, timeout: Nanos) {

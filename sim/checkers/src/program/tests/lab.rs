@@ -1,6 +1,7 @@
 //! Plays a script as the frames of a program and of a cluster with one partition in each topic.
 //!
-//! A script is a list of acts, separated by semicolons, of which each takes 0.1 s. `2:` selects the second instance.
+//! A script is a list of acts, separated by semicolons, of which each takes 0.1 s. `2:` selects the second instance,
+//! and `db:` another program, which has no delivery.
 //! The input `shop-N` is at offset N of `orders-0`, and all inputs have one key.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,6 +19,7 @@ use world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
 
 use crate::ExemptionKind;
 use crate::evidence::Exemption;
+use crate::handling::DependencyFault;
 use crate::history::FinalRead;
 use crate::program::{ClusterEvidence, Ending, GroupRead, ProgramVerdict, Programs, Situation, Wait};
 
@@ -48,6 +50,12 @@ pub struct Lab {
     /// Every frame so far.
     pub events: Vec<SimEventKind>,
     pub reads: Vec<GroupRead>,
+    /// The number of times that the wait has asked for the results command.
+    pub command_runs: u64,
+    /// The topic of `send` and `consume`, which `to` changes. Only the old dialect has other topics than `invoices`.
+    topic: String,
+    /// The topic of each entry of `log`. All topics share one sequence of offsets.
+    topics: Vec<String>,
     dialect: Dialect,
     now: SimTime,
     process: Arc<str>,
@@ -78,10 +86,16 @@ fn error_code(name: &str) -> i16 {
 impl Lab {
     pub fn play(dialect: Dialect, delivery: Delivery, inputs: i64, script: &str) -> Lab {
         let mut lab = Lab {
-            programs: Programs::new(vec!["shop".to_owned()], vec![("billing".to_owned(), Some(delivery))]),
+            programs: Programs::new(
+                vec!["shop".to_owned()],
+                vec![("billing".to_owned(), Some(delivery)), ("db".to_owned(), None)],
+            ),
             events: Vec::new(),
             reads: Vec::new(),
             dialect,
+            command_runs: 0,
+            topic: "invoices".to_owned(),
+            topics: Vec::new(),
             now: SimTime::ZERO,
             process: "billing".into(),
             running: BTreeSet::new(),
@@ -98,6 +112,7 @@ impl Lab {
         lab.start();
         for act in script.split(';').map(str::trim) {
             let (process, act) = act.strip_prefix("2:").map_or(("billing", act), |act| ("billing.2", act));
+            let (process, act) = act.strip_prefix("db:").map_or((process, act), |act| ("db", act));
             (lab.process, lab.now) = (process.into(), lab.now + STEP);
             lab.act(&act.split_whitespace().collect::<Vec<_>>());
         }
@@ -129,6 +144,26 @@ impl Lab {
             ["end", outcome] => self.end_transaction(outcome),
             ["resume", offset] => self.resume(number(offset)),
             ["latest", offset] => self.latest(number(offset)),
+            ["to", topic] => self.topic = topic.to_owned(),
+            ["consume"] => _ = self.programs.journals[0].reads.topics.insert(self.topic.as_str().into()),
+            ["rows", ref lines @ ..] => {
+                let sink = self.programs.journals[0].sinks().len() - 1;
+                self.programs.on_results(
+                    0,
+                    sink,
+                    self.now,
+                    lines.iter().map(|line| (*line).to_owned()).collect(),
+                );
+            }
+            ["call", body, status] => {
+                self.programs.on_stub_request("payments", self.now, &record(0, body), number(status) as u16)
+            }
+            ["lose-commit"] => self.programs.on_intercept(
+                &self.process,
+                &"db".into(),
+                self.now,
+                DependencyFault::CommitResponseLost,
+            ),
             ["join"] => self.join(),
             ["leave"] => self.exchange(AnyRequest::LeaveGroup(LeaveGroupRequest::default()), None),
             _ => panic!("unknown act {words:?}"),
@@ -140,7 +175,8 @@ impl Lab {
     }
 
     fn emit(&mut self, event: SimEventKind) {
-        let effects = self.programs.on_event(0, &self.process, self.now, &event);
+        let effects =
+            self.programs.on_event(usize::from(&*self.process == "db"), &self.process, self.now, &event);
         self.reads.extend(effects.reads);
         self.events.push(event);
     }
@@ -253,7 +289,7 @@ impl Lab {
         let partition_data =
             vec![with!(PartitionProduceData { records: Some(self.batch(&value, options).into()) })];
         let topic = with!(TopicProduceData {
-            name: "invoices".into(),
+            name: self.topic.clone().into(),
             topic_id: INVOICES,
             partition_data: partition_data
         });
@@ -266,6 +302,7 @@ impl Lab {
             with!(ProduceRequest { acks: acks, transactional_id: transactional_id, topic_data: vec![topic] });
         let written = matches!(fate, "acked" | "written")
             .then(|| WholeRecord { create_time: Some(self.timestamp()), ..record(offset as i64, &value) });
+        self.topics.push(self.topic.clone());
         self.log.push(written.clone().filter(|_| !transactional));
         self.transaction.extend(written.filter(|_| transactional).map(|written| (offset, written)));
         let answers = vec![with!(PartitionProduceResponse {
@@ -273,7 +310,7 @@ impl Lab {
             base_offset: offset as i64
         })];
         let topic = with!(TopicProduceResponse {
-            name: "invoices".into(),
+            name: self.topic.clone().into(),
             topic_id: INVOICES,
             partition_responses: answers
         });
@@ -413,6 +450,7 @@ impl Lab {
                 self.programs.stop_waiting(0, ending, situation);
                 return (ending, self.now.since(healed).0 / 1_000_000_000);
             }
+            self.command_runs += u64::from(wait.wants_results());
             self.now = self.now + STEP;
         }
     }
@@ -428,7 +466,8 @@ impl Lab {
             self.programs.on_final_record(&TopicPartition::new("orders", 0), &record(offset, &value));
         }
         for record in self.log.iter().flatten() {
-            self.programs.on_final_record(&TopicPartition::new("invoices", 0), record);
+            self.programs
+                .on_final_record(&TopicPartition::new(&*self.topics[record.offset as usize], 0), record);
         }
         self.programs.judge(&self)
     }

@@ -1,6 +1,7 @@
 //! Table tests of the verdict, over hand-built frames in the oldest and the latest versions. `lab` has the scripts' syntax.
 
 mod lab;
+mod places;
 
 use proptest::prelude::*;
 use scenario::program::{Delivery, Guarantee, InputFilter, Sink, Source};

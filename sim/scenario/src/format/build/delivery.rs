@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 
 use reports::FinalState;
 
+use crate::Client;
 use crate::diagnostic::Diagnostic;
 use crate::format::delivery::{
     Counts, Delivery, Expected, Guarantee, IdSource, InputFilter, STDOUT, Sink, Source,
@@ -172,6 +173,9 @@ fn state(entry: &Entry, delivery: &Delivery) -> Result<Option<FinalState>, Diagn
         (Sink::Stdout | Sink::Requests(_), _) => {
             Err(entry.key_error("only a topic or a command has a final state"))
         }
+        (Sink::Topic(topic), _) if delivery.input_topics().any(|input| input == topic) => {
+            Err(entry.key_error("this topic also has the inputs, so its last values depend on timing"))
+        }
         (_, Kind::Text(_)) => Ok(None),
         (Sink::Command(_), Kind::List(lines)) => {
             let lines = lines.iter().map(read::string).collect::<Result<_, _>>()?;
@@ -214,6 +218,19 @@ impl IdSource {
     }
 }
 
+/// Checks that the rules of all deliveries name processes that produce inputs.
+pub(super) fn check_producer_references(root: &Tree, clients: &[Client]) -> Result<(), Diagnostic> {
+    let producers: Vec<String> =
+        clients.iter().filter(|client| client.kind.makes_inputs()).flat_map(Client::processes).collect();
+    let kinds =
+        items(root, "clients").iter().flat_map(Tree::entries).flat_map(|client| client.value.entries());
+    let rules = kinds.filter_map(|kind| kind.value.field("delivery")).flat_map(|it| items(it, "expected"));
+    let mut named = rules.filter_map(|rule| rule.field("inputs")).flat_map(Tree::entries);
+    let Some(unknown) = named.find(|entry| !producers.contains(&entry.key)) else { return Ok(()) };
+    let known: Vec<&str> = producers.iter().map(String::as_str).collect();
+    Err(unknown.key_error(format!("there is no producer \"{}\"", unknown.key)).suggest(&unknown.key, &known))
+}
+
 /// Checks the names of the topics in a program's `delivery`.
 pub(super) fn check_topic_references(delivery: &Tree, names: &mut Names<'_>) -> Result<(), Diagnostic> {
     let to = items(delivery, "to").iter().filter(|to| to.text() != Some(STDOUT));
@@ -223,4 +240,19 @@ pub(super) fn check_topic_references(delivery: &Tree, names: &mut Names<'_>) -> 
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..Default::default() })]
+
+        #[test]
+        fn ranges_are_inclusive_and_ascending(single: u32, first: u32, last: u32, open: u32) {
+            let expected = (first <= last).then(|| vec![single..=single, first..=last, open..=u32::MAX]);
+            prop_assert_eq!(super::parse_ranges(&format!("{single}, {first}..{last},{open}..")), expected);
+        }
+    }
 }

@@ -6,12 +6,13 @@ use crate::syntax::tree::Tree;
 use crate::{Client, ClientKind, ExpectField};
 
 /// The checkers of a `delivery`, which run only at the end.
-const AT_THE_END: [Checker; 5] = [
+const AT_THE_END: [Checker; 6] = [
     Checker::MissingResult,
     Checker::AbortedInput,
     Checker::DuplicateResult,
     Checker::ReorderedResult,
     Checker::NoProgress,
+    Checker::DifferentState,
 ];
 
 pub(super) fn check(root: &Tree, clients: &[Client]) -> Result<(), Diagnostic> {
@@ -24,6 +25,7 @@ pub(super) fn check(root: &Tree, clients: &[Client]) -> Result<(), Diagnostic> {
     if programs.is_empty() {
         return Ok(());
     }
+    super::delivery::check_producer_references(root, clients)?;
     check_steps(root.field("steps"), &programs)?;
     let finally = |key: &str| root.field("finally")?.field(key);
     if let Some(restore) =

@@ -1,0 +1,127 @@
+//! Compares the final state of a command or a topic with the expected one.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use reports::FinalState;
+use reports::plain::counted;
+use scenario::program::{Delivery, Sink};
+
+use super::{Input, Judgement};
+use crate::Checker;
+use crate::mistake::Mistake;
+use crate::program::case::Case;
+use crate::program::journal::{Stamp, quotation};
+
+/// The number of differing lines or keys that a finding shows.
+const MAX_SHOWN: usize = 3;
+
+impl Case<'_> {
+    pub(super) fn check_state(&self, delivery: &Delivery, inputs: &[Input<'_>], judgement: &mut Judgement) {
+        let mut differences = Vec::new();
+        for (index, sink) in delivery.to.iter().enumerate() {
+            let place = delivery.place(index);
+            let found = match sink {
+                Sink::Topic(topic) => self.log.last_values.state(topic),
+                _ => self.journal.external.get(&index).and_then(|external| external.state.clone()),
+            };
+            let Some(found) = found else { continue };
+            if let (Some(Some(expected)), None) = (delivery.state.get(&place), &judgement.problem) {
+                differences.extend((found != *expected).then(|| self.difference(&place, &found, expected)));
+                judgement.same_state = Some(differences.is_empty());
+            }
+            judgement.outcomes.state.insert(place, found);
+        }
+        if differences.is_empty() {
+            return;
+        }
+        let headline = format!("The final state of {} is not the expected one.", self.journal.name);
+        let facts = differences.join(" ") + &self.state_facts(inputs, judgement);
+        Mistake::Unknown
+            .because(facts)
+            .finding(Checker::DifferentState, self.subject(), &headline)
+            .add_to(&mut judgement.findings);
+    }
+
+    fn quoted(&self, text: &str) -> String {
+        format!("\"{}\"", quotation(self.shared.secrets.hide_known(text).as_bytes()))
+    }
+
+    fn difference(&self, place: &str, found: &FinalState, expected: &FinalState) -> String {
+        match (found, expected) {
+            (FinalState::Lines(found), FinalState::Lines(expected)) => {
+                let beyond =
+                    |one, other| Vec::from_iter(lines_beyond(one, other).map(|line| self.quoted(line)));
+                let (extra, lacking) = (beyond(found, expected), beyond(expected, found));
+                let what = match (extra.is_empty(), lacking.is_empty()) {
+                    (true, _) => format!("lacks {}", first_of(&lacking)),
+                    (_, true) => format!("also has {}", first_of(&extra)),
+                    _ => format!("has {} instead of {}", first_of(&extra), first_of(&lacking)),
+                };
+                format!("The output of the results {place} {what}.")
+            }
+            (FinalState::LastValues(found), FinalState::LastValues(expected)) => {
+                let keys: BTreeSet<&String> = found.keys().chain(expected.keys()).collect();
+                let value =
+                    |value: Option<&String>| value.map_or("no value".to_owned(), |value| self.quoted(value));
+                let differing =
+                    keys.into_iter().filter(|key| found.get(*key) != expected.get(*key)).map(|key| {
+                        format!(
+                            "the key {} has {} instead of {}",
+                            self.quoted(key),
+                            value(found.get(key)),
+                            value(expected.get(key))
+                        )
+                    });
+                format!("In {place}, {}.", first_of(&Vec::from_iter(differing)))
+            }
+            _ => unreachable!("the kind of a state is that of its sink"),
+        }
+    }
+
+    /// Returns the events that can change a state, as sentences that each follow a space. Nothing proves that they did.
+    fn state_facts(&self, inputs: &[Input<'_>], judgement: &Judgement) -> String {
+        let mut facts = String::new();
+        let refetched = inputs.iter().filter(|input| self.fetches(input).len() > 1);
+        if let Some(first) = refetched.clone().min_by_key(|input| self.fetches(input)[0].at) {
+            let (fetches, count) = (self.fetches(first), counted(refetched.count() as u64, "input"));
+            facts += &format!(
+                " {} fetched {count} more than once, first {} at {} and {}.",
+                self.journal.name,
+                self.names.format(first.message),
+                self.time(fetches[0].at),
+                self.time(fetches[1].at)
+            );
+        }
+        let ends = self.journal.runs.iter().filter_map(|run| Some((&run.process, run.end?)));
+        for (process, end) in ends.filter(|(_, end)| Some(end.at) < self.journal.stopped_at).take(MAX_SHOWN) {
+            facts += &format!(" {process} {}.", self.ended(end));
+        }
+        let unfetched = inputs.iter().filter(|input| self.fetches(input).is_empty()).count() as u64;
+        if unfetched > 0 {
+            facts += &format!(" {} never fetched {}.", self.journal.name, counted(unfetched, "input"));
+        }
+        if let Some(input) = inputs.iter().find(|input| input.copies > 1) {
+            facts +=
+                &format!(" {} is among the inputs {} times.", self.names.format(input.message), input.copies);
+        }
+        for (topic, count) in &judgement.dead_letters {
+            facts += &format!(" {topic} has {}.", counted(*count, "dead letter"));
+        }
+        facts + &self.incident_facts("During the run", &self.incidents(None, Stamp::default(), None))
+    }
+}
+
+/// Returns the lines that `one` has more often than `other`.
+fn lines_beyond<'l>(one: &'l [String], other: &'l [String]) -> impl Iterator<Item = &'l String> {
+    let mut balance: BTreeMap<&String, i64> = BTreeMap::new();
+    one.iter().for_each(|line| *balance.entry(line).or_default() += 1);
+    other.iter().for_each(|line| *balance.entry(line).or_default() -= 1);
+    balance.into_iter().flat_map(|(line, count)| (0..count).map(move |_| line))
+}
+
+fn first_of(items: &[String]) -> String {
+    match items.split_at_checked(MAX_SHOWN) {
+        Some((shown, rest @ [_, ..])) => format!("{} and {} more", shown.join(", "), rest.len()),
+        _ => items.join(", "),
+    }
+}

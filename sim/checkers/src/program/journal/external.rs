@@ -1,0 +1,58 @@
+//! The part of a journal about results outside Kafka: the lines of a command, and the requests to a stub.
+
+use std::collections::BTreeMap;
+
+use client::WholeRecord;
+use reports::FinalState;
+use scenario::program::Sink;
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::{Journal, Shared, Stamp, Tally, fingerprint, quotation};
+use crate::history::Message;
+
+/// The results in one sink.
+#[derive(Clone, Debug, Default)]
+pub struct External {
+    pub tally: Tally,
+    /// The beginning of the first result.
+    pub sample: Option<String>,
+    /// The lines of a command.
+    pub state: Option<FinalState>,
+    /// The number of runs of a command whose lines differed from those before.
+    pub changes: u64,
+    /// For each message: the time and the status of the last request that the stub did not answer with success.
+    pub refused: BTreeMap<Message, (Stamp, u16)>,
+}
+
+impl Journal {
+    pub fn on_results(&mut self, shared: &Shared, sink: usize, lines: Vec<String>) {
+        let external = self.external.entry(sink).or_default();
+        external.tally = Tally::default();
+        for line in &lines {
+            external.tally.add(&shared.names.in_line(line), shared.now, None, xxh3_64(line.as_bytes()));
+        }
+        let first = lines.iter().find(|line| !line.trim().is_empty());
+        external.sample = first.map(|line| quotation(shared.secrets.hide_known(line).as_bytes()));
+        let state = Some(FinalState::of_lines(lines));
+        external.changes += u64::from(external.state != state);
+        external.state = state;
+    }
+
+    pub fn on_stub_request(&mut self, shared: &Shared, stub: &str, request: &WholeRecord, status: u16) {
+        let is_stub = |sink: &Sink| matches!(sink, Sink::Requests(name) if name == stub);
+        let Some(sink) = self.sinks().iter().position(is_stub) else { return };
+        let (external, names) = (self.external.entry(sink).or_default(), shared.names.in_result(request));
+        if !names.is_empty() {
+            self.last_activity = shared.now.time;
+        }
+        if !(200..300).contains(&status) {
+            external.refused.extend(names.iter().map(|message| (*message, (shared.now, status))));
+            return;
+        }
+        external.tally.add(&names, shared.now, None, fingerprint(request));
+        external.sample.get_or_insert_with(|| {
+            let text = [&request.key[..], &request.value].join(&b' ');
+            quotation(shared.secrets.hide(&String::from_utf8_lossy(&text)).as_bytes())
+        });
+    }
+}

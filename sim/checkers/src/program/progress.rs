@@ -1,0 +1,190 @@
+//! How far a program has got, by the acknowledgements, lines and requests so far. The topics are read only later.
+
+use std::collections::BTreeMap;
+
+use reports::PlaceRole;
+use scenario::program::{Counts, Delivery, Sink};
+use world::SimTime;
+
+use super::journal::{Journal, PartitionId, Shared, Tally};
+use super::needs::{meets, writes_results_of};
+use crate::history::Message;
+
+pub struct Progress<'a> {
+    pub journal: &'a Journal,
+    pub delivery: &'a Delivery,
+    shared: &'a Shared,
+    /// The end offset of each input partition that has a leader.
+    ends: BTreeMap<PartitionId, i64>,
+    /// The results, each with the index of its sink and with its writer.
+    results: Vec<(usize, &'a Journal, &'a Tally)>,
+    dead_letters: Vec<&'a Tally>,
+    retries: Vec<&'a Tally>,
+}
+
+impl<'a> Progress<'a> {
+    pub fn new(
+        journals: &'a [Journal],
+        index: usize,
+        shared: &'a Shared,
+        ends: BTreeMap<PartitionId, i64>,
+    ) -> Progress<'a> {
+        let journal = &journals[index];
+        let delivery = journal.delivery.as_ref().expect("only a program with a delivery is waited for");
+        let lines = (0..delivery.to.len()).filter_map(|sink| Some((sink, journal, journal.lines(sink)?)));
+        let (mut results, mut dead_letters, mut retries) = (Vec::from_iter(lines), Vec::new(), Vec::new());
+        for (number, writer) in journals.iter().enumerate() {
+            for (topic, tally) in writer
+                .output
+                .durable
+                .iter()
+                .filter(|(topic, _)| writes_results_of(journals, number, index, topic))
+            {
+                let sink = delivery.to.iter().position(|sink| sink.topic() == Some(topic));
+                match journal.role_of(topic) {
+                    PlaceRole::Results => results.extend(sink.map(|sink| (sink, writer, tally))),
+                    PlaceRole::DeadLetters => dead_letters.push(tally),
+                    PlaceRole::Retries => retries.push(tally),
+                    PlaceRole::Other => {}
+                }
+            }
+        }
+        Progress { journal, delivery, shared, ends, results, dead_letters, retries }
+    }
+
+    /// Returns the inputs that the program has received and that `only` selects.
+    pub fn inputs(&self) -> impl DoubleEndedIterator<Item = Message> {
+        self.journal
+            .input
+            .required()
+            .map(|(message, ..)| *message)
+            .chain(self.journal.accepted.iter().copied())
+    }
+
+    fn counts(&self, message: Message) -> Counts {
+        let mut counts = vec![0; self.delivery.to.len()];
+        for (sink, writer, tally) in &self.results {
+            let (count, kept) = tally.of(message);
+            let by_run = kept.iter().filter_map(|result| Some((result.run?, result.fingerprint)));
+            counts[*sink] += if count > 1 { count - writer.redelivered(message, by_run) } else { count };
+        }
+        counts
+    }
+
+    fn is_dead_letter(&self, message: Message) -> bool {
+        self.dead_letters.iter().any(|tally| tally.of(message).0 > 0)
+    }
+
+    /// Returns whether an input has all its results, or a dead letter.
+    pub fn is_resolved(&self, message: Message) -> bool {
+        let (found, alternatives) =
+            (self.counts(message), self.journal.needs.of(&self.shared.names, message));
+        alternatives.iter().any(|needed| meets(&found, needed)) || self.is_dead_letter(message)
+    }
+
+    /// Returns whether all inputs but dead letters have equally many results, and some in every sink.
+    pub fn is_uniform(&self) -> bool {
+        let mut counts =
+            self.inputs().filter(|input| !self.is_dead_letter(*input)).map(|input| self.counts(input));
+        counts.next().is_some_and(|first| !first.contains(&0) && counts.all(|other| other == first))
+    }
+
+    /// Returns a number that grows whenever an input gets a result that it may need, or reaches another retry topic.
+    pub fn count_results(&self) -> usize {
+        let results = self.results.iter().map(|(.., tally)| tally.count_up_to(self.journal.needs.most));
+        results.chain(self.dead_letters.iter().chain(&self.retries).map(|tally| tally.count_up_to(1))).sum()
+    }
+
+    /// Returns a number that changes with the committed offsets and with the state. They are the only signs of work
+    /// that results do not show at once, and are ignored for other programs.
+    pub fn version(&self) -> u64 {
+        if self.delivery.state.is_empty()
+            && self.delivery.commands().next().is_none()
+            && !self.delivery.expects_any
+        {
+            return 0;
+        }
+        let offsets = self.ends.keys().filter_map(|at| self.journal.committed(*at)).map(i64::cast_unsigned);
+        let lines = self.journal.external.values().map(|external| external.changes);
+        offsets.chain(lines).fold(self.shared.acked_values.changes, u64::wrapping_add)
+    }
+
+    pub fn has_expected_state(&self) -> bool {
+        self.delivery.to.iter().enumerate().all(|(index, sink)| {
+            match (self.delivery.state.get(&self.delivery.place(index)), sink) {
+                (None | Some(None), _) => true,
+                (Some(expected), Sink::Topic(topic)) => self.shared.acked_values.state(topic) == *expected,
+                (Some(expected), _) => {
+                    self.journal.external.get(&index).is_some_and(|it| it.state == *expected)
+                }
+            }
+        })
+    }
+
+    /// Returns the last activity of the program, or of another one that writes its results.
+    pub fn last_activity(&self) -> SimTime {
+        self.results
+            .iter()
+            .map(|(_, writer, _)| writer.last_activity)
+            .fold(self.journal.last_activity, SimTime::max)
+    }
+
+    pub fn has_running_writer(&self) -> bool {
+        self.results.iter().any(|(_, writer, _)| writer.latest.values().any(|run| writer.is_alive(*run)))
+    }
+
+    pub fn has_fetched_all(&self) -> bool {
+        self.ends.iter().all(|(at, end)| self.journal.input.partition(*at).first_unfetched() >= *end)
+    }
+
+    /// Returns whether the verdict can change if an input that has its results is processed again.
+    pub fn minds_redelivery(&self) -> bool {
+        self.journal.forbids_duplicates() || !self.delivery.state.is_empty()
+    }
+
+    /// Returns whether the group has yet to deliver an input: one that is not fetched, or lacks both result and commit.
+    pub fn has_backlog(&self) -> bool {
+        let journal = self.journal;
+        let committed: BTreeMap<PartitionId, Option<i64>> =
+            self.ends.keys().map(|at| (*at, journal.committed(*at))).collect();
+        let is_passed = |partition: &PartitionId, offset: i64| {
+            committed.get(partition).is_some_and(|c| *c > Some(offset))
+        };
+        let is_unfetched = |(at, end): (&PartitionId, &i64)| {
+            let furthest = (0..journal.runs.len()).filter_map(|run| journal.input.reach(run, *at)).max();
+            furthest.unwrap_or(0) < *end && !is_passed(at, end - 1)
+        };
+        let is_open = |(message, at, offset): &(Message, PartitionId, i64)| {
+            !is_passed(at, *offset) && (self.minds_redelivery() || !self.is_resolved(*message))
+        };
+        self.ends.iter().any(is_unfetched) || journal.input.required().any(is_open)
+    }
+
+    /// Returns whether no partition has inputs that the program has yet to be given, for the first time or again.
+    pub fn is_drained(&self, is_long_quiet: bool) -> bool {
+        let journal = self.journal;
+        let mut last_inputs: BTreeMap<PartitionId, (i64, Message)> = BTreeMap::new();
+        for (message, partition, offset) in journal.input.required() {
+            let last = last_inputs.entry(*partition).or_insert((*offset, *message));
+            *last = (*last).max((*offset, *message));
+        }
+        self.ends.iter().filter(|(_, end)| **end > 0).all(|(partition, end)| {
+            let has_reached_end = |run: usize| journal.input.reach(run, *partition) >= Some(*end);
+            let (last, committed) = (last_inputs.get(partition), journal.committed(*partition));
+            let is_finished = last.is_none_or(|(_, message)| self.is_resolved(*message));
+            let is_committed = committed >= Some(*end)
+                || last.is_some_and(|(offset, _)| committed > Some(*offset))
+                    && (0..journal.runs.len()).any(has_reached_end);
+            // An instance that began beyond the last input will make no result for it.
+            let has_last = |run: usize| {
+                let mut copies = last.into_iter().flat_map(|(_, message)| journal.input.copies(*message));
+                copies.any(|(.., copy)| copy.acts.iter().any(|act| act.run == run))
+            };
+            let is_done = |run: &usize| {
+                journal.is_alive(*run) && has_reached_end(*run) && (is_finished || !has_last(*run))
+            };
+            is_committed && is_finished
+                || is_long_quiet && (is_committed || journal.latest.values().any(is_done))
+        })
+    }
+}

@@ -1,0 +1,300 @@
+//! Results in several places, expected results, dead letters, retry topics and final states.
+
+use std::path::Path;
+
+use reports::{FinalState, PlaceRole};
+use scenario::program::{Delivery, has_dead_letter_name};
+
+use super::lab::{Dialect, Lab};
+use crate::program::{Ending, Mistake, ProgramVerdict};
+
+const TOPIC: &str = "'to': 'invoices'";
+const ROWS: &str = "'to': { 'command': ['rows'] }";
+const STUB: &str = "'to': { 'requests': 'payments' }";
+const BOTH: &str = "'to': ['invoices', { 'command': ['rows'] }], 'expected': [{ 'results': { 'invoices': 1, 'command': 1 } }]";
+const TWO: &str = "'to': 'invoices', 'expected': [{ 'results': { 'invoices': 2 } }]";
+const FILTER: &str = "'to': 'invoices', 'expected': [{ 'inputs': { 'shop': '1..' }, 'results': {} }]";
+const ROUTES: &str =
+    "'to': ['invoices', 'audit'], 'expected': [{ 'results': [{ 'invoices': 1 }, { 'audit': 1 }] }]";
+const LINES: &str = "'to': { 'command': ['rows'] }, 'state': { 'command': ['b|1', 'a|2'] }";
+const VALUES: &str = "'to': 'invoices', 'state': { 'invoices': { 'k': 'two' } }";
+const ANY: &str = "'to': 'invoices', 'expected': 'any'";
+
+/// Parses the keys of a delivery from `orders` with the guarantee `exactly_once`.
+fn delivery(keys: &str) -> Result<Delivery, String> {
+    let text = "{ 'cluster': { 'brokers': 1 }, 'steps': [], 'clients': {
+        'billing': { 'program': { 'command': ['b'], 'delivery': { 'from': 'orders', 'guarantee': 'exactly_once', KEYS } } },
+        'shop': { 'producer': { 'topic': 'orders', 'count': 2 } }, 'payments': { 'http_stub': { 'port': 80 } } } }";
+    let file = scenario::parse(Path::new("t.json"), text.replace("KEYS", keys).replace('\'', "\""));
+    let scenario = file.and_then(|file| file.variant(None)).map_err(|error| error.to_string())?;
+    Ok(scenario.programs().find_map(|(_, program)| program.delivery.clone()).unwrap())
+}
+
+fn play(keys: &str, script: &str) -> Lab {
+    Lab::play(Dialect::Old, delivery(keys).unwrap(), 2, script)
+}
+
+#[test]
+fn accepted_outcomes_are_counted_at_once_and_without_warnings() {
+    let declared = "'to': 'invoices', 'dead_letters': ['audit']";
+    // The counts are those of processed inputs, of dead letters and of inputs that need no result.
+    let cases = [
+        (ROWS, "commit 2; rows shop-1 shop-0", [2, 0, 0]),
+        (STUB, "call shop-0 503; call shop-0 200; call shop-1 201; commit 2", [2, 0, 0]),
+        (BOTH, "commit 2; send 0; send 1; rows shop-0 shop-1", [2, 0, 0]),
+        (TOPIC, "commit 2; db:start; db:send 0; db:send 1", [2, 0, 0]),
+        (TWO, "send 0; send 0; send shop-1/a; send shop-1/b; commit 2", [2, 0, 0]),
+        (FILTER, "send 0; commit 2", [1, 0, 1]),
+        (ROUTES, "send 0; to audit; send 1; commit 2", [2, 0, 0]),
+        (TOPIC, "send 0; to orders.DLT; consume; send 1; commit 2", [1, 1, 0]),
+        (declared, "send 0; to audit; send 1; commit 2", [1, 1, 0]),
+        (TOPIC, "send 0; to retry; consume; send 1; commit 2; to invoices; send 1", [2, 0, 0]),
+        (LINES, "commit 2; rows a|2 b|1", [2, 0, 0]),
+        (VALUES, "send one; send two; commit 2", [2, 0, 0]),
+    ];
+    for (keys, script, counts) in cases {
+        let mut lab = play(keys, &format!("fetch 0 2; {script}"));
+        assert_eq!(lab.wait(), (Ending::CaughtUp, 0), "{script}");
+        let ProgramVerdict { findings, problems, reports, .. } = lab.judge();
+        assert_eq!((findings, problems, &reports["billing"].warnings), (vec![], vec![], &vec![]), "{script}");
+        let report = reports["billing"].delivery.as_ref().unwrap();
+        assert_eq!(
+            [report.processed, report.dead_letters.values().sum(), report.without_result],
+            counts,
+            "{script}"
+        );
+        assert_eq!((report.missing(), report.duplicates), (0, 0), "{script}");
+    }
+}
+
+/// The delivery, the script, and the mistake and the text of the first finding.
+const FINDINGS: &[(&str, &str, Mistake, &str)] = &[
+    (
+        ROWS,
+        "db:start; db:kill; fetch 0 2; commit 2; db:start; rows shop-0",
+        Mistake::CommitDespiteFault,
+        "shop-1 has no row. billing fetched it at 0.3 s, while db was down, and committed offset 2 of orders-0 at 0.4 s.",
+    ),
+    (
+        ROWS,
+        "db:start; db:kill; db:start; fetch 0 2; commit 2; kill; start; rows shop-0",
+        Mistake::CommitBeforeResult,
+        "fetched it at 0.4 s, and committed offset 2 of orders-0 at 0.5 s. billing was killed at 0.6 s.",
+    ),
+    (
+        ROWS,
+        "db:start; fetch 0 2; commit 2; db:kill; db:start; rows shop-0",
+        Mistake::Unknown,
+        "Later, db was down from 0.4 s to 0.5 s.",
+    ),
+    (
+        ROWS,
+        "fetch 0 2; lose-commit; commit 2; rows shop-0 shop-1 shop-1",
+        Mistake::Unknown,
+        "shop-1 has 2 rows, in lines 2 and 3 of the output. billing fetched the input once, at 0.1 s. Then, the response of db to a COMMIT was lost at 0.2 s.",
+    ),
+    (
+        ROWS,
+        "fetch 0 2; kill; start; fetch 0 2; commit 2; rows shop-0 shop-0 shop-1",
+        Mistake::NotIdempotent,
+        "It was killed at 0.2 s before it had committed beyond offset 0. billing fetched it again at 0.4 s.",
+    ),
+    (
+        BOTH,
+        "fetch 0 2; send 0; kill; start; fetch 0 2; commit 2; rows shop-0 shop-1",
+        Mistake::PartialResults,
+        "shop-1 has a row but no record in invoices. billing fetched the input at 0.1 s. It was killed at 0.3 s",
+    ),
+    (
+        BOTH,
+        "db:start; fetch 0 2; commit 2; db:send 0; db:kill; rows shop-0 shop-1",
+        Mistake::Unknown,
+        "db, which writes to invoices, never sent the missing record. Then, db was down from 0.5 s on.",
+    ),
+    (
+        TOPIC,
+        "db:start; fetch 0 2; commit 2; db:send 0; db:send 1 lost",
+        Mistake::Unknown,
+        "db sent it at 0.5 s, received no response",
+    ),
+    (
+        STUB,
+        "fetch 0 2; call shop-0 200; call shop-1 503; commit 2",
+        Mistake::CommitDespiteFault,
+        "payments answered a request for it with the status 503 at 0.3 s.",
+    ),
+    (
+        TWO,
+        "fetch 0 2; send 0; send 0; send 1; commit 2; kill; start",
+        Mistake::CommitBeforeResult,
+        "shop-1 has only 1 of 2 records in invoices. billing committed offset 2 of orders-0 at 0.5 s, and was killed at 0.6 s before it had produced the rest.",
+    ),
+    (
+        TWO,
+        "fetch 0 2; send 0; send 0; send 1; kill; start; fetch 1 2; send 1; commit 2; kill; start",
+        Mistake::CommitBeforeResult,
+        "only 1 of 2 records in invoices, apart from repetitions.",
+    ),
+    (
+        TWO,
+        "set not-idempotent; fetch 0 2; send 0; send 0; send 1 written; send 1; commit 2",
+        Mistake::Unknown,
+        "apart from repetitions.",
+    ),
+    (
+        TWO,
+        "fetch 0 2; send 0; send 0; send shop-1/a INVALID_RECORD; send shop-1/b; commit 2",
+        Mistake::FailureIgnored,
+        "A record for invoices is lost. billing sent it at 0.4 s",
+    ),
+    (
+        TWO,
+        "fetch 0 2; send 0; send 0; send 1; kill; start; fetch 1 2; send 1; send 1; commit 2",
+        Mistake::Redelivery,
+        "shop-1 has 3 records in invoices instead of 2.",
+    ),
+    (
+        ROUTES,
+        "fetch 0 2; send 0; send 1; kill; start; fetch 1 2; to audit; send 1; commit 2",
+        Mistake::NotIdempotent,
+        "shop-1 has both a record in invoices and a record in audit",
+    ),
+    (
+        TOPIC,
+        "fetch 0 2; send 0; to audit; send 1; commit 2",
+        Mistake::Unknown,
+        "shop-1 has a record in audit but no record in invoices.",
+    ),
+    (
+        TOPIC,
+        "fetch 0 2; send 0; to dlq; send 1 INVALID_RECORD; commit 2",
+        Mistake::FailureIgnored,
+        "A record for dlq is lost.",
+    ),
+    (
+        TOPIC,
+        "fetch 0 2; send 0; to retry; consume; send 1; commit 2; kill; start",
+        Mistake::Unknown,
+        "billing consumes that topic, but never fetched that record.",
+    ),
+    (
+        LINES,
+        "fetch 0 2; kill; start; fetch 1 2; commit 2; rows a|3 b|1",
+        Mistake::Unknown,
+        "has \"a|3\" instead of \"a|2\". billing fetched 1 input more than once, first shop-1 at 0.1 s and 0.4 s. billing was killed at 0.2 s.",
+    ),
+    (LINES, "fetch 0 2; commit 2; rows a|2 b|1 b|1", Mistake::Unknown, "also has \"b|1\"."),
+    (
+        VALUES,
+        "fetch 0 2; send two; send one; commit 2",
+        Mistake::Unknown,
+        "In invoices, the key \"k\" has \"one\" instead of \"two\".",
+    ),
+    (
+        VALUES,
+        "resume -1; latest 1; fetch 1 2; send one; commit 2",
+        Mistake::StartedAtLatest,
+        "shop-0 was never processed.",
+    ),
+];
+
+#[test]
+fn findings_say_where_an_input_is() {
+    for (keys, script, mistake, text) in FINDINGS {
+        let verdict = play(keys, script).judge();
+        let finding = verdict.findings.first().unwrap_or_else(|| panic!("{script}: {verdict:?}"));
+        assert!(finding.violation.text.contains(text), "{script}: {}", finding.violation.text);
+        assert_eq!(finding.mistake(), *mistake, "{script}");
+    }
+}
+
+#[test]
+fn a_run_that_checks_nothing_is_a_problem() {
+    let cases = [
+        (
+            TOPIC,
+            "fetch 0 2; to dlq; send 0; send 1; commit 2",
+            "every input of billing is a dead letter in dlq",
+        ),
+        (ROWS, "fetch 0 2; commit 2", "its results command did not run"),
+        (ROWS, "fetch 0 2; commit 2; rows done", "the first is \"done\""),
+        (LINES, "rows a|2 b|1", "never fetched from orders"),
+    ];
+    for (keys, script, text) in cases {
+        let problems = play(keys, script).judge().problems;
+        assert!(problems.concat().contains(text), "{script}: {problems:?}");
+    }
+}
+
+#[test]
+fn the_wait_lasts_while_a_result_may_come() {
+    // The whole seconds, and the runs of the results command.
+    let cases = [
+        (TWO, "fetch 0 2; send 0; send 0; send 1; commit 2", (20, 0)),
+        (ROWS, "fetch 0 2; commit 2; rows shop-0", (20, 7)),
+        (VALUES, "fetch 0 2; send one; commit 2", (20, 0)),
+        // The state is right, but the next instance has yet to receive both inputs again.
+        (VALUES, "join; fetch 0 2; send two; kill; start", (65, 0)),
+        (ANY, "fetch 0 2; send 0; send 1; commit 2", (10, 0)),
+        (ANY, "fetch 0 2; send 0; send 0; send 1; commit 2", (20, 0)),
+    ];
+    for (keys, script, expected) in cases {
+        let mut lab = play(keys, script);
+        assert_eq!((lab.wait().1, lab.command_runs), expected, "{script}");
+    }
+}
+
+#[test]
+fn a_commit_before_the_last_result_is_a_warning() {
+    let verdict = play(TWO, "fetch 0 2; send 0; send 0; send 1; commit 2; send 1").judge();
+    assert_eq!(verdict.reports["billing"].warnings[0].name, "commit-before-result");
+}
+
+#[test]
+fn outcomes_show_every_place() {
+    let keys = format!("{ANY}, 'state': {{ 'invoices': 'any' }}");
+    let verdict = play(&keys, "fetch 0 2; send 0; send shop-0\u{1}; to audit; send 1; commit 1").judge();
+    assert_eq!(verdict.findings, []);
+    let outcomes = &verdict.reports["billing"].delivery.as_ref().unwrap().outcomes;
+    let inputs = outcomes.inputs.iter().map(|input| format!("{:?} {}", input.results, input.is_committed));
+    assert_eq!(Vec::from_iter(inputs), [r#"{"invoices": 2} true"#, r#"{"audit": 1} false"#]);
+    assert_eq!(outcomes.places["audit"], PlaceRole::Other);
+    assert_eq!(
+        outcomes.state["invoices"],
+        FinalState::LastValues([("k".into(), "0x73686f702d3001".into())].into())
+    );
+}
+
+#[test]
+fn dead_letter_topics_are_known_by_their_names() {
+    for name in
+        ["orders.DLT", "orders-dlt", "dlq", "dlq.orders", "ordersDLQ", "dead-letter", "a_dead_letters"]
+    {
+        assert!(has_dead_letter_name(name), "{name}");
+    }
+    for name in ["orders-retry", "midlt", "letters", "deadline"] {
+        assert!(!has_dead_letter_name(name), "{name}");
+    }
+}
+
+#[test]
+fn a_contradictory_delivery_is_refused() {
+    let cases = [
+        ("'to': []", "empty list"),
+        ("'to': {}", "needs either"),
+        ("'to': ['command', { 'command': ['a'] }]", "two places"),
+        ("'to': 'a', 'dead_letters': ['a']", "also in"),
+        ("'to': 'a', 'expected': [{ 'results': { 'b': 1 } }]", "\"b\" is not in"),
+        ("'to': 'a', 'expected': [{ 'results': [] }]", "no alternative"),
+        ("'to': 'a', 'expected': [{ 'inputs': { 'shop': '3..2' } }]", "expected numbers and ranges"),
+        ("'to': 'a', 'expected': [{ 'inputs': { 'shops': '3' } }]", "no producer"),
+        ("'to': 'stdout', 'state': { 'stdout': [] }", "only a topic or a command"),
+        ("'to': 'a', 'state': { 'a': [] }", "a value for each key"),
+        ("'to': 'orders', 'state': { 'orders': {} }", "also has the inputs"),
+        ("'to': 'a', 'ordered': true, 'state': { 'a': {} }", "only the final state"),
+    ];
+    for (keys, text) in cases {
+        let error = delivery(keys).unwrap_err();
+        assert!(error.contains(text), "{keys}: {error}");
+    }
+}
