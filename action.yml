@@ -7,7 +7,9 @@ inputs:
     description: Scenario file, relative to the repository's root. For several, put one on each line.
     default: ""
   command:
-    description: A program to test with `highwater test`, in place of a scenario. No shell interprets it.
+    description: >-
+      A program to test with `highwater test`, in place of a scenario. No shell interprets it.
+      With neither, the options and the command are those of highwater.args in the repository's root.
     default: ""
   seeds:
     description: First and last seed. The default is 1..200 for a scenario, and 1..50 for a command.

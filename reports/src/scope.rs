@@ -65,7 +65,7 @@ impl Scope {
 }
 
 impl IdleClient {
-    pub(crate) fn summary(&self) -> String {
+    pub fn summary(&self) -> String {
         let verb = match self.work {
             Work::Write => "wrote",
             Work::Read => "read",

@@ -4,7 +4,7 @@
 #   tools/package/action.sh prepare    print the binary's path and its cache key
 #   tools/package/action.sh download   install the binary of the release ACTION_REF of ACTION_REPOSITORY, if there is one
 #   tools/package/action.sh install    install the binary from WHEEL, or build it from this checkout
-#   tools/package/action.sh sweep      test COMMAND, or run each SCENARIO; the exit code is that of the first failure
+#   tools/package/action.sh sweep      run each SCENARIO, or test COMMAND or highwater.args; the first failure gives the exit code
 set -euo pipefail
 here=$(cd "$(dirname "$0")/../.." && pwd)
 # shellcheck source=tools/package/platform.sh
@@ -85,17 +85,18 @@ sweep() {
   while read -r scenario; do
     [ -z "$scenario" ] || scenarios+=("$scenario")
   done <<<"${SCENARIO//$'\r'/}"
-  [ ${#scenarios[@]} -gt 0 ] || [ ${#command[@]} -gt 0 ] || fail "the input scenario or command is missing"
+  [ ${#scenarios[@]} -gt 0 ] || [ ${#command[@]} -gt 0 ] || [ -e highwater.args ] || [[ " ${args[*]:-}" == *" --options"* ]] ||
+    fail "the input scenario or command is missing, and there is no file highwater.args"
   [ ${#scenarios[@]} = 0 ] || [ ${#command[@]} = 0 ] || fail "give the input scenario or command, not both"
 
   reports=$(mktemp -d)
-  if [ ${#command[@]} -gt 0 ]; then
+  if [ ${#scenarios[@]} = 0 ]; then
     # A run on real nodes has no page.
     # shellcheck disable=SC2153 # PAGES is an input.
     [[ " ${args[*]:-} " == *" --live "* ]] || args+=(--html "$PAGES")
     [ -z "${SEEDS:-}" ] || args+=(--seeds "$SEEDS")
     "$program" test --budget "$BUDGET" --github --sarif "$reports/1.sarif" --junit "$reports/1.xml" \
-      --jsonl "$reports/runs" "${args[@]}" -- "${command[@]}" || code=$?
+      --jsonl "$reports/runs" "${args[@]}" -- ${command[@]+"${command[@]}"} || code=$?
     keep_failed_scenario "$reports/runs"
   fi
   # Before bash 4.4, an empty array counts as unset.

@@ -78,11 +78,12 @@ enum Command {
     Run(run::RunArgs),
     /// Test your own Kafka program under faults, without a scenario file
     ///
-    /// Starts three brokers and topics with three partitions and three replicas, and injects one to three faults
-    /// with each seed. So that runs are short, a broker's session lasts 5 s, its heartbeat interval is 1 s, and the
+    /// Starts three brokers and topics with three replicas. A run without faults shows which results each input
+    /// has; then each seed injects one to three faults.
+    /// So that runs are short, a broker's session lasts 5 s, its heartbeat interval is 1 s, and the
     /// first rebalance of a group waits 0.5 s. The test stops at the first seed that fails, shrinks it for at most
     /// a minute, and saves its scenario in the current directory.
-    Test(test::TestArgs),
+    Test(test::LazyTestArgs),
     /// Replay a recorded run and compare it with the record
     Replay(replay::ReplayArgs),
     /// Run a scenario and all its variants over many seeds
@@ -192,7 +193,7 @@ fn parse(arguments: &[OsString]) -> Result<Cli, clap::Error> {
 
 /// Runs the command line of this process.
 pub fn main() -> ExitCode {
-    let arguments = kafka::arguments();
+    let mut arguments = kafka::arguments();
     if matches!(&arguments[..], [_, only] if only == world::program::SUPERVISE_ARGUMENT) {
         return supervisor::serve();
     }
@@ -202,6 +203,12 @@ pub fn main() -> ExitCode {
     hangup::keep_ignored();
     if let Some(words) = kafka::cluster_command(&arguments) {
         return ExitCode::from(out::finish(kafka::run(words)));
+    }
+    if arguments.get(1).is_some_and(|command| command == "test") {
+        match test::options_file::expand(&arguments.split_off(2)) {
+            Ok(words) => arguments.extend(words),
+            Err(error) => return ExitCode::from(out::finish(usage_error(&error.to_string()))),
+        }
     }
     let cli = match parse(&arguments) {
         Ok(cli) => cli,
@@ -221,7 +228,7 @@ fn run_command(command: Option<Command>) -> Result<u8, String> {
     Ok(match command {
         None => print(GUIDE),
         Some(Command::Run(args)) => run::run(&args),
-        Some(Command::Test(args)) => test::test(&args),
+        Some(Command::Test(args)) => test::test(&args.0),
         Some(Command::Replay(args)) => replay::replay(&args)?,
         Some(Command::Sweep(args)) => sweep::sweep(&args),
         Some(Command::Audit(args)) => audit::audit(&args),

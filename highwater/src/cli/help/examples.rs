@@ -21,6 +21,7 @@ const EXAMPLES: &[(&str, &str, &str)] = &[
     ("test", "Check that each order gets an invoice", "--from orders --to invoices -- python3 billing.py"),
     ("test", "Also fail on repeated results", "--from in --to out --guarantee exactly-once -- ./service"),
     ("test", "Test a producer, without one kind of fault", "--to orders --skip rolling-restart -- node shop.js"),
+    ("test", "Take the other options and the command from highwater.args", "--seeds 1..5"),
     ("audit", "Audit the cluster of a compose file", "docker-compose.yml"),
     ("audit", "Accept one risk, and allow outages of a minute", "kafka.yaml --skip wipe-controller-101 --max-outage 1m"),
     ("audit", "Show the run of one fault", "kafka.yaml --replay kill-broker-1"),

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use clap::Args;
+use clap::{ArgMatches, Args, Command, FromArgMatches};
 use scenario::program::InputFilter;
 
 use super::dependencies::DependencyArgs;
@@ -23,17 +23,30 @@ pub struct TestArgs {
     /// Without it, the program is tested as a producer, and is not killed.
     #[arg(long, value_name = "TOPIC", group = "source")]
     pub from: Vec<String>,
-    /// A topic for the program's results, or `stdout` if it prints them; may be repeated [default with --from: stdout]
+    /// A topic for the program's results, or `stdout` if it prints them; may be repeated
+    /// [default: where a run without faults has them]
     ///
-    /// With neither topic, only the program's requests are checked.
+    /// With neither input nor results, only the program's requests are checked.
     #[arg(long, value_name = "TOPIC")]
     pub to: Vec<String>,
+    /// A topic for inputs that the program gives up, which are counted and not lost; may be repeated
+    ///
+    /// Topics with dlt, dlq or dead-letter in their name need no option.
+    #[arg(long, value_name = "TOPIC", requires = "source")]
+    pub dead_letters: Vec<String>,
     /// Another topic that must exist from the start; may be repeated
     ///
     /// Other topics are created when a client asks for that, as in Kafka.
     #[arg(long, value_name = "TOPIC")]
     pub topic: Vec<String>,
-    #[arg(skip)]
+    /// Partitions of each topic, from 1 to 12
+    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=12))]
+    pub partitions: u32,
+    /// Require the final state of a run without faults, in place of results for each input
+    ///
+    /// The state is the lines of --results in any order, and the last value for each key of the topics of --to. This
+    /// tests counters and aggregates.
+    #[arg(long, requires = "from", conflicts_with_all = ["guarantee", "ordered", "only"])]
     pub same_state: bool,
     /// The program's delivery guarantee [default: at-least-once]
     ///
@@ -44,6 +57,7 @@ pub struct TestArgs {
     #[arg(long, requires = "from")]
     pub ordered: bool,
     /// Require a result only for the inputs whose value contains a match of this regular expression
+    /// [default: all but those that the program skips in two runs without faults]
     #[arg(long, value_name = "REGEX", requires = "from", value_parser = parse_filter)]
     pub only: Option<String>,
     /// Number of processes of the program, from 1 to 10
@@ -55,9 +69,14 @@ pub struct TestArgs {
     /// Range of seeds, inclusive [default: 1..50; with --live, one seed for each kind of fault]
     #[arg(long, value_name = "A..B", value_parser = parse_seeds)]
     pub seeds: Option<Seeds>,
-    /// Inputs per second, from 1 to 10000 [default: 20]
-    #[arg(long, value_name = "N", requires = "source", value_parser = clap::value_parser!(u32).range(1..=10_000))]
-    pub rate: Option<u32>,
+    /// Inputs per second for each source, from 0.1 to 10000 [default: 20]
+    #[arg(long, value_name = "N", requires = "source", value_parser = parse_rate)]
+    pub rate: Option<f64>,
+    /// Start the input only when the program reads, and the faults only when it has committed
+    ///
+    /// This accepts that a new group with auto.offset.reset=latest skips earlier input.
+    #[arg(long, requires = "from")]
+    pub warm_up: bool,
     /// Set an environment variable of the program; may be repeated
     ///
     /// Reports hide its value unless the program prints it. The saved scenario of a failure keeps it.
@@ -77,7 +96,14 @@ pub struct TestArgs {
         hide_possible_values = true
     )]
     pub skip: Vec<FaultKind>,
-    /// Run nothing; print the scenario of this seed
+    /// Read options, and after `--` the command, from this file [default: highwater.args, unless the command line has
+    /// a command and --from, --to or --request]
+    ///
+    /// Words are quoted as in a shell, nothing is expanded, and # starts a comment. Paths are relative to the current
+    /// directory. An option or a command on the command line replaces the file's; --env adds to it.
+    #[arg(long, value_name = "FILE")]
+    pub options: Option<PathBuf>,
+    /// Run nothing; print the scenario of this seed, without what a run without faults would add to it
     #[arg(
         long,
         value_name = "SEED",
@@ -112,7 +138,7 @@ pub struct TestArgs {
     ///
     /// It starts in the current directory, finds the brokers in KAFKA_BOOTSTRAP_SERVERS, and is started again a
     /// second after a kill or an exit code other than 0.
-    #[arg(last = true, required = true, value_name = "COMMAND")]
+    #[arg(last = true, value_name = "COMMAND")]
     pub command: Vec<String>,
     #[command(flatten)]
     pub input: InputArgs,
@@ -129,6 +155,40 @@ impl TestArgs {
     pub fn json_on_stdout(&self) -> bool {
         self.json || self.jsonl.as_ref().is_some_and(|path| path.as_os_str() == "-")
     }
+}
+
+/// [`TestArgs`], whose many definitions are built only for this command, so that the others start faster.
+#[derive(Debug)]
+pub struct LazyTestArgs(pub Box<TestArgs>);
+
+impl Args for LazyTestArgs {
+    fn augment_args(command: Command) -> Command {
+        command.defer(|command| {
+            // The doc comments of the structs would replace the command's description.
+            let about = command.get_about().cloned().unwrap_or_default();
+            let long_about = command.get_long_about().cloned().unwrap_or_default();
+            TestArgs::augment_args(command).about(about).long_about(long_about).next_help_heading(None)
+        })
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        TestArgs::augment_args_for_update(command)
+    }
+}
+
+impl FromArgMatches for LazyTestArgs {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<LazyTestArgs, clap::Error> {
+        Box::from_arg_matches(matches).map(LazyTestArgs)
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        self.0.update_from_arg_matches(matches)
+    }
+}
+
+fn parse_rate(text: &str) -> Result<f64, &'static str> {
+    let rate = text.parse().ok().filter(|rate| (0.1..=10_000.0).contains(rate));
+    rate.ok_or("expected a number from 0.1 to 10000")
 }
 
 fn parse_filter(text: &str) -> Result<String, String> {

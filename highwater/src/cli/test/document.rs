@@ -1,9 +1,15 @@
 //! The scenario of `highwater test` for each seed: a cluster, the input, the program, and a few faults.
 
-use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use super::faults::{Fault, FaultKind};
+use reports::FinalState;
+use serde_json::{Value, json};
+use world::rng::derive;
+
+use super::faults::{COMMIT_WAIT, Fault, FaultKind, FaultWriter, START_WAIT};
 use super::part::{Draft, Feed, Sink, Source};
+use super::reference::model::Model;
 use super::setup::{BROKERS, STDOUT, Setup};
 
 /// The producer of the steady input, and that of [`FaultKind::Backlog`].
@@ -12,12 +18,36 @@ pub const BACKLOG: &str = "backlog";
 /// The client that copies the input in transactions, and the topic that it reads, for [`FaultKind::AbortedInput`].
 pub const UPSTREAM: &str = "upstream";
 const UPSTREAM_TOPIC: &str = "highwater-upstream";
+const BACKLOG_COUNT: u32 = 600;
+/// The time for which a program gets input in the first run without faults, in seconds. It outlasts an automatic commit.
+const REFERENCE_SECONDS: f64 = 8.0;
+/// Enough inputs to reach every key.
+const FEW_INPUTS: f64 = 12.0;
+
+/// What a scenario requires of the results.
+#[derive(Clone, Debug)]
+pub enum Expected {
+    Any,
+    OneResult,
+    /// Has a model for each source.
+    Results(Arc<[Model]>),
+    State(Arc<BTreeMap<String, FinalState>>),
+}
+
+/// The form of a run without faults.
+#[derive(Clone, Copy, Debug)]
+pub struct ReferenceRun {
+    /// True if the inputs of the backlog are sent too, at the steady rate.
+    pub has_backlog: bool,
+    /// True if the inputs arrive in other batches, and in another order between partitions.
+    pub is_reordered: bool,
+}
 
 impl Setup {
     /// Returns the scenario with these faults.
     pub fn document(&self, faults: &[Fault]) -> Value {
         let has = |kind: FaultKind| faults.iter().any(|fault| fault.kind == kind);
-        let feeds = self.feeds(has(FaultKind::Backlog));
+        let feeds = self.feeds(self.reference.map_or(has(FaultKind::Backlog), |run| run.has_backlog));
         let mut topics = self.topics.clone();
         let mut clients = json!({});
         for feed in &feeds {
@@ -31,27 +61,103 @@ impl Setup {
                 topics.push(upstream_topic);
             }
         }
-        clients[&self.name] = self.program();
-        let mut steps: Vec<Value> = faults.iter().flat_map(|fault| fault.steps.clone()).collect();
+        clients[&self.name] = self.program(&feeds);
+        let mut steps = self.warm_up_steps();
+        steps.extend(faults.iter().flat_map(|fault| fault.steps.clone()));
+        match self.reference {
+            Some(run) => steps.extend(self.reference_steps(run, &feeds)),
+            None if self.same_state => steps.extend(feeds.iter().filter_map(|feed| self.await_input(feed))),
+            None => {}
+        }
         // The program must also cope with the input after the last fault. One without input needs time to finish.
-        steps.push(json!({ "wait": if self.has_input() && !faults.is_empty() { "3s" } else { "15s" } }));
-        let assignment = json!([[1, 2, 3], [2, 3, 1], [3, 1, 2]]);
+        steps.push(json!({ "wait": if self.has_input() { "3s" } else { "15s" } }));
+        let assignment: Vec<[u32; 3]> = (0..self.partitions)
+            .map(|partition| [0, 1, 2].map(|replica| 1 + (partition + replica) % 3))
+            .collect();
         let topics: Vec<Value> =
             topics.iter().map(|name| json!({ "name": name, "assignment": assignment })).collect();
-        let document = json!({
+        let mut document = json!({
             "title": format!("{}: {}", self.name, self.promise()),
-            "cluster": { "brokers": BROKERS.len(), "config": cluster_config() },
+            "cluster": { "brokers": BROKERS.len(), "config": cluster_config(self.partitions) },
             "topics": topics,
             "clients": clients,
             "steps": steps,
             "finally": { "restore": true, "within": "60s" },
         });
+        if self.rate < 1.0 {
+            // A program that needs such a rate takes hours for a backlog.
+            document["limit"] = "12h".into();
+        }
         let mut draft = Draft { setup: self, feeds, document };
         self.parts().for_each(|part| part.edit(&mut draft));
         draft.document
     }
 
-    fn feeds(&self, has_backlog: bool) -> Vec<Feed> {
+    /// Returns the steps before the first fault.
+    pub fn warm_up_steps(&self) -> Vec<Value> {
+        if !self.warms_up {
+            return Vec::new();
+        }
+        let mut writer = FaultWriter::new(self, derive(0, "test/warm-up"), 0);
+        writer.await_reading();
+        // Other instances and consumers may still be joining.
+        writer.wait("5s");
+        writer.steps.extend(self.feeds(false).iter().map(|feed| json!({ "start": feed.name })));
+        if self.reference.is_none() {
+            writer.wait(&seconds(1.0 + FEW_INPUTS / self.rate));
+            writer.once("commit", json!(["OffsetCommit", "EndTxn"]), json!({ "delay": "1ms" }), COMMIT_WAIT);
+            // An automatic commit of every instance falls into this time.
+            writer.wait("6s");
+        }
+        writer.steps
+    }
+
+    fn reference_steps(&self, run: ReferenceRun, feeds: &[Feed]) -> Vec<Value> {
+        let mut writer = FaultWriter::new(self, derive(0, "test/reference"), 0);
+        let (backlogs, steady): (Vec<&Feed>, Vec<&Feed>) = feeds.iter().partition(|feed| feed.index % 2 == 1);
+        let mut start_backlogs: Vec<Value> =
+            backlogs.iter().map(|feed| json!({ "start": feed.name })).collect();
+        if run.is_reordered && self.consumes() {
+            // Only the producers are delayed, so the program meets no fault.
+            let names: Vec<&String> = feeds.iter().map(|feed| &feed.name).collect();
+            let delay = json!({ "delay": seconds((FEW_INPUTS / self.rate).min(4.0)) });
+            writer.intercept(
+                "late-input",
+                json!({ "api": "Produce", "from": names, "to": BROKERS[0], "times": "always", "do": delay }),
+            );
+            writer.steps.append(&mut start_backlogs);
+        }
+        if self.consumes() {
+            let reads = json!({ "client": self.name, "received": { "at_least": 1 } });
+            writer.steps.push(json!({ "expect": reads, "within": START_WAIT, "optional": true }));
+        } else {
+            writer.await_reading();
+        }
+        if self.count.is_none() {
+            writer.wait(&seconds(REFERENCE_SECONDS.max(FEW_INPUTS / self.rate)));
+        }
+        writer.steps.extend(steady.iter().filter_map(|feed| self.await_input(feed)));
+        writer.steps.append(&mut start_backlogs);
+        writer.steps.extend(backlogs.iter().filter_map(|feed| self.await_input(feed)));
+        writer.steps
+    }
+
+    /// Returns a step that waits until a feed with a count has sent everything.
+    fn await_input(&self, feed: &Feed) -> Option<Value> {
+        let count = feed.count?;
+        let duration = f64::from(count) / self.rate;
+        Some(match feed.source {
+            Source::Topic(_) => {
+                let is_done = json!({ "client": feed.name, "acked": { "at_least": count } });
+                json!({ "expect": is_done, "within": seconds(duration + 120.0), "optional": !self.same_state })
+            }
+            Source::Requests(_) => json!({ "wait": seconds(duration) }),
+        })
+    }
+
+    /// Returns the steady feed of each source, with an even index, and perhaps its backlog, with the next one.
+    pub fn feeds(&self, has_backlog: bool) -> Vec<Feed> {
+        let is_reordered = self.reference.is_some_and(|run| run.is_reordered);
         let mut feeds = Vec::new();
         for (source_index, source) in self.from.iter().enumerate() {
             let name = match source {
@@ -64,14 +170,14 @@ impl Setup {
                 source_index,
                 index: 2 * source_index,
                 rate: format!("{}/s", self.rate),
-                count: None,
-                starts_later: false,
+                count: self.count,
+                starts_later: self.warms_up,
             };
             let backlog = has_backlog.then(|| Feed {
                 name: numbered(BACKLOG, source_index),
                 index: steady.index + 1,
-                rate: "3000/s".to_owned(),
-                count: Some(600),
+                rate: if self.reference.is_some() { steady.rate.clone() } else { "3000/s".to_owned() },
+                count: Some(BACKLOG_COUNT + if is_reordered { BACKLOG_COUNT / 4 } else { 0 }),
                 starts_later: true,
                 ..steady.clone()
             });
@@ -81,7 +187,7 @@ impl Setup {
         feeds
     }
 
-    fn program(&self) -> Value {
+    fn program(&self, feeds: &[Feed]) -> Value {
         let mut program = json!({ "command": self.command, "restart": "1s" });
         if !self.env.is_empty() {
             program["env"] = self.env.clone().into();
@@ -91,6 +197,7 @@ impl Setup {
         }
         if self.has_delivery() {
             program["delivery"] = self.delivery();
+            self.add_expected(&mut program["delivery"], feeds);
         }
         json!({ "program": program })
     }
@@ -116,8 +223,43 @@ impl Setup {
         if let Some(only) = &self.only {
             delivery["only"] = only.as_str().into();
         }
+        if !self.dead_letters.is_empty() {
+            delivery["dead_letters"] = json!(self.dead_letters);
+        }
         delivery
     }
+
+    fn add_expected(&self, delivery: &mut Value, feeds: &[Feed]) {
+        let places = self.places();
+        let is_default = |model: &Model| matches!(&places[..], [place] if model.is_one_result_in(place));
+        match &self.expected {
+            Expected::Any if self.same_state => {
+                delivery["state"] = places.into_iter().map(|place| (place, "any")).collect();
+            }
+            Expected::Any => delivery["expected"] = "any".into(),
+            Expected::OneResult => {}
+            Expected::Results(models) if models.iter().all(is_default) => {}
+            Expected::Results(models) => {
+                let rules = models.iter().enumerate().flat_map(|(index, model)| {
+                    let feeds = feeds.iter().filter(|feed| feed.source_index == index);
+                    model.rules(&feeds.map(|feed| feed.name.as_str()).collect::<Vec<_>>())
+                });
+                delivery["expected"] = rules.collect();
+            }
+            Expected::State(states) => {
+                for (place, state) in states.iter() {
+                    delivery["state"][place] = match state {
+                        FinalState::Lines(lines) => json!(lines),
+                        FinalState::LastValues(values) => json!(values),
+                    };
+                }
+            }
+        }
+    }
+}
+
+fn seconds(seconds: f64) -> String {
+    format!("{}ms", (seconds * 1000.0).ceil())
 }
 
 /// Returns the name of a client or topic that exists once for each source: `shop`, `shop2` and so on.
@@ -131,12 +273,12 @@ pub fn one_or_list(values: impl Iterator<Item = Value>) -> Value {
 }
 
 /// Returns the settings of a durable cluster, with few internal partitions and short waits so that runs are short.
-fn cluster_config() -> Value {
+fn cluster_config(partitions: u32) -> Value {
     json!({
         "auto.create.topics.enable": true,
         "default.replication.factor": 3,
         "min.insync.replicas": 2,
-        "num.partitions": 3,
+        "num.partitions": partitions,
         "offsets.topic.num.partitions": 3,
         "transaction.state.log.num.partitions": 3,
         "group.initial.rebalance.delay.ms": 500,

@@ -16,7 +16,7 @@ use super::document::{BACKLOG, numbered};
 use super::setup::{BROKERS, Setup};
 
 /// A kind of fault. Seeds take the kinds in this order, so those that find the most bugs come first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub enum FaultKind {
     /// Writes fail for 7 s, and then the program is killed
     KillInOutage,
@@ -63,17 +63,30 @@ pub struct Fault {
     pub steps: Vec<Value>,
 }
 
-/// The longest wait for a commit. Kafka Streams commits every 30 s.
-pub const COMMIT_WAIT: &str = "35s";
+/// The longest wait for a commit. Kafka Streams commits every 30 s, and Kafka Connect every 60 s.
+pub const COMMIT_WAIT: &str = "65s";
 /// The longest wait for the program to read. A restarted member waits until the session of its predecessor, 45 s by
 /// default, and its transaction, 60 s by default, have timed out.
-const START_WAIT: &str = "90s";
+pub const START_WAIT: &str = "90s";
 /// The longest wait for a request that a working program sends all the time.
 pub const REQUEST_WAIT: &str = "10s";
 /// The time for which a killed broker stays down: longer than its session, so that its partitions get new leaders.
 const FAILOVER: &str = "7s";
 /// The time from SIGTERM to SIGKILL, as in `docker stop`.
 const GRACE: &str = "10s";
+
+/// The intercepts that only wait for the program to work.
+const READING: &str = "reading";
+const WORKING: &str = "working";
+
+impl Fault {
+    /// Returns the positions of the steps that aim the fault at a request.
+    pub fn triggers(&self) -> impl Iterator<Item = usize> {
+        let is_trigger =
+            |step: &Value| step.get("intercept").is_some() && step["as"] != READING && step["as"] != WORKING;
+        (0..self.steps.len()).filter(move |index| is_trigger(&self.steps[*index]))
+    }
+}
 
 impl FaultKind {
     pub fn name(self) -> String {
@@ -85,6 +98,8 @@ impl FaultKind {
         use FaultKind::*;
         let lacks_writes = setup.has_input() && setup.result_topics().next().is_none();
         match self {
+            AbortedInput | Backlog if setup.same_state => Some("other inputs, which --same-state rules out"),
+            KillAtStart if setup.warms_up => Some("a start without --warm-up"),
             KillInOutage | Restart | Pause if !setup.has_input() => Some("--from TOPIC"),
             KillAfterCommit | KillBeforeCommit | Rebalance | FailedCommit | KillAtStart | AbortedInput
             | Backlog => (!setup.consumes()).then_some("--from TOPIC"),
@@ -300,18 +315,18 @@ impl<'a> FaultWriter<'a> {
     // --- parts of faults
 
     /// Waits until the program fetches, and then for a random time.
-    fn await_reading(&mut self) {
+    pub fn await_reading(&mut self) {
         let api = if self.setup.consumes() { "Fetch" } else { "Produce" };
-        self.intercept("reading", json!({ "api": api, "do": { "delay": "1ms" } }));
-        self.await_hit("reading", START_WAIT);
+        self.intercept(READING, json!({ "api": api, "do": { "delay": "1ms" } }));
+        self.await_hit(READING, START_WAIT);
         self.wait_between(500, 3000);
     }
 
     /// Waits until a program without input has begun its work.
     pub fn await_first_write(&mut self) {
         if !self.setup.has_input() {
-            self.intercept("working", json!({ "api": ["Produce", "Fetch"], "do": { "delay": "1ms" } }));
-            self.await_hit("working", COMMIT_WAIT);
+            self.intercept(WORKING, json!({ "api": ["Produce", "Fetch"], "do": { "delay": "1ms" } }));
+            self.await_hit(WORKING, COMMIT_WAIT);
         }
     }
 
@@ -345,7 +360,7 @@ impl<'a> FaultWriter<'a> {
     /// Starts a broker and waits until it is in sync, so that no two brokers are missing at once.
     fn start_broker(&mut self, broker: &str) {
         self.steps.push(json!({ "start": broker }));
-        match self.setup.result_topics().chain(&self.setup.topics).next() {
+        match self.setup.written_topics.iter().chain(&self.setup.topics).next() {
             Some(topic) => {
                 let in_sync = json!({ "topic": topic, "isr_size": BROKERS.len() });
                 self.steps.push(json!({ "expect": in_sync, "within": "30s", "optional": true }));
@@ -359,7 +374,7 @@ impl<'a> FaultWriter<'a> {
     /// Restricts an intercept to the writes of results.
     pub fn writes(&self, rest: Value) -> Value {
         let mut intercept = json!({ "api": "Produce" });
-        let topics: Vec<&String> = self.setup.result_topics().collect();
+        let topics = &self.setup.written_topics;
         if !topics.is_empty() {
             intercept["topic"] = topics[(self.form % topics.len() as u64) as usize].as_str().into();
         }

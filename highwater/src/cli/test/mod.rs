@@ -1,7 +1,8 @@
 //! `highwater test`: tests a user's program without a scenario file.
 //!
-//! [`setup`] turns the options into a scenario for each seed, with faults from [`faults`]. The seeds run as a sweep that
-//! stops at the first failure. That run is shrunk and saved, and the reports of a sweep then refer to the saved file.
+//! [`setup`] checks the options, and [`document`] turns them into a scenario for each seed, with faults from [`faults`]
+//! and the results that the [`mod@reference`] has shown. The seeds run as a sweep that stops at the first failure. That run
+//! is shrunk and saved, and the reports of a sweep then refer to the saved file.
 
 mod args;
 mod dependencies;
@@ -10,7 +11,9 @@ mod faults;
 mod http;
 mod input;
 mod jvm;
+pub mod options_file;
 mod part;
+mod reference;
 mod runs;
 mod schemas;
 mod setup;
@@ -20,11 +23,12 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use indicatif::ProgressBar;
 use reports::Verdict;
 use reports::terminal::Verbosity;
 use scenario::{Scenario, ScenarioFile};
 use search::sweep::plan::{Case, Plan};
-use search::sweep::pool::{self, PoolError, StopReason};
+use search::sweep::pool::StopReason;
 use search::sweep::show::{self, SweepInfo};
 use search::sweep::summary::RunSummary;
 use search::sweep::totals::SweepTotals;
@@ -33,22 +37,39 @@ use sim::runner;
 
 use super::sweep::{RunWriter, exit_code, progress_bar};
 use super::{files, out, overview, pages};
-pub use args::TestArgs;
-use runs::{ExecuteError, Executor, Run};
+pub use args::LazyTestArgs;
+use args::TestArgs;
+use reference::Reference;
+use runs::{Executor, Run, Stop};
 use setup::Setup;
-use summary::Observations;
+use summary::{Observations, Summary};
 
 /// Tests a program over many seeds. On ^C, reports the results so far.
 pub fn test(args: &TestArgs) -> u8 {
+    match &args.options {
+        _ if args.verbosity.quiet => {}
+        Some(path) => out::eprintln(&format!("Options were read from {}.", path.display())),
+        None if Path::new(options_file::DEFAULT_PATH).exists() => {
+            out::eprintln(&format!(
+                "{} was not read, since the command line is complete.",
+                options_file::DEFAULT_PATH
+            ));
+        }
+        None => {}
+    }
     let result = Test::new(args).and_then(|test| match args.print {
         Some(seed) => {
             out::json(&search::shrink::write::text(&test.setup.document(&test.setup.faults(seed))));
+            if test.setup.has_input() {
+                out::eprintln(summary::print_note(&test.setup));
+            }
             Ok(0)
         }
         None => test.run(),
     });
     result.unwrap_or_else(|error| {
-        let executable = scenario::secrets::hide_in_executable(&args.command[0]);
+        let executable =
+            scenario::secrets::hide_in_executable(args.command.first().map_or("test", String::as_str));
         args.ci.report_error(Path::new(&executable), &error, args.json_on_stdout())
     })
 }
@@ -56,8 +77,10 @@ pub fn test(args: &TestArgs) -> u8 {
 /// A test in progress. Its errors are complete messages for the user.
 struct Test<'a> {
     args: &'a TestArgs,
-    setup: Arc<Setup>,
-    executor: Arc<Executor>,
+    setup: Setup,
+    executor: Executor,
+    /// `None` for a program without input, and if a run without faults has failed.
+    reference: Option<Reference>,
     /// Has one case. It describes the first seed's scenario, and after a failure the saved one.
     plan: Plan,
     totals: SweepTotals,
@@ -74,8 +97,7 @@ struct Failure {
 impl<'a> Test<'a> {
     fn new(args: &'a TestArgs) -> Result<Test<'a>, String> {
         let setup = Setup::new(args).map_err(|error| format!("error: {error}"))?;
-        let default_seeds = (1, if args.live { setup.kinds.len() as u64 } else { 50 });
-        let seeds = args.seeds.map_or(default_seeds, |seeds| seeds.bounds());
+        let seeds = seeds(args, &setup);
         let executor = Executor::new(args.live.then(live::Options::default));
         let (file, scenario) = executor
             .load(&setup.file_name(seeds.0), &setup.document(&setup.faults(seeds.0)))
@@ -92,22 +114,36 @@ impl<'a> Test<'a> {
         let plan =
             Plan { scenario: setup.name.clone(), seeds, cases: vec![case], shard: (1, 1), fingerprint };
         let (totals, seen) = Default::default();
-        Ok(Test { args, setup: Arc::new(setup), executor: Arc::new(executor), plan, totals, seen })
+        Ok(Test { args, setup, executor, reference: None, plan, totals, seen })
     }
 
     fn run(mut self) -> Result<u8, String> {
         let args = self.args;
         let writes = [("--jsonl", &args.jsonl), ("--junit", &args.ci.junit), ("--sarif", &args.ci.sarif)];
         let reads: Vec<&Path> = args.command.iter().map(Path::new).chain(self.setup.files()).collect();
-        let reads: Vec<&Path> = reads.into_iter().filter(|path| path.is_file()).collect();
+        let reads: Vec<&Path> =
+            reads.into_iter().chain(args.options.as_deref()).filter(|path| path.is_file()).collect();
         files::check(&reads, &writes.map(|(option, path)| (option, path.as_ref())))?;
         args.html.as_deref().map_or(Ok(()), pages::prepare)?;
 
         let elapsed = runner::stopwatch();
         let mut lines = None;
-        let (ended, failed) = self.sweep(&mut lines)?;
+        let bar = progress_bar(args.json || args.verbosity.quiet, self.plan.len());
+        bar.tick();
+        let result = self.sweep(&mut lines, &bar);
+        bar.finish_and_clear();
+        let (ended, failed) = match result {
+            Ok(()) => (StopReason::Done, None),
+            Err(Stop::Failed(run)) => (StopReason::Stopped, Some(*run)),
+            Err(Stop::Early(reason)) => (reason, None),
+            Err(Stop::Error(message)) => return Err(message),
+        };
         let mut lines = lines.map_or_else(|| self.open_lines(), Ok)?;
-        let failure = failed.map(|run| self.save(if args.live { run } else { runs::shrink(run) }));
+        let failure = failed.map(|run| {
+            self.setup.to.clone_from(&run.setup.to);
+            let is_final = args.live || run.faults.is_empty();
+            self.save(if is_final { run } else { runs::shrink(run, &self.executor, self.reference.as_ref()) })
+        });
         if let Some(failure) = &failure {
             self.add(&failure.run, &mut lines)?;
         }
@@ -119,51 +155,90 @@ impl<'a> Test<'a> {
         Ok(exit_code(&self.totals, &info))
     }
 
-    /// Runs seeds until one does not pass, and returns that run. `lines` is opened with the first result, so that a
-    /// program that cannot start leaves no incomplete JSON.
-    fn sweep(&mut self, lines: &mut Option<RunWriter>) -> Result<(StopReason, Option<Run>), String> {
-        let (args, count, first) = (self.args, self.plan.len(), self.plan.seeds.0);
-        let (setup, executor) = (self.setup.clone(), self.executor.clone());
-        let execute = move |number: u64| {
-            let seed = first + number;
-            executor.run(&setup, setup.faults(seed), seed).map_err(|error| (seed, Box::new(error)))
-        };
-        let bar = progress_bar(args.json || args.verbosity.quiet, count);
-        bar.tick();
-        let (mut failed, mut write_error) = (None, None);
-        let jobs = args.jobs.unwrap_or(usize::from(args.live));
-        let ended = pool::run(count, execute, jobs, args.budget, |run: Run| {
-            bar.inc(1);
-            if run.result.report.verdict != Verdict::Pass {
-                failed.get_or_insert(run);
-                return ControlFlow::Break(());
-            }
-            let opened = lines.take().map_or_else(|| self.open_lines(), Ok);
-            write_error = opened.and_then(|opened| self.add(&run, lines.insert(opened))).err();
-            if write_error.is_some() || out::closed() {
-                ControlFlow::Break(())
-            } else {
-                ControlFlow::Continue(())
-            }
-        });
-        self.executor.cancel();
-        bar.finish_and_clear();
-        match (ended, write_error) {
-            (_, Some(error)) => Err(error),
-            (Ok(StopReason::Stopped), _) if failed.is_none() => Ok((StopReason::OutputClosed, None)),
-            // A program on real nodes may have received the ^C too.
-            (Ok(StopReason::Interrupted), _) => Ok((StopReason::Interrupted, None)),
-            (Ok(ended), _) => Ok((ended, failed)),
-            (Err(PoolError::Run((seed, error))), _)
-                if matches!(*error, ExecuteError::Simulator(runner::RunError::Crash(_))) =>
-            {
-                Err(format!(
-                    "error: seed {seed}: {error}\n  = help: this is a bug in Highwater; --print {seed} shows the scenario"
-                ))
-            }
-            (Err(PoolError::Run((_, error))), _) => Err(format!("error: {error}")),
-            (Err(PoolError::Threads(error)), _) => Err(format!("error: {error}")),
+    /// Runs the reference, and then seeds until one does not pass.
+    ///
+    /// The reference changes only between two seeds, and later seeds then start again, so that `--jobs` has no effect
+    /// on the results.
+    fn sweep(&mut self, lines: &mut Option<RunWriter>, bar: &ProgressBar) -> Result<(), Stop> {
+        let (args, elapsed) = (self.args, runner::stopwatch());
+        if self.setup.has_input() {
+            let mut reference = Reference::establish(&self.setup, &self.executor, self.plan.seeds.0)?;
+            let kinds = reference.setup.chosen_kinds(args);
+            reference.setup.kinds = kinds.map_err(|error| Stop::Error(format!("error: {error}")))?;
+            self.adopt(reference);
+            self.plan.seeds = seeds(args, &self.setup);
+            bar.set_length(self.plan.len());
         }
+        while self.totals.runs < self.plan.len() {
+            let budget = args.budget.map(|budget| budget - elapsed());
+            if self.totals.runs > 0 && budget.is_some_and(|left| left <= 0.0) {
+                return Err(Stop::Early(StopReason::OutOfTime));
+            }
+            let Some(run) = self.run_passing_seeds(lines, bar, budget)? else { break };
+            let run = self.confirm(run)?.passed()?;
+            self.add_passed(&run, lines, bar)?;
+        }
+        Ok(())
+    }
+
+    fn adopt(&mut self, reference: Reference) {
+        self.setup = reference.setup.clone();
+        self.reference = Some(reference);
+    }
+
+    /// Runs the remaining seeds, and returns the first run that fails or that needs a longer reference.
+    fn run_passing_seeds(
+        &mut self,
+        lines: &mut Option<RunWriter>,
+        bar: &ProgressBar,
+        budget: Option<f64>,
+    ) -> Result<Option<Run>, Stop> {
+        let seeds = (self.plan.seeds.0 + self.totals.runs, self.plan.len() - self.totals.runs);
+        let jobs = self.args.jobs.unwrap_or(usize::from(self.args.live));
+        let mut outcome = Ok(None);
+        let ended = self.executor.fork().run_seeds(self.setup.clone(), seeds, jobs, budget, |run| {
+            if matches!(outcome, Ok(None)) {
+                let is_supported = self.reference.as_ref().is_none_or(|reference| reference.supports(&run));
+                outcome = match is_supported && run.result.report.verdict == Verdict::Pass {
+                    true => self.add_passed(&run, lines, bar).map(|()| None),
+                    false => Ok(Some(run)),
+                };
+            }
+            if matches!(outcome, Ok(None)) { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        })?;
+        match outcome {
+            Ok(None) if ended != StopReason::Done => Err(Stop::Early(ended)),
+            outcome => outcome,
+        }
+    }
+
+    /// Extends the reference until it supports a run's verdict, and repeats the seed if that changes its scenario.
+    fn confirm(&mut self, mut run: Run) -> Result<Run, Stop> {
+        while let Some(mut reference) = self.reference.take_if(|reference| !reference.supports(&run)) {
+            reference.extend(&self.executor, &run)?;
+            self.adopt(reference);
+            if self.setup.document(&run.faults) != run.setup.document(&run.faults) {
+                run = self.executor.run_alone(self.setup.clone(), run.result.report.seed)?;
+            }
+        }
+        Ok(run)
+    }
+
+    /// `lines` is opened with the first result, so that a program that cannot start leaves no incomplete JSON.
+    fn add_passed(
+        &mut self,
+        run: &Run,
+        lines: &mut Option<RunWriter>,
+        bar: &ProgressBar,
+    ) -> Result<(), Stop> {
+        bar.inc(1);
+        let opened = lines.take().map_or_else(|| self.open_lines(), Ok);
+        opened.and_then(|opened| self.add(run, lines.insert(opened))).map_err(Stop::Error)?;
+        if out::closed() { Err(Stop::Early(StopReason::OutputClosed)) } else { Ok(()) }
+    }
+
+    fn summary(&self) -> Summary<'_> {
+        Summary { setup: &self.setup, reference: self.reference.as_ref(), seen: &self.seen }
     }
 
     fn open_lines(&self) -> Result<RunWriter, String> {
@@ -172,9 +247,10 @@ impl<'a> Test<'a> {
 
     fn add(&mut self, run: &Run, lines: &mut RunWriter) -> Result<(), String> {
         let faults = run.faults.iter().map(|fault| fault.kind.name()).collect();
-        let line = RunSummary { faults, ..RunSummary::from_report(0, &run.result.report) };
+        let mut line = RunSummary { faults, ..RunSummary::from_report(0, &run.result.report) };
+        line.reason.extend(summary::advice(run).iter().map(|advice| format!("\n{advice}")));
         self.totals.add(&self.plan, &line);
-        self.seen.add(&run.result.report);
+        self.seen.add(run);
         lines.write(&self.plan, &line)
     }
 
@@ -218,6 +294,11 @@ impl<'a> Test<'a> {
         }
         tail.insert("file".to_owned(), file.map(|_| plan.scenario.clone()).into());
         tail.insert("warnings".to_owned(), self.seen.warnings_json());
+        tail.insert(
+            "options_file".to_owned(),
+            args.options.as_ref().map(|path| path.to_string_lossy()).into(),
+        );
+        tail.insert("test".to_owned(), self.summary().to_json());
         lines.end(tail);
 
         let index = args.html.as_ref().map(|dir| self.save_overview(dir, failure, info, &pages)).transpose();
@@ -234,6 +315,9 @@ impl<'a> Test<'a> {
             let mut suite = show::suite(plan, totals, info, plan.scenario.clone());
             suite.name.clone_from(&self.setup.name);
             suite.cases[0].name = self.setup.promise();
+            let summary: Vec<String> =
+                suite.summary.take().into_iter().chain(self.summary().lines()).collect();
+            suite.summary = Some(summary.join("\n"));
             pages::link_from_failures(&pages, &mut suite);
             args.ci.write(&suite, args.json_on_stdout())?;
         }
@@ -256,7 +340,7 @@ impl<'a> Test<'a> {
                 _ => text += &summary::failure(run, reproduce.as_deref()),
             }
         }
-        text + &summary::footer(&self.setup, &self.seen, &self.totals, info)
+        text + &self.summary().footer(&self.totals, info)
     }
 
     fn save_overview(
@@ -268,7 +352,7 @@ impl<'a> Test<'a> {
     ) -> Result<PathBuf, String> {
         let mut overview = overview::sweep::overview(&self.plan, &self.totals, info, pages);
         overview.title = format!("Test of {}: {}", self.setup.name, self.setup.promise());
-        overview.scope.extend(summary::scope(&self.setup, &self.seen));
+        overview.scope.extend(self.summary().scope());
         if let Some((group, failure)) = overview.groups.first_mut().zip(failure) {
             group.title = summary::title(&failure.run);
             if failure.file.is_err() {
@@ -277,4 +361,9 @@ impl<'a> Test<'a> {
         }
         overview.save(dir)
     }
+}
+
+fn seeds(args: &TestArgs, setup: &Setup) -> (u64, u64) {
+    let last = if args.live { setup.kinds.len() as u64 } else { 50 };
+    args.seeds.map_or((1, last), |seeds| seeds.bounds())
 }

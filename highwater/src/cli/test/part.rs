@@ -2,23 +2,10 @@
 
 use std::path::Path;
 
+pub use scenario::program::{Sink, Source};
 use serde_json::{Value, json};
 
 use super::setup::Setup;
-
-#[derive(Clone, Debug, PartialEq)]
-pub enum Source {
-    Topic(String),
-    Requests(String),
-}
-
-#[derive(Clone, Debug, PartialEq)]
-pub enum Sink {
-    Topic(String),
-    Stdout,
-    Command(Vec<String>),
-    Requests(String),
-}
 
 /// A group of options, checked and ready to be written to scenarios.
 pub trait Part {

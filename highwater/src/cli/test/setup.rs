@@ -4,13 +4,14 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
+use scenario::program::Delivery;
 use scenario::secrets::Secrets;
 use serde_json::{Map, Value};
 use world::rng::derive;
 
 use super::args::TestArgs;
 use super::dependencies::Dependencies;
-use super::document::{BACKLOG, SHOP, UPSTREAM};
+use super::document::{BACKLOG, Expected, ReferenceRun, SHOP, UPSTREAM};
 use super::faults::{Fault, FaultKind, FaultWriter};
 use super::http::Http;
 use super::input::Input;
@@ -21,7 +22,7 @@ use super::schemas::Schemas;
 pub const BROKERS: [&str; 3] = ["broker-1", "broker-2", "broker-3"];
 pub const STDOUT: &str = "stdout";
 
-/// The program and its test, as the options define them.
+/// The program and its test, as the options and then the reference define them.
 #[derive(Clone, Debug)]
 pub struct Setup {
     /// The program's name as a client.
@@ -30,6 +31,19 @@ pub struct Setup {
     pub to: Vec<Sink>,
     /// The topics that exist from the start.
     pub topics: Vec<String>,
+    /// True without `--to`: the reference then adds all topics that have results.
+    pub finds_places: bool,
+    /// The topics at whose writes faults aim.
+    pub written_topics: Vec<String>,
+    pub dead_letters: Vec<String>,
+    pub partitions: u32,
+    pub same_state: bool,
+    pub warms_up: bool,
+    pub expected: Expected,
+    /// The number of inputs of each steady feed. Without one, they send until the end of the steps.
+    pub count: Option<u32>,
+    /// Set for a run without faults.
+    pub reference: Option<ReferenceRun>,
     pub ordered: bool,
     pub instances: u32,
     /// Not empty.
@@ -38,7 +52,7 @@ pub struct Setup {
     pub only: Option<String>,
     pub command: Vec<String>,
     pub env: Map<String, Value>,
-    pub rate: u32,
+    pub rate: f64,
     pub input: Input,
     pub schemas: Schemas,
     pub dependencies: Dependencies,
@@ -57,6 +71,16 @@ pub enum SetupError {
     FaultNeeds { kind: FaultKind, option: &'static str },
     #[error("--skip leaves no kind of fault\n  = help: `highwater test --help` lists them")]
     NoFaults,
+    #[error(
+        "the program's command is missing\n  = help: put it after --, as in `highwater test --from orders -- python3 \
+         billing.py`, or keep the options and the command in the file highwater.args"
+    )]
+    NoCommand,
+    #[error(
+        "--same-state compares only topics and the lines of a command\n  = help: say where the state is with --to TOPIC \
+         or --results COMMAND"
+    )]
+    NoState,
 }
 
 impl SetupError {
@@ -67,6 +91,9 @@ impl SetupError {
 
 impl Setup {
     pub fn new(args: &TestArgs) -> Result<Setup, SetupError> {
+        if args.command.is_empty() {
+            return Err(SetupError::NoCommand);
+        }
         let name = client_name(&Secrets::default().hide_arguments(&args.command));
         let mut setup = Setup {
             input: Input::new(args, &name).map_err(SetupError::part)?,
@@ -78,6 +105,15 @@ impl Setup {
             from: Vec::new(),
             to: Vec::new(),
             topics: Vec::new(),
+            finds_places: args.to.is_empty(),
+            written_topics: Vec::new(),
+            dead_letters: without_repeats(args.dead_letters.iter().cloned()),
+            partitions: args.partitions,
+            same_state: args.same_state,
+            warms_up: args.warm_up,
+            expected: if args.same_state { Expected::Any } else { Expected::OneResult },
+            count: None,
+            reference: None,
             ordered: args.ordered,
             instances: args.instances,
             kinds: Vec::new(),
@@ -85,19 +121,30 @@ impl Setup {
             only: args.only.clone(),
             command: args.command.clone(),
             env: args.env.iter().map(|(name, value)| (name.clone(), value.as_str().into())).collect(),
-            rate: args.rate.unwrap_or(20),
+            rate: args.rate.unwrap_or(20.0),
         };
         setup.set_places(args)?;
+        let mut widest = setup.clone();
+        if setup.has_input() && setup.finds_places && args.print.is_none() {
+            // Faults on writes can be refused only when the reference has found no topic.
+            widest.add_result_topic("results");
+        }
+        setup.kinds = widest.chosen_kinds(args)?;
+        Ok(setup)
+    }
+
+    /// Returns the kinds of faults that the options select for the current places.
+    pub fn chosen_kinds(&self, args: &TestArgs) -> Result<Vec<FaultKind>, SetupError> {
         for &kind in &args.faults {
-            kind.missing_option(&setup)
+            kind.missing_option(self)
                 .map_or(Ok(()), |option| Err(SetupError::FaultNeeds { kind, option }))?;
         }
         let is_chosen = |kind: &FaultKind| match args.faults.is_empty() {
-            true => kind.is_default(&setup) && !args.skip.contains(kind),
+            true => kind.is_default(self) && !args.skip.contains(kind),
             false => args.faults.contains(kind),
         };
-        setup.kinds = FaultKind::value_variants().iter().copied().filter(is_chosen).collect();
-        if setup.kinds.is_empty() { Err(SetupError::NoFaults) } else { Ok(setup) }
+        let kinds: Vec<FaultKind> = FaultKind::value_variants().iter().copied().filter(is_chosen).collect();
+        if kinds.is_empty() { Err(SetupError::NoFaults) } else { Ok(kinds) }
     }
 
     fn set_places(&mut self, args: &TestArgs) -> Result<(), SetupError> {
@@ -116,9 +163,53 @@ impl Setup {
         if self.has_input() && self.to.is_empty() {
             self.to.push(Sink::Stdout);
         }
-        self.topics =
-            without_repeats(args.from.iter().chain(self.result_topics()).chain(&args.topic).cloned());
+        if self.same_state && !self.to.iter().all(|sink| matches!(sink, Sink::Topic(_) | Sink::Command(_))) {
+            return Err(SetupError::NoState);
+        }
+        self.written_topics = self.result_topics().cloned().collect();
+        let topics = [&args.from, &self.written_topics, &args.dead_letters, &args.topic];
+        self.topics = without_repeats(topics.into_iter().flatten().cloned());
         Ok(())
+    }
+
+    /// Returns true if printed lines are taken for results only because no other place is known.
+    pub fn assumes_stdout(&self) -> bool {
+        self.finds_places && self.to == [Sink::Stdout]
+    }
+
+    pub fn add_result_topic(&mut self, topic: &str) {
+        if self.assumes_stdout() {
+            self.to.clear();
+        }
+        self.to.push(Sink::Topic(topic.to_owned()));
+    }
+
+    /// Returns the name of each source in a report.
+    pub fn sources(&self) -> impl Iterator<Item = &str> {
+        self.from.iter().map(|(Source::Topic(name) | Source::Requests(name))| name.as_str())
+    }
+
+    /// Returns the name of each sink in a scenario and a report.
+    pub fn places(&self) -> Vec<String> {
+        let delivery = Delivery { to: self.to.clone(), ..Delivery::default() };
+        (0..self.to.len()).map(|sink| delivery.place(sink)).collect()
+    }
+
+    /// Returns the name by which the user knows a place.
+    pub fn label(&self, place: &str) -> String {
+        match self.places().iter().zip(&self.to).find(|(name, _)| *name == place) {
+            Some((_, Sink::Command(_))) => place.replace("command", "--results"),
+            _ => place.to_owned(),
+        }
+    }
+
+    /// Returns the number of inputs that a steady feed sends in this time.
+    pub fn inputs_in(&self, seconds: f64) -> u32 {
+        (self.rate * seconds).ceil() as u32
+    }
+
+    pub fn forbids_duplicates(&self) -> bool {
+        self.guarantee != "at_least_once"
     }
 
     /// Returns the groups of options in the order in which they edit a scenario.
@@ -132,7 +223,9 @@ impl Setup {
     }
 
     pub fn notes(&self) -> Vec<String> {
-        self.parts().flat_map(Part::notes).collect()
+        let warm_up =
+            "With --warm-up, input before the first fetch and faults before the first commit were not tried.";
+        self.parts().flat_map(Part::notes).chain(self.warms_up.then(|| warm_up.to_owned())).collect()
     }
 
     pub fn has_input(&self) -> bool {
@@ -173,14 +266,11 @@ impl Setup {
             Source::Topic(topic) => topic,
             Source::Requests(_) => "requests",
         });
-        let to = self.to.iter().map(|sink| match sink {
-            Sink::Topic(name) | Sink::Requests(name) => name,
-            Sink::Stdout => STDOUT,
-            Sink::Command(_) => "--results",
-        });
+        let to = self.places().into_iter().map(|place| self.label(&place));
         let from = from.collect::<Vec<_>>().join(" and ");
         let to = to.collect::<Vec<_>>().join(" and ");
         match (self.has_input(), self.has_delivery()) {
+            _ if self.same_state => format!("{from} to {to}, same state"),
             (true, _) => format!("{from} to {to}, {}{order}", self.guarantee),
             (false, true) => format!("writes to {to}, {}", self.guarantee),
             (false, false) => "requests only".to_owned(),
@@ -274,6 +364,8 @@ mod tests {
             "",
             "--to b",
             "--from a",
+            "--from a --from b --to c --to d --dead-letters e --guarantee exactly_once --partitions 1",
+            "--from a --to b --same-state --warm-up --rate 0.5",
             "--from a --to b --ordered --only k[0-5]",
             "--from a --to b --guarantee exactly_once --instances 3",
         ];
@@ -299,7 +391,10 @@ mod tests {
         assert!(matches!(setup("--to stdout"), Err(SetupError::NoTopics(_))));
         assert!(matches!(setup("--guarantee exactly_once"), Err(SetupError::NoTopics(_))));
         assert!(matches!(setup("--from a --value {}"), Err(SetupError::Part(_))));
-        assert!(matches!(setup("--from a --faults lost-ack"), Err(SetupError::FaultNeeds { .. })));
+        assert!(matches!(
+            setup("--from a --to stdout --faults lost-ack"),
+            Err(SetupError::FaultNeeds { .. })
+        ));
         assert!(matches!(setup("--from a --values ."), Err(SetupError::Part(_))));
     }
 

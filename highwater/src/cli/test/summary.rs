@@ -1,14 +1,18 @@
 //! The output of `highwater test`: the failure or the pass, and the warnings of all runs.
 
+use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use reports::{RunReport, Verdict};
+use reports::Verdict;
 use search::sweep::pool::StopReason;
 use search::sweep::show::{Status, SweepInfo};
 use search::sweep::summary::failure_reason;
 use search::sweep::totals::SweepTotals;
 use serde_json::{Value, json};
 
+use super::document::Expected;
+use super::faults::FaultKind;
+use super::reference::Reference;
 use super::runs::Run;
 use super::setup::Setup;
 use crate::cli::out;
@@ -28,18 +32,38 @@ pub struct Observations {
     inputs: u64,
     missing: u64,
     duplicates: u64,
+    filtered: u64,
+    /// The inputs with a dead letter by topic, and those with a result by place.
+    dead_letters: BTreeMap<String, u64>,
+    results: BTreeMap<String, u64>,
+    same_states: u64,
+    faults: BTreeMap<FaultKind, FaultCount>,
+    /// For each client that achieved nothing, the text that says so and the number of such runs.
+    idle: BTreeMap<String, u64>,
+    runs: u64,
+    has_failure: bool,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct FaultCount {
+    tried: u64,
+    fired: u64,
+}
+
+/// What a test has tried and shown.
+pub struct Summary<'a> {
+    pub setup: &'a Setup,
+    pub reference: Option<&'a Reference>,
+    pub seen: &'a Observations,
 }
 
 impl Observations {
-    pub fn add(&mut self, report: &RunReport) {
+    pub fn add(&mut self, run: &Run) {
+        self.count(run);
+        let report = &run.result.report;
         let mut warnings: Vec<(&str, &str)> =
             report.warnings.iter().map(|text| (RUN_WARNING, text.as_str())).collect();
         for program in report.programs.values() {
-            if let Some(delivery) = &program.delivery {
-                self.inputs += delivery.inputs;
-                self.missing += delivery.missing();
-                self.duplicates += delivery.duplicates;
-            }
             warnings.extend(program.warnings.iter().map(|warning| (warning.name, &*warning.text)));
         }
         for (name, text) in warnings {
@@ -52,9 +76,35 @@ impl Observations {
         }
     }
 
-    fn counts(&self) -> Option<String> {
-        let Observations { inputs, missing, duplicates, .. } = self;
-        (*inputs > 0).then(|| format!("{inputs} messages, {missing} missing, {duplicates} repeated"))
+    fn count(&mut self, run: &Run) {
+        self.runs += 1;
+        self.has_failure |= run.result.report.verdict != Verdict::Pass;
+        for (kind, has_fired) in run.fired() {
+            let count = self.faults.entry(kind).or_default();
+            count.tried += 1;
+            count.fired += u64::from(has_fired);
+        }
+        for client in &run.result.report.scope.idle {
+            *self.idle.entry(client.summary()).or_default() += 1;
+        }
+        // A run that expects nothing cannot say what is missing.
+        let is_judged = !matches!(run.setup.expected, Expected::Any);
+        let Some(delivery) = run.program().filter(|_| is_judged).and_then(|it| it.delivery.as_ref()) else {
+            return;
+        };
+        self.inputs += delivery.inputs;
+        self.missing += delivery.missing();
+        self.duplicates += delivery.duplicates;
+        self.filtered += if run.setup.same_state { 0 } else { delivery.without_result };
+        self.same_states += u64::from(delivery.same_state == Some(true));
+        for (topic, count) in &delivery.dead_letters {
+            *self.dead_letters.entry(topic.clone()).or_default() += count;
+        }
+        for place in run.setup.places() {
+            let count =
+                delivery.outcomes.inputs.iter().filter(|input| input.results.contains_key(&place)).count();
+            *self.results.entry(place).or_default() += count as u64;
+        }
     }
 
     pub fn warnings_json(&self) -> Value {
@@ -81,12 +131,69 @@ pub fn failure(run: &Run, reproduce: Option<&str>) -> String {
         Some(violation) => violation.explanation.clone(),
         None => failure_reason(report),
     };
-    let mut text = hanging(&format!("seed {}: ", report.seed), &reason);
-    let _ = writeln!(text, "  faults: {}", faults(run));
+    let label = if run.setup.reference.is_some() {
+        "without faults: ".to_owned()
+    } else {
+        format!("seed {}: ", report.seed)
+    };
+    let mut text = hanging(&label, &reason);
+    text.extend(advice(run).iter().map(|advice| hanging("  ", advice)));
+    if run.setup.reference.is_none() {
+        let _ = writeln!(text, "  faults: {}", faults(run));
+    }
     if let Some(reproduce) = reproduce {
-        let _ = writeln!(text, "  {reproduce}");
+        let _ = writeln!(text, "  {}{reproduce}", if run.is_rejected { "to see the run: " } else { "" });
     }
     text + "\n"
+}
+
+/// Returns what may help with a failed run: the errors that programs printed without faults, and options to try.
+pub fn advice(run: &Run) -> Vec<String> {
+    let (report, mut advice) = (&run.result.report, Vec::new());
+    if report.verdict == Verdict::Pass {
+        return advice;
+    }
+    let reason = failure_reason(report);
+    for (name, program) in report.programs.iter().filter(|_| run.setup.reference.is_some()) {
+        let errors = program.errors.iter().filter(|line| !reason.contains(line.trim()));
+        let quoted: String = errors.take(MAX_QUOTED_LINES).map(|line| format!("\n  | {line}")).collect();
+        advice.extend((!quoted.is_empty()).then(|| format!("{name} printed:{quoted}")));
+    }
+    advice.extend(run.help.clone());
+    let mut warnings = run.program().into_iter().flat_map(|program| &program.warnings);
+    if !run.setup.warms_up && warnings.any(|warning| warning.name == "starts-at-latest") {
+        advice.push(
+            "To accept that it skips the input before its first commit, and test the rest, add --warm-up."
+                .to_owned(),
+        );
+    }
+    let inputs = &run.outcomes().inputs;
+    let places = run.setup.places();
+    let is_setup_wrong = run.setup.reference.is_some()
+        && !run.setup.same_state
+        && inputs.iter().any(|input| input.is_fetched)
+        && !inputs.iter().any(|input| places.iter().any(|place| input.results.contains_key(place)));
+    if is_setup_wrong || run.setup.assumes_stdout() && inputs.iter().any(|input| !input.results.is_empty()) {
+        advice.push(
+            "--to and --results say where the results are, --value what an input looks like, and --result-id how a \
+             result names it. --same-state tests results that name no input."
+                .to_owned(),
+        );
+    }
+    advice
+}
+
+/// Says how the scenario of `--print` differs from the one that a test would run.
+pub fn print_note(setup: &Setup) -> &'static str {
+    if setup.same_state {
+        "note: this scenario accepts any state. A test adds the number of inputs and the state of a run without faults."
+    } else if setup.finds_places {
+        "note: a test adds the topics and the numbers of results that a run without faults shows, and may then choose \
+         other faults for this seed. Name the topics with --to."
+    } else {
+        "note: this scenario requires one result for each input. A test adds the fan-out, routes and filters that a run \
+         without faults shows."
+    }
 }
 
 fn faults(run: &Run) -> String {
@@ -102,38 +209,122 @@ pub fn title(run: &Run) -> String {
     format!("{name} (faults: {})", faults(run))
 }
 
-/// Returns what the verdict covers besides the scope of a sweep, which has the warnings about the runs themselves.
-pub fn scope(setup: &Setup, seen: &Observations) -> Vec<String> {
-    let unchecked = (!setup.has_delivery()).then(|| UNCHECKED.to_owned());
-    let habits = seen.warnings.iter().filter(|(name, ..)| name != RUN_WARNING);
-    let habits = habits.map(|(_, text, seed)| format!("warning, seed {seed}: {text}"));
-    seen.counts().into_iter().chain(unchecked).chain(setup.notes()).chain(habits).collect()
-}
-
-/// Renders the last lines.
-pub fn footer(setup: &Setup, seen: &Observations, totals: &SweepTotals, info: &SweepInfo) -> String {
-    let status = info.status(totals);
-    let word = status.word();
-    let note = match status {
-        Status::Unfinished if info.ended == StopReason::OutOfTime => {
-            "The time budget (--budget) ran out.\n".to_owned()
+impl Summary<'_> {
+    fn counts(&self) -> Option<String> {
+        let Observations { inputs, missing, duplicates, filtered, same_states, runs, .. } = self.seen;
+        let mut text = match self.setup.same_state {
+            true => format!("{inputs} messages, the same state in {same_states} of {runs} runs"),
+            false => format!("{inputs} messages, {missing} missing, {duplicates} repeated"),
+        };
+        text.extend((*filtered > 0).then(|| format!(", {filtered} filtered")));
+        text.extend(
+            self.seen.dead_letters.iter().map(|(topic, count)| format!(", {count} dead-lettered in {topic}")),
+        );
+        if self.seen.results.len() > 1 && !self.setup.same_state {
+            let places = self
+                .seen
+                .results
+                .iter()
+                .map(|(place, count)| format!("{count} in {}", self.setup.label(place)));
+            let _ = write!(text, "; results for {}", places.collect::<Vec<_>>().join(", "));
         }
-        Status::Pass if !setup.has_delivery() => format!("{UNCHECKED}\n"),
-        _ => String::new(),
-    };
-    let seeds = match totals.runs {
-        runs if runs < info.planned => format!("{runs} of {} seeds", info.planned),
-        1 => "1 seed".to_owned(),
-        runs => format!("{runs} seeds"),
-    };
-    let counts = seen.counts().map_or(String::new(), |line| line + "\n");
-    let scope = hanging("", &totals.counts.summary(&[]));
-    let notes: String = setup.notes().iter().map(|note| hanging("", note)).collect();
-    let (name, promise, seconds) = (&setup.name, setup.promise(), totals.virtual_ms / 1000);
-    format!(
-        "{word}  {name}: {promise}\n{counts}{notes}{scope}{seeds}, {seconds} s of cluster time in {:.1} s\n{note}",
-        info.wall_seconds
-    )
+        (*inputs > 0).then_some(text)
+    }
+
+    /// Returns a sentence for each thing that limits the verdict.
+    fn notes(&self) -> Vec<String> {
+        let mut notes = self.setup.notes();
+        let idle = self.seen.idle.iter().filter(|(_, runs)| **runs == self.seen.runs);
+        notes.extend(idle.map(|(text, _)| format!("In every run, {text}.")));
+        if self.seen.has_failure {
+            return notes;
+        }
+        notes.extend(self.reference.into_iter().flat_map(Reference::limits));
+        let kinds = |is_listed: fn(FaultCount) -> bool| {
+            let kinds = self.setup.kinds.iter().filter(|kind| is_listed(self.fault_count(kind)));
+            Some(kinds.map(|kind| kind.name()).collect::<Vec<_>>()).filter(|names| !names.is_empty())
+        };
+        if let Some(names) = kinds(|count| count.tried > 0 && count.fired == 0) {
+            notes.push(format!(
+                "Faults that never fired, since their request did not come: {}.",
+                names.join(", ")
+            ));
+        }
+        if let Some(names) = kinds(|count| count.tried == 0) {
+            let all = self.setup.kinds.len();
+            notes.push(format!("These seeds tried {} of {all} kinds of faults.", all - names.len()));
+        }
+        notes.extend((!self.setup.has_delivery()).then(|| UNCHECKED.to_owned()));
+        notes
+    }
+
+    fn fault_count(&self, kind: &FaultKind) -> FaultCount {
+        self.seen.faults.get(kind).copied().unwrap_or_default()
+    }
+
+    /// Returns the lines that stand beside the verdict.
+    pub fn lines(&self) -> Vec<String> {
+        let findings = self.reference.into_iter().flat_map(Reference::findings);
+        self.counts().into_iter().chain(findings).chain(self.notes()).collect()
+    }
+
+    /// Returns what the verdict covers besides the scope of a sweep, which has the warnings about the runs themselves.
+    pub fn scope(&self) -> Vec<String> {
+        let habits = self.seen.warnings.iter().filter(|(name, ..)| name != RUN_WARNING);
+        let habits = habits.map(|(_, text, seed)| format!("warning, seed {seed}: {text}"));
+        self.lines().into_iter().chain(habits).collect()
+    }
+
+    pub fn to_json(&self) -> Value {
+        let faults = self.setup.kinds.iter().map(|kind| {
+            let FaultCount { tried, fired } = self.fault_count(kind);
+            (kind.name(), json!({ "tried": tried, "fired": fired }))
+        });
+        json!({
+            "from": self.setup.sources().collect::<Vec<_>>(),
+            "to": self.setup.places(),
+            "stdout_assumed": self.setup.assumes_stdout(),
+            "reference": self.reference.map(Reference::to_json),
+            "inputs": self.seen.inputs,
+            "missing": self.seen.missing,
+            "repeated": self.seen.duplicates,
+            "filtered": self.seen.filtered,
+            "dead_letters": self.seen.dead_letters,
+            "with_result": self.seen.results,
+            "same_state": self.setup.same_state.then_some(self.seen.same_states),
+            "faults": faults.collect::<Value>(),
+            "notes": self.notes(),
+        })
+    }
+
+    /// Renders the last lines.
+    pub fn footer(&self, totals: &SweepTotals, info: &SweepInfo) -> String {
+        let status = info.status(totals);
+        let qualification = match status {
+            Status::Pass if self.setup.assumes_stdout() => {
+                " (only its printed lines were checked)".to_owned()
+            }
+            Status::Pass if self.seen.filtered > 0 => {
+                format!(" ({} of {} inputs filtered)", self.seen.filtered, self.seen.inputs)
+            }
+            _ => String::new(),
+        };
+        let mut text =
+            format!("{}  {}: {}{qualification}\n", status.word(), self.setup.name, self.setup.promise());
+        text.extend(self.lines().iter().map(|line| hanging("", line)));
+        text += &hanging("", &totals.counts.summary(&[]));
+        let seeds = match totals.runs {
+            runs if runs < info.planned => format!("{runs} of {} seeds", info.planned),
+            1 => "1 seed".to_owned(),
+            runs => format!("{runs} seeds"),
+        };
+        let seconds = totals.virtual_ms / 1000;
+        let _ = writeln!(text, "{seeds}, {seconds} s of cluster time in {:.1} s", info.wall_seconds);
+        if matches!(status, Status::Unfinished) && info.ended == StopReason::OutOfTime {
+            text += "The time budget (--budget) ran out.\n";
+        }
+        text
+    }
 }
 
 /// Returns the first line of a text without its digits, which differ between runs.
