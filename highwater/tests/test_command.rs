@@ -87,3 +87,57 @@ fn a_request_gets_the_first_error_that_is_possible() {
         assert!(text.split_whitespace().collect::<Vec<_>>().join(" ").contains(expected), "{text}");
     }
 }
+
+#[test]
+fn the_command_line_overrides_the_options_file() {
+    let (dir, empty) = (TempDir::new().unwrap(), TempDir::new().unwrap());
+    let text = "# billing's test\n--from a --to b --to c \\\n  --env A=1 --env=B=2\n--without pause --seeds 1..9\n-- ./billing '#1'\n";
+    std::fs::write(dir.path().join("highwater.args"), text).unwrap();
+    std::fs::write(dir.path().join("other.args"), "--rate 7").unwrap();
+    for (given, meant, note) in [
+        (
+            "--rate 5",
+            "--rate 5 --from a --to b --to c --env A=1 --env B=2 --skip pause -- ./billing #1",
+            "read from",
+        ),
+        (
+            "--to d --env B=3 --faults pause",
+            "--from a --to d --env A=1 --env B=3 --faults pause -- ./billing #1",
+            "read from",
+        ),
+        ("-- ./fixed", "--from a --to b --to c --env A=1 --env B=2 --skip pause -- ./fixed", "read from"),
+        ("--from x -- ./fixed", "--from x -- ./fixed", "not read"),
+        ("--options other.args --from x -- ./fixed", "--rate 7 --from x -- ./fixed", "other.args"),
+    ] {
+        let output = highwater(dir.path(), &format!("test --print 12 {given}"), &[]);
+        assert!(
+            output.status.success() && String::from_utf8_lossy(&output.stderr).contains(note),
+            "{output:?}"
+        );
+        assert!(
+            output.stdout == highwater(empty.path(), &format!("test --print 12 {meant}"), &[]).stdout,
+            "{given}"
+        );
+    }
+}
+
+#[test]
+fn an_error_in_the_options_file_names_its_line() {
+    let dir = TempDir::new().unwrap();
+    for (text, expected) in [
+        ("--from a\n\n--rate 0\n-- true", "highwater.args:3: invalid value '0'"),
+        ("--from a\n--rates 1", "highwater.args:2: unexpected argument '--rates'"),
+        ("--to\n--from a", "highwater.args:1: a value is required"),
+        ("--json\n--quiet", "highwater.args:2: the argument '--json' cannot be used"),
+        ("--from a\n--value '{\n-- true", "highwater.args:2: a quotation mark is not closed"),
+        ("--from a\npython3 billing.py", "highwater.args:2: expected an option, found 'python3'"),
+        ("--options highwater.args", "highwater.args:1: --options works only on the command line"),
+        ("--from a", "command is missing"),
+        (&"#".repeat(300_000), "larger than 256 KiB"),
+    ] {
+        std::fs::write(dir.path().join("highwater.args"), text).unwrap();
+        let output = highwater(dir.path(), "test", &[]);
+        let error = String::from_utf8(output.stderr).unwrap();
+        assert!(output.status.code() == Some(2) && error.contains(expected), "{expected}: {error}");
+    }
+}
