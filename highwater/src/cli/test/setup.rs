@@ -182,6 +182,9 @@ impl Setup {
             self.to.clear();
         }
         self.to.push(Sink::Topic(topic.to_owned()));
+        if !self.topics.iter().any(|known| known == topic) {
+            self.topics.push(topic.to_owned());
+        }
     }
 
     /// Returns the name of each source in a report.
