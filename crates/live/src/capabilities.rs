@@ -37,6 +37,11 @@ impl Capabilities for NodeKind {
             }
             HostileClients => "hostile clients run only against simulated nodes",
             LinksBetweenPrograms => "programs connect to each other directly, not through Highwater",
+            Dependencies => {
+                "\"postgres\", \"redis\", \"needs\" and \"aliases\" need the simulated network: on this machine's, a \
+                 program could reach a real database instead"
+            }
+            ResultCommands => "on this machine's network, a results command could reach a real database",
             Jam => "real links can be cut, but not jammed",
             ConnectionReset => "connections of real nodes cannot be reset",
             LinkModel => "real links support only a fixed latency",

@@ -12,6 +12,9 @@ use serde::{Deserialize, Serialize};
 /// The start of the name of a [`Launch::state_dir`] in a temporary directory, by which programs' listings leave it out.
 pub const STATE_DIR_PREFIX: &str = "highwater-program-";
 
+/// The value of `HIGHWATER_DIR`. It has one component, because `realpath` examines each.
+pub const STATE_DIR: &str = "/highwater-dir";
+
 /// The parameters of one incarnation of a program.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Launch {
@@ -30,6 +33,8 @@ pub struct Launch {
     /// Under root, makes the program see itself as the user `nobody`, and root's files as its own. This is for servers
     /// that refuse to run as root. It takes no rights away.
     pub unprivileged: bool,
+    /// Whether standard output is a terminal.
+    pub terminal: bool,
     /// Fills [`Slice::trace`].
     pub trace: bool,
 }
@@ -82,6 +87,8 @@ pub enum Input {
     },
     /// SIGTERM. For SIGKILL, drop the [`Supervisor`](crate::Supervisor).
     Terminate,
+    /// SIGINT.
+    Interrupt,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

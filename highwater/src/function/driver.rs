@@ -171,6 +171,7 @@ impl Io {
             protocol::Input::Received { socket: SocketId(id), bytes } => {
                 self.received(now, ConnId(id), bytes)
             }
+            protocol::Input::Interrupt => unreachable!("only a server is stopped with SIGINT"),
             protocol::Input::Terminate if self.stop.is_handled => {
                 self.stop.is_requested = true;
                 self.stop.waiters.wake();

@@ -20,6 +20,7 @@ use client::{Process, TopicPartition};
 use rand_core::SeedableRng;
 use scenario::MirrorSpec;
 use scenario::mutants;
+use scenario::program::Program;
 use scenario::{
     Attack, BOOTSTRAP_SERVERS, BROKER_PORT, CONTROLLER_PORT, Client, ClientKind, Cluster, DurationRange, LAB,
     LinkSettings, NodeDef, Scenario, StartPosition, node_config,
@@ -280,23 +281,33 @@ pub(crate) fn process_factory(
         }
         ClientKind::Mirror(spec) => ProcessFactory::Client(mirror_factory(scenario, client, spec)),
         ClientKind::Program(program) => {
-            let index = client.processes().iter().position(|name| name == process).unwrap_or(0);
-            let code = match program.is_function() {
-                true => scenario.functions.get(&client.name).cloned().map(ProgramCode::Function),
-                false => scenario.program_host.clone().map(ProgramCode::Command),
-            };
-            ProcessFactory::Program(Arc::new(ProgramSpec {
-                command: program.command.clone(),
-                builtin: program.builtin.as_ref().map(|builtin| builtin.to_json()),
-                dir: program.dir.clone(),
-                env: scenario.variables_of(program),
-                aliases: program.aliases.clone(),
-                instance: index as u32 + 1,
-                code: code.expect("a run begins only if its programs are allowed"),
-                brokers: bootstrap(scenario),
-            }))
+            ProcessFactory::Program(Arc::new(program_spec(scenario, client, program, process)))
         }
         _ => ProcessFactory::Client(client_factory(scenario, client, process, first)),
+    }
+}
+
+pub(crate) fn program_spec(
+    scenario: &Scenario,
+    client: &Client,
+    program: &Program,
+    process: &str,
+) -> ProgramSpec {
+    let index = client.processes().iter().position(|name| name == process).unwrap_or(0);
+    let code = match program.is_function() {
+        true => scenario.functions.get(&client.name).cloned().map(ProgramCode::Function),
+        false => scenario.program_host.clone().map(ProgramCode::Command),
+    };
+    ProgramSpec {
+        command: program.command.clone(),
+        builtin: program.builtin.as_ref().map(|builtin| builtin.to_json()),
+        dir: program.dir.clone(),
+        env: scenario.variables_of(program),
+        aliases: program.aliases.clone(),
+        options: Default::default(),
+        instance: index as u32 + 1,
+        code: code.expect("a run begins only if its programs are allowed"),
+        brokers: bootstrap(scenario),
     }
 }
 

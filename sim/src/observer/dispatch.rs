@@ -120,7 +120,12 @@ impl Observer {
         }
         let known = sim_event.proc.and_then(|proc| Some((proc, self.roles.get(proc.0 as usize)?.clone()?)));
         // Events of the network have no process; the step that causes them writes their timeline entry.
-        let Some((proc, process)) = known else { return };
+        let Some((proc, process)) = known else {
+            return self
+                .result_commands
+                .iter_mut()
+                .for_each(|command| command.record(sim_event, &self.secrets));
+        };
         let of_deleted_topic = match (&sim_event.kind, process.role, world) {
             (SimEventKind::Node(event), _, Some(_)) if self.cluster.is_superseded(proc, event) => return,
             (SimEventKind::Node(event), Role::Node(id), Some(_)) => self.apply_deletions(id, event),

@@ -7,6 +7,7 @@ mod clients;
 mod cluster;
 mod coverage;
 pub(crate) mod damage;
+pub(crate) mod dependencies;
 mod dispatch;
 pub(crate) mod export;
 pub(crate) mod faults;
@@ -25,10 +26,12 @@ mod node_events;
 mod outages;
 mod polled;
 pub mod program_health;
+pub mod program_output;
 mod programs;
 mod recorders;
 pub mod recording;
 pub mod restarts;
+pub(crate) mod result_commands;
 mod roles;
 mod selection;
 pub mod session_log;
@@ -155,6 +158,8 @@ pub struct Observer {
     pub intercepts: Intercepts,
     pub(crate) faults: faults::Faults,
     pub programs: ProgramHealth,
+    /// Empty until the end of the run.
+    pub(crate) result_commands: Vec<result_commands::ResultCommand>,
     pub(crate) verdicts: Option<Box<ProgramVerdicts>>,
     /// Present if the scenario has several clusters.
     pub(crate) mirrors: Option<Box<mirrors::Mirrors>>,
@@ -198,6 +203,7 @@ impl Observer {
             intercepts: Intercepts::default(),
             faults: Default::default(),
             programs: ProgramHealth::new(scenario),
+            result_commands: Vec::new(),
             verdicts: ProgramVerdicts::new(scenario),
             mirrors: mirrors::Mirrors::new(scenario),
             node_events: NodeEvents::default(),

@@ -4,20 +4,20 @@
 //! Only events are used, so the rules are the same on real nodes.
 
 use std::collections::VecDeque;
-use std::fmt;
 
 use supervisor::protocol::Notice;
 use wire::sans_io::Nanos;
 use wire::sorted::{SortedMap, SortedSet};
 
 use scenario::Scenario;
-use world::{ProcEvent, ProgramEvent, SimEvent, SimEventKind, SimTime};
+use world::{ProcEvent, ProgramEvent, SimEvent, SimEventKind, SimTime, World};
 
+use super::dependencies::Dependencies;
 use super::missing_file::{self, MissingFile};
+use super::program_output::{Output, Quote, readable};
 
-/// The number of lines of standard error that a message quotes, and the characters of each.
-const STDERR_LINES: usize = 12;
-const STDERR_LINE_CHARS: usize = 300;
+/// The number of lines that are searched for the name of a missing file.
+const NOT_FOUND_LINES: usize = 12;
 /// The output of one process in one run.
 pub const MAX_OUTPUT_LINES: u64 = 500_000;
 pub const MAX_OUTPUT_BYTES: u64 = 64 << 20;
@@ -36,6 +36,7 @@ const MAX_REFUSED: usize = 4;
 #[derive(Clone, Debug, Default)]
 pub struct ProgramHealth {
     processes: SortedMap<String, Health>,
+    pub(crate) dependencies: Dependencies,
     fatal: Option<ProgramProblem>,
 }
 
@@ -46,6 +47,8 @@ struct Health {
     restarts: bool,
     has_delivery: bool,
     is_function: bool,
+    is_server: bool,
+    needs: Vec<String>,
     is_builtin: bool,
     /// The start of the current or last incarnation.
     started_at: Option<SimTime>,
@@ -61,27 +64,14 @@ struct Health {
     /// The length of the current series of crashes, and the longest life of its incarnations.
     crashes: u32,
     longest_life: Nanos,
-    /// The end of the standard error of the current or last incarnation, and of the last one that crashed.
-    stderr: Stderr,
-    crash_stderr: Stderr,
+    output: Output,
+    /// The output up to the last crash.
+    crash_output: Quote,
     /// The lines that said that something was not found, before the process had connected.
-    not_found: Stderr,
+    not_found: VecDeque<String>,
     lines: u64,
     bytes: u64,
     notices: Vec<Notice>,
-}
-
-/// The last lines of standard error.
-#[derive(Clone, Debug, Default)]
-pub struct Stderr(VecDeque<String>);
-
-impl fmt::Display for Stderr {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if !self.0.is_empty() {
-            f.write_str(". Its standard error ends with:")?;
-        }
-        self.0.iter().try_for_each(|line| write!(f, "\n  | {line}"))
-    }
 }
 
 /// The reason why a program has not worked.
@@ -89,17 +79,17 @@ impl fmt::Display for Stderr {
 pub enum ProgramProblem {
     #[error("{name} could not start: {reason}")]
     CannotStart { name: String, reason: String },
-    #[error("{name} exited with {code} before it had connected to a broker{stderr}")]
-    CrashedAtOnce { name: String, code: i32, stderr: Stderr },
-    #[error("{name} exited with {code} and was not started again{stderr}")]
-    Crashed { name: String, code: i32, stderr: Stderr },
-    #[error("{name} crashes in a loop: it failed {crashes} times in a row{stderr}")]
-    CrashLoop { name: String, crashes: u32, stderr: Stderr },
-    #[error("{name} never connected to a broker{}; the brokers are at {brokers}, without TLS{stderr}",
+    #[error("{name} exited with {code} before it had connected to a broker{output}")]
+    CrashedAtOnce { name: String, code: i32, output: Quote },
+    #[error("{name} exited with {code} and was not started again{output}")]
+    Crashed { name: String, code: i32, output: Quote },
+    #[error("{name} crashes in a loop: it failed {crashes} times in a row{output}")]
+    CrashLoop { name: String, crashes: u32, output: Quote },
+    #[error("{name} never connected to a broker{}; the brokers are at {brokers}, without TLS{output}",
         if refused.is_empty() { String::new() } else { format!(" (it tried {})", refused.join(", ")) })]
-    NeverConnected { name: String, brokers: &'static str, refused: Vec<String>, stderr: Stderr },
-    #[error("{name} printed more than {MAX_OUTPUT_LINES} lines or {} MiB; make it log less", MAX_OUTPUT_BYTES >> 20)]
-    TooMuchOutput { name: String },
+    NeverConnected { name: String, brokers: &'static str, refused: Vec<String>, output: Quote },
+    #[error("{name} printed more than {MAX_OUTPUT_LINES} lines or {} MiB; repair what it complains about, or make it log less{output}", MAX_OUTPUT_BYTES >> 20)]
+    TooMuchOutput { name: String, output: Quote },
 }
 
 impl ProgramProblem {
@@ -111,7 +101,8 @@ impl ProgramProblem {
 
 impl ProgramHealth {
     pub(crate) fn new(scenario: &Scenario) -> ProgramHealth {
-        let mut health = ProgramHealth::default();
+        let mut health =
+            ProgramHealth { dependencies: Dependencies::new(scenario), ..ProgramHealth::default() };
         for (client, program) in scenario.programs() {
             let (restarts, has_delivery) = (client.restart.is_some(), program.delivery.is_some());
             let is_function = program.is_function();
@@ -120,6 +111,8 @@ impl ProgramHealth {
                 restarts,
                 has_delivery,
                 is_function,
+                is_server: program.server.is_some(),
+                needs: program.needs.clone(),
                 is_builtin: program.builtin.is_some(),
                 ..Health::default()
             };
@@ -134,15 +127,29 @@ impl ProgramHealth {
         self.processes.is_empty()
     }
 
-    pub(crate) fn record(&mut self, name: &str, event: &SimEvent) {
+    pub(crate) fn record(&mut self, name: &str, event: &SimEvent, world: Option<&World>) {
         let Some(health) = self.processes.get_mut(name) else { return };
+        self.dependencies.record(name, event);
+        health.output.record(&event.kind);
+        let had_outage = |health: &Health| {
+            let since = health.started_at.unwrap_or(event.at);
+            world.is_some_and(|world| self.dependencies.had_outage(world, name, &health.needs, since))
+        };
         let problem = match &event.kind {
+            // To exit and be restarted is a correct way to wait for a database.
+            SimEventKind::Proc(ProcEvent::Exited { code })
+                if *code != 0 && health.restarts && had_outage(health) =>
+            {
+                None
+            }
             SimEventKind::Proc(change) => health.on_process_event(name, event.at, change),
             SimEventKind::Stdout(line) => health.count_output(name, line),
             SimEventKind::Stderr(line) => {
-                health.stderr.push(line);
                 if !health.connected && missing_file::is_not_found(line) {
-                    health.not_found.push(line);
+                    if health.not_found.len() == NOT_FOUND_LINES {
+                        health.not_found.pop_front();
+                    }
+                    health.not_found.push_back(readable(line));
                 }
                 health.count_output(name, line)
             }
@@ -185,7 +192,7 @@ impl ProgramHealth {
             return Ok(());
         };
         let health = &self.processes[&name];
-        let lines = health.not_found.0.iter().filter(|_| !health.connected);
+        let lines = health.not_found.iter().filter(|_| !health.connected);
         missing_file::find(scenario, &name, lines).map_or(Ok(()), Err)
     }
 
@@ -194,9 +201,15 @@ impl ProgramHealth {
         self.processes.iter().flat_map(|(name, health)| health.warnings(name))
     }
 
-    /// Returns the end of a process's standard error, as a sentence to append to a message.
-    pub fn stderr(&self, process: &str) -> Option<&Stderr> {
-        self.processes.get(process).map(|health| &health.stderr)
+    /// Returns the most telling lines of a process.
+    pub(crate) fn quote(&self, process: &str) -> Quote {
+        self.processes.get(process).map(|health| health.output.quote()).unwrap_or_default()
+    }
+
+    /// Returns the errors of the first instance of a program that has printed any.
+    pub(crate) fn errors(&self, client: &str) -> Vec<String> {
+        let instances = self.processes.values().filter(|health| health.client == client);
+        instances.map(|health| health.output.errors()).find(|errors| !errors.is_empty()).unwrap_or_default()
     }
 
     /// Returns whether a process is a program. A program may exit at any time.
@@ -205,33 +218,29 @@ impl ProgramHealth {
     }
 }
 
-impl Stderr {
-    fn push(&mut self, line: &str) {
-        if self.0.len() == STDERR_LINES {
-            self.0.pop_front();
-        }
-        let line: String = line.trim_end().chars().take(STDERR_LINE_CHARS).collect();
-        self.0.push_back(reports::plain::sanitize_line(&line.replace('\t', "  ")).into_owned());
-    }
-}
-
 impl Health {
     fn count_output(&mut self, name: &str, line: &str) -> Option<ProgramProblem> {
         self.lines += 1;
         self.bytes += line.len() as u64;
-        let is_too_much = self.lines > MAX_OUTPUT_LINES || self.bytes > MAX_OUTPUT_BYTES;
-        is_too_much.then(|| ProgramProblem::TooMuchOutput { name: name.to_owned() })
+        let exceeds = |lines: u64, bytes: u64| lines > MAX_OUTPUT_LINES || bytes > MAX_OUTPUT_BYTES;
+        // Only the first line beyond the limit, because a quote is expensive.
+        let is_too_much =
+            exceeds(self.lines, self.bytes) && !exceeds(self.lines - 1, self.bytes - line.len() as u64);
+        is_too_much
+            .then(|| ProgramProblem::TooMuchOutput { name: name.to_owned(), output: self.output.quote() })
     }
 
     fn on_program_event(&mut self, event: &ProgramEvent) {
         match event {
             ProgramEvent::Request { .. } => self.sent_request = true,
             ProgramEvent::Response { .. } => self.connected = true,
-            ProgramEvent::ConnectedToProgram if !self.has_delivery => self.connected = true,
+            ProgramEvent::ConnectedToProgram { .. } if !self.has_delivery => self.connected = true,
             ProgramEvent::Listening { .. } => self.listens = true,
             ProgramEvent::Refused { address } if self.refused.len() < MAX_REFUSED => {
                 self.refused.insert(address.clone());
             }
+            // The user cannot change what a server asks of the kernel.
+            ProgramEvent::Notice(notice) if self.is_server && *notice != Notice::Preempted => {}
             ProgramEvent::Notice(notice) if !self.notices.contains(notice) => {
                 self.notices.push(notice.clone())
             }
@@ -244,7 +253,7 @@ impl Health {
         match event {
             ProcEvent::Started { .. } => {
                 (self.started_at, self.asked_to_stop, self.crash_code) = (Some(at), false, None);
-                self.stderr = Stderr::default();
+                self.output.restart();
             }
             ProcEvent::OpenFailed { reason } => {
                 return Some(ProgramProblem::CannotStart { name: name.to_owned(), reason: reason.clone() });
@@ -275,13 +284,13 @@ impl Health {
         self.crashes += 1;
         self.total_crashes += 1;
         self.longest_life = self.longest_life.max(life);
-        (self.crash_code, self.crash_stderr) = (Some(code), self.stderr.clone());
-        let (name, crashes, stderr) = (name.to_owned(), self.crashes, self.stderr.clone());
+        (self.crash_code, self.crash_output) = (Some(code), self.output.quote());
+        let (name, crashes, output) = (name.to_owned(), self.crashes, self.output.quote());
         let limit = if self.connected { MAX_CRASHES } else { MAX_CRASHES_UNCONNECTED };
         if !self.restarts && !self.connected {
-            return Some(ProgramProblem::CrashedAtOnce { name, code, stderr });
+            return Some(ProgramProblem::CrashedAtOnce { name, code, output });
         }
-        (crashes >= limit).then_some(ProgramProblem::CrashLoop { name, crashes, stderr })
+        (crashes >= limit).then_some(ProgramProblem::CrashLoop { name, crashes, output })
     }
 
     /// Returns whether the process has connected, or is a server for other programs.
@@ -296,22 +305,22 @@ impl Health {
             self.notices.iter().map(|notice| format!("{name} {notice}")).collect();
         match self.total_crashes {
             0 => {}
-            1 => warnings.push(format!("{name} crashed once{}", self.crash_stderr)),
-            count => warnings.push(format!("{name} crashed {count} times{}", self.crash_stderr)),
+            1 => warnings.push(format!("{name} crashed once{}", self.crash_output)),
+            count => warnings.push(format!("{name} crashed {count} times{}", self.crash_output)),
         }
         warnings
     }
 
     fn final_problem(&self, name: &str, client_works: bool) -> Option<ProgramProblem> {
         self.started_at?;
-        let (name, stderr) = (name.to_owned(), self.crash_stderr.clone());
+        let (name, output) = (name.to_owned(), self.crash_output.clone());
         // A program with `delivery` has had to catch up, so crashes during an earlier outage do not count against it.
         let is_looping = self.crashes >= CRASH_LOOP
             && (self.crash_code.is_some() || !self.has_delivery || !self.connected);
         match self.crash_code {
-            _ if is_looping => Some(ProgramProblem::CrashLoop { name, crashes: self.crashes, stderr }),
-            Some(code) if !self.connected => Some(ProgramProblem::CrashedAtOnce { name, code, stderr }),
-            Some(code) if !self.restarts => Some(ProgramProblem::Crashed { name, code, stderr }),
+            _ if is_looping => Some(ProgramProblem::CrashLoop { name, crashes: self.crashes, output }),
+            Some(code) if !self.connected => Some(ProgramProblem::CrashedAtOnce { name, code, output }),
+            Some(code) if !self.restarts => Some(ProgramProblem::Crashed { name, code, output }),
             _ if client_works => None,
             _ => {
                 let refused = self.refused.iter().cloned().collect();
@@ -320,7 +329,7 @@ impl Health {
                 } else {
                     "$KAFKA_BOOTSTRAP_SERVERS"
                 };
-                Some(ProgramProblem::NeverConnected { name, brokers, refused, stderr: self.stderr.clone() })
+                Some(ProgramProblem::NeverConnected { name, brokers, refused, output: self.output.quote() })
             }
         }
     }

@@ -21,6 +21,7 @@ mod restart;
 mod scenario_runner;
 mod scope;
 pub mod script;
+mod servers;
 mod session_film;
 mod startup;
 pub mod steps;
@@ -143,6 +144,10 @@ pub enum RunError {
     Program { name: String, error: ProgramError },
     #[error(transparent)]
     MissingFile(#[from] crate::observer::missing_file::MissingFile),
+    #[error("{name}: {error}")]
+    Server { name: String, error: servers::ServerError },
+    #[error(transparent)]
+    Dependency(#[from] startup::dependencies::NotReady),
     /// The disks could not be written to [`RunOptions::keep_disks`].
     #[error("{}: {error}", dir.display())]
     KeepDisks { dir: PathBuf, error: std::io::Error },
@@ -160,6 +165,7 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
     scenario.limit = options.time_limit.map_or(scenario.limit, |limit| limit.min(scenario.limit));
     let scenario = Arc::new(scenario);
     let mut runner = ScenarioRunner::with_options(scenario.clone(), options);
+    runner.servers = servers::Servers::prepare(&scenario, options.handle.as_ref())?;
     let elapsed = stopwatch();
     let mut world = crate::build::world(&scenario, options.seed)?;
     if world.has_functions() && options.runtime == Runtime::Plain {
@@ -187,6 +193,9 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
             *command = scenario::secrets::hide_in_executable(command);
         }
         return Err(RunError::Program { name: name.clone(), error });
+    }
+    if let Some(problem) = runner.not_ready.take() {
+        return Err(problem.into());
     }
     runner.observer.programs.check_files(&scenario)?;
     if let Some(dir) = &options.keep_disks {

@@ -2,7 +2,7 @@
 
 use reports::Tone;
 use scenario::Client;
-use world::SimTime;
+use world::{SimTime, WorldError};
 
 use super::environment::{ClusterProbe, ConditionInputs, Environment};
 use super::target::process_named;
@@ -20,7 +20,18 @@ impl ScenarioRunner {
         if self.observer.restarts.is_unused() && self.observer.programs.is_empty() {
             return env.advance(self, deadline, inputs, done);
         }
-        self.advance_with_restarts(env, deadline, inputs, &mut done)
+        let result = self.advance_with_restarts(env, deadline, inputs, &mut done);
+        result.map_err(|failure| self.with_program_output(env, failure))
+    }
+
+    /// Adds what a program has printed to the failure of a limit that it has exceeded.
+    fn with_program_output<E: Environment>(&self, env: &mut E, failure: RunFailure) -> RunFailure {
+        match env.simulator().and_then(|simulation| simulation.world().failure()) {
+            Some(error @ WorldError::Program { name, .. }) => {
+                RunFailure::expectation(format!("{error}{}", self.observer.programs.quote(name)))
+            }
+            _ => failure,
+        }
     }
 
     fn advance_with_restarts<E: Environment>(

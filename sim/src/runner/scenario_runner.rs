@@ -17,6 +17,8 @@ use super::experiment::{Ending, Replay};
 use super::halts::Halts;
 use super::handle::Handle;
 use super::script::{NoScript, Script};
+use super::servers::Servers;
+use super::startup::dependencies::NotReady;
 use super::steps::chaos::Scheduled;
 use super::{RunFailure, RunOptions};
 use crate::observer::Observer;
@@ -63,6 +65,9 @@ pub struct ScenarioRunner {
     /// The reports of the steps that were executed.
     pub reports: Vec<StepReport>,
     pub step_listener: Option<StepListener>,
+    pub(super) servers: Servers,
+    /// The dependency because of which the run could not begin.
+    pub(super) not_ready: Option<NotReady>,
     pub(super) halts: Halts,
     pub(super) replay: Replay,
     plan: Arc<Vec<PlannedStep>>,
@@ -123,6 +128,8 @@ impl ScenarioRunner {
             scenario,
             reports: Vec::new(),
             step_listener: None,
+            servers: Servers::default(),
+            not_ready: None,
             halts: Halts::default(),
             replay: Replay::default(),
             plan: Arc::new(plan),

@@ -63,6 +63,12 @@ impl ScenarioRunner {
             (ClientKind::Transactional { abort_every: 1, .. }, _) => (Work::Write, stats.aborted),
             (ClientKind::Transactional { .. }, _) => (Work::Write, stats.acked),
             (ClientKind::Program(_), Some(delivery)) => (Work::Process, delivery.handled()),
+            (ClientKind::Program(program), None)
+                if program.builtin.is_none()
+                    && self.observer.programs.dependencies.is_unused(&client.name) =>
+            {
+                return Some(IdleClient { name: client.name.clone(), work: Work::Serve, reason: None });
+            }
             // A database, or a caller of another program, has no records to show.
             (ClientKind::Program(_), None)
                 if stats.started && !self.observer.programs.uses_kafka(&client.name) =>

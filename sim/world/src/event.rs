@@ -82,7 +82,10 @@ pub enum ProgramEvent {
     Listening {
         port: u16,
     },
-    ConnectedToProgram,
+    /// The program has reached the process `peer`.
+    ConnectedToProgram {
+        peer: std::sync::Arc<str>,
+    },
     /// Nothing accepted a connection to this `host:port`.
     Refused {
         address: String,

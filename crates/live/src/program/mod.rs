@@ -60,7 +60,7 @@ impl RunningProgram {
             .current_dir(dir)
             .env_clear()
             .envs(PLAIN_TERMINAL)
-            .envs(spec.environment(&bootstrap.join(",")))
+            .envs(spec.environment(&bootstrap.join(","), launch.state_dir))
             .env(DIR_VARIABLE, launch.state_dir)
             .stdin(Stdio::null());
         let output = Capture::attach(&mut command, launch.proc, launch.events.clone())?;

@@ -14,10 +14,8 @@ use super::sys::spawn::{self, Child, SETUP_FAILED};
 use super::sys::{self, Pid};
 use super::tracer::TICK_MS;
 use super::{filter, internal, layout};
+pub use crate::protocol::STATE_DIR;
 use crate::protocol::{Error, Launch};
-
-/// The value of `HIGHWATER_DIR`. It has one component, because `realpath` examines each.
-pub const STATE_DIR: &str = "/highwater-dir";
 
 /// Standard output is a terminal, so that runtimes flush each line; the first two keep colours out of it. Python would
 /// run differently once it has cached its bytecode.

@@ -71,6 +71,7 @@ impl World {
             host_name: "program".to_owned(),
             address: Ipv4Addr::new(10, 0, 0, 2),
             seed: [seed; 32],
+            terminal: true,
             unprivileged: false,
             trace: true,
         };

@@ -18,6 +18,14 @@ use super::setup::{BROKERS, Setup};
 /// A kind of fault. Seeds take the kinds in this order, so those that find the most bugs come first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub enum FaultKind {
+    /// Each dependency is killed, and stays down for 6 s
+    DependencyKill,
+    /// The program is killed after its database has applied a commit
+    KillAfterDbCommit,
+    /// The program cannot reach a dependency for 7 s, and then is killed
+    KillInDbOutage,
+    /// The database applies a commit, and its response is lost
+    LostDbAck,
     /// Writes fail for 7 s, and then the program is killed
     KillInOutage,
     /// One write fails with an error that is not retriable
@@ -26,6 +34,10 @@ pub enum FaultKind {
     KillAfterCommit,
     /// The program is killed, and its commit is lost
     KillBeforeCommit,
+    /// The program is killed, and its commit to the database is lost
+    KillBeforeDbCommit,
+    /// The database is killed just after or before a commit
+    DbKillInCommit,
     /// The program gets SIGTERM while writes fail
     StopInOutage,
     /// A leader takes writes that its followers do not get, and is killed
@@ -50,6 +62,10 @@ pub enum FaultKind {
     Backlog,
     /// The program reaches no broker for 35 s
     Disconnect,
+    /// The program cannot reach a dependency for 35 s
+    DependencyDisconnect,
+    /// A dependency is paused for 35 s
+    DependencyPause,
     /// A broker is killed
     BrokerKill,
     /// All brokers are restarted, one after the other
@@ -100,6 +116,13 @@ impl FaultKind {
         match self {
             AbortedInput | Backlog if setup.same_state => Some("other inputs, which --same-state rules out"),
             KillAtStart if setup.warms_up => Some("a start without --warm-up"),
+            KillAfterDbCommit | KillBeforeDbCommit | KillInDbOutage if !setup.has_input() => {
+                Some("--from TOPIC")
+            }
+            DependencyKill | KillAfterDbCommit | KillInDbOutage | LostDbAck | KillBeforeDbCommit
+            | DbKillInCommit | DependencyDisconnect | DependencyPause => {
+                setup.dependencies.all.is_empty().then_some("--with DEPENDENCY")
+            }
             KillInOutage | Restart | Pause if !setup.has_input() => Some("--from TOPIC"),
             KillAfterCommit | KillBeforeCommit | Rebalance | FailedCommit | KillAtStart | AbortedInput
             | Backlog => (!setup.consumes()).then_some("--from TOPIC"),
@@ -146,6 +169,16 @@ impl<'a> FaultWriter<'a> {
             self.await_reading();
         }
         match kind {
+            FaultKind::DependencyKill => self.kill_dependencies(),
+            FaultKind::KillAfterDbCommit => {
+                self.at_database_commit(json!({ "kill": "sender", "when": "after" }))
+            }
+            FaultKind::KillInDbOutage => self.kill_in_database_outage(),
+            FaultKind::LostDbAck => self.at_database_commit(json!("drop_response")),
+            FaultKind::KillBeforeDbCommit => self.at_database_commit(json!({ "kill": "sender" })),
+            FaultKind::DbKillInCommit => self.kill_database_in_commit(),
+            FaultKind::DependencyDisconnect => self.disconnect_dependency(),
+            FaultKind::DependencyPause => self.pause_dependency(),
             FaultKind::KillInOutage => self.kill_in_outage(),
             FaultKind::RejectedWrite => self.fail_write(json!({ "error": "UNKNOWN_SERVER_ERROR" }), 1),
             FaultKind::KillAfterCommit => {

@@ -6,6 +6,7 @@
 
 mod args;
 mod dependencies;
+mod dependency_faults;
 mod document;
 mod faults;
 mod http;
@@ -16,6 +17,7 @@ mod part;
 mod reference;
 mod runs;
 mod schemas;
+mod server_url;
 mod setup;
 mod summary;
 

@@ -337,12 +337,17 @@ fn client_name(command: &[String]) -> String {
     let name = name.or_else(|| Path::new(command.first()?).file_name()?.to_str()).unwrap_or_default();
     let plain = |c: char| if c.is_ascii_alphanumeric() || c == '_' { c } else { '-' };
     let name: String = name.chars().map(plain).take(40).collect();
+    if is_reserved_name(&name) { "service".to_owned() } else { name }
+}
+
+/// Returns whether the scenarios of a test cannot give this name to a program.
+pub fn is_reserved_name(name: &str) -> bool {
     let stem = name.trim_end_matches(|c: char| c.is_ascii_digit());
     let is_taken = scenario::RESERVED.into_iter().chain(["sender", "receiver"]).any(|taken| taken == name)
         || [SHOP, BACKLOG, UPSTREAM].contains(&stem)
         || name.starts_with("broker-")
         || name.starts_with("controller-");
-    if is_taken || !name.starts_with(|c: char| c.is_ascii_alphabetic()) { "service".to_owned() } else { name }
+    is_taken || !name.starts_with(|c: char| c.is_ascii_alphabetic())
 }
 
 #[cfg(test)]

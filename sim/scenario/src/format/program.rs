@@ -37,6 +37,10 @@ impl Program {
         self.command.is_empty()
     }
 
+    pub fn has_result_commands(&self) -> bool {
+        self.delivery.as_ref().is_some_and(|delivery| delivery.commands().next().is_some())
+    }
+
     /// Returns the command with its directory and the names of its variables, in a shell's syntax and without secrets.
     pub fn command_line(&self, secrets: &Secrets) -> String {
         if let Some(builtin) = &self.builtin {
@@ -85,7 +89,7 @@ impl Scenario {
     }
 
     fn executables(&self) -> impl Iterator<Item = (&Client, &Program)> {
-        self.programs().filter(|(_, program)| !program.is_function())
+        self.programs().filter(|(_, program)| !program.is_function() || program.has_result_commands())
     }
 
     /// Fails if the scenario has programs that the user has not allowed to run, or functions without code.

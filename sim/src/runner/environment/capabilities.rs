@@ -25,6 +25,10 @@ pub enum Capability {
     /// Clients of the kind `program`.
     Programs,
     BuiltinPrograms,
+    /// The kinds `postgres` and `redis`, and the keys `needs` and `aliases`.
+    Dependencies,
+    /// A command in the `to` of a delivery.
+    ResultCommands,
     Cut,
     Jam,
     ConnectionReset,
@@ -155,6 +159,16 @@ pub fn check(scenario: &Scenario, environment: &dyn Capabilities) -> Result<(), 
     for (client, program) in scenario.programs() {
         if program.builtin.is_some() {
             check.require(Capability::BuiltinPrograms, Origin::File, &client.name)?;
+        }
+        for (is_set, capability, key) in [
+            (program.server.is_some(), Capability::Dependencies, client.name.as_str()),
+            (!program.needs.is_empty(), Capability::Dependencies, "needs"),
+            (!program.aliases.is_empty(), Capability::Dependencies, "aliases"),
+            (program.has_result_commands(), Capability::ResultCommands, "delivery"),
+        ] {
+            if is_set {
+                check.require(capability, Origin::File, key)?;
+            }
         }
         check.require(Capability::Programs, Origin::File, &client.name)?;
     }

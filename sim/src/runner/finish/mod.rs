@@ -8,6 +8,7 @@ pub mod liveness;
 mod programs;
 mod progress;
 pub(crate) mod report;
+mod results;
 
 use scenario::{ClientKind, ClusterId};
 use wire::sans_io::Nanos;
@@ -42,6 +43,7 @@ impl ScenarioRunner {
         for id in self.cluster_ids().filter(|id| *id != of_programs).chain([of_programs]) {
             self.in_cluster(id, |runner| runner.close_ledger(env.probe(), true));
         }
+        self.check_result_commands()?;
         self.check_intercepts_fired()?;
         self.check_final_expectations(env)?;
         self.for_each_cluster(|runner| runner.stalled_clients.extend(runner.clients_without_progress()));

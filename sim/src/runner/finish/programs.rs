@@ -9,12 +9,16 @@ use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
 use super::{control, resume_if_paused};
+use crate::observer::result_commands::State;
 use crate::runner::environment::{ClusterProbe, ConditionInputs, Environment, ProcessAction};
 use crate::runner::steps::evaluate::View;
 use crate::runner::{RunFailure, ScenarioRunner};
 
 /// The interval at which the progress of programs is examined.
 const POLL_INTERVAL: Nanos = Nanos::from_millis(100);
+
+/// The time from SIGTERM to SIGKILL for a dependency, as in `docker stop`. It is too short for `ignores-sigterm`.
+const DEPENDENCY_GRACE: Nanos = Nanos::from_secs(10);
 
 /// The order in which programs are stopped: each may still need those of the later stages.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -56,6 +60,10 @@ impl ScenarioRunner {
         for proc in processes(env.probe(), scenario.programs().map(|(client, _)| client)) {
             resume_if_paused(env, proc).await?;
         }
+        if scenario.programs().any(|(_, program)| program.delivery.is_some()) {
+            self.start_dependencies(env).await?.map_err(RunFailure::expectation)?;
+        }
+        self.add_result_commands(env);
         for stage in [Stage::Producers, Stage::Consumers, Stage::Others] {
             let programs =
                 scenario.programs().enumerate().filter(|(_, (_, program))| Stage::of(program) == stage);
@@ -68,15 +76,28 @@ impl ScenarioRunner {
                 Some(Awaited { index, client, from, wait, last: None })
             });
             let awaited = awaited.collect();
-            self.await_programs(env, awaited)?;
-            let clients: Vec<&Client> = programs.iter().map(|(_, (client, _))| *client).collect();
-            self.stop_programs(env, &clients).await?;
+            self.await_programs(env, awaited).await?;
+            let clients = programs.iter().map(|(_, (client, _))| *client);
+            let clients: Vec<&Client> =
+                clients.filter(|client| stage != Stage::Others || !scenario.is_dependency(client)).collect();
+            let is_in_stage = |program: usize| programs.iter().any(|(index, _)| *index == program);
+            // Only a run shows whether a command needs its program.
+            self.run_result_commands(env, |it| {
+                is_in_stage(it.program) && (it.asks_program || it.state != State::Succeeded)
+            })
+            .await?;
+            self.stop_programs(env, &clients, STOP_GRACE).await?;
+            self.run_result_commands(env, |it| is_in_stage(it.program) && !it.asks_program).await?;
+        }
+        self.discard_incomplete_results();
+        for layer in scenario.dependency_layers().iter().rev() {
+            self.stop_programs(env, layer, DEPENDENCY_GRACE).await?;
         }
         self.await_transactions(env)
     }
 
     /// Waits until all of these programs are done at the same time, since one may read the results of another.
-    fn await_programs<E: Environment>(
+    async fn await_programs<E: Environment>(
         &mut self,
         env: &mut E,
         mut awaited: Vec<Awaited<'_>>,
@@ -87,15 +108,23 @@ impl ScenarioRunner {
         let inputs = ConditionInputs { offsets: true, ..ConditionInputs::metadata() };
         env.refresh(self, &inputs);
         let mut next = SimTime::ZERO;
-        // Each wait ends by itself, so the deadline only divides the time.
-        while !self.advance(env, env.now() + STOP_GRACE, &inputs, |runner, probe| {
-            if probe.now() < next {
-                return false;
-            }
-            next = probe.now() + POLL_INTERVAL;
-            awaited.iter_mut().for_each(|program| runner.poll_program(probe, program));
-            awaited.iter().all(|program| program.last.is_some())
-        })? {}
+        let are_done = |awaited: &[Awaited<'_>]| awaited.iter().all(|program| program.last.is_some());
+        while !are_done(&awaited) {
+            let mut wanted = Vec::new();
+            // Each wait ends by itself, so the deadline only divides the time.
+            self.advance(env, env.now() + STOP_GRACE, &inputs, |runner, probe| {
+                let has_results = runner.has_results_to_collect(probe.now());
+                if has_results || probe.now() < next {
+                    return has_results;
+                }
+                next = probe.now() + POLL_INTERVAL;
+                awaited.iter_mut().for_each(|program| runner.poll_program(probe, program));
+                wanted.extend(awaited.iter().filter(|it| it.wait.wants_results()).map(|it| it.index));
+                are_done(&awaited) || !wanted.is_empty()
+            })?;
+            self.collect_results(env).await?;
+            self.start_result_commands(env, |command| wanted.contains(&command.program)).await?;
+        }
         for Awaited { index, client, last, .. } in awaited {
             let Some((verdicts, (ending, situation))) = self.observer.verdicts.as_mut().zip(last) else {
                 continue;
@@ -151,6 +180,7 @@ impl ScenarioRunner {
         &mut self,
         env: &mut E,
         clients: &[&Client],
+        grace: Nanos,
     ) -> Result<(), RunFailure> {
         env.deliver_events(self);
         clients.iter().for_each(|client| self.cancel_restarts(client));
@@ -161,7 +191,7 @@ impl ScenarioRunner {
                     control(env, *proc, action).await?;
                 }
             }
-            self.run_until(env, STOP_GRACE.0, |_, probe| !procs.iter().any(|proc| probe.is_alive(*proc)))?;
+            self.run_until(env, grace.0, |_, probe| !procs.iter().any(|proc| probe.is_alive(*proc)))?;
             // A real process can crash just before it is asked to stop.
             clients.iter().for_each(|client| self.cancel_restarts(client));
         }

@@ -40,6 +40,12 @@ impl ScenarioRunner {
             groups.extend(group_reports(&runner.scenario, &view));
             partitions.extend(runner.partition_reports(&view));
         });
+        for (index, (client, _)) in scenario.programs().enumerate() {
+            let Some(program) = programs.get_mut(&client.name) else { continue };
+            let commands = self.observer.result_commands.iter().filter(|command| command.program == index);
+            program.errors = self.observer.programs.errors(&client.name);
+            program.errors.extend(commands.flat_map(|command| command.stderr.errors()));
+        }
         let mut report = RunReport {
             scenario: scenario.name.clone(),
             variant: scenario.variant.clone(),

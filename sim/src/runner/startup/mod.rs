@@ -1,11 +1,14 @@
 //! The phase before the first step: nodes start, topics are created, clients start.
 
+pub(super) mod dependencies;
 pub(super) mod topic_maker;
+
+use std::sync::Arc;
 
 use reports::Tone;
 use scenario::{Client, ClusterId};
 use wire::sans_io::Nanos;
-use world::{ProcId, ProcSpec, ProcState};
+use world::{ProcId, ProcSpec, ProcState, ProcessFactory};
 
 use super::environment::capabilities;
 use super::environment::{ClusterProbe, ConditionInputs, Environment, ProcessAction};
@@ -52,7 +55,23 @@ impl ScenarioRunner {
                 Tone::Plain,
             );
         });
-        for client in &scenario.clients {
+        self.start_clients(env).await
+    }
+
+    /// Starts the dependencies, and when they are ready the other clients.
+    async fn start_clients<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+        let scenario = self.scenario.clone();
+        if scenario.clients.iter().any(|client| scenario.is_dependency(client)) {
+            // A dependency may look up the name of any other program.
+            for (client, _) in scenario.programs() {
+                client.processes().iter().for_each(|process| _ = self.prepare_client(env, client, process));
+            }
+            if let Err(problem) = Box::pin(self.start_dependencies(env)).await? {
+                return Err(RunFailure::expectation(self.not_ready.insert(problem)));
+            }
+            self.changed_at = env.now();
+        }
+        for client in scenario.clients.iter().filter(|client| !scenario.is_dependency(client)) {
             for process in client.processes() {
                 let proc = self.prepare_client(env, client, &process);
                 if !client.starts_later {
@@ -175,7 +194,12 @@ impl ScenarioRunner {
         process: &str,
     ) -> ProcId {
         let first = (self.observer.messages_created(process), self.observer.transactions(process));
-        let factory = build::process_factory(&self.scenario, client, process, first);
+        let mut factory = build::process_factory(&self.scenario, client, process, first);
+        if let ProcessFactory::Program(spec) = &mut factory
+            && client.program().is_some_and(|program| program.server.is_some())
+        {
+            self.servers.configure(&client.name, Arc::make_mut(spec));
+        }
         let proc = match env.probe().process(process) {
             Some(proc) => {
                 env.set_factory(proc, factory);

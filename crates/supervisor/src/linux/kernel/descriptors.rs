@@ -168,7 +168,7 @@ impl Kernel {
     pub(super) fn ioctl(&mut self, call: &Call) -> Result<Outcome> {
         let (id, argument) = (self.file_of(call, ENOTTY)?, call.args[2]);
         // Standard output is a terminal, so that every runtime flushes a line as soon as it is printed.
-        let is_terminal = matches!(self.files[id].kind, Kind::Stdout);
+        let is_terminal = self.launch.terminal && matches!(self.files[id].kind, Kind::Stdout);
         match call.args[1] as u32 {
             FIOCLEX | FIONCLEX => return Ok(Outcome::Pass),
             FIONBIO => self.files[id].nonblocking = call.memory.read_i32(argument)? != 0,

@@ -227,6 +227,9 @@ impl Kernel {
     fn apply(&mut self, input: Input) -> Result<()> {
         match input {
             Input::Hosts(hosts) => self.set_hosts(&hosts),
+            Input::Interrupt => {
+                self.signal_process(FIRST_ID, signal::Signal::from_process(libc::SIGINT, 1))?
+            }
             Input::Terminate => {
                 self.signal_process(FIRST_ID, signal::Signal::from_process(libc::SIGTERM, 1))?
             }

@@ -372,7 +372,7 @@ impl Journal {
             SimEventKind::Program(ProgramEvent::Response { conn, frame }) => {
                 self.on_response(shared, act, *conn, frame);
             }
-            SimEventKind::Program(ProgramEvent::ConnectedToProgram) => self.uses_programs = true,
+            SimEventKind::Program(ProgramEvent::ConnectedToProgram { .. }) => self.uses_programs = true,
             SimEventKind::Program(ProgramEvent::Closed { conn }) => self.on_closed(act, *conn),
             _ => {}
         }

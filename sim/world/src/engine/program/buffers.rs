@@ -7,18 +7,26 @@ const MAX_LINE_BYTES: usize = 64 * 1024;
 
 /// Collects the bytes of standard output or standard error, and returns them as lines.
 #[derive(Debug, Default)]
-pub struct LineBuffer(Vec<u8>);
+pub struct LineBuffer {
+    line: Vec<u8>,
+    keeps_long_lines: bool,
+}
 
 impl LineBuffer {
+    /// Returns a buffer that splits no line. The supervisor's limit on all output bounds it.
+    pub(super) fn unlimited() -> LineBuffer {
+        LineBuffer { line: Vec::new(), keeps_long_lines: true }
+    }
+
     /// Returns the lines that `bytes` completes. Each ends with `\n`, and invalid UTF-8 is replaced.
     pub fn push(&mut self, bytes: &[u8]) -> Vec<String> {
         let mut lines = Vec::new();
         for &byte in bytes {
-            if byte == b'\n' || self.0.len() == MAX_LINE_BYTES {
+            if byte == b'\n' || self.line.len() == MAX_LINE_BYTES && !self.keeps_long_lines {
                 lines.push(self.take_line());
             }
             if byte != b'\n' {
-                self.0.push(byte);
+                self.line.push(byte);
             }
         }
         lines
@@ -26,13 +34,13 @@ impl LineBuffer {
 
     /// Returns the incomplete last line of a process that has ended.
     pub fn finish(&mut self) -> Option<String> {
-        (!self.0.is_empty()).then(|| self.take_line())
+        (!self.line.is_empty()).then(|| self.take_line())
     }
 
     fn take_line(&mut self) -> String {
-        self.0.push(b'\n');
-        let line = String::from_utf8_lossy(&self.0).into_owned();
-        self.0.clear();
+        self.line.push(b'\n');
+        let line = String::from_utf8_lossy(&self.line).into_owned();
+        self.line.clear();
         line
     }
 }

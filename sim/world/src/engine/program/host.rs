@@ -100,15 +100,33 @@ impl ProgramHost {
     }
 
     /// Returns the environment of a program's instance, sorted, without [`DIR_VARIABLE`].
-    pub(super) fn environment(&self, program: &ProgramSpec, bootstrap: &str) -> Vec<(String, String)> {
+    pub(super) fn environment(
+        &self,
+        program: &ProgramSpec,
+        bootstrap: &str,
+        dir: &Path,
+    ) -> Vec<(String, String)> {
         let instance = program.instance.to_string();
         let own = [("KAFKA_BOOTSTRAP_SERVERS", bootstrap), (INSTANCE_VARIABLE, instance.as_str())];
         let own =
             DEFAULT_VARIABLES.into_iter().chain(own).map(|(name, value)| (name.to_owned(), value.to_owned()));
         let mut variables = SortedMap::from_iter(self.env.iter().cloned().chain(own));
-        variables.extend(program.env.iter().map(|(name, value)| (name.clone(), value.clone())));
+        variables.extend(program.env.iter().map(|(name, value)| (name.clone(), expand_dir(value, dir))));
         variables.into_iter().collect()
     }
+}
+
+/// Replaces `$HIGHWATER_DIR` and `${HIGHWATER_DIR}`. Nothing else has a special meaning.
+fn expand_dir(value: &str, dir: &Path) -> String {
+    let (dir, short_form) = (dir.to_string_lossy(), format!("${DIR_VARIABLE}"));
+    let value = value.replace(&format!("${{{DIR_VARIABLE}}}"), &dir);
+    let mut parts = value.split(&short_form);
+    let mut expanded = parts.next().unwrap_or_default().to_owned();
+    for rest in parts {
+        let is_longer_name = rest.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '_');
+        expanded.extend([if is_longer_name { short_form.as_str() } else { &*dir }, rest]);
+    }
+    expanded
 }
 
 /// Returns the one name of a directory, since a program's run can depend on it. A missing directory keeps its name.

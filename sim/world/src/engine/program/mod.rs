@@ -11,12 +11,14 @@
 
 mod buffers;
 pub mod builtin;
+mod dir_image;
 pub mod function;
 mod host;
 mod sockets;
 mod state_dir;
 
 use std::net::Ipv4Addr;
+use std::path::Path;
 use std::sync::Arc;
 
 use supervisor::Supervisor;
@@ -25,6 +27,7 @@ use wire::Rope;
 use wire::sans_io::{ConnId, Endpoint, Instant, Nanos};
 
 pub use buffers::{Chunk, FrameBuffer, LineBuffer};
+pub use dir_image::DirImage;
 pub use state_dir::StateDir;
 
 use wire::sorted::SortedMap;
@@ -62,11 +65,25 @@ pub struct ProgramSpec {
     pub builtin: Option<String>,
     /// Further names of its host, which only programs resolve.
     pub aliases: Vec<String>,
+    pub options: LaunchOptions,
     /// Counts from 1.
     pub instance: u32,
     pub code: ProgramCode,
     /// The endpoints of the brokers, ordered by id.
     pub brokers: Vec<Endpoint>,
+}
+
+/// How a server or a command that Highwater configures differs from a user's program.
+#[derive(Clone, Debug, Default)]
+pub struct LaunchOptions {
+    /// It does not run as root, and is stopped with SIGINT: at SIGTERM, PostgreSQL waits for its clients to leave.
+    pub is_server: bool,
+    /// Its standard output is no terminal, for which tools would format it, and long lines stay whole.
+    pub prints_data: bool,
+    /// The process whose `HIGHWATER_DIR` it uses.
+    pub shares_dir_of: Option<ProcId>,
+    /// Written to `HIGHWATER_DIR` before its first start.
+    pub files: Option<Arc<DirImage>>,
 }
 
 /// What runs in a program's process.
@@ -78,9 +95,10 @@ pub enum ProgramCode {
 }
 
 impl ProgramSpec {
-    /// Returns the program's whole environment, except `HIGHWATER_DIR`. `bootstrap` is a list of `host:port`.
-    pub fn environment(&self, bootstrap: &str) -> Vec<(String, String)> {
-        self.host().environment(self, bootstrap)
+    /// Returns the program's whole environment, except `HIGHWATER_DIR`, whose value is `dir`. `bootstrap` is a list of
+    /// `host:port`.
+    pub fn environment(&self, bootstrap: &str, dir: &Path) -> Vec<(String, String)> {
+        self.host().environment(self, bootstrap, dir)
     }
 
     pub fn working_dir(&self) -> std::path::PathBuf {
@@ -206,6 +224,9 @@ impl World {
     /// Starts the next incarnation of a program. A failure stops the world, and gives `None`.
     pub(super) fn open_program(&mut self, p: u32, spec: Arc<ProgramSpec>) -> Option<Slot> {
         let executor = self.launch(p, &spec).map_err(|error| self.fail_program(p, error)).ok()?;
+        let stdout = if spec.options.prints_data { LineBuffer::unlimited() } else { LineBuffer::default() };
+        // A server may load or recover much data before its first connection.
+        let max_busy = if spec.options.is_server { MAX_BUSY_TIME_AFTER_REQUEST } else { MAX_BUSY_TIME };
         Some(Slot::Program(Box::new(ProgramSlot {
             executor,
             spec,
@@ -214,28 +235,25 @@ impl World {
             slice_end: self.now,
             wake_at: Some(self.now),
             busy: Nanos::ZERO,
-            max_busy: MAX_BUSY_TIME,
+            max_busy,
             names_generation: None,
             sockets: Sockets::default(),
-            stdout: LineBuffer::default(),
+            stdout,
             stderr: LineBuffer::default(),
             partial_report: Vec::new(),
         })))
     }
 
     fn launch(&mut self, p: u32, spec: &Arc<ProgramSpec>) -> Result<Executor, ProgramError> {
-        let proc = &mut self.procs[p as usize];
+        let proc = &self.procs[p as usize];
         let seed = derive_seed(self.spec.seed, &format!("process/{}/{}", proc.name, proc.incarnation));
         if let ProgramCode::Function(function) = &spec.code {
             return Ok(Executor::Function(self.launch_function(p, spec, function, seed)));
         }
-        let state_dir = match &proc.state_dir {
-            Some(dir) => dir,
-            None => {
-                let dir = StateDir::create().map_err(|error| ProgramError::StateDir(error.to_string()))?;
-                proc.state_dir.insert(Arc::new(dir))
-            }
-        };
+        let state_dir = self
+            .prepare_state_dir(p, &spec.options)
+            .map_err(|error| ProgramError::StateDir(error.to_string()))?;
+        let proc = &self.procs[p as usize];
         if let Some(config) = &spec.builtin {
             std::fs::write(state_dir.path().join(builtin::CONFIG_FILE), config)
                 .map_err(|error| ProgramError::StateDir(error.to_string()))?;
@@ -243,9 +261,10 @@ impl World {
         let brokers: Vec<String> = spec.brokers.iter().map(|at| format!("{}:{}", at.host, at.port)).collect();
         let launch = Launch {
             command: spec.command.clone(),
-            env: spec.environment(&brokers.join(",")),
+            env: spec.environment(&brokers.join(","), Path::new(protocol::STATE_DIR)),
             working_dir: spec.working_dir(),
-            unprivileged: false,
+            terminal: !spec.options.prints_data && !spec.options.is_server,
+            unprivileged: spec.options.is_server,
             state_dir: state_dir.path().to_owned(),
             host_name: proc.name.to_string(),
             address: address_of(proc.host),
@@ -253,6 +272,24 @@ impl World {
             trace: self.traced_calls.is_some(),
         };
         Ok(Executor::Supervisor(Supervisor::start(&spec.host().supervisor, &launch)?))
+    }
+
+    fn prepare_state_dir(&mut self, p: u32, options: &LaunchOptions) -> std::io::Result<Arc<StateDir>> {
+        if let Some(dir) = &self.procs[p as usize].state_dir {
+            return Ok(dir.clone());
+        }
+        let shared = options.shares_dir_of.and_then(|owner| self.procs[owner.0 as usize].state_dir.clone());
+        let dir = shared.map_or_else(|| StateDir::create().map(Arc::new), Ok)?;
+        if let Some(files) = &options.files {
+            files.write(dir.path())?;
+        }
+        self.procs[p as usize].state_dir = Some(dir.clone());
+        Ok(dir)
+    }
+
+    /// Returns the real directory behind the `HIGHWATER_DIR` of a program that has been started.
+    pub fn state_dir(&self, proc: ProcId) -> Option<&Path> {
+        self.procs[proc.0 as usize].state_dir.as_deref().map(StateDir::path)
     }
 
     /// Handles a program's deadline: applies the outputs of the slice that has ended, and runs the next one if it is due.
@@ -302,6 +339,7 @@ impl World {
         let generation = Some(self.net.names_generation());
         let program = self.program(p).expect("only a running program has a deadline");
         let queued = std::mem::take(&mut program.inputs);
+        let is_server = program.spec.options.is_server;
         // For the film: a program that was woken by a timeout does not act on the last frame.
         let timed_out = queued.is_empty() && program.wake_at != Some(program.slice_end);
         let mut inputs = Vec::new();
@@ -322,6 +360,7 @@ impl World {
         for input in queued {
             inputs.extend(match input {
                 QueuedInput::Frame(conn, frame) => self.program_received(p, conn, frame),
+                QueuedInput::Other(InboxItem::Shutdown) if is_server => Some(Input::Interrupt),
                 QueuedInput::Other(InboxItem::Shutdown) => Some(Input::Terminate),
                 QueuedInput::Other(item) => self.socket_input(p, item)?,
             });

@@ -231,7 +231,7 @@ impl World {
     fn connected(&mut self, p: u32, conn: ConnId) -> Option<Input> {
         // Without a limit, the connection has ended already, and that input follows.
         let limit = self.net.frame_limit(p, conn).unwrap_or(MAX_RESPONSE_BYTES);
-        let is_local = self.net.peer_of(p, conn).is_some_and(|(_, peer, _)| peer == p);
+        let other = self.net.peer_of(p, conn).map(|(_, peer, _)| peer).filter(|peer| *peer != p);
         let Socket { id, peer } = self.sockets(p).by_conn.get_mut(&conn)?;
         let (socket, &mut Peer::Connecting { node, .. }) = (*id, &mut *peer) else { return None };
         *peer = if node.is_some() {
@@ -239,8 +239,9 @@ impl World {
         } else {
             Peer::Program
         };
-        if node.is_none() && !is_local {
-            self.emit_program_event(p, ProgramEvent::ConnectedToProgram);
+        if let (None, Some(other)) = (node, other) {
+            let peer = self.procs[other as usize].name.clone();
+            self.emit_program_event(p, ProgramEvent::ConnectedToProgram { peer });
         }
         Some(Input::Connected { socket })
     }

@@ -21,10 +21,7 @@ pub struct StateDir(PathBuf);
 impl StateDir {
     #[expect(clippy::disallowed_methods, reason = "the process id only keeps the names of directories apart")]
     pub fn create() -> io::Result<StateDir> {
-        #[cfg_attr(not(unix), expect(unused_mut))]
-        let mut builder = DirBuilder::new();
-        #[cfg(unix)]
-        std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
+        let builder = private_dir_builder();
         let parent = std::path::absolute(std::env::temp_dir())?;
         let mut number = 0_u64;
         loop {
@@ -56,6 +53,15 @@ impl Drop for StateDir {
         existing().retain(|path| *path != self.0);
         remove(&self.0);
     }
+}
+
+/// Returns a builder of directories that only this user can access.
+pub(super) fn private_dir_builder() -> DirBuilder {
+    #[cfg_attr(not(unix), expect(unused_mut))]
+    let mut builder = DirBuilder::new();
+    #[cfg(unix)]
+    std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
+    builder
 }
 
 /// A directory that cannot be removed is left to the system's cleanup of temporary files.

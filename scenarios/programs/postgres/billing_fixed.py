@@ -1,0 +1,44 @@
+"""Tries an invoice again until the database has it, and only then commits its order.
+
+highwater test -- python3 billing_fixed.py
+"""
+
+import contextlib
+import json
+import logging
+import os
+import time
+
+import psycopg
+from confluent_kafka import Consumer
+
+KAFKA = {"bootstrap.servers": os.environ.get("KAFKA_BOOTSTRAP_SERVERS", "localhost:9092")}
+consumer = Consumer({**KAFKA, "group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False})
+
+
+class Invoices:
+    connection: psycopg.Connection | None = None
+
+    def add(self, order_id: str, cents: int) -> None:
+        if self.connection is None or self.connection.closed:
+            self.connection = psycopg.connect(os.environ["DATABASE_URL"])
+        with self.connection.transaction():
+            self.connection.execute("INSERT INTO invoices VALUES (%s, %s) ON CONFLICT DO NOTHING", (order_id, cents))
+
+
+invoices = Invoices()
+consumer.subscribe(["orders"])
+with contextlib.closing(consumer):
+    while True:
+        message = consumer.poll(0.5)
+        if message is None or message.error():
+            continue
+        order = json.loads(message.value())
+        while True:
+            try:
+                invoices.add(order["id"], order["amount"] * 120)
+                break
+            except psycopg.OperationalError as error:
+                logging.error("could not save %s: %s", order["id"], error)
+                time.sleep(1)
+        consumer.commit(message)

@@ -1,0 +1,176 @@
+//! Runs the commands that list a program's results, such as a query of its database.
+//!
+//! A command is a second process on the program's host, with the same directory, variables and `HIGHWATER_DIR`. It runs
+//! whenever the wait for the program asks for results, and a last time when the program has stopped. One that connects
+//! to the program itself has its last run just before that.
+
+use std::sync::Arc;
+
+use scenario::program::Program;
+use scenario::{Client, Scenario};
+use wire::sans_io::Nanos;
+use world::program::{DIR_VARIABLE, INSTANCE_VARIABLE, LaunchOptions};
+use world::{ProcId, ProcSpec, ProcessFactory, ProgramCode, SimTime};
+
+use super::control;
+use crate::build;
+use crate::observer::result_commands::{ResultCommand, State};
+use crate::runner::environment::{ClusterProbe, Environment, ProcessAction};
+use crate::runner::{RunFailure, ScenarioRunner};
+
+const TIMEOUT_SECONDS: u64 = 30;
+const TIMEOUT: Nanos = Nanos::from_secs(TIMEOUT_SECONDS);
+
+impl ScenarioRunner {
+    /// Creates the processes of all commands, without starting them.
+    pub(super) fn add_result_commands<E: Environment>(&mut self, env: &mut E) {
+        let scenario = self.scenario.clone();
+        for (index, (client, program)) in scenario.programs().enumerate() {
+            for (sink, words) in program.delivery.iter().flat_map(|delivery| delivery.commands()) {
+                let instances = client.processes();
+                let is_local = instances.len() == 1 || reads_each_instance(&scenario, client, program, words);
+                let mut procs: Vec<ProcId> = Vec::new();
+                for instance in &instances[..if is_local { instances.len() } else { 1 }] {
+                    let mut spec = build::program_spec(&scenario, client, program, instance);
+                    let host =
+                        scenario.program_host.clone().expect("a run begins only if its commands are allowed");
+                    let shares_dir_of = env.probe().process(instance).filter(|_| is_local);
+                    spec.command = words.to_vec();
+                    spec.code = ProgramCode::Command(host);
+                    spec.options =
+                        LaunchOptions { prints_data: true, shares_dir_of, ..LaunchOptions::default() };
+                    self.servers.provide_clients(&mut spec);
+                    let mut name = format!("{instance}-results");
+                    while env.probe().process(&name).is_some() {
+                        name.push('+');
+                    }
+                    let factory = ProcessFactory::Program(Arc::new(spec));
+                    procs.push(env.add_process(ProcSpec::with_factory(&name, instance, factory)));
+                }
+                self.observer.result_commands.push(ResultCommand {
+                    program: index,
+                    sink,
+                    instances,
+                    procs,
+                    asks_program: false,
+                    state: State::NotRun,
+                    lines: Vec::new(),
+                    output: Default::default(),
+                    stderr: Default::default(),
+                });
+            }
+        }
+    }
+
+    /// Starts the selected commands, unless they are running.
+    pub(super) async fn start_result_commands<E: Environment>(
+        &mut self,
+        env: &mut E,
+        selects: impl Fn(&ResultCommand) -> bool,
+    ) -> Result<(), RunFailure> {
+        for command in self.observer.result_commands.iter_mut().filter(|it| selects(it) && !it.is_running()) {
+            command.begin(env.now());
+            for proc in &command.procs {
+                control(env, *proc, ProcessAction::Start).await?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn has_results_to_collect(&self, now: SimTime) -> bool {
+        self.observer.result_commands.iter().any(|command| is_over(command, now))
+    }
+
+    /// Passes the lines of the commands that have succeeded to the verdict, and kills those whose time is over.
+    pub(super) async fn collect_results<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+        let (now, observer) = (env.now(), &mut self.observer);
+        let Some(verdicts) = &mut observer.verdicts else { return Ok(()) };
+        for command in observer.result_commands.iter_mut().filter(|command| is_over(command, now)) {
+            command.state = match command.state {
+                State::Running { failure: Some(code), .. } => State::Failed { code },
+                State::Running { left: 0, since, .. } => {
+                    let lines = std::mem::take(&mut command.lines);
+                    verdicts.programs.on_results(command.program, command.sink, since, lines);
+                    State::Succeeded
+                }
+                _ => State::TimedOut,
+            };
+            for proc in &command.procs {
+                if env.probe().is_alive(*proc) {
+                    control(env, *proc, ProcessAction::Kill).await?;
+                }
+            }
+        }
+        env.deliver_events(self);
+        Ok(())
+    }
+
+    /// Runs the selected commands to their end, after the runs that are in progress.
+    pub(super) async fn run_result_commands<E: Environment>(
+        &mut self,
+        env: &mut E,
+        selects: impl Fn(&ResultCommand) -> bool,
+    ) -> Result<(), RunFailure> {
+        self.await_result_commands(env).await?;
+        self.start_result_commands(env, selects).await?;
+        self.await_result_commands(env).await
+    }
+
+    async fn await_result_commands<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+        while self.observer.result_commands.iter().any(ResultCommand::is_running) {
+            self.run_until(env, TIMEOUT.0, |runner, probe| runner.has_results_to_collect(probe.now()))?;
+            self.collect_results(env).await?;
+        }
+        Ok(())
+    }
+
+    /// Keeps a program from being judged if the last run of one of its commands has failed.
+    pub(super) fn discard_incomplete_results(&mut self) {
+        let Some(verdicts) = &mut self.observer.verdicts else { return };
+        for command in self.observer.result_commands.iter().filter(|it| it.state != State::Succeeded) {
+            verdicts.programs.on_results_failed(command.program);
+        }
+    }
+
+    /// Fails if the last run of a command has failed.
+    pub(super) fn check_result_commands(&self) -> Result<(), RunFailure> {
+        for command in &self.observer.result_commands {
+            let problem = match command.state {
+                State::Failed { code } => format!("exited with {code}"),
+                State::TimedOut => format!("did not exit within {TIMEOUT_SECONDS} s"),
+                _ => continue,
+            };
+            let (client, program) =
+                self.scenario.programs().nth(command.program).expect("the index is valid");
+            let mut commands = program.delivery.iter().flat_map(|delivery| delivery.commands());
+            let (_, words) = commands.find(|(sink, _)| *sink == command.sink).expect("the index is valid");
+            let line = match &self.scenario.secrets.hide_arguments(words)[..] {
+                [shell, option, script] if shell == "sh" && option == "-c" => script.clone(),
+                words => words.join(" "),
+            };
+            let (name, line) = (&client.name, reports::plain::sanitize_line(&line));
+            let mut quote = command.output.quote();
+            quote.add(&format!("{name} logged:"), &self.observer.programs.errors(name));
+            let text =
+                format!("the results of {name} are unknown, because the command `{line}` {problem}{quote}");
+            return Err(RunFailure::expectation(text));
+        }
+        Ok(())
+    }
+}
+
+fn is_over(command: &ResultCommand, now: SimTime) -> bool {
+    matches!(command.state, State::Running { since, left, .. } if left == 0 || now >= since + TIMEOUT)
+}
+
+/// Returns whether a command runs once for each instance of its program. That is wrong for a shared database, whose
+/// rows would all be repeated, and necessary for the files of the instances.
+fn reads_each_instance(scenario: &Scenario, client: &Client, program: &Program, words: &[String]) -> bool {
+    let with_dir = program.env.iter().filter(|(_, value)| value.contains(DIR_VARIABLE));
+    let mut variables = with_dir.map(|(name, _)| name.as_str()).chain([DIR_VARIABLE, INSTANCE_VARIABLE]);
+    let is_used = |name: &str| {
+        words.iter().any(|word| word.contains(&format!("${name}")) || word.contains(&format!("${{{name}")))
+    };
+    let may_share = scenario.programs().any(|(other, it)| other.name != client.name && it.builtin.is_none());
+    !may_share || variables.any(is_used)
+}
