@@ -125,7 +125,7 @@ impl Kernel {
         match call.int(1) {
             libc::F_DUPFD | libc::F_DUPFD_CLOEXEC => self.duplicate(call),
             F_SETLKW | F_OFD_SETLKW => self.lock_file(call),
-            // The placeholder stays as it is, because the three standard streams share theirs.
+            // The placeholder stays as it is, because standard output and standard error share theirs.
             libc::F_SETFL => {
                 let file = self.file_of(call, EBADF)?;
                 self.files[file].nonblocking = call.int(2) & libc::O_NONBLOCK != 0;

@@ -32,7 +32,7 @@ pub struct Child<'a> {
     pub filter: &'a [libc::sock_filter],
 }
 
-/// Forks a traced child that goes on to `execve`, with `/dev/null` as its three standard streams and no other file.
+/// Forks a traced child that goes on to `execve`, with placeholders as its three standard streams and no other file.
 pub fn spawn(child: &Child) -> io::Result<Pid> {
     let pointers = |strings: &[CString]| -> Vec<*const c_char> {
         strings.iter().map(|string| string.as_ptr()).chain([ptr::null()]).collect()
@@ -41,6 +41,8 @@ pub fn spawn(child: &Child) -> io::Result<Pid> {
     let [notifying_filter, filter] = [child.notifying_filter, child.filter]
         .map(|filter| libc::sock_fprog { len: filter.len() as u16, filter: filter.as_ptr().cast_mut() });
     let null = File::options().read(true).write(true).open("/dev/null")?;
+    // grep prints nothing if it finds that its output is /dev/null.
+    let output = File::options().read(true).write(true).open("/dev/zero")?;
     let (gate, mut opener) = io::pipe()?;
     let open_files: Vec<i32> = fs::read_dir("/proc/self/fd")?
         .filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok())
@@ -62,8 +64,8 @@ pub fn spawn(child: &Child) -> io::Result<Pid> {
     unsafe {
         let mut byte = 0u8;
         let mut ready = libc::read(gate.as_raw_fd(), (&raw mut byte).cast(), 1) == 1;
-        for stream in 0..3 {
-            ready &= libc::dup2(null.as_raw_fd(), stream) == stream;
+        for (stream, file) in [(0, &null), (1, &output), (2, &output)] {
+            ready &= libc::dup2(file.as_raw_fd(), stream) == stream;
         }
         // `execve` closes the socket and the listener.
         for &fd in open_files.iter().filter(|&&fd| fd > 2 && fd != child.listener_socket.as_raw_fd()) {
