@@ -8,9 +8,9 @@ const ALLOWED: &[c_long] = &[
     SYS_rt_sigprocmask, SYS_mmap, SYS_mprotect, SYS_munmap, SYS_madvise, SYS_lseek, SYS_pread64,
     SYS_rt_sigaction, SYS_rt_sigreturn, SYS_sigaltstack, SYS_mremap, SYS_msync, SYS_mlock, SYS_mlock2, SYS_munlock,
     SYS_mlockall, SYS_munlockall, SYS_pkey_alloc, SYS_pkey_free, SYS_pkey_mprotect, SYS_membarrier, SYS_arch_prctl,
-    SYS_set_robust_list, SYS_memfd_create, SYS_preadv,
-    SYS_fadvise64, SYS_readahead, SYS_fchdir, SYS_fchmod, SYS_fchown, SYS_umask,
-    SYS_fgetxattr, SYS_fsetxattr, SYS_flistxattr, SYS_fremovexattr, SYS_sched_get_priority_min, SYS_sched_get_priority_max,
+    SYS_set_robust_list, SYS_memfd_create, SYS_preadv, SYS_fadvise64, SYS_readahead, SYS_fchdir, SYS_fchmod, SYS_fchown,
+    SYS_umask, SYS_fgetxattr, SYS_fsetxattr, SYS_flistxattr, SYS_fremovexattr, SYS_sched_get_priority_min,
+    SYS_sched_get_priority_max,
 ];
 
 /// Calls that succeed without effect. The host never crashes in a run, so flushing a file would only cost real time.
@@ -31,12 +31,13 @@ const SYS_MAP_SHADOW_STACK: c_long = 453;
 /// The most frequent calls that stop, which go to the listener if the host allows one. The supervisor must not execute
 /// them through ptrace, because the filter would then notify again.
 #[rustfmt::skip]
-const NOTIFIED: &[c_long] = &[
+pub const NOTIFIED: &[c_long] = &[
     SYS_futex, SYS_epoll_pwait, SYS_epoll_wait, SYS_poll, SYS_read, SYS_write, SYS_recvmsg, SYS_sendmsg, SYS_gettid,
     SYS_nanosleep, SYS_clock_nanosleep, SYS_sched_yield, SYS_readv, SYS_writev, SYS_recvfrom, SYS_sendto, SYS_ppoll,
     SYS_select, SYS_pselect6, SYS_epoll_ctl, SYS_getpid, SYS_sysinfo, SYS_getrandom, SYS_clock_gettime,
     SYS_newfstatat, SYS_fstat, SYS_statx, SYS_stat, SYS_lstat, SYS_getuid, SYS_geteuid, SYS_getgid, SYS_getegid,
-    SYS_pwrite64, SYS_pwritev, SYS_ftruncate, SYS_fallocate,
+    SYS_pwrite64, SYS_pwritev, SYS_ftruncate, SYS_fallocate, SYS_ioctl, SYS_getcwd, SYS_sched_getaffinity,
+    SYS_getrusage, SYS_times, SYS_uname,
 ];
 
 const AUDIT_ARCH_X86_64: u32 = 0xc000_003e;

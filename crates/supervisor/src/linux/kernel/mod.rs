@@ -39,7 +39,7 @@ use super::sys::memory::Memory;
 use super::sys::ptrace::{self, Registers};
 use super::tracer::{self, Failure, Result, Tracer};
 use super::vdso::{Clock, SYSCALL_INSTRUCTION};
-use super::{internal, launch, names, sys};
+use super::{filter, internal, launch, names, sys};
 use crate::protocol::{Error, ExitStatus, Input, Launch, Notice, Output, Resume, Slice};
 use files::Files;
 use process::{Process, Zombie};
@@ -314,6 +314,7 @@ impl Kernel {
 
     /// Lets the host's kernel execute a call in place of the one that has stopped. It works once for each stop.
     fn real_call(&mut self, call: &Call, number: i64, args: &[u64]) -> Result<u64> {
+        assert!(!filter::NOTIFIED.contains(&number), "the call would wait for the listener");
         let thread = self.threads.get_mut(&call.thread).expect("the thread is alive");
         thread.stop(&mut self.tracer)?;
         let registers = Registers { orig_rax: number as u64, ..tracer::with_args(&thread.registers, args) };

@@ -10,7 +10,7 @@
 use std::ffi::OsStr;
 use std::fs::{self, FileTimes};
 use std::io::Write;
-use std::os::unix::ffi::OsStrExt;
+use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
@@ -23,7 +23,7 @@ use super::{Call, Id, Kernel, Outcome};
 use crate::linux::launch::STATE_DIR;
 use crate::linux::layout::{self, SCRATCH};
 use crate::linux::sys::{self, Pid};
-use crate::linux::tracer::{Result, errno, shared_path};
+use crate::linux::tracer::{Result, errno, for_program, shared_path};
 
 pub enum Target {
     Unchanged,
@@ -180,8 +180,12 @@ impl Kernel {
     }
 
     pub(super) fn getcwd(&mut self, call: &Call) -> Result<Outcome> {
-        self.real_call(call, call.number, &[SCRATCH[0], PATH_MAX as u64])?;
-        let mut path = self.visible_path(call.memory.read_path(SCRATCH[0])?);
+        let link = descriptor_path(call, AT_FDCWD);
+        let real = for_program(link.read_link())?.into_os_string().into_vec();
+        if real.ends_with(b" (deleted)") && !Path::new(OsStr::from_bytes(&real)).exists() {
+            return errno(ENOENT);
+        }
+        let mut path = self.visible_path(real);
         path.push(0);
         if path.len() as u64 > call.args[1] {
             return errno(ERANGE);
