@@ -6,7 +6,7 @@ use supervisor::protocol::{ExitStatus, Input, Output, SocketId};
 use crate::world::{SECOND, World, case, shell};
 
 /// Runs a command with and without a seccomp listener, and returns what it has printed.
-fn repeats(command: &[String], seed: u8) -> String {
+pub fn repeats(command: &[String], seed: u8) -> String {
     let first = World::succeed(command.to_vec(), seed);
     let second = World::start_without_listener(command.to_vec(), seed).unwrap().finish();
     assert_eq!(first.printed, second.printed);

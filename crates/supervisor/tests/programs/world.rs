@@ -34,6 +34,7 @@ pub fn shell(script: &str) -> Vec<String> {
 
 pub struct World {
     supervisor: Supervisor,
+    launch: Launch,
     pub state_dir: TempDir,
     pub now: u64,
     pub inputs: Vec<Input>,
@@ -77,6 +78,7 @@ impl World {
         };
         Ok(World {
             supervisor: Supervisor::start(supervisor, &launch)?,
+            launch,
             state_dir,
             now: 0,
             inputs: vec![Input::Hosts(vec![("server".to_owned(), SERVER)])],
@@ -85,6 +87,19 @@ impl World {
             trace: Vec::new(),
             connections: Vec::new(),
         })
+    }
+
+    /// Starts a program whose supervisor runs under a limit, such as `-v 100000`.
+    pub fn start_under_ulimit(limit: &str, command: Vec<String>) -> Result<World, Error> {
+        let args = vec!["-c".into(), format!("ulimit {limit} && exec \"$0\"").into(), SUPERVISOR.into()];
+        World::start_with(&SupervisorCommand { executable: "sh".into(), args }, command, 1)
+    }
+
+    /// Kills the program, and starts another incarnation with the same directory.
+    pub fn restart(&mut self, change: impl FnOnce(&mut Launch)) {
+        change(&mut self.launch);
+        let command = SupervisorCommand { executable: SUPERVISOR.into(), args: Vec::new() };
+        self.supervisor = Supervisor::start(&command, &self.launch).unwrap();
     }
 
     /// Runs a command that must exit with 0 and cause no notice.

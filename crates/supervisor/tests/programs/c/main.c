@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <grp.h>
 #include <ifaddrs.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
@@ -24,6 +25,7 @@
 #include <sys/prctl.h>
 #include <sys/random.h>
 #include <sys/select.h>
+#include <sys/shm.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -54,6 +56,7 @@ static long tenths(void) {
 }
 
 #include "bad_input.c"
+#include "machine.c"
 #include "sockets.c"
 #include "tasks.c"
 
@@ -75,6 +78,7 @@ int main(int argc, char **argv) {
 #define CASE(name) if (argc == 2 && !strcmp(argv[1], #name)) return name(), 0;
     CASE(identity) CASE(threads) CASE(timers) CASE(signals) CASE(processes) CASE(print_and_pause)
     CASE(readiness) CASE(connections) CASE(server) CASE(interfaces)
+    CASE(keyed_segment) CASE(change_user)
     CASE(crash) CASE(unknown_call) CASE(bad_arguments) CASE(deadlock) CASE(many_threads) CASE(many_processes)
     CASE(spin_for_flag) CASE(spin_alone) CASE(spin_beside_sleeper) CASE(count_until_flag) CASE(two_sleepers)
     return 2;

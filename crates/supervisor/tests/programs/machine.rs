@@ -1,0 +1,81 @@
+//! What has no native counterpart to compare with. The comparisons are in tests/interop/services/probes.
+
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+
+use supervisor::protocol::{Error, ExitStatus, Notice};
+
+use crate::behaviour::repeats;
+use crate::world::{SECOND, World, case, shell};
+
+#[test]
+fn shared_memory_is_private_and_ends_with_a_kill() {
+    let mut worlds = [1, 2].map(|seed| World::start(case("keyed_segment"), seed).unwrap());
+    for world in &mut worlds {
+        assert_eq!(world.run(SECOND), Ok(None));
+        world.restart(|_| {});
+        assert_eq!(world.run(SECOND), Ok(None));
+        assert_eq!(world.printed, "1\n1\n");
+    }
+}
+
+#[test]
+fn an_unprivileged_program_is_not_root_and_owns_its_directory() {
+    let mut world = World::start(shell("test $(id -u) != 0 && test -O $HIGHWATER_DIR"), 1).unwrap();
+    world.restart(|launch| launch.unprivileged = true);
+    world.finish();
+}
+
+#[test]
+fn only_root_changes_its_user_and_gets_a_warning() {
+    let mut world = World::start(case("change_user"), 1).unwrap();
+    assert_eq!(world.run(SECOND), Ok(Some(ExitStatus::Code(0))), "{}", world.printed);
+    let is_root = world.state_dir.path().metadata().unwrap().uid() == 0;
+    assert_eq!(matches!(world.notices()[..], [Notice::Difference { .. }]), is_root);
+}
+
+#[test]
+fn file_times_are_virtual_and_outlast_a_kill() {
+    let mut world =
+        World::start(shell("exec 3>$HIGHWATER_DIR/log; sleep 5; echo a >&3; sleep 100"), 1).unwrap();
+    fs::write(world.state_dir.path().join("prepared"), "").unwrap();
+    assert_eq!(world.run(10 * SECOND), Ok(None));
+    world
+        .restart(|launch| launch.command = shell("cd $HIGHWATER_DIR; mv log old; stat -c %Y prepared old ."));
+    assert_eq!(world.finish().printed, "1700000000\n1700000005\n1700000010\n");
+}
+
+#[test]
+fn listings_are_sorted_and_disks_have_a_fixed_size() {
+    let script = "cd $HIGHWATER_DIR; touch c a d b $(mktemp); echo $(ls -f); stat -f -c '%a %S' .";
+    assert_eq!(repeats(&shell(script), 1), ". .. a b c d\n16777216 4096\n");
+}
+
+#[test]
+fn grep_prints_its_matches() {
+    assert_eq!(repeats(&shell("echo one | grep o"), 1), "one\n");
+}
+
+#[test]
+fn addresses_repeat_under_a_memory_limit_or_the_error_names_it() {
+    let run =
+        || World::start_under_ulimit("-v 1000000", case("identity")).map(|world| world.finish().printed);
+    match run() {
+        // Containers refuse `personality`.
+        Err(Error::Exec { reason, .. }) => assert!(reason.contains("ulimit -v"), "{reason}"),
+        first => assert_eq!(first.unwrap(), run().unwrap()),
+    }
+}
+
+#[test]
+fn a_call_with_another_effect_gives_a_warning() {
+    for script in ["ulimit -v 1000000 && ls /", "ls /proc"] {
+        let mut world = World::start(shell(script), 1).unwrap();
+        assert_eq!(world.run(10 * SECOND), Ok(Some(ExitStatus::Code(0))), "{}", world.printed);
+        assert!(
+            matches!(world.notices()[..], [Notice::Difference { .. }]),
+            "{script}: {:?}",
+            world.notices()
+        );
+    }
+}
