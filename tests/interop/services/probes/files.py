@@ -109,6 +109,14 @@ def probe_own_files_in_tmp() -> object:
     return seen, path.exists(), path.name in os.listdir()
 
 
+def probe_removed_working_directory() -> object:
+    os.mkdir("a (deleted)")
+    os.chdir("a (deleted)")
+    path = Path.cwd()
+    path.rmdir()
+    return path.name, error_of(os.getcwd)
+
+
 def probe_mounts() -> object:
     points = [line.split()[1] for line in Path("/proc/mounts").read_text().splitlines()]
     df = subprocess.run(["df", "-P", "."], capture_output=True, check=False)
