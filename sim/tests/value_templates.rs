@@ -57,10 +57,10 @@ fn a_file_of_values_is_copied_into_the_text_or_refused() {
     let loaded = load("lines.txt").unwrap_or_else(|e| panic!("{e}"));
     assert_eq!(loaded.text.lines().count(), text("lines.txt").lines().count());
     let copy = scenario::parse(Path::new("elsewhere.json"), loaded.text).unwrap().variant(None).unwrap();
-    let ClientKind::Producer { values: Some(values), .. } = &copy.clients[0].kind else {
+    let ClientKind::Producer { template: Some(template), .. } = &copy.clients[0].kind else {
         panic!("no values")
     };
-    assert_eq!(values.texts(), ["a \"{message}\"", "b"]);
+    assert_eq!(template.values, ["a \"{message}\"", "b"].map(client::workload::Template::new));
 
     let problems =
         [("../outside.txt", "outside"), ("empty.txt", "empty"), (".", "regular"), ("none", "cannot be read")];

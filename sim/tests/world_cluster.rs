@@ -122,7 +122,7 @@ fn lab(seed: u64) -> World {
             count: None,
             keys: 20,
             size: 1_000,
-            values: None,
+            template: None,
             partition: None,
             first_message: 0,
             config: SortedMap::from([("acks".to_owned(), "all".to_owned())]),

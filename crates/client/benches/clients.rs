@@ -252,7 +252,7 @@ fn producer(keys: u32) -> Process {
         count: None,
         keys,
         size: 100,
-        values: None,
+        template: None,
         partition: None,
         first_message: 0,
         config: Default::default(),

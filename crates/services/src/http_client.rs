@@ -12,7 +12,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::workload::ValueTemplates;
+use client::workload::{RecordTemplate, Template};
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
 use hyper::client::conn::http1;
@@ -49,6 +49,7 @@ const ESCAPED: &AsciiSet = &CONTROLS
 
 struct Client {
     config: HttpClient,
+    template: RecordTemplate,
     instances: Vec<Instance>,
     /// The index of the instance whose turn is next.
     turn: Cell<usize>,
@@ -97,7 +98,14 @@ impl Client {
         };
         let instance = |name: &String| Instance { name: name.clone(), ..Instance::default() };
         let instances = config.instances.iter().map(instance).collect();
-        Ok(Client { config, instances, turn: Cell::new(0), sent: Cell::new(sent), sent_file })
+        Ok(Client {
+            template: config.template(),
+            config,
+            instances,
+            turn: Cell::new(0),
+            sent: Cell::new(sent),
+            sent_file,
+        })
     }
 
     fn has_more(&self) -> bool {
@@ -128,7 +136,7 @@ impl Client {
     }
 
     async fn send(&self, stream: TcpStream, instance: &Instance) -> io::Result<()> {
-        let number = self.config.first + self.sent.get();
+        let number = self.sent.get();
         self.sent.update(|sent| sent + 1);
         self.sent_file.write_all_at(&self.sent.get().to_le_bytes(), 0)?;
         let message = self.render(number);
@@ -153,19 +161,11 @@ impl Client {
     }
 
     fn render(&self, number: u64) -> HttpMessage {
-        let HttpClient { name, method, url, headers, bodies, keys, .. } = &self.config;
-        let message = format!("{name}-{number}");
-        let key = number.checked_rem(*keys).map(|index| format!("k{index}").into_bytes());
-        let fill = |template: &String| {
-            let template = ValueTemplates::new(vec![template.clone()]).expect("there is one template");
-            text(&template.render(message.as_bytes(), number, key.as_deref()))
-        };
-        HttpMessage {
-            method: method.clone(),
-            path: fill(&url.path),
-            headers: headers.iter().map(|(name, value)| (name.clone(), fill(value))).collect(),
-            body: fill(&bodies[(number % bodies.len() as u64) as usize]),
-        }
+        let HttpClient { name, method, url, .. } = &self.config;
+        let wall_ms = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as i64;
+        let record = self.template.render(name, number, wall_ms);
+        let path = Template::new(&url.path).render(&self.template.variables(name, number, wall_ms));
+        HttpMessage { method: method.clone(), path, headers: record.headers, body: record.value }
     }
 
     fn encode(&self, message: &HttpMessage) -> io::Result<Request<Full<Bytes>>> {

@@ -378,7 +378,7 @@ struct CommonParams<'a> {
 }
 
 fn producer_factory(common: CommonParams<'_>, kind: &ClientKind, first_message: u64) -> ClientFactory {
-    let ClientKind::Producer { topic, rate, count, keys, size, values, partition } = kind else {
+    let ClientKind::Producer { topic, rate, count, keys, size, template, partition } = kind else {
         unreachable!("the caller matched a producer")
     };
     let spec = ProducerSpec {
@@ -389,7 +389,7 @@ fn producer_factory(common: CommonParams<'_>, kind: &ClientKind, first_message: 
         count: *count,
         keys: (*keys).min(u64::from(u32::MAX)) as u32,
         size: *size as usize,
-        values: values.clone(),
+        template: template.clone().map(Arc::new),
         partition: *partition,
         first_message,
         config: common.config,

@@ -25,7 +25,7 @@ fn producer(config: &[(&str, &str)]) -> Process {
         count: None,
         keys: 0,
         size: 20,
-        values: None,
+        template: None,
         partition: Some(0),
         first_message: 0,
         config: settings(config),

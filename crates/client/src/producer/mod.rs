@@ -410,7 +410,7 @@ impl Producer {
     /// Fails a record before it is in a batch, and with it the current transaction.
     #[cold]
     #[inline(never)]
-    fn fail_record(
+    pub(crate) fn fail_record(
         &mut self,
         topic: TopicIndex,
         record: &NewRecord<'_>,

@@ -4,7 +4,7 @@
 //! The messages of client `NAME` have the values `NAME-0`, `NAME-1`, …, padded with spaces to the configured
 //! size, and cycle through the keys `k0`, `k1`, …. Message `i` is due at start + i / rate, so two runs
 //! produce the same messages at the same times. A restarted process continues with the number that it is
-//! given. With [`ValueTemplates`], the name `NAME-N` is in the header [`MESSAGE_HEADER`] instead of the value.
+//! given. With a [`RecordTemplate`], the name `NAME-N` is in the header [`MESSAGE_HEADER`] instead of the value.
 
 mod admin;
 mod consumer;
@@ -14,6 +14,7 @@ mod producer;
 mod reader;
 mod template;
 mod transactional;
+mod uuid;
 
 use alloc::string::ToString;
 use alloc::sync::Arc;
@@ -31,8 +32,11 @@ pub use poison::{Poison, PoisonEffect, PoisonedRecord};
 pub use polled::{identify_record, parse_message};
 pub use producer::{ProducerClient, ProducerSpec};
 pub use reader::{ReaderClient, ReaderSpec};
-pub use template::{MESSAGE_HEADER, ValueTemplates};
+pub use template::{
+    EncodeError, Encoder, MESSAGE_HEADER, Placeholder, RecordTemplate, RecordText, Template, Variables,
+};
 pub use transactional::{ProducerCall, TransactionalClient, TransactionalSpec};
+pub use uuid::MessageUuid;
 
 /// A message rate: `messages` per `per`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,5 +1,6 @@
 //! A scenario's producer.
 
+use alloc::string::ToString;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
@@ -7,9 +8,10 @@ use wire::Codecs;
 use wire::sans_io::{Endpoint, Instant, Nanos, Now};
 
 use super::polled::NumberedText;
-use super::{MESSAGE_HEADER, Rate, ValueTemplates};
+use super::{MESSAGE_HEADER, Rate, RecordTemplate};
 use crate::Rng;
 use crate::config::{ConfigError, ProducerConfig, Settings};
+use crate::error::ClientError;
 use crate::event::{ClientEvent, SubmittedMessage};
 use crate::io::{Input, Output, Outputs};
 use crate::metadata::TopicIndex;
@@ -36,8 +38,8 @@ pub struct ProducerSpec {
     pub keys: u32,
     /// Size of a value in bytes, unless its text is longer.
     pub size: usize,
-    /// Replaces the padded values, and `size`.
-    pub values: Option<ValueTemplates>,
+    /// Replaces the padded values, `size` and `keys`.
+    pub template: Option<Arc<RecordTemplate>>,
     /// `None` leaves the choice to the partitioner.
     pub partition: Option<i32>,
     /// Number of the first message; after a restart, one more than the last one sent.
@@ -166,7 +168,7 @@ impl ProducerClient {
 
     #[inline(always)]
     fn send(&mut self, now: Now, topic: TopicIndex, number: u64, at: Instant, out: &mut Outputs) {
-        if self.spec.values.is_some() {
+        if self.spec.template.is_some() {
             return self.send_from_template(now, topic, SubmittedMessage { number, at }, out);
         }
         let value = self.value.format([&self.spec.name, "-"], number, self.spec.size);
@@ -192,19 +194,22 @@ impl ProducerClient {
         message: SubmittedMessage,
         out: &mut Outputs,
     ) {
-        let (number, spec) = (message.number, &self.spec);
-        let name = self.value.format([&spec.name, "-"], number, 0);
-        let key = number.checked_rem(u64::from(spec.keys)).map(|key| self.key.format(["k", ""], key, 0));
-        let value = spec.values.as_ref().map(|values| values.render(name, number, key));
+        let template = self.spec.template.as_ref().expect("the caller has found a template");
+        let text = template.render(&self.spec.name, message.number, now.wall_ms);
+        let encoded = template.encode(&text);
+        let headers = text.headers.iter().map(|(key, value)| (key.as_str(), Some(value.as_bytes())));
+        let headers: Vec<_> = headers.chain([(MESSAGE_HEADER, Some(text.name.as_bytes()))]).collect();
         let record = NewRecord {
-            partition: spec.partition,
+            partition: self.spec.partition,
             timestamp: now.wall_ms,
-            key,
-            value: value.as_deref(),
-            headers: &[(MESSAGE_HEADER, Some(name))],
+            key: encoded.as_ref().ok().and_then(|(key, _)| key.as_deref()),
+            value: encoded.as_ref().ok().map(|(_, value)| &value[..]),
+            headers: &headers,
             message,
         };
-        if let Err(SendError::Blocked) = self.producer.send(now, topic, &record, out) {
+        if let Err(error) = &encoded {
+            self.producer.fail_record(topic, &record, ClientError::kafka(error.to_string()), out);
+        } else if let Err(SendError::Blocked) = self.producer.send(now, topic, &record, out) {
             self.blocked_since = Some(message.at);
         }
     }

@@ -7,6 +7,7 @@
 //! producer error it exits.
 
 use alloc::collections::VecDeque;
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
@@ -17,7 +18,7 @@ use wire::sans_io::{Endpoint, Instant, Nanos, Now};
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::polled::{identify_record, message_header};
-use super::{MESSAGE_HEADER, Names, Poison, PoisonEffect, PoisonedRecord, transactional_config};
+use super::{Names, Poison, PoisonEffect, PoisonedRecord, transactional_config};
 use crate::Rng;
 use crate::backoff::fork;
 use crate::config::{ConfigError, Settings};
@@ -72,8 +73,8 @@ struct SourceRecord {
     offset: i64,
     key: Option<Bytes>,
     value: Option<Bytes>,
-    /// Value of the header [`MESSAGE_HEADER`], which the copy keeps.
-    header: Option<Bytes>,
+    /// The headers of a record that comes from a template, which the copy keeps.
+    headers: Vec<(String, Option<Bytes>)>,
     message: MessageId,
 }
 
@@ -364,12 +365,18 @@ impl TransactionalClient {
             if message.client != MessageId::FOREIGN {
                 likely = message.client;
             }
+            let headers = match message_header(record.headers) {
+                Some(_) => {
+                    record.headers.map(|it| (it.key.into(), it.value.map(Bytes::copy_from_slice))).collect()
+                }
+                None => Vec::new(),
+            };
             buffer.push_back(SourceRecord {
                 partition: partition.clone(),
                 offset: record.offset,
                 key: record.key.map(Bytes::copy_from_slice),
                 value: record.value.map(Bytes::copy_from_slice),
-                header: message_header(record.headers).map(Bytes::copy_from_slice),
+                headers,
                 message,
             });
         });
@@ -503,13 +510,14 @@ impl TransactionalClient {
 
     fn send(&mut self, now: Now, record: usize, out: &mut Outputs) -> Result<i32, SendError> {
         let source = &self.batch[record];
-        let header = source.header.as_deref().map(|name| (MESSAGE_HEADER, Some(name)));
+        let headers: Vec<_> =
+            source.headers.iter().map(|(key, value)| (key.as_str(), value.as_deref())).collect();
         let new = NewRecord {
             partition: None,
             timestamp: now.wall_ms,
             key: source.key.as_deref(),
             value: source.value.as_deref(),
-            headers: header.as_slice(),
+            headers: &headers,
             message: SubmittedMessage { number: self.first + self.sent, at: now.mono },
         };
         let to = self.to.expect("the output topic is registered on Input::Start");

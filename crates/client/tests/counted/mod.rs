@@ -64,7 +64,7 @@ pub fn produce(records: u64, batch_size: &str) -> AllocationCount {
         count: Some(records),
         keys: 10,
         size: 20,
-        values: None,
+        template: None,
         partition: Some(0),
         first_message: 0,
         config: settings(&[("batch.size", batch_size)]),

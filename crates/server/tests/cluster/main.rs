@@ -90,7 +90,7 @@ fn producer(cluster: &Cluster, rate: u64) -> Process {
         count: None,
         keys: 0,
         size: 100,
-        values: None,
+        template: None,
         partition: None,
         first_message: 0,
         config: SortedMap::new(),

@@ -8,10 +8,14 @@
 //! discarded, so memory is proportional to the log and not to time. In a compacted log, a message does not
 //! count as lost if a later message with the same key is known.
 
+mod key_templates;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
 use wire::sorted::SortedMap;
+
+pub(crate) use key_templates::KeyTemplates;
 
 /// Identifies a message by its producer and its number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -198,6 +202,7 @@ pub struct History {
     duplicated: Vec<u64>,
     /// For each client: the number of keys that its messages cycle through; 0 if they have no keys.
     keys: Vec<u64>,
+    pub(crate) key_templates: KeyTemplates,
     anomalies: Vec<Anomaly>,
 }
 
@@ -488,8 +493,8 @@ impl History {
 
     /// Returns the key of a message, if its producer uses keys.
     fn key(&self, message: Message) -> Option<u64> {
-        let keys = self.keys.get(message.client as usize).copied().filter(|keys| *keys > 0)?;
-        Some(u64::from(message.number) % keys)
+        let keys = *self.keys.get(message.client as usize)?;
+        u64::from(message.number).checked_rem(keys).or_else(|| self.key_templates.key(message))
     }
 
     /// Returns the highest known offset of each key. The map is empty if the partition was never compacted.

@@ -140,6 +140,7 @@ impl Checkers {
         for (number, keys) in scenario.producer_keys().into_iter().enumerate() {
             history.keys(number as u32, keys);
         }
+        history.key_templates = crate::history::KeyTemplates::of(scenario);
         Checkers {
             history,
             positions: Positions::default(),

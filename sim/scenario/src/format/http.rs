@@ -33,7 +33,7 @@ pub(super) const HTTP_CLIENT: Schema = Schema::Object(&Object {
         ),
         opt("rate", Schema::Rate, "Requests per second, minute or hour, at most 1000/s. Default: 10/s."),
         opt("count", Schema::Int(0, i64::MAX), "Number of requests to send. Default: no limit."),
-        opt("first", Schema::Int(0, i32::MAX as i64), "The number of the first request. Default: 0."),
+        super::templates::FIRST,
         opt(
             "keys",
             Schema::Int(0, 1_000_000_000),

@@ -26,6 +26,7 @@ pub(crate) mod setting_changes;
 pub(crate) mod settings;
 pub(crate) mod step;
 pub(crate) mod swarm;
+pub mod templates;
 pub(crate) mod value_templates;
 pub(crate) mod values;
 pub(crate) mod verbs;
@@ -319,6 +320,11 @@ const PRODUCER: Schema = Schema::Object(&Object {
         ),
         opt("size", Schema::Size, "Size of a value. Default: 100 bytes."),
         value_templates::VALUE,
+        templates::KEY,
+        templates::HEADERS,
+        templates::FIRST,
+        templates::KEY_FORMAT,
+        templates::VALUE_FORMAT,
         opt("partition", Schema::Int(0, 100_000), "Send all messages to this partition."),
     ],
 });

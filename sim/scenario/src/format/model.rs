@@ -230,9 +230,10 @@ impl Scenario {
     }
 
     /// Returns the number of distinct keys of each producer, in the order of `producer_names`; 0 means no
-    /// keys.
+    /// keys, or keys from a template.
     pub fn producer_keys(&self) -> Vec<u64> {
         let keys = |c: &Client| match c.kind {
+            _ if c.kind.key_template().is_some() => vec![0; c.processes().len()],
             ClientKind::Producer { keys, .. } => vec![keys; c.processes().len()],
             _ if c.kind.makes_inputs() => vec![0],
             _ => Vec::new(),
@@ -274,7 +275,7 @@ pub enum ClientKind {
         /// Size of a value, in bytes.
         size: u32,
         /// Replaces the values `NAME-N`, and `size`.
-        values: Option<client::workload::ValueTemplates>,
+        template: Option<client::workload::RecordTemplate>,
         /// Fixed partition for all messages.
         partition: Option<i32>,
     },

@@ -6,7 +6,7 @@
 use std::io::Read;
 use std::path::Path;
 
-use client::workload::ValueTemplates;
+use client::workload::Template;
 
 use crate::diagnostic::Diagnostic;
 use crate::syntax::read;
@@ -23,8 +23,9 @@ pub(crate) const VALUE: Field = opt(
         &[Schema::Text, Schema::List(&Schema::Text), Schema::Object(&VALUE_FILE)],
         "a template, a list of templates, or { \"file\": PATH }",
     ),
-    "The text of each value, without padding. {message} is replaced by NAME-N, {number} by N and {key} by the \
-     key. Several templates are used in turn. The header highwater-message then holds NAME-N.",
+    "The text of each value, without padding. {message} is replaced by NAME-N, {number} by first + N, {key} by the \
+     key, {uuid} by the message's UUID, {uuid:LABEL} by a further one, {1..50} by these numbers in turn, and {now} or \
+     {now_ms} by the time. Several templates are used in turn. The header highwater-message then holds NAME-N.",
 );
 
 const VALUE_FILE: Object = Object {
@@ -68,22 +69,17 @@ pub fn read_value_lines(path: &Path) -> Result<Vec<String>, ValueFileError> {
 }
 
 /// Parses the `value` of a producer.
-pub(crate) fn parse(producer: &Tree) -> Result<Option<ValueTemplates>, Diagnostic> {
-    let Some(value) = producer.field("value") else { return Ok(None) };
-    if let Some(size) = producer.field("size") {
-        return Err(size
-            .error("a producer with a value cannot have a size")
-            .help("remove \"size\": a value is exactly the text of its template"));
-    }
+pub(crate) fn parse(value: &Tree) -> Result<Vec<Template>, Diagnostic> {
     if value.field("file").is_some() {
         let problem = "a file of values can only be named in a scenario that is itself read from a file";
         return Err(value
             .error(problem)
             .help("write the lines as a list: \"value\": [\"first\", \"second\"]"));
     }
-    let texts = value.one_or_many().iter().map(read::string).collect::<Result<_, _>>()?;
-    let empty = || value.error("found an empty list, expected at least one template");
-    ValueTemplates::new(texts).ok_or_else(empty).map(Some)
+    match value.one_or_many() {
+        [] => Err(value.error("found an empty list, expected at least one template")),
+        texts => texts.iter().map(|text| read::text(text).map(Template::new)).collect(),
+    }
 }
 
 /// Returns the text of the scenario at `path` with the lines of each file of values in place of its name. All

@@ -27,7 +27,7 @@ fn spec(config: &[(&str, &str)]) -> ProducerSpec {
         count: Some(10),
         keys: 0,
         size: 20,
-        values: None,
+        template: None,
         partition: Some(0),
         first_message: 0,
         config: settings(config),

@@ -237,7 +237,7 @@ impl Diagnosis<'_> {
     /// Returns the producer's own setting that its messages exceed. A broker never sees those, so most have no partition.
     fn client_size_limit(&self, proc: ProcId, failed: &FailedBatch) -> Option<&'static str> {
         let size = match self.client_of(proc).map(|client| &client.kind) {
-            Some(ClientKind::Producer { size, values: None, .. }) => u64::from(*size),
+            Some(ClientKind::Producer { size, template: None, .. }) => u64::from(*size),
             _ => 0,
         };
         let limit = |setting| self.client_value(proc, setting).and_then(|value| value.parse::<u64>().ok());

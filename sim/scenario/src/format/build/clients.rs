@@ -108,7 +108,7 @@ fn client(name: &str, kind: &str, tree: &Tree, clusters: &[Cluster]) -> Result<C
             count: tree.optional("count", read::integer)?,
             keys: tree.optional("keys", read::integer)?.unwrap_or(0),
             size: tree.optional("size", read::size)?.map_or(100, |s| s.min(u64::from(u32::MAX)) as u32),
-            values: crate::format::value_templates::parse(tree)?,
+            template: crate::format::templates::parse(name, tree)?,
             partition: tree.optional("partition", read::integer)?,
         },
         "consumer" => consumer(tree, processing)?,

@@ -212,7 +212,7 @@ fn producer_exemption(client: &Client, view: &SimView<'_>) -> Option<LivenessExe
     if partitions.is_empty() {
         return Some(LivenessExemption::NoTopic);
     }
-    if *keys == 0 && is_compacted(topic, view) {
+    if *keys == 0 && client.kind.key_template().is_none() && is_compacted(topic, view) {
         let declared = view.runner.scenario.topics.iter().find(|declared| declared.name == *topic);
         let policy = declared.and_then(|declared| declared.config.get("cleanup.policy"));
         let policy = policy.or(view.runner.scenario.cluster.config.get("log.cleanup.policy"));
