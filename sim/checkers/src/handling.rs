@@ -26,6 +26,11 @@ pub enum Action {
     /// A rebalance has assigned the input's partition to the instance.
     Assigned,
     Fetched,
+    /// An HTTP client has sent the input to the instance.
+    Requested,
+    Answered {
+        status: u16,
+    },
     /// The instance began to fetch at this offset, beyond the input.
     Skipped {
         to: i64,

@@ -4,6 +4,10 @@
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mistake {
+    /// An HTTP request has a result in one place and none in another.
+    DualWrite,
+    /// A service ended after it had accepted an HTTP request, and before the result was complete.
+    AnsweredBeforeResult,
     CommitBeyondFetched,
     StartedAtLatest,
     AbortWithoutRewind,
@@ -49,6 +53,12 @@ impl Mistake {
     /// Returns the sentence that follows the facts in a report.
     pub fn advice(self) -> Option<&'static str> {
         Some(match self {
+            Mistake::DualWrite => {
+                "Writes to two places are not atomic: store the second in an outbox, in the transaction of the first, and keep it there until it is acknowledged."
+            }
+            Mistake::AnsweredBeforeResult => {
+                "Accept a request only once its result is acknowledged, or is in an outbox that keeps it until then."
+            }
             Mistake::CommitBeyondFetched => {
                 "Commit the offset of the last processed record plus one, and no more."
             }

@@ -10,6 +10,8 @@ use wire::sans_io::Nanos;
 use wire::sorted::{SortedMap, SortedSet};
 
 use scenario::Scenario;
+use scenario::builtin::Report;
+use scenario::program::Source;
 use world::{ProcEvent, ProgramEvent, SimEvent, SimEventKind, SimTime, World};
 
 use super::dependencies::Dependencies;
@@ -46,6 +48,8 @@ struct Health {
     client: String,
     restarts: bool,
     has_delivery: bool,
+    /// Such a service may connect to Kafka late, or leave that to a relay.
+    takes_requests: bool,
     is_function: bool,
     is_server: bool,
     needs: Vec<String>,
@@ -77,6 +81,8 @@ struct Health {
 /// The reason why a program has not worked.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum ProgramProblem {
+    #[error("{name} {problem}")]
+    WrongProtocol { name: String, problem: String },
     #[error("{name} could not start: {reason}")]
     CannotStart { name: String, reason: String },
     #[error("{name} exited with {code} before it had connected to a broker{output}")]
@@ -111,6 +117,11 @@ impl ProgramHealth {
                 restarts,
                 has_delivery,
                 is_function,
+                takes_requests: program
+                    .delivery
+                    .iter()
+                    .flat_map(|it| &it.from)
+                    .any(|from| matches!(from, Source::Requests(_))),
                 is_server: program.server.is_some(),
                 needs: program.needs.clone(),
                 is_builtin: program.builtin.is_some(),
@@ -152,6 +163,13 @@ impl ProgramHealth {
                     health.not_found.push_back(readable(line));
                 }
                 health.count_output(name, line)
+            }
+            SimEventKind::Program(ProgramEvent::Report(report))
+                if matches!(**report, Report::BadRequest { .. }) =>
+            {
+                report
+                    .problem()
+                    .map(|problem| ProgramProblem::WrongProtocol { name: name.to_owned(), problem })
             }
             SimEventKind::Program(event) => return health.on_program_event(event),
             _ => None,
@@ -235,12 +253,14 @@ impl Health {
             ProgramEvent::Request { .. } => self.sent_request = true,
             ProgramEvent::Response { .. } => self.connected = true,
             ProgramEvent::ConnectedToProgram { .. } if !self.has_delivery => self.connected = true,
+            ProgramEvent::Listening { .. } if self.takes_requests => self.connected = true,
             ProgramEvent::Listening { .. } => self.listens = true,
             ProgramEvent::Refused { address } if self.refused.len() < MAX_REFUSED => {
                 self.refused.insert(address.clone());
             }
             // The user cannot change what a server asks of the kernel.
-            ProgramEvent::Notice(notice) if self.is_server && *notice != Notice::Preempted => {}
+            ProgramEvent::Notice(notice)
+                if (self.is_server || self.is_builtin) && *notice != Notice::Preempted => {}
             ProgramEvent::Notice(notice) if !self.notices.contains(notice) => {
                 self.notices.push(notice.clone())
             }
@@ -296,6 +316,7 @@ impl Health {
     /// Returns whether the process has connected, or is a server for other programs.
     fn works(&self, hidden_servers: bool) -> bool {
         self.is_builtin
+            || self.takes_requests
             || self.connected
             || (!self.has_delivery && !self.sent_request && (self.listens || hidden_servers))
     }

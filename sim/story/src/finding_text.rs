@@ -92,6 +92,8 @@ pub(crate) fn mistake(mistake: Mistake) -> Option<&'static str> {
         Mistake::CommitBeforeResult => "committed the offset too early",
         Mistake::PartialResults => "made only some of its results",
         Mistake::CommitDespiteFault => "committed despite a fault of a dependency",
+        Mistake::DualWrite => "completed only one of two writes",
+        Mistake::AnsweredBeforeResult => "accepted the request before its result was safe",
         Mistake::StatedBeforeAck => "did not wait for the acknowledgement",
         Mistake::ReadUncommitted => "reads with read_uncommitted",
         Mistake::RetryWithoutIdempotence => "retried a send without idempotence",
@@ -168,11 +170,7 @@ impl Lane {
         format!(
             "{} {}",
             self.message.as_deref().unwrap_or("A record"),
-            if self.is_partial {
-                "lacks a result"
-            } else {
-                harm(self.finding.checker(), self.input.is_some())
-            }
+            if self.is_partial { "lacks a result" } else { harm(self.finding.checker(), self.is_of_input()) }
         )
     }
 
@@ -207,7 +205,7 @@ impl Lane {
         use Action::*;
         let step = &self.steps[index];
         let message = self.message.as_deref().unwrap_or("the record");
-        let result = if self.input.is_some() { "the result" } else { message };
+        let result = if self.is_of_input() { "the result" } else { message };
         let again = if self.is_repetition(index) { " again" } else { "" };
         let has_peers = self
             .steps
@@ -223,6 +221,10 @@ impl Lane {
                 "is assigned the partition".to_owned(),
             ),
             Fetched => (Row::Input, "fetched", by, format!("fetches {message}{again}")),
+            Requested => (Row::Input, "requested", String::new(), format!("is sent the request {message}")),
+            Answered { status } => {
+                (Row::Commit, "answered", format!(" {status}"), format!("answers with the status {status}"))
+            }
             Skipped { to } => (
                 Row::Input,
                 "skipped",

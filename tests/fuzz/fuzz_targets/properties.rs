@@ -1,5 +1,5 @@
-//! Fuzzes properties files: the parser, a node's configuration, a list of voters, a SCRAM credential and rules for
-//! principals accept the input or return an error.
+//! Fuzzes properties files: the parser, a node's configuration, a list of voters, a SCRAM credential, a URL and
+//! rules for principals accept the input or return an error.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
@@ -23,6 +23,9 @@ fuzz_target!(|data: &[u8]| {
     }
     if let Ok(mapper) = PrincipalMapper::parse(&String::from_utf8_lossy(data)) {
         std::hint::black_box(mapper.apply("CN=alice,OU=shop"));
+    }
+    if let Ok(url) = String::from_utf8_lossy(data).parse::<scenario::builtin::Url>() {
+        assert_eq!(url.to_string().parse(), Ok(url));
     }
     if let Err(error) = Properties::from_text(data) {
         assert!(!error.to_string().is_empty());

@@ -58,7 +58,7 @@ pub struct TestArgs {
     pub ordered: bool,
     /// Require a result only for the inputs whose value contains a match of this regular expression
     /// [default: all but those that the program skips in two runs without faults]
-    #[arg(long, value_name = "REGEX", requires = "from", value_parser = parse_filter)]
+    #[arg(long, value_name = "REGEX", requires = "source", value_parser = parse_filter)]
     pub only: Option<String>,
     /// Number of processes of the program, from 1 to 10
     ///

@@ -151,7 +151,11 @@ impl Setup {
                 let is_done = json!({ "client": feed.name, "acked": { "at_least": count } });
                 json!({ "expect": is_done, "within": seconds(duration + 120.0), "optional": !self.same_state })
             }
-            Source::Requests(_) => json!({ "wait": seconds(duration) }),
+            Source::Requests(_) => {
+                let is_done = json!({ "client": feed.name, "sent": { "at_least": count } });
+                // A slow service holds its client back.
+                json!({ "expect": is_done, "within": seconds(4.0 * duration + 120.0), "optional": true })
+            }
         })
     }
 

@@ -12,7 +12,8 @@ use clap::ValueEnum;
 use serde_json::{Value, json};
 use world::rng::SimRng;
 
-use super::document::{BACKLOG, numbered};
+use super::dependencies::Kind;
+use super::document::{BACKLOG, numbered, one_or_list};
 use super::setup::{BROKERS, Setup};
 
 /// A kind of fault. Seeds take the kinds in this order, so those that find the most bugs come first.
@@ -28,6 +29,14 @@ pub enum FaultKind {
     LostDbAck,
     /// Writes fail for 7 s, and then the program is killed
     KillInOutage,
+    /// The program is killed right after it has answered an HTTP request
+    KillAfterResponse,
+    /// A stub answers with 503 for 7 s; every second time, the program is then killed
+    StubError,
+    /// A stub is slow for 7 s, and then the program is killed; or one response takes 35 s
+    SlowStub,
+    /// A stub handles a call, and its response is lost
+    LostStubResponse,
     /// One write fails with an error that is not retriable
     RejectedWrite,
     /// The program is killed after the broker has applied a commit
@@ -92,7 +101,7 @@ const FAILOVER: &str = "7s";
 const GRACE: &str = "10s";
 
 /// The intercepts that only wait for the program to work.
-const READING: &str = "reading";
+pub const READING: &str = "reading";
 const WORKING: &str = "working";
 
 impl Fault {
@@ -122,6 +131,10 @@ impl FaultKind {
             DependencyKill | KillAfterDbCommit | KillInDbOutage | LostDbAck | KillBeforeDbCommit
             | DbKillInCommit | DependencyDisconnect | DependencyPause => {
                 setup.dependencies.all.is_empty().then_some("--with DEPENDENCY")
+            }
+            KillAfterResponse => setup.http.request.is_none().then_some("--request"),
+            StubError | SlowStub | LostStubResponse => {
+                setup.http.stubs.is_empty().then_some("--stub HOST:PORT")
             }
             KillInOutage | Restart | Pause if !setup.has_input() => Some("--from TOPIC"),
             KillAfterCommit | KillBeforeCommit | Rebalance | FailedCommit | KillAtStart | AbortedInput
@@ -179,6 +192,10 @@ impl<'a> FaultWriter<'a> {
             FaultKind::DbKillInCommit => self.kill_database_in_commit(),
             FaultKind::DependencyDisconnect => self.disconnect_dependency(),
             FaultKind::DependencyPause => self.pause_dependency(),
+            FaultKind::KillAfterResponse => self.kill_after_response(),
+            FaultKind::StubError => self.stub_error(),
+            FaultKind::SlowStub => self.slow_stub(),
+            FaultKind::LostStubResponse => self.lost_stub_response(),
             FaultKind::KillInOutage => self.kill_in_outage(),
             FaultKind::RejectedWrite => self.fail_write(json!({ "error": "UNKNOWN_SERVER_ERROR" }), 1),
             FaultKind::KillAfterCommit => {
@@ -311,7 +328,11 @@ impl<'a> FaultWriter<'a> {
             json!(["Produce", "Heartbeat", "ConsumerGroupHeartbeat"]),
             json!(["OffsetCommit", "TxnOffsetCommit"]),
         ]);
-        self.intercept("pause", json!({ "api": apis, "do": { "pause": "sender", "for": "50s" } }));
+        let intercept = match self.setup.consumes() {
+            true => json!({ "api": apis, "do": { "pause": "sender", "for": "50s" } }),
+            false => self.requests(json!({ "pause": "receiver", "when": "answered", "for": "50s" })),
+        };
+        self.intercept("pause", intercept);
         self.await_hit("pause", COMMIT_WAIT);
         self.wait("50s");
         self.release("pause");
@@ -324,7 +345,7 @@ impl<'a> FaultWriter<'a> {
 
     fn disconnect(&mut self) {
         self.await_first_write();
-        self.steps.push(json!({ "cut": { "between": [self.setup.name, "brokers"] } }));
+        self.steps.push(json!({ "cut": { "between": [self.workers(), "brokers"] } }));
         self.wait("35s");
         self.steps.push(json!({ "heal": "all" }));
     }
@@ -349,8 +370,10 @@ impl<'a> FaultWriter<'a> {
 
     /// Waits until the program fetches, and then for a random time.
     pub fn await_reading(&mut self) {
-        let api = if self.setup.consumes() { "Fetch" } else { "Produce" };
-        self.intercept(READING, json!({ "api": api, "do": { "delay": "1ms" } }));
+        if self.setup.http.request.is_some() {
+            return self.await_requests();
+        }
+        self.intercept(READING, json!({ "api": "Fetch", "do": { "delay": "1ms" } }));
         self.await_hit(READING, START_WAIT);
         self.wait_between(500, 3000);
     }
@@ -406,7 +429,7 @@ impl<'a> FaultWriter<'a> {
 
     /// Restricts an intercept to the writes of results.
     pub fn writes(&self, rest: Value) -> Value {
-        let mut intercept = json!({ "api": "Produce" });
+        let mut intercept = json!({ "api": "Produce", "from": self.workers() });
         let topics = &self.setup.written_topics;
         if !topics.is_empty() {
             intercept["topic"] = topics[(self.form % topics.len() as u64) as usize].as_str().into();
@@ -419,9 +442,9 @@ impl<'a> FaultWriter<'a> {
         intercept
     }
 
-    /// Returns the longest wait for a write, which for a program without input includes its start.
+    /// Returns the longest wait for a write, which may include a producer's start or the interval of a relay.
     fn write_wait(&self) -> &'static str {
-        if self.setup.has_input() { REQUEST_WAIT } else { COMMIT_WAIT }
+        if self.setup.consumes() { REQUEST_WAIT } else { COMMIT_WAIT }
     }
 
     pub fn intercept(&mut self, name: &str, mut intercept: Value) {
@@ -451,6 +474,13 @@ impl<'a> FaultWriter<'a> {
     }
 
     // --- choices
+
+    /// Returns the program, and the commands of `--with`, which may make results for it as the relay of an outbox does.
+    pub fn workers(&self) -> Value {
+        let commands =
+            self.setup.dependencies.all.iter().filter(|it| it.kind == Kind::Command).map(|it| &it.name);
+        one_or_list([&self.setup.name].into_iter().chain(commands).map(|name| json!(name)))
+    }
 
     pub fn choose<T: Clone, const N: usize>(&self, forms: [T; N]) -> T {
         forms[(self.form % N as u64) as usize].clone()

@@ -13,7 +13,7 @@ use super::args::TestArgs;
 use super::dependencies::Dependencies;
 use super::document::{BACKLOG, Expected, ReferenceRun, SHOP, UPSTREAM};
 use super::faults::{Fault, FaultKind, FaultWriter};
-use super::http::Http;
+use super::http::{CALLER, Http};
 use super::input::Input;
 use super::jvm::Jvm;
 use super::part::{Part, Sink, Source};
@@ -94,7 +94,10 @@ impl Setup {
         if args.command.is_empty() {
             return Err(SetupError::NoCommand);
         }
-        let name = client_name(&Secrets::default().hide_arguments(&args.command));
+        let mut name = client_name(&Secrets::default().hide_arguments(&args.command));
+        if name == CALLER && args.http.request.is_some() {
+            name = "service".to_owned();
+        }
         let mut setup = Setup {
             input: Input::new(args, &name).map_err(SetupError::part)?,
             schemas: Schemas::new(args, &name).map_err(SetupError::part)?,

@@ -18,6 +18,7 @@ mod commits;
 mod delivery;
 mod dependencies;
 mod frames;
+mod http;
 mod ids;
 mod journal;
 mod last_values;
@@ -168,6 +169,9 @@ impl Programs {
     fn with_names(names: MessageNames, programs: Vec<(String, Option<Delivery>)>) -> Programs {
         let (mut shared, mut log) = (Shared::new(names), FinalLog::default());
         for delivery in programs.iter().filter_map(|(_, delivery)| delivery.as_ref()) {
+            if delivery.from.is_empty() {
+                shared.stated_topics.extend(delivery.result_topics().map(str::to_owned));
+            }
             for topic in delivery.result_topics().filter(|topic| delivery.state.contains_key(*topic)) {
                 shared.acked_values.track(topic);
                 log.last_values.track(topic);
@@ -190,7 +194,10 @@ impl Programs {
         event: &SimEventKind,
     ) -> Effects {
         let now = self.shared.tick(at);
-        if self.journals[program].delivery.is_none() {
+        if let Some(effects) = self.on_http_event(program, process, event) {
+            return effects;
+        }
+        if self.journals[program].delivery.is_none() && !self.shared.http.callers.contains_key(&**process) {
             self.shared.incidents.on_event(process, now, event);
         }
         self.journals[program].on_event(&mut self.shared, process, event)
@@ -201,14 +208,6 @@ impl Programs {
     pub fn on_results(&mut self, program: usize, sink: usize, at: SimTime, lines: Vec<String>) {
         self.shared.tick(at);
         self.journals[program].on_results(&self.shared, sink, lines);
-    }
-
-    /// Records a request that the HTTP stub `stub` has answered. Its key is the path, and its value the body.
-    pub fn on_stub_request(&mut self, stub: &str, at: SimTime, request: &WholeRecord, status: u16) {
-        self.shared.tick(at);
-        for journal in &mut self.journals {
-            journal.on_stub_request(&self.shared, stub, request, status);
-        }
     }
 
     /// Records whether the network now separates the process `client` from the process `dependency`.

@@ -52,13 +52,18 @@ impl<'a> Progress<'a> {
         Progress { journal, delivery, shared, ends, results, dead_letters, retries }
     }
 
-    /// Returns the inputs that the program has received and that `only` selects.
+    /// Returns the inputs that the program has received and that `only` selects. A request that was not accepted
+    /// needs its results only once it has one.
     pub fn inputs(&self) -> impl DoubleEndedIterator<Item = Message> {
+        let has_result = |message: Message| self.results.iter().any(|(.., tally)| tally.of(message).0 > 0);
+        let requests = self.journal.requests.all.iter().filter(move |(message, request)| {
+            request.is_selected && (request.is_accepted() || has_result(**message))
+        });
         self.journal
             .input
             .required()
             .map(|(message, ..)| *message)
-            .chain(self.journal.accepted.iter().copied())
+            .chain(requests.map(|(message, _)| *message))
     }
 
     fn counts(&self, message: Message) -> Counts {

@@ -40,7 +40,8 @@ impl Case<'_> {
             ("ignores-sigterm", self.ignores_sigterm()),
             ("not-running", (abandoned > 0).then(not_running)),
         ];
-        all.into_iter().filter_map(|(name, text)| Some(ProgramWarning { name, text: text? })).collect()
+        let habits = all.into_iter().filter_map(|(name, text)| Some(ProgramWarning { name, text: text? }));
+        habits.chain(self.request_warnings()).collect()
     }
 
     /// Returns a clause such as "billing committed offset 213 of orders-0 at 6.114 s".

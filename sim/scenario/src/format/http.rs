@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::builtin::Builtin;
 use super::program::Program;
-use super::{COMMON, CONFIG, RESTART, placement};
+use super::{COMMON, CONFIG, RESTART, dependencies, placement};
 use crate::diagnostic::Diagnostic;
 use crate::syntax::read;
 use crate::syntax::schema::{Object, ObjectId, Schema, opt, req};
@@ -57,6 +57,7 @@ pub(super) const HTTP_STUB: Schema = Schema::Object(&Object {
         RESTART,
         placement::CLUSTER,
         placement::LOCATION,
+        dependencies::ALIASES,
         opt("port", Schema::Int(1, 65_535), "The port to listen on. Default: 80."),
         opt("status", Schema::Int(200, 599), "The status of the response. Default: 200."),
         opt("headers", CONFIG, "Its headers. A body that is JSON gets that Content-Type by default."),
@@ -246,13 +247,14 @@ pub(super) fn stub(tree: &Tree) -> Result<Program, Diagnostic> {
         return Err(body.error(format!("a response with the status {status} has no body")).help("remove it"));
     }
     let default_body = if has_body { "{}" } else { "" };
-    Ok(Program::of_builtin(Builtin::HttpStub(HttpStub {
+    let stub = Program::of_builtin(Builtin::HttpStub(HttpStub {
         port: tree.optional("port", read::integer)?.unwrap_or(DEFAULT_PORT),
         status,
         headers: headers(tree)?,
         body: tree.optional("body", read::string)?.unwrap_or_else(|| default_body.to_owned()),
         path: tree.optional("path", path)?.unwrap_or_else(|| "/".to_owned()),
-    })))
+    }));
+    Ok(Program { aliases: super::values::strings(tree.field("aliases")), ..stub })
 }
 
 /// Finds the processes to which each HTTP client sends.
@@ -275,6 +277,43 @@ pub(super) fn resolve_urls(root: &Tree, clients: &mut [Client]) -> Result<(), Di
             return Err(url.error(format!("there is no program \"{host}\"")).suggest(host, &known));
         };
         http.instances = instances.clone();
+    }
+    Ok(())
+}
+
+/// Checks each `{ "requests": NAME }` in a delivery.
+pub(super) fn check_deliveries(root: &Tree, clients: &[Client]) -> Result<(), Diagnostic> {
+    for service in clients {
+        let kinds = root.required("clients")?.required(&service.name)?.entries();
+        let Some(delivery) = kinds.iter().find_map(|kind| kind.value.field("delivery")) else { continue };
+        let names = |key: &str| {
+            delivery.field(key).into_iter().flat_map(Tree::one_or_many).filter_map(|it| it.field("requests"))
+        };
+        let program = |name: &Tree| clients.iter().find(|it| name.text() == Some(&it.name))?.program();
+        if let Some(name) = names("to").find(|name| program(name).and_then(Program::http_stub).is_none()) {
+            return Err(name.error(format!("found {}, expected the name of an http_stub", name.describe())));
+        }
+        for name in names("from") {
+            let Some(caller) = program(name).and_then(Program::http_client) else {
+                return Err(
+                    name.error(format!("found {}, expected the name of an http_client", name.describe()))
+                );
+            };
+            if !service.processes().contains(&caller.instances[0]) {
+                let text =
+                    format!("{} sends to {}, and not to {}", caller.name, caller.url.host, service.name);
+                return Err(name
+                    .error(text)
+                    .help("give the delivery to the program that answers the requests"));
+            }
+            if let Some(ordered) = delivery.field("ordered").filter(|it| it.boolean() == Some(true)) {
+                return Err(ordered.error("concurrent requests have no order").help("remove \"ordered\""));
+            }
+            if let Some(state) = delivery.field("state") {
+                let text = "faults decide which requests are accepted, so no final state can be expected";
+                return Err(state.error(text).help("remove \"state\""));
+            }
+        }
     }
     Ok(())
 }

@@ -8,6 +8,7 @@ pub mod liveness;
 mod programs;
 mod progress;
 pub(crate) mod report;
+mod requests;
 mod results;
 
 use scenario::{ClientKind, ClusterId};
@@ -90,6 +91,7 @@ impl ScenarioRunner {
         let has_delivery = self.scenario.programs().any(|(_, program)| program.delivery.is_some());
         if has_delivery {
             self.restore_cluster(env).await?;
+            self.await_accepted_requests(env).await?;
         }
         // The cluster cannot become idle while other clients write or change it.
         self.stop_clients(env, |kind| {

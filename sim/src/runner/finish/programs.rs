@@ -57,12 +57,7 @@ impl ScenarioRunner {
             return Ok(());
         }
         let scenario = self.scenario.clone();
-        for proc in processes(env.probe(), scenario.programs().map(|(client, _)| client)) {
-            resume_if_paused(env, proc).await?;
-        }
-        if scenario.programs().any(|(_, program)| program.delivery.is_some()) {
-            self.start_dependencies(env).await?.map_err(RunFailure::expectation)?;
-        }
+        self.restore_programs(env).await?;
         self.add_result_commands(env);
         for stage in [Stage::Producers, Stage::Consumers, Stage::Others] {
             let programs =
@@ -94,6 +89,18 @@ impl ScenarioRunner {
             self.stop_programs(env, layer, DEPENDENCY_GRACE).await?;
         }
         self.await_transactions(env)
+    }
+
+    /// Resumes all programs, and starts the dependencies that are down if a guarantee is to be checked.
+    pub(super) async fn restore_programs<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+        let scenario = self.scenario.clone();
+        for proc in processes(env.probe(), scenario.programs().map(|(client, _)| client)) {
+            resume_if_paused(env, proc).await?;
+        }
+        if scenario.programs().any(|(_, program)| program.delivery.is_some()) {
+            self.start_dependencies(env).await?.map_err(RunFailure::expectation)?;
+        }
+        Ok(())
     }
 
     /// Waits until all of these programs are done at the same time, since one may read the results of another.

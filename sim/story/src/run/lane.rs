@@ -33,6 +33,11 @@ impl Lane {
         self.decisive.map_or(self.finding.at, |index| self.steps[index].at)
     }
 
+    /// Returns true if the message is a record or a request that the program was given, and not one of its own.
+    pub fn is_of_input(&self) -> bool {
+        self.input.is_some() || self.steps.iter().any(|step| step.action == Action::Requested)
+    }
+
     /// Returns true if a step of the same kind precedes this one.
     pub fn is_repetition(&self, index: usize) -> bool {
         let kind = |step: &TraceStep| std::mem::discriminant(&step.action);
@@ -61,7 +66,7 @@ impl Lane {
         let shows_harm = |index: &usize| {
             matches!(
                 (self.finding.checker(), &self.steps[*index].action),
-                (Some(Checker::MissingResult), Committed { .. } | Stated)
+                (Some(Checker::MissingResult), Committed { .. } | Stated | Answered { .. })
                     | (Some(Checker::DuplicateResult | Checker::ReorderedResult), Sent { .. } | Printed)
                     | (Some(Checker::NoProgress), Fetched | Refused { .. })
             )

@@ -7,6 +7,7 @@ use super::traces::Medium;
 use super::{Input, Trace};
 use crate::Checker;
 use crate::handling::Handling;
+use crate::history::Message;
 use crate::mistake::Mistake;
 use crate::program::case::{Case, Explanation, ProgramFinding};
 use crate::program::log::Fate;
@@ -154,9 +155,9 @@ impl<'a> Case<'a> {
     }
 
     /// Returns a sentence about the last request for an input that a stub has refused, after a space.
-    pub(super) fn refusal(&self, input: &Input<'_>, gap: &Gap<'_>) -> Option<String> {
+    pub(super) fn refusal(&self, message: Message, gap: &Gap<'_>) -> Option<String> {
         let stub = self.journal.external.get(&gap.index).filter(|_| gap.trace.medium == Medium::Request)?;
-        let (at, status) = stub.refused.get(&input.message)?;
+        let (at, status) = stub.refused.get(&message)?;
         Some(format!(
             " {} answered a request for it with the status {status} at {}.",
             gap.place.name,

@@ -275,7 +275,7 @@ impl<'a> Case<'a> {
             self.committed(input, commit)
         );
         facts += &self.incident_facts("In between", between);
-        let refusal = self.refusal(input, gap);
+        let refusal = self.refusal(input.message, gap);
         let has_failure = !incidents.is_empty() || refusal.is_some();
         facts.extend(refusal);
         let end = end.filter(|end| Some(end.at) < self.journal.stopped_at);

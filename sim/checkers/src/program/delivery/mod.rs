@@ -6,6 +6,7 @@ mod missing;
 mod order;
 mod producer;
 mod repeated;
+mod requests;
 mod results;
 mod setup;
 mod stall;
@@ -102,7 +103,10 @@ impl<'a> Case<'a> {
                 .judge_producer(delivery, delivery.result_topics().next().expect("a producer has a topic")),
             false => {
                 let (inputs, results) = (self.inputs(ends), self.results());
-                let mut judgement = self.judge_consumer(delivery, &inputs, &results, ending);
+                let mut judgement = match self.journal.callers().next() {
+                    Some(_) => self.judge_requests(&results, ending),
+                    None => self.judge_consumer(delivery, &inputs, &results, ending),
+                };
                 self.check_state(delivery, &inputs, &mut judgement);
                 judgement.outcomes.places =
                     results.places.into_iter().map(|place| (place.name, place.role)).collect();

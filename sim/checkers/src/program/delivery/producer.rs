@@ -27,7 +27,8 @@ impl Case<'_> {
             ));
         }
         let others = self.other_written_topics();
-        if output.sample.is_none() && (output.stated.is_empty() || !others.is_empty()) {
+        let has_records = self.log.records(topic).next().is_some();
+        if output.sample.is_none() && (output.stated.is_empty() || !others.is_empty() && !has_records) {
             return refusal(format!("{name} sent no record to {topic}{others}"));
         }
         let mut judgement = match output.stated.is_empty() {
@@ -80,8 +81,9 @@ impl Case<'_> {
     fn check_statements(&self, topic: &str) -> Judgement {
         let output = &self.journal.output;
         let ids = Words::new(output.stated.keys().map(String::as_str));
+        let contents = self.journals.iter().flat_map(|writer| &writer.output.contents);
         let named: BTreeMap<u64, Vec<usize>> =
-            output.contents.iter().map(|(hash, record)| (*hash, ids.in_record(record))).collect();
+            contents.map(|(hash, record)| (*hash, ids.in_record(record))).collect();
         let traces =
             self.traces(topic, &|fingerprint, _| named.get(&fingerprint).cloned().unwrap_or_default());
         let mut stated: Vec<(usize, (&String, &Act))> = output.stated.iter().enumerate().collect();
@@ -96,13 +98,20 @@ impl Case<'_> {
             ));
             return judgement;
         }
+        if let Some(((_, (id, _)), relay)) = stated.first().zip(traces.relay).filter(|_| traces.is_empty()) {
+            let (relay, name) = (&self.journals[relay].name, &self.journal.name);
+            judgement.problem = Some(format!(
+                "no record of {relay} in {topic} contains an id that {name} stated, such as {id}"
+            ));
+            return judgement;
+        }
         for (index, (id, act)) in stated {
             let trace = &traces.of(&index);
             let handling = || self.record_handling(topic, &trace.sends, Some((id, *act)));
             judgement.processed += u64::from(trace.count > 0);
             judgement.duplicates += trace.count.saturating_sub(1);
             if trace.lacks_result() && self.journal.forbids_loss() {
-                let explanation = self.explain_stated(*act, trace);
+                let explanation = self.explain_stated(*act, trace, traces.relay);
                 let headline = format!("{id} is not in {topic}.");
                 explanation
                     .finding(Checker::MissingResult, self.subject(), &headline)
@@ -120,8 +129,8 @@ impl Case<'_> {
         judgement
     }
 
-    /// Explains a message that was stated at `act` and is not in the log.
-    fn explain_stated(&self, act: Act, trace: &Trace) -> Explanation {
+    /// Explains a message that was stated at `act` and is not in the log. `relay` writes for the program.
+    fn explain_stated(&self, act: Act, trace: &Trace, relay: Option<usize>) -> Explanation {
         if let Some(gone) = self.gone(&trace.sends) {
             return self.explain_gone(gone, "it");
         }
@@ -129,6 +138,16 @@ impl Case<'_> {
         if let Some(attempt) = trace.sends.last().map(|id| self.attempt(*id)) {
             return self
                 .explain_failed_send(attempt, (attempt.act.run == act.run).then_some((act.at, stated)));
+        }
+        if let Some(mut explanation) = self.explain_last_send(trace) {
+            explanation.facts = format!("{who} {stated}. {}", explanation.facts);
+            return explanation;
+        }
+        if let Some(relay) = relay.map(|index| &self.journals[index].name) {
+            let incidents = self.incident_facts("Then", &self.incidents(Some(act.run), act.at, None));
+            return Mistake::Unknown.because(format!(
+                "{who} {stated}, but {relay}, which writes to that topic, never sent it.{incidents}"
+            ));
         }
         match self.end_soon_after(act) {
             Some(end) => self.early_end(act, end).because(format!(
@@ -139,19 +158,21 @@ impl Case<'_> {
         }
     }
 
-    fn explain_copies(&self, trace: &Trace) -> Explanation {
+    pub(super) fn explain_copies(&self, trace: &Trace) -> Explanation {
         let (first, second) = (&trace.results[0], &trace.results[1]);
-        self.explain_resend(first, second, &[]).unwrap_or_else(|| {
-            let facts = first.act.zip(second.act).map(|(one, other)| {
-                let restart = if one.run == other.run { "" } else { ", in another process," };
-                let (who, whom) = (self.who(one.run), self.who(other.run));
-                format!(
-                    "{who} sent it at {}, and {whom}{restart} at {}.",
-                    self.time(one.at),
-                    self.time(other.at)
-                )
-            });
-            Mistake::Unknown.because(facts.unwrap_or_default())
-        })
+        self.explain_resend(first, second, &[]).or_else(|| self.explain_relayed_twice(trace)).unwrap_or_else(
+            || {
+                let facts = first.act.zip(second.act).map(|(one, other)| {
+                    let restart = if one.run == other.run { "" } else { ", in another process," };
+                    let (who, whom) = (self.who(one.run), self.who(other.run));
+                    format!(
+                        "{who} sent it at {}, and {whom}{restart} at {}.",
+                        self.time(one.at),
+                        self.time(other.at)
+                    )
+                });
+                Mistake::Unknown.because(facts.unwrap_or_default())
+            },
+        )
     }
 }

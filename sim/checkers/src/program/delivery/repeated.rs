@@ -177,7 +177,7 @@ impl<'a> Case<'a> {
             })
     }
 
-    fn explain_relayed_twice(&self, trace: &Trace) -> Option<Explanation> {
+    pub(super) fn explain_relayed_twice(&self, trace: &Trace) -> Option<Explanation> {
         let [first, .., last] = trace.relayed[..] else { return None };
         let (one, other) = (self.attempt(first).act, self.attempt(last).act);
         Some(Mistake::Unknown.because(format!(
@@ -231,7 +231,7 @@ impl<'a> Case<'a> {
         format!("{name} has {} {nouns}, {}.", trace.count, self.first_two(trace))
     }
 
-    fn first_two(&self, trace: &Trace) -> String {
+    pub(super) fn first_two(&self, trace: &Trace) -> String {
         let (first, second) = (&trace.results[0], &trace.results[1]);
         let places = match (&first.place, &second.place) {
             (Some((one, at)), Some((other, again))) if one == other => {

@@ -72,7 +72,7 @@ impl Case<'_> {
     }
 
     /// Returns the last line on the program's standard error as a sentence after a full stop, or an empty string.
-    fn last_words(&self) -> String {
+    pub(super) fn last_words(&self) -> String {
         let line =
             self.journal.runs.len().checked_sub(1).map(|run| self.last_error_line(run)).unwrap_or_default();
         if line.is_empty() { line } else { format!(".{}", line.trim_end_matches('.')) }
@@ -99,7 +99,7 @@ impl Case<'_> {
     }
 
     /// Describes sinks in which nothing names an input, unless a proven mistake explains that.
-    fn unnamed_results(
+    pub(super) fn unnamed_results(
         &self,
         example: Message,
         results: &Results<'_>,
@@ -132,9 +132,12 @@ impl Case<'_> {
             return None;
         }
         let last_words = if others.is_empty() { self.last_words() } else { String::new() };
-        let from = self.journal.input.topics.join(" and ");
+        let received = match self.journal.callers().next() {
+            Some(_) => "accepted requests".to_owned(),
+            None => format!("fetched from {}", self.journal.input.topics.join(" and ")),
+        };
         Some(format!(
-            "{name} fetched from {from}, but nothing {place} contains the name of an input, such as {example}{others}{last_words}"
+            "{name} {received}, but nothing {place} contains the name of an input, such as {example}{others}{last_words}"
         ))
     }
 

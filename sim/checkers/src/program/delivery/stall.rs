@@ -150,7 +150,7 @@ impl Case<'_> {
         if let Some((_, fetch)) = last_fetch {
             facts += &self.incident_facts("Then", &self.incidents(Some(fetch.run), fetch.at, None));
         }
-        facts.extend(self.refusal(first, &gap));
+        facts.extend(self.refusal(first.message, &gap));
         if let Some(send) = gap.trace.sends.last() {
             let failed = self.explain_failed_send(self.attempt(*send), None).facts;
             facts = format!("{facts} As for its result, {failed}");

@@ -4,10 +4,12 @@ use scenario::program::Sink;
 use wire::TopicPartition;
 use wire::sorted::ColdSort;
 
+use super::results::Assessment;
 use super::{Input, Trace};
 use crate::handling::{Action, Handling};
+use crate::history::Message;
 use crate::program::case::Case;
-use crate::program::journal::{Act, Answer, Commit, Stamp};
+use crate::program::journal::{Act, Answer, Commit, HttpRequest, Stamp};
 use crate::program::log::{Fate, SendId, acked_offset};
 
 type Step = (Act, Action);
@@ -23,12 +25,10 @@ impl Case<'_> {
         traces: &[Trace],
         extra: Option<Step>,
     ) -> Handling {
-        let mut steps: Vec<Step> = traces.iter().flat_map(|trace| self.send_steps(&trace.sends)).collect();
+        let mut steps = self.result_steps(traces);
         steps.extend(extra);
         steps.extend(self.fetches(input).iter().map(|act| (*act, Action::Fetched)));
         steps.extend(self.jump_over(input).map(|jump| (jump.act, Action::Skipped { to: jump.to })));
-        let lines = traces.iter().flat_map(|trace| &trace.results).filter(|result| result.place.is_none());
-        steps.extend(lines.filter_map(|line| Some((line.act?, Action::Printed))));
         let times = steps.iter().map(|(act, _)| act.at);
         let work = times.clone().min()..times.max();
         let owners = &self.journal.input.partition(input.index).owners;
@@ -36,22 +36,57 @@ impl Case<'_> {
             owners.iter().filter(|act| work.contains(&Some(act.at))).map(|act| (*act, Action::Assigned)),
         );
         steps.extend(self.deciding_commits(input).map(|commit| self.commit_step(commit)));
+        Handling {
+            offset: Some(input.offset),
+            ..self.message_handling(input.message, input.partition.clone(), steps)
+        }
+    }
+
+    pub(super) fn request_handling(
+        &self,
+        message: Message,
+        request: &HttpRequest,
+        assessment: &Assessment,
+    ) -> Handling {
+        let traces = &assessment.traces;
+        let mut steps = self.result_steps(traces);
+        steps.push((request.sent, Action::Requested));
+        // The client may see a response only after the end of the run that gave it.
+        let mut answered = request.last_act();
+        answered.at = self.journal.runs[answered.run].end.map_or(answered.at, |end| end.at.min(answered.at));
+        steps.extend(request.status().map(|status| (answered, Action::Answered { status })));
+        let last_send = traces.iter().find_map(|trace| trace.sends.last().or(trace.relayed.last()));
+        let topic = self.journal.sinks().iter().find_map(Sink::topic).unwrap_or_default();
+        let partition =
+            last_send.map_or_else(|| TopicPartition::new(topic, 0), |id| self.attempt(*id).partition.clone());
+        let is_partial = assessment.has_any_result() && assessment.surplus == 0;
+        Handling { is_partial, ..self.message_handling(message, partition, steps) }
+    }
+
+    fn result_steps(&self, traces: &[Trace]) -> Vec<Step> {
+        let sends = traces.iter().flat_map(|trace| self.send_steps(&trace.sends));
+        let lines = traces.iter().flat_map(|trace| &trace.results).filter(|result| result.place.is_none());
+        sends.chain(lines.filter_map(|line| Some((line.act?, Action::Printed)))).collect()
+    }
+
+    /// Adds the steps of dependencies and stubs.
+    fn message_handling(&self, message: Message, partition: TopicPartition, steps: Vec<Step>) -> Handling {
         let times = steps.iter().map(|(act, _)| act.at);
         let incidents = times.clone().min().map(|first| self.incidents(None, first, times.max()));
-        let mut handling = self.handling(input.partition.clone(), steps);
+        let mut handling = self.handling(partition, steps);
         for incident in incidents.unwrap_or_default() {
             let action = Action::Dependency { fault: incident.fault };
             handling.steps.push((incident.from.time, incident.dependency.clone(), action));
         }
         for (index, sink) in self.journal.sinks().iter().enumerate() {
             let (Sink::Requests(stub), Some(requests)) = (sink, self.journal.lines(index)) else { continue };
-            let requests = requests.of(input.message).1.iter().take(KEPT_AT_EACH_END);
+            let requests = requests.of(message).1.iter().take(KEPT_AT_EACH_END);
             handling
                 .steps
                 .extend(requests.map(|request| (request.at.time, stub.as_str().into(), Action::Called)));
         }
         handling.steps.cold_sort_by_key(|(at, ..)| *at);
-        Handling { message: Some(self.names.format(input.message)), offset: Some(input.offset), ..handling }
+        Handling { message: Some(self.names.format(message)), ..handling }
     }
 
     /// Returns the handling of a record of a program without inputs. `stated` is its id, and the line with it.

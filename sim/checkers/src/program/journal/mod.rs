@@ -7,6 +7,7 @@ mod external;
 mod input;
 mod output;
 mod reads;
+mod requests;
 mod tally;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,6 +24,7 @@ use world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
 use super::commits::Commits;
 use super::dependencies::Incidents;
 use super::frames::{self, Decoder, Header, Request, Response};
+use super::http::Http;
 use super::last_values::LastValues;
 use super::names::MessageNames;
 use super::needs::Needs;
@@ -32,6 +34,7 @@ pub use input::{Commit, Fetched, Input, Jump, JumpReason, PartitionId};
 use output::Transaction;
 pub use output::{Attempt, Output, SentRecord, fingerprint, key_hash};
 pub use reads::{Read, ReadRecord, Reads};
+pub use requests::{HttpRequest, Reply, Requests};
 pub use tally::Tally;
 
 /// The number of repetitions of one thing that are kept.
@@ -86,6 +89,15 @@ pub enum Answer {
 }
 
 impl Answer {
+    /// Returns true if a library may still be waiting for the response, or for its next retry.
+    pub(crate) fn may_be_retried(self) -> bool {
+        match self {
+            Answer::None => true,
+            Answer::Error { error, .. } => error.retriable(),
+            Answer::Acked { .. } => false,
+        }
+    }
+
     pub(crate) fn is_acked(self) -> bool {
         matches!(self, Answer::Acked { .. })
     }
@@ -199,6 +211,9 @@ pub struct Shared {
     pub names: MessageNames,
     pub decoder: Decoder,
     pub commits: Commits,
+    pub http: Http,
+    /// The topics of the programs without inputs.
+    pub stated_topics: BTreeSet<String>,
     pub incidents: Incidents,
     /// The values in the records of programs that are acknowledged and committed.
     pub acked_values: LastValues,
@@ -215,6 +230,8 @@ impl Shared {
             names,
             decoder,
             commits,
+            http: Http::default(),
+            stated_topics: BTreeSet::new(),
             incidents: Incidents::default(),
             acked_values: LastValues::default(),
             now: Stamp::default(),
@@ -241,8 +258,7 @@ pub struct Journal {
     pub input: Input,
     pub output: Output,
     pub reads: Reads,
-    /// The HTTP requests that the program has accepted as inputs.
-    pub accepted: BTreeSet<Message>,
+    pub requests: Requests,
     /// The results of commands and stubs, by the index of the sink.
     pub external: BTreeMap<usize, External>,
     /// Whether it has connected to another program.
@@ -262,7 +278,7 @@ impl Journal {
             name,
             input: Input::new(delivery.as_ref()),
             reads: Reads::default(),
-            accepted: BTreeSet::new(),
+            requests: Requests::default(),
             external: BTreeMap::new(),
             uses_programs: false,
             needs: delivery.as_ref().map(Needs::new).unwrap_or_default(),

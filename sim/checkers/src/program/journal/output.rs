@@ -39,7 +39,8 @@ pub struct Output {
     pub stated: BTreeMap<String, Act>,
     /// The first line that begins like a statement and is none.
     pub malformed_statement: Option<String>,
-    /// The records that were sent to `stated_topic`, by fingerprint. An id may be stated after its record was sent.
+    /// The records that were sent to any program's `stated_topic`, by fingerprint. An id may be stated after its
+    /// record was sent, and by another program.
     pub contents: BTreeMap<u64, WholeRecord>,
     /// The acknowledged and committed records, by topic. Outside clients are not waited for, and have none.
     pub durable: BTreeMap<Arc<str>, Tally>,
@@ -279,7 +280,7 @@ impl Output {
         if is_stated || self.is_sink(&partition.topic) {
             self.sample.get_or_insert_with(|| quotation(&record.value));
         }
-        if is_stated {
+        if is_stated || shared.stated_topics.contains(&*partition.topic) {
             self.contents.entry(sent.fingerprint).or_insert_with(|| record.clone());
         }
         sent

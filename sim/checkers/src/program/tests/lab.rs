@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use client::WholeRecord;
 use codecs::StdCodecs;
+use scenario::builtin::Report;
 use scenario::program::Delivery;
 use wire::batch::{BatchBuilder, BatchOptions};
 use wire::frame::{encode_any_request, encode_any_response};
@@ -119,6 +120,14 @@ impl Lab {
         lab
     }
 
+    /// Records a report of the HTTP client about an input.
+    fn report(&mut self, input: &str, report: impl Fn(u64) -> Report) {
+        let message = crate::history::Message { client: 0, number: input.parse().unwrap() };
+        let Programs { shared, journals, .. } = &mut self.programs;
+        shared.tick(self.now);
+        journals[0].on_http_report(shared, message, &report(message.number.into()));
+    }
+
     fn act(&mut self, words: &[&str]) {
         let number = |word: &str| word.parse::<i64>().unwrap();
         match *words {
@@ -156,8 +165,21 @@ impl Lab {
                 );
             }
             ["call", body, status] => {
-                self.programs.on_stub_request("payments", self.now, &record(0, body), number(status) as u16)
+                let Programs { shared, journals, .. } = &mut self.programs;
+                shared.tick(self.now);
+                journals[0].on_stub_request(shared, "payments", &record(0, body), number(status) as u16)
             }
+            ["request", input] => self.report(input, |number| Report::Sent {
+                number,
+                to: "billing".to_owned(),
+                request: Default::default(),
+            }),
+            ["answer", input, status] => self.report(input, |number| Report::Answered {
+                number,
+                status: status.parse().unwrap(),
+                headers: Vec::new(),
+                body: String::new(),
+            }),
             ["lose-commit"] => self.programs.on_intercept(
                 &self.process,
                 &"db".into(),

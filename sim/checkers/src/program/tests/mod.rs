@@ -2,6 +2,7 @@
 
 mod lab;
 mod places;
+mod requests;
 
 use proptest::prelude::*;
 use scenario::program::{Delivery, Guarantee, InputFilter, Sink, Source};

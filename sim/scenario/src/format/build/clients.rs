@@ -52,6 +52,7 @@ pub(super) fn clients(root: &Tree, clusters: &[Cluster]) -> Result<Vec<Client>, 
         clients.push(client);
     }
     http::resolve_urls(root, &mut clients)?;
+    http::check_deliveries(root, &clients)?;
     crate::format::poison::check_messages(root, &clients)?;
     crate::format::dependencies::check(root, &clients, clusters)?;
     Ok(clients)

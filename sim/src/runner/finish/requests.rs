@@ -1,0 +1,27 @@
+//! The end of a run for HTTP clients: they go on until their services have shown that they still work.
+
+use crate::runner::environment::Environment;
+use crate::runner::{RunFailure, ScenarioRunner};
+
+impl ScenarioRunner {
+    /// Waits until each service has accepted a request that was sent after the faults. One that answers only with
+    /// errors owes no results, and would otherwise pass.
+    pub(super) async fn await_accepted_requests<E: Environment>(
+        &mut self,
+        env: &mut E,
+    ) -> Result<(), RunFailure> {
+        self.select(self.observer.cluster_of_programs());
+        let Some(delay) = self.observer.verdicts.as_ref().and_then(|it| it.programs.request_delay()) else {
+            return Ok(());
+        };
+        self.restore_programs(env).await?;
+        let healed = env.now();
+        self.run_until(env, self.scenario.finally.within.0.saturating_add(delay.0), |runner, _| {
+            runner.observer.verdicts.iter().all(|it| it.programs.unrecovered(healed).next().is_none())
+        })?;
+        if let Some(verdicts) = &mut self.observer.verdicts {
+            verdicts.programs.end_recovery(healed, env.now());
+        }
+        Ok(())
+    }
+}
