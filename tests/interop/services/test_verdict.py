@@ -1,0 +1,122 @@
+"""The verdict on a service with several input topics, retries, dead letters, rows and a state."""
+
+import json
+import pathlib
+import subprocess
+from collections.abc import Callable
+from typing import Any
+
+Highwater = Callable[..., subprocess.CompletedProcess[str]]
+
+SERVICE = """
+import os, socket
+from confluent_kafka import Consumer, Producer
+
+kafka = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"]}
+producer = Producer({**kafka, "enable.idempotence": True})
+group = {"group.id": "g", "auto.offset.reset": "earliest", "enable.auto.commit": False, "session.timeout.ms": 6000}
+consumer = Consumer({**kafka, **group})
+consumer.subscribe(["orders", "refunds", "retry"])
+rows = open(os.environ["HIGHWATER_DIR"] + "/rows", "a+", buffering=1)
+while True:
+    record = consumer.poll(1)
+    if record and not record.error():
+        exec(os.environ["HANDLER"], {**globals(), "name": record.value().decode(), "send": producer.produce})
+        producer.flush()
+        consumer.commit(record, asynchronous=False)
+"""
+SERVER = """
+import socket
+server = socket.create_server(("", 7000))
+while True:
+    server.accept()[0].close()
+"""
+ROWS = {"command": ["sh", "-c", 'cat "$HIGHWATER_DIR/rows"']}
+
+
+def run(
+    highwater: Highwater, folder: pathlib.Path, handler: str, delivery: dict[str, Any], *steps: dict[str, Any]
+) -> tuple[int, dict[str, Any], str]:
+    """Returns the exit code, the counts and the whole report of a run with 20 orders and 20 refunds."""
+    feed = {"count": 20, "rate": "2/s", "value": "{message}"}
+    service = {"command": ["python3", "-c", SERVICE], "env": {"HANDLER": handler}, "restart": "1s"}
+    clients = {
+        "shop": {"producer": {"topic": "orders", **feed}},
+        "desk": {"producer": {"topic": "refunds", **feed}},
+        "billing": {"program": {**service, "delivery": {"from": ["orders", "refunds"], **delivery}}},
+    }
+    if "socket" in handler:
+        clients["store"] = {"program": {"command": ["python3", "-c", SERVER]}}
+    scenario = {
+        "cluster": {"brokers": 3, "config": {"offsets.topic.num.partitions": 1}},
+        "topics": [{"name": name} for name in ["orders", "refunds", "retry", "invoices", "orders.DLT"]],
+        "clients": clients,
+        "steps": [{"wait": "6s"}, *steps, {"wait": "6s"}],
+        "finally": {"within": "10s"},
+    }
+    (folder / "s.json").write_text(json.dumps(scenario))
+    done = highwater("run", "s.json", "--allow-programs", "--seed", "1", "--json", "--svg", "run.svg")
+    assert done.returncode in (0, 3), done.stdout + done.stderr
+    return done.returncode, json.loads(done.stdout)["programs"]["billing"]["delivery"], done.stdout
+
+
+def kill_at(api: str) -> dict[str, Any]:
+    return {"intercept": {"api": api, "from": "billing", "do": {"kill": "sender", "when": "before"}}}
+
+
+def test_retries_and_dead_letters_are_no_losses(highwater: Highwater, tmp_path: pathlib.Path) -> None:
+    handler = """
+if name[-1] in "37" and record.topic() != "retry":
+    send("retry", name)
+else:
+    send("orders.DLT" if name[-1] == "3" else "invoices", name)
+"""
+    code, counts, report = run(highwater, tmp_path, handler, {"to": "invoices"}, kill_at("Produce"))
+    assert (code, counts["processed"], counts["dead_letters"]) == (0, 36, {"orders.DLT": 4}), report
+    assert "commit-before-result" not in report
+
+
+def test_an_input_is_not_its_own_result(highwater: Highwater, tmp_path: pathlib.Path) -> None:
+    handler = "if not name.startswith('paid') and name != 'shop-5': send('orders', 'paid ' + name)"
+    code, counts, report = run(highwater, tmp_path, handler, {"to": "orders"})
+    assert (code, counts["inputs"], counts["missing"], counts["duplicates"]) == (3, 40, 1, 0), report
+
+
+def test_a_row_without_its_record_is_found(highwater: Highwater, tmp_path: pathlib.Path) -> None:
+    handler = """
+rows.seek(0)
+if name not in rows.read().split():
+    print(name, file=rows)
+    send("invoices", name)
+"""
+    delivery = {"to": [ROWS, "invoices"], "expected": [{"results": {"command": 1, "invoices": 1}}]}
+    code, counts, report = run(highwater, tmp_path, handler, delivery, kill_at("Produce"))
+    assert (code, counts["missing"]) == (3, 1), report
+    assert "has a row but no record in invoices" in report
+    assert "lacks a result" in (tmp_path / "run.svg").read_text()
+
+
+def test_a_loss_is_dated_against_a_cut(highwater: Highwater, tmp_path: pathlib.Path) -> None:
+    handler = """
+try:
+    socket.create_connection(("store", 7000), timeout=0.1).close()
+    print(name, file=rows)
+except OSError:
+    pass
+"""
+    code, _, report = run(highwater, tmp_path, handler, {"to": ROWS}, {"isolate": "store"})
+    assert code == 3, report
+    assert "has no row. billing fetched it at" in report
+    assert "store was cut off" in report
+    assert "store is cut off" in (tmp_path / "run.svg").read_text()
+
+
+def test_a_counter_shows_a_redelivery(highwater: Highwater, tmp_path: pathlib.Path) -> None:
+    handler = "print('x', file=rows); send('invoices', str(rows.tell() // 2), 'count')"
+    delivery = {"to": "invoices", "state": {"invoices": {"count": "40"}}}
+    code, counts, report = run(highwater, tmp_path, handler, delivery)
+    assert (code, counts["same_state"]) == (0, True), report
+    code, counts, report = run(highwater, tmp_path, handler, delivery, kill_at("OffsetCommit"))
+    assert (code, counts["same_state"]) == (3, False), report
+    assert r"has \"41\" instead of \"40\"" in report
+    assert "more than once" in report
