@@ -107,7 +107,7 @@ except OSError:
     code, _, report = run(highwater, tmp_path, handler, {"to": ROWS}, {"isolate": "store"})
     assert code == 3, report
     assert "has no row. billing fetched it at" in report
-    assert "store was cut off" in report
+    assert "the link to store was cut" in report
     assert "store is cut off" in (tmp_path / "run.svg").read_text()
 
 

@@ -107,7 +107,7 @@ impl Incident {
         match self.fault {
             DependencyFault::Down => format!("{name} was down"),
             DependencyFault::Paused => format!("{name} was paused"),
-            DependencyFault::CutOff => format!("{name} was cut off"),
+            DependencyFault::CutOff => format!("the link to {name} was cut"),
             DependencyFault::CommitResponseLost => format!("the response of {name} to a COMMIT was lost"),
             DependencyFault::ResponseLost => format!("a response of {name} was lost"),
             DependencyFault::RequestLost => format!("a request to {name} was lost"),

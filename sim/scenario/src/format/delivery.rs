@@ -151,7 +151,7 @@ pub type Counts = Vec<u64>;
 /// The results that some inputs need.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Expected {
-    /// The numbers of the inputs by producer, or `None` for all.
+    /// The numbers of the inputs by producer, or `None` for all. The ranges are disjoint and ascending.
     pub inputs: Option<BTreeMap<String, Vec<RangeInclusive<u32>>>>,
     /// Alternatives. Without any, one result in any place is enough.
     pub results: Vec<Counts>,
@@ -160,7 +160,10 @@ pub struct Expected {
 impl Expected {
     pub fn matches(&self, producer: &str, number: u32) -> bool {
         let Some(inputs) = &self.inputs else { return true };
-        inputs.get(producer).is_some_and(|ranges| ranges.iter().any(|range| range.contains(&number)))
+        let Some(ranges) = inputs.get(producer) else { return false };
+        ranges
+            .get(ranges.partition_point(|range| *range.end() < number))
+            .is_some_and(|range| range.contains(&number))
     }
 }
 

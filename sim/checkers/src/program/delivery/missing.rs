@@ -35,6 +35,12 @@ impl<'a> Case<'a> {
         {
             return explanation;
         }
+        // Another run may have taken the work over after the commit, as from an outbox.
+        let is_taken_over = attempt.is_none()
+            && trace.sends.last().is_some_and(|id| self.attempt(*id).act.at > commit.act.at);
+        if is_taken_over && let Some(explanation) = self.explain_last_send(trace) {
+            return explanation;
+        }
         match attempt {
             Some(attempt) => {
                 self.explain_failed_send(attempt, Some((commit.act.at, self.committed(input, commit))))

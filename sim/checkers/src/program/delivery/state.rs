@@ -17,6 +17,8 @@ const MAX_SHOWN: usize = 3;
 
 impl Case<'_> {
     pub(super) fn check_state(&self, delivery: &Delivery, inputs: &[Input<'_>], judgement: &mut Judgement) {
+        // The expected state is that after all inputs.
+        let is_comparable = judgement.problem.is_none() && judgement.abandoned == 0;
         let mut differences = Vec::new();
         for (index, sink) in delivery.to.iter().enumerate() {
             let place = delivery.place(index);
@@ -25,7 +27,7 @@ impl Case<'_> {
                 _ => self.journal.external.get(&index).and_then(|external| external.state.clone()),
             };
             let Some(found) = found else { continue };
-            if let (Some(Some(expected)), None) = (delivery.state.get(&place), &judgement.problem) {
+            if is_comparable && let Some(Some(expected)) = delivery.state.get(&place) {
                 differences.extend((found != *expected).then(|| self.difference(&place, &found, expected)));
                 judgement.same_state = Some(differences.is_empty());
             }

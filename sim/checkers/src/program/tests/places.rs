@@ -70,6 +70,12 @@ fn accepted_outcomes_are_counted_at_once_and_without_warnings() {
 /// The delivery, the script, and the mistake and the text of the first finding.
 const FINDINGS: &[(&str, &str, Mistake, &str)] = &[
     (
+        BOTH,
+        "fetch 0 2; commit 2; kill; start; send 0; send 1 INVALID_RECORD; rows shop-0 shop-1",
+        Mistake::FailureIgnored,
+        "billing sent it at 0.6 s, received INVALID_RECORD",
+    ),
+    (
         ROWS,
         "db:start; db:kill; fetch 0 2; commit 2; db:start; rows shop-0",
         Mistake::CommitDespiteFault,

@@ -165,7 +165,17 @@ fn parse_ranges(text: &str) -> Option<Vec<RangeInclusive<u32>>> {
         let last = if last.is_empty() { u32::MAX } else { last.parse().ok()? };
         Some(first.parse().ok()?..=last).filter(|range| !range.is_empty())
     };
-    text.split(',').map(str::trim).map(range).collect()
+    let mut ranges: Vec<RangeInclusive<u32>> =
+        text.split(',').map(str::trim).map(range).collect::<Option<_>>()?;
+    ranges.sort_unstable_by_key(|range| *range.start());
+    ranges.dedup_by(|next, kept| {
+        let overlaps = next.start() <= kept.end();
+        if overlaps {
+            *kept = *kept.start()..=*kept.end().max(next.end());
+        }
+        overlaps
+    });
+    Some(ranges)
 }
 
 fn state(entry: &Entry, delivery: &Delivery) -> Result<Option<FinalState>, Diagnostic> {
@@ -250,9 +260,15 @@ mod tests {
         #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..Default::default() })]
 
         #[test]
-        fn ranges_are_inclusive_and_ascending(single: u32, first: u32, last: u32, open: u32) {
-            let expected = (first <= last).then(|| vec![single..=single, first..=last, open..=u32::MAX]);
-            prop_assert_eq!(super::parse_ranges(&format!("{single}, {first}..{last},{open}..")), expected);
+        fn a_rule_matches_the_numbers_in_its_ranges(single in 0..20u32, first in 0..20u32, last in 0..20u32, open in 0..20u32) {
+            let ranges = super::parse_ranges(&format!("{single}, {first}..{last},{open}.."));
+            prop_assert_eq!(ranges.is_some(), first <= last);
+            let Some(ranges) = ranges else { return Ok(()) };
+            let rule = super::Expected { inputs: Some([("shop".to_owned(), ranges)].into()), results: Vec::new() };
+            for number in 0..21 {
+                let is_listed = number == single || (first..=last).contains(&number) || number >= open;
+                prop_assert_eq!(rule.matches("shop", number), is_listed);
+            }
         }
     }
 }
