@@ -104,7 +104,7 @@ try:
 except OSError:
     pass
 """
-    code, _, report = run(highwater, tmp_path, handler, {"to": ROWS}, {"isolate": "store"})
+    code, _, report = run(highwater, tmp_path, handler, {"to": ROWS}, {"cut": {"between": ["store", "rest"]}})
     assert code == 3, report
     assert "has no row. billing fetched it at" in report
     assert "the link to store was cut" in report
