@@ -80,6 +80,15 @@ pub enum Input {
         socket: SocketId,
         bytes: Vec<u8>,
     },
+    /// The peer sends nothing more, but may still read.
+    HalfClosed {
+        socket: SocketId,
+    },
+    /// This many of the sent bytes wait for the peer to read, or for the link.
+    Backlog {
+        socket: SocketId,
+        bytes: usize,
+    },
     /// The connection has ended. `None` is an orderly close.
     Closed {
         socket: SocketId,
@@ -97,6 +106,23 @@ pub enum SocketError {
     Reset,
     TimedOut,
     Unreachable,
+}
+
+/// The options of a socket that take effect in the network.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TcpOptions {
+    pub keep_alive: Option<KeepAlive>,
+    pub user_timeout_nanos: Option<u64>,
+    /// Set by SO_LINGER with no time, and by unread data.
+    pub resets_on_close: bool,
+}
+
+/// All values are positive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeepAlive {
+    pub idle_nanos: u64,
+    pub interval_nanos: u64,
+    pub probes: u32,
 }
 
 /// The result of a [`Resume`].
@@ -132,6 +158,20 @@ pub enum Output {
     Send {
         socket: SocketId,
         bytes: Vec<u8>,
+    },
+    /// Like [`Output::Send`], this and the next do not end the slice at once.
+    Configure {
+        socket: SocketId,
+        options: TcpOptions,
+    },
+    /// The receive buffer has become full, or has room again.
+    Window {
+        socket: SocketId,
+        is_full: bool,
+    },
+    /// The program sends nothing more, but may still read.
+    HalfClose {
+        socket: SocketId,
     },
     Close {
         socket: SocketId,

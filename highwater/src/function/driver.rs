@@ -168,6 +168,12 @@ impl Io {
                 let reason = error.map_or(ConnError::Closed, reason);
                 self.deliver(now, ConnId(id), Input::Closed { conn: ConnId(id), reason });
             }
+            // The streams of a function are never half open, and their writes never block.
+            protocol::Input::HalfClosed { socket } => {
+                self.process.emit(protocol::Output::Close { socket });
+                self.on_input(now, protocol::Input::Closed { socket, error: None });
+            }
+            protocol::Input::Backlog { .. } => {}
             protocol::Input::Received { socket: SocketId(id), bytes } => {
                 self.received(now, ConnId(id), bytes)
             }

@@ -9,7 +9,8 @@ use crate::queue::{EventQueue, Kind};
 use crate::time::SimTime;
 
 impl Net {
-    /// Closes a connection after the data already sent. Data that a cut is holding back is dropped.
+    /// Closes a connection after the data already sent. Data that a cut is holding back is dropped, except between
+    /// programs.
     pub fn close(&mut self, queue: &mut EventQueue, now: SimTime, proc: u32, id: ConnId) {
         let Some(end) = self.find(proc, id) else { return };
         self.unlist(end);
@@ -32,6 +33,7 @@ impl Net {
     }
 
     fn close_end(&mut self, queue: &mut EventQueue, now: SimTime, end: EndRef, exit_kind: ExitKind) {
+        let exit_kind = self.as_seen_by_peer(end, exit_kind);
         let conn = &mut self.conns[end.conn()];
         let side = end.side();
         let previous = conn.ends[side].state;
@@ -43,14 +45,16 @@ impl Net {
             return;
         }
         let pipe = &mut conn.pipes[side];
-        if pipe.stall.is_some() {
+        pipe.lingers = conn.between_programs && exit_kind == ExitKind::Exit;
+        let is_lost = pipe.stall.is_some() && !pipe.lingers;
+        if is_lost {
             pipe.packets.clear();
         }
-        if exit_kind != ExitKind::Exit || pipe.stall.is_some() {
+        if exit_kind != ExitKind::Exit || is_lost {
             pipe.backlog.clear();
             pipe.backlog_bytes = 0;
         }
-        if pipe.stall.is_some() {
+        if is_lost {
             return;
         }
         match exit_kind {
@@ -61,7 +65,19 @@ impl Net {
         }
     }
 
+    /// Between programs, the state of the socket decides between an orderly close and a reset.
+    fn as_seen_by_peer(&self, end: EndRef, exit_kind: ExitKind) -> ExitKind {
+        let conn = &self.conns[end.conn()];
+        if !conn.between_programs || exit_kind == ExitKind::PowerLost {
+            return exit_kind;
+        }
+        let resets = conn.ends[end.side()].paused || self.options(end).resets_on_close;
+        if resets { ExitKind::Killed } else { ExitKind::Exit }
+    }
+
     pub(super) fn release(&mut self, end: EndRef) {
+        self.sockets.remove(&end.packed);
+        self.sockets.remove(&end.peer().packed);
         let conn = &mut self.conns[end.conn()];
         assert!(conn.generation == end.generation, "a connection is released once");
         conn.generation += 1;

@@ -20,6 +20,7 @@ mod idle_timeout;
 mod resending;
 mod sending;
 mod setup;
+mod socket_options;
 
 pub use bandwidth::BandwidthWait;
 pub use idle_timeout::ForgottenConnection;
@@ -192,6 +193,8 @@ struct Pipe {
     partial: Rope,
     /// True if the receiver has stopped reading after an oversized frame.
     broken: bool,
+    /// True if the sender has closed its end, and its host goes on retransmitting.
+    lingers: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -226,6 +229,9 @@ struct Conn {
     reset_pending: bool,
     /// True if a load balancer has forgotten the connection.
     forgotten: bool,
+    /// Programs may have no timeouts, so their ends close exactly as on Linux: data and the FIN are retransmitted after a
+    /// close or a kill, and only unread data or SO_LINGER makes a reset.
+    between_programs: bool,
 }
 
 /// The port on which every broker listens for clients.
@@ -258,6 +264,8 @@ pub struct Net {
     published: SortedMap<Port, Port>,
     conns: Vec<Conn>,
     free: Vec<u32>,
+    /// The ends whose programs have set options.
+    sockets: SortedMap<u32, socket_options::SocketState>,
     /// Connections of each process, sorted by id. Ids only increase.
     by_proc: Vec<Vec<(ConnId, u32)>>,
 }
@@ -276,6 +284,7 @@ impl Net {
             published: SortedMap::new(),
             conns: Vec::new(),
             free: Vec::new(),
+            sockets: SortedMap::new(),
             by_proc: Vec::new(),
         }
     }
@@ -533,6 +542,7 @@ impl Net {
             Kind::SynRetry => self.retry_syn(queue, now, end),
             Kind::Retransmit => self.retransmit(queue, now, end),
             Kind::Drain => self.drain(queue, now, end),
+            Kind::KeepAlive => self.on_keep_alive(queue, now, end),
             Kind::ResetBack => self.on_reset(end),
             Kind::Wake
             | Kind::Timer

@@ -7,6 +7,16 @@ use crate::link::{RETRANSMIT_TIMEOUT, RTO_MAX, RTO_MIN};
 use crate::queue::{EventQueue, Kind};
 use crate::time::SimTime;
 
+/// The time for which Linux retransmits for a closed socket: eight attempts (`tcp_orphan_retries`).
+const ORPHAN_TIMEOUT: Nanos = Nanos::from_millis(102_200);
+
+impl Stall {
+    /// Returns the time of the next attempt, which is no later than the end of TCP_USER_TIMEOUT.
+    fn next_attempt(self, after_backoff: SimTime, user_timeout: Option<Nanos>) -> SimTime {
+        user_timeout.map_or(after_backoff, |timeout| after_backoff.min(self.since + timeout))
+    }
+}
+
 impl Net {
     /// Acknowledges a frame of `len` bytes that a process has taken, which lets its peer send more.
     #[inline(always)]
@@ -45,14 +55,14 @@ impl Net {
     }
 
     /// Stalls a blocked direction until its retransmission timer fires. If the sender is gone, its data is
-    /// dropped instead.
+    /// dropped instead, unless it lingers.
     pub(super) fn stall(&mut self, queue: &mut EventQueue, now: SimTime, sender: EndRef) {
         let conn = &mut self.conns[sender.conn()];
         let side = sender.side();
         let (sender_gone, receiver_gone) =
             (conn.ends[side].state == State::Gone, conn.ends[1 - side].state == State::Gone);
         let pipe = &mut conn.pipes[side];
-        if sender_gone {
+        if sender_gone && (!pipe.lingers || receiver_gone) {
             pipe.packets.clear();
             pipe.backlog.clear();
             pipe.backlog_bytes = 0;
@@ -71,6 +81,7 @@ impl Net {
         now: SimTime,
         sender: EndRef,
     ) -> Option<(u32, u32, Arrival)> {
+        let user_timeout = self.user_timeout(sender);
         let idle_timeout = self.conns[sender.conn()].forgotten.then(|| self.idle_timeout(sender)).flatten();
         let conn = &mut self.conns[sender.conn()];
         conn.forgotten = idle_timeout.is_some();
@@ -78,19 +89,25 @@ impl Net {
         let (from, to) = (conn.ends[side].host, conn.ends[1 - side].host);
         let pipe = &mut conn.pipes[side];
         let stall = pipe.stall?;
-        if conn.ends[side].state == State::Gone {
+        pipe.lingers &= now.since(stall.since) < user_timeout.unwrap_or(ORPHAN_TIMEOUT);
+        if conn.ends[side].state == State::Gone && !pipe.lingers {
             pipe.stall = None;
             return None;
         }
-        if now.since(stall.since) >= RETRANSMIT_TIMEOUT {
+        if now.since(stall.since) >= user_timeout.unwrap_or(RETRANSMIT_TIMEOUT) {
             return self.fail(sender, ConnError::TimedOut);
         }
         if self.links.blocked(from, to) || !self.host_on[to as usize] || conn.forgotten {
             let timeout = Nanos((stall.timeout.0 * 2).min(RTO_MAX.0));
             pipe.stall = Some(Stall { timeout, ..stall });
-            queue.push(now + timeout, Kind::Retransmit, sender.packed, sender.generation);
+            queue.push(
+                stall.next_attempt(now + timeout, user_timeout),
+                Kind::Retransmit,
+                sender.packed,
+                sender.generation,
+            );
             let (local, peer) = (&conn.ends[side], conn.ends[1 - side].proc);
-            let first = idle_timeout.filter(|_| stall.timeout == RTO_MIN);
+            let first = idle_timeout.filter(|_| stall.timeout == RTO_MIN && !pipe.lingers);
             return first.map(|idle_timeout| {
                 (local.proc, local.incarnation, Arrival::Forgotten { peer, idle_timeout })
             });
@@ -112,6 +129,7 @@ impl Net {
         now: SimTime,
         sender: EndRef,
     ) -> Option<(u32, u32, Arrival)> {
+        let user_timeout = self.user_timeout(sender);
         let conn = &mut self.conns[sender.conn()];
         let side = sender.side();
         let (local, remote) = (conn.ends[1 - side].host, conn.ends[side].host);
@@ -119,16 +137,22 @@ impl Net {
         pipe.drain_armed = false;
         if let Some(stall) = pipe.ack_stall {
             if self.links.cut(local, remote) {
-                if conn.ends[side].state == State::Gone {
+                pipe.lingers &= now.since(stall.since) < user_timeout.unwrap_or(ORPHAN_TIMEOUT);
+                if conn.ends[side].state == State::Gone && !pipe.lingers {
                     return None;
                 }
-                if now.since(stall.since) >= RETRANSMIT_TIMEOUT {
+                if now.since(stall.since) >= user_timeout.unwrap_or(RETRANSMIT_TIMEOUT) {
                     return self.fail(sender, ConnError::TimedOut);
                 }
                 let timeout = Nanos((stall.timeout.0 * 2).min(RTO_MAX.0));
                 pipe.ack_stall = Some(Stall { timeout, ..stall });
                 pipe.drain_armed = true;
-                queue.push(now + timeout, Kind::Drain, sender.packed, sender.generation);
+                queue.push(
+                    stall.next_attempt(now + timeout, user_timeout),
+                    Kind::Drain,
+                    sender.packed,
+                    sender.generation,
+                );
                 return None;
             }
             pipe.ack_stall = None;

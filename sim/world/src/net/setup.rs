@@ -78,6 +78,7 @@ impl Net {
             attempt: 0,
             reset_pending: false,
             forgotten: false,
+            between_programs: false,
         };
         let (index, generation) = match self.free.pop() {
             Some(index) => {
@@ -97,10 +98,16 @@ impl Net {
     fn send_syn(&mut self, queue: &mut EventQueue, now: SimTime, initiator: EndRef) {
         let conn = &self.conns[initiator.conn()];
         let (from, to) = (conn.ends[0].host, conn.ends[1].host);
-        let retry = Nanos(SYN_TIMEOUT.0 << conn.attempt);
+        let retry = Nanos(SYN_TIMEOUT.0 << conn.attempt).min(self.connect_time_left(initiator, conn.attempt));
         let arrives = self.links.transit(now, from, to, 64) + self.links.connect_delay(from, to);
         queue.push(arrives, Kind::Syn, initiator.packed, initiator.generation);
         queue.push(now + retry, Kind::SynRetry, initiator.packed, initiator.generation);
+    }
+
+    /// Returns what remains of TCP_USER_TIMEOUT when the SYN with this number is due.
+    fn connect_time_left(&self, initiator: EndRef, attempt: u32) -> Nanos {
+        let elapsed = (SYN_TIMEOUT.0 << attempt) - SYN_TIMEOUT.0;
+        Nanos(self.user_timeout(initiator).map_or(u64::MAX, |timeout| timeout.0.saturating_sub(elapsed)))
     }
 
     /// Delivers a new connection to the process that was listening when the SYN arrived, if that incarnation
@@ -191,14 +198,14 @@ impl Net {
         now: SimTime,
         end: EndRef,
     ) -> Option<(u32, u32, Arrival)> {
-        let conn = &mut self.conns[end.conn()];
+        let conn = &self.conns[end.conn()];
         if conn.ends[0].state != State::Opening {
             return None;
         }
-        if conn.attempt == SYN_RETRIES {
+        if conn.attempt == SYN_RETRIES || self.connect_time_left(end, conn.attempt + 1) == Nanos::ZERO {
             return self.connect_failed(end, ConnError::TimedOut);
         }
-        conn.attempt += 1;
+        self.conns[end.conn()].attempt += 1;
         self.send_syn(queue, now, end);
         None
     }

@@ -48,9 +48,11 @@ pub enum Kind {
     Intercept,
     /// A stall of a slow disk ends: (process, incarnation).
     StallEnds,
+    /// A keep-alive probe may be due: (sending end, generation).
+    KeepAlive,
 }
 
-const KINDS: [Kind; 16] = [
+const KINDS: [Kind; 17] = [
     Kind::Arrive,
     Kind::Syn,
     Kind::SynAck,
@@ -67,9 +69,10 @@ const KINDS: [Kind; 16] = [
     Kind::Alarm,
     Kind::Intercept,
     Kind::StallEnds,
+    Kind::KeepAlive,
 ];
 
-const KIND_BITS: u32 = 4;
+const KIND_BITS: u32 = 5;
 const _: () = assert!(KINDS.len() <= 1 << KIND_BITS);
 
 /// A sequence number, which orders events at the same time.

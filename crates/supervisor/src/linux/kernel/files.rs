@@ -1,13 +1,15 @@
 //! The emulated files: everything that a thread can wait for.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::ops::{Index, IndexMut};
 
 use super::inotify::Watcher;
+use super::passed_files::Attachment;
 use super::signal::Signal;
 use super::time::Timer;
-use crate::protocol::{Error, Output, SocketError, SocketId};
+use super::unix_socket::{UnixEnd, UnixKey};
+use crate::protocol::{Error, Output, SocketError, SocketId, TcpOptions};
 
 // The events of poll, which epoll shares.
 pub const READABLE: u32 = (libc::EPOLLIN | libc::EPOLLRDNORM) as u32;
@@ -18,9 +20,10 @@ const READ_HANGUP: u32 = libc::EPOLLRDHUP as u32;
 /// The events that are reported without being requested.
 pub const ALWAYS: u32 = ERROR | HANGUP;
 
-/// The capacity of a pipe, or of a connection within the program.
+/// The capacity of a pipe.
 pub const BUFFER_BYTES: usize = 1 << 16;
-/// The world's links have no backpressure, so this limit on all connections together is an error.
+const MAX_BACKLOG: usize = 4096;
+/// The limit on all connections together. Brokers send their responses even to a full buffer.
 const MAX_UNREAD_MEBIBYTES: usize = 256;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -65,8 +68,10 @@ pub enum Kind {
 pub struct Socket {
     pub family: i32,
     pub kind: i32,
-    pub local: SocketAddrV4,
-    pub remote: Option<SocketAddrV4>,
+    pub local: SocketAddr,
+    pub remote: Option<SocketAddr>,
+    pub unix: UnixEnd,
+    pub unix_peer: UnixEnd,
     /// The values that the program has set, by level and name.
     pub options: BTreeMap<(i32, i32), Vec<u8>>,
 }
@@ -97,6 +102,11 @@ pub struct Stream {
     pub inbox: VecDeque<u8>,
     /// The lengths of the messages in the inbox, if the socket keeps their boundaries.
     pub packets: Option<VecDeque<usize>>,
+    pub attachments: VecDeque<Attachment>,
+    /// The sent bytes that wait in the world, as last reported.
+    backlog_bytes: usize,
+    /// Whether the world was asked to deliver nothing more.
+    is_full: bool,
     pub read_closed: bool,
     pub write_closed: bool,
     /// Reported once, by the next call.
@@ -130,9 +140,20 @@ impl File {
     }
 
     pub fn socket(kind: Kind, family: i32, type_and_flags: i32) -> File {
-        let local = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
-        let socket =
-            Socket { family, kind: type_and_flags & 0xf, local, remote: None, options: BTreeMap::new() };
+        let any = if family == libc::AF_INET6 {
+            Ipv6Addr::UNSPECIFIED.into()
+        } else {
+            Ipv4Addr::UNSPECIFIED.into()
+        };
+        let socket = Socket {
+            family,
+            kind: type_and_flags & 0xf,
+            local: SocketAddr::new(any, 0),
+            remote: None,
+            unix: UnixEnd::default(),
+            unix_peer: UnixEnd::default(),
+            options: BTreeMap::new(),
+        };
         File { socket: Some(socket), ..File::with_flags(kind, type_and_flags) }
     }
 }
@@ -144,6 +165,9 @@ impl Stream {
             peer,
             inbox: VecDeque::new(),
             packets: None,
+            attachments: VecDeque::new(),
+            backlog_bytes: 0,
+            is_full: false,
             read_closed: false,
             write_closed: false,
             error: None,
@@ -151,10 +175,24 @@ impl Stream {
         }
     }
 
+    pub fn with_packets(transport: Transport, peer: Peer) -> Stream {
+        Stream { packets: Some(VecDeque::new()), ..Stream::new(transport, peer) }
+    }
+
+    /// `kind` is the type of the socket.
+    pub fn unix(kind: i32, peer: Peer) -> Stream {
+        if kind == libc::SOCK_STREAM {
+            Stream::new(Transport::Unix, peer)
+        } else {
+            Stream::with_packets(Transport::Unix, peer)
+        }
+    }
+
     /// After an orderly close of TCP, one more write succeeds.
     fn lose_peer(&mut self, error: Option<i32>) {
         self.peer = Peer::Gone;
-        self.error = error;
+        // A reset after the end of the stream only fails writes.
+        self.error = error.filter(|error| *error != libc::ECONNRESET || !self.read_closed);
         self.read_closed = true;
         self.write_closed |= error.is_some() || self.transport != Transport::Tcp;
     }
@@ -166,7 +204,9 @@ pub struct Files {
     next_file: u64,
     pub connections: BTreeMap<SocketId, FileId>,
     pub last_connection: u64,
-    pub listeners: BTreeMap<u16, FileId>,
+    /// The listeners of each port, at least one. The one that has waited longest for a connection is first.
+    pub listeners: BTreeMap<u16, Vec<FileId>>,
+    pub unix_names: BTreeMap<UnixKey, FileId>,
     pub ports_assigned: u64,
     pub timers: BTreeMap<FileId, Timer>,
     /// The inotify instances that get events from the host.
@@ -215,7 +255,10 @@ impl Files {
         self.stop_listening(id);
         self.timers.remove(&id);
         self.watchers.remove(&id);
-        self.files.remove(&id);
+        self.unix_names.retain(|_, bound| *bound != id);
+        if let Some(File { kind: Kind::Stream(stream), .. }) = self.files.remove(&id) {
+            stream.attachments.iter().for_each(|unread| self.release_passed(&unread.files));
+        }
         for file in self.files.values_mut() {
             if let Kind::Epoll(epoll) = &mut file.kind {
                 epoll.interests.retain(|&(_, target), _| target != id);
@@ -223,32 +266,69 @@ impl Files {
         }
     }
 
-    /// Ends the connection of a stream, in both directions.
+    /// Ends the connection of a stream, in both directions. The peer of a socket with unread data sees a reset.
     pub fn disconnect(&mut self, id: FileId) {
-        let Kind::Stream(stream) = &mut self[id].kind else { return };
+        let File { kind: Kind::Stream(stream), socket, .. } = &mut self[id] else { return };
+        let options =
+            socket.as_ref().filter(|socket| socket.kind != libc::SOCK_DGRAM).map(Socket::tcp_options);
+        let resets = options.is_some_and(|options| options.resets_on_close || !stream.inbox.is_empty());
         let peer = stream.peer;
         stream.lose_peer(None);
         match peer {
             Peer::Connecting(socket) | Peer::Remote(socket) => {
                 self.connections.remove(&socket);
+                if resets {
+                    let options = TcpOptions { resets_on_close: true, ..TcpOptions::default() };
+                    self.outputs.push(Output::Configure { socket, options });
+                }
                 self.outputs.push(Output::Close { socket });
             }
-            Peer::Local(peer) => self.changed_stream(peer).lose_peer(None),
+            Peer::Local(peer) => self.changed_stream(peer).lose_peer(resets.then_some(libc::ECONNRESET)),
             Peer::Unconnected | Peer::Gone => {}
         }
+    }
+
+    /// Adds a connection to the backlog of a listener, if that has room.
+    pub fn enqueue(&mut self, listener: FileId, connection: File) -> Option<FileId> {
+        if !matches!(&self[listener].kind, Kind::Listener { backlog } if backlog.len() < MAX_BACKLOG) {
+            return None;
+        }
+        let id = self.add(connection);
+        self.retain(id);
+        if let Kind::Listener { backlog } = &mut self[listener].kind {
+            backlog.push_back(id);
+        }
+        self.touch(listener);
+        Some(id)
     }
 
     pub fn stop_listening(&mut self, id: FileId) {
         let file = &mut self[id];
         let (Kind::Listener { backlog }, Some(socket)) = (&mut file.kind, &file.socket) else { return };
         let (backlog, port) = (std::mem::take(backlog), socket.local.port());
-        file.kind = Kind::Stream(Stream::new(Transport::Tcp, Peer::Unconnected));
+        file.kind = Kind::Stream(match socket.family {
+            libc::AF_UNIX => Stream::unix(socket.kind, Peer::Unconnected),
+            _ => Stream::new(Transport::Tcp, Peer::Unconnected),
+        });
         self.touch(id);
-        self.listeners.remove(&port);
-        self.outputs.push(Output::StopListening { port });
+        if let Some(listeners) = self.listeners.get_mut(&port) {
+            listeners.retain(|listener| *listener != id);
+            if listeners.is_empty() {
+                self.listeners.remove(&port);
+                self.outputs.push(Output::StopListening { port });
+            }
+        }
         for connection in backlog {
             self.release(connection);
         }
+    }
+
+    pub fn socket(&self, id: FileId) -> &Socket {
+        self[id].socket.as_ref().expect("the file is a socket")
+    }
+
+    pub fn socket_mut(&mut self, id: FileId) -> &mut Socket {
+        self[id].socket.as_mut().expect("the file is a socket")
     }
 
     /// Records an event on a file.
@@ -285,9 +365,39 @@ impl Files {
         }));
     }
 
+    pub fn half_closed(&mut self, socket: SocketId) {
+        if let Some(&id) = self.connections.get(&socket) {
+            self.changed_stream(id).read_closed = true;
+        }
+    }
+
+    pub fn set_backlog(&mut self, socket: SocketId, bytes: usize) {
+        if let Some(&id) = self.connections.get(&socket) {
+            self.changed_stream(id).backlog_bytes = bytes;
+        }
+    }
+
+    /// Stops or resumes the deliveries of a connection whose inbox has changed.
+    pub fn update_window(&mut self, id: FileId, socket: SocketId) {
+        let is_full = self.unread(id) >= self.socket(id).receive_capacity();
+        if std::mem::replace(&mut self.stream(id).is_full, is_full) != is_full {
+            self.outputs.push(Output::Window { socket, is_full });
+        }
+    }
+
+    /// Returns the number of bytes that a connected stream can take without blocking.
+    pub fn room(&self, id: FileId) -> usize {
+        let File { kind: Kind::Stream(stream), socket, .. } = &self[id] else { return 0 };
+        let capacity = socket.as_ref().map_or(BUFFER_BYTES, Socket::send_capacity);
+        let Peer::Local(peer) = stream.peer else { return capacity.saturating_sub(stream.backlog_bytes) };
+        (capacity + self[peer].socket.as_ref().map_or(0, Socket::receive_capacity))
+            .saturating_sub(self.unread(peer))
+    }
+
     pub fn received(&mut self, socket: SocketId, bytes: &[u8]) -> Result<(), Error> {
         let Some(&id) = self.connections.get(&socket) else { return Ok(()) };
         self.changed_stream(id).inbox.extend(bytes);
+        self.update_window(id, socket);
         self.uncounted_bytes += bytes.len();
         if self.uncounted_bytes > 1 << 20 {
             self.uncounted_bytes = 0;
@@ -327,7 +437,7 @@ impl Files {
         match &self[id].kind {
             Kind::Stdout | Kind::Stderr | Kind::Datagram => WRITABLE,
             Kind::Random => READABLE | WRITABLE,
-            Kind::Stream(stream) => self.stream_events(stream),
+            Kind::Stream(stream) => self.stream_events(id, stream),
             Kind::Listener { backlog } => when(!backlog.is_empty(), READABLE),
             Kind::Counter { value, .. } => when(*value > 0, READABLE) | when(*value < u64::MAX - 1, WRITABLE),
             Kind::Timer { expirations, .. } => when(*expirations > 0, READABLE),
@@ -339,12 +449,13 @@ impl Files {
         }
     }
 
-    fn stream_events(&self, stream: &Stream) -> u32 {
+    fn stream_events(&self, id: FileId, stream: &Stream) -> u32 {
         let has_room = match stream.peer {
             Peer::Connecting(_) => return 0,
             Peer::Unconnected => return WRITABLE | HANGUP,
-            Peer::Local(peer) => self.unread(peer) + libc::PIPE_BUF <= BUFFER_BYTES || stream.write_closed,
-            Peer::Remote(_) | Peer::Gone => true,
+            Peer::Gone => true,
+            Peer::Remote(_) if stream.backlog_bytes == 0 => true,
+            Peer::Local(_) | Peer::Remote(_) => stream.write_closed || self.room(id) >= libc::PIPE_BUF,
         };
         let has_data =
             !stream.inbox.is_empty() || stream.packets.as_ref().is_some_and(|packets| !packets.is_empty());

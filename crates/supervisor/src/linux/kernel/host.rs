@@ -211,6 +211,8 @@ impl Kernel {
             ["sys", "devices", "system", "cpu", "online" | "possible" | "present"] => {
                 format!("0-{}\n", PROCESSORS - 1)
             }
+            // Java uses IPv6 sockets only if this lists an address.
+            ["proc", "net", "if_inet6"] => format!("{:032x} 01 80 10 80       lo\n", 1),
             ["proc", "cpuinfo"] => {
                 each_processor(|n| format!("processor\t: {n}\nmodel name\t: Virtual\ncpu MHz\t\t: 1000\n\n"))
             }

@@ -6,7 +6,7 @@ use rand_core::Rng;
 use super::files::{ALWAYS, BUFFER_BYTES, FileId, Kind, Peer, READABLE, Transport, WRITABLE};
 use super::interfaces::NETLINK_HEADER_BYTES;
 use super::signal::Signal;
-use super::socket::write_truncated;
+use super::socket_address::write_truncated;
 use super::time::{MICROSECOND, SECOND};
 use super::wait::{Condition, Timeout, Wait};
 use super::{Call, Kernel, Outcome};
@@ -29,6 +29,8 @@ struct Transfer {
     sender: (u64, u64),
     /// Whether a `msghdr` has a length of control data or flags, which `recvmsg` must clear.
     has_control: bool,
+    /// The address and length of the control data.
+    control: (u64, usize),
     flags: i32,
     blocks: bool,
 }
@@ -63,7 +65,7 @@ impl Kernel {
     fn transfer(&mut self, call: &Call) -> Result<Transfer> {
         let ([_, address, length, ..], memory) = (call.args, call.memory);
         let file = self.file_of(call, libc::ENOTSOCK)?;
-        let (mut sender, mut has_control) = ((0, 0), false);
+        let (mut sender, mut has_control, mut control) = ((0, 0), false, (0, 0));
         let (mut buffers, flags) = match call.number {
             libc::SYS_read | libc::SYS_write => (vec![(address, length as usize)], None),
             libc::SYS_readv | libc::SYS_writev => {
@@ -74,11 +76,10 @@ impl Kernel {
                 (vec![(address, length as usize)], Some(call.int(3)))
             }
             _ => {
-                let [name, _, list, count, _, control_length, result_flags] = memory.read_words(address)?;
+                let [name, _, list, count, control_address, control_length, result_flags] =
+                    memory.read_words(address)?;
                 (sender, has_control) = ((name, address + 8), control_length > 0 || result_flags as u32 != 0);
-                if call.number == libc::SYS_sendmsg && control_length > 0 {
-                    return self.unsupported("passing descriptors or credentials through a socket", EINVAL);
-                }
+                control = (control_address, control_length as usize);
                 (read_buffer_list(memory, list, count)?, Some(call.int(2)))
             }
         };
@@ -97,7 +98,7 @@ impl Kernel {
                 (address.wrapping_add(skipped as u64), *length - skipped, moved - skipped);
         }
         let blocks = !self.files[file].nonblocking && flags & MSG_DONTWAIT == 0;
-        Ok(Transfer { file, memory, buffers, sender, has_control, flags, blocks })
+        Ok(Transfer { file, memory, buffers, sender, has_control, control, flags, blocks })
     }
 
     /// Waits until the file in the call's first argument has an event. A call that must not block is an empty poll.
@@ -202,21 +203,29 @@ impl Kernel {
                 None => Ok(Outcome::Wait(self.wait_for_file(call, id, READABLE, transfer.blocks))),
             };
         }
-        let count = available.min(length);
+        let count =
+            available.min(length).min(stream.attachments.front().map_or(usize::MAX, |it| it.bytes.end));
         let (front, back) = stream.inbox.as_slices();
         let in_front = count.min(front.len());
         transfer.scatter(&[&front[..in_front], &back[..count - in_front]].concat())?;
         if transfer.flags & libc::MSG_PEEK != 0 {
             return Ok(Outcome::Return(count as u64));
         }
-        stream
-            .inbox
-            .drain(..stream.packets.as_mut().and_then(|packets| packets.pop_front()).unwrap_or(count));
+        let taken = stream.packets.as_mut().and_then(|packets| packets.pop_front()).unwrap_or(count);
+        stream.inbox.drain(..taken);
         let wants_all = transfer.flags & libc::MSG_WAITALL != 0 && packet.is_none() && !stream.read_closed;
-        if let Peer::Local(writer) = peer {
-            self.files.touch(writer);
+        match peer {
+            Peer::Local(writer) => self.files.touch(writer),
+            Peer::Remote(socket) => self.files.update_window(id, socket),
+            _ => {}
         }
-        if wants_all && transfer.blocks && count < length {
+        let passed = self.files.detach(id, taken);
+        if !passed.is_empty() {
+            let received = (call.number == libc::SYS_recvmsg)
+                .then(|| self.receive_files(call, transfer.control, &passed));
+            self.files.release_passed(&passed);
+            received.transpose()?;
+        } else if wants_all && transfer.blocks && count < length {
             self.attempt(call).progress += count;
             return Ok(Outcome::Wait(self.wait_for_file(call, id, READABLE, true)));
         }
@@ -300,22 +309,29 @@ impl Kernel {
             return errno(EBADF);
         } else if let Some(error) = stream.error.take() {
             return errno(error);
+        } else if stream.transport == Transport::Unix && stream.peer == Peer::Unconnected {
+            // No datagram socket has a name.
+            return errno(if transfer.sender.0 == 0 { ENOTCONN } else { libc::ENOENT });
         } else if stream.write_closed || stream.peer == Peer::Unconnected {
             if transfer.flags & libc::MSG_NOSIGNAL == 0 {
                 self.signal_thread(call.thread, Signal::from_process(libc::SIGPIPE, call.process))?;
             }
             return errno(EPIPE);
         }
-        let is_packet = stream.packets.is_some();
-        match stream.peer {
+        let (peer, is_packet, is_unix) =
+            (stream.peer, stream.packets.is_some(), stream.transport == Transport::Unix);
+        let room = self.files.room(id);
+        match peer {
             _ if length == 0 => Ok(0),
             Peer::Unconnected | Peer::Connecting(_) => Ok(0),
             Peer::Gone => {
                 self.files.changed_stream(id).write_closed = true;
                 Ok(length)
             }
+            // Writes of up to PIPE_BUF bytes are atomic.
+            _ if room < length.min(libc::PIPE_BUF) => Ok(0),
             Peer::Remote(socket) => {
-                let bytes = transfer.gather(MAX_CHUNK_BYTES)?;
+                let bytes = transfer.gather(room.min(MAX_CHUNK_BYTES))?;
                 let count = bytes.len();
                 self.files.outputs.push(Output::Send { socket, bytes });
                 // After a short write, an edge-triggered writer waits for an event.
@@ -326,17 +342,15 @@ impl Kernel {
             }
             Peer::Local(_) if is_packet && length > MAX_CHUNK_BYTES => errno(libc::EMSGSIZE),
             Peer::Local(peer) => {
-                // Writes of up to PIPE_BUF bytes are atomic.
-                let room = BUFFER_BYTES.saturating_sub(self.files.unread(peer));
-                if room < length.min(libc::PIPE_BUF) {
-                    return Ok(0);
-                }
+                let has_files = is_unix && self.attempt(call).progress == 0;
+                let passed = if has_files { self.files_to_pass(call, transfer.control)? } else { Vec::new() };
                 let bytes = transfer.gather(if is_packet { length } else { room })?;
                 let reader = self.files.changed_stream(peer);
                 reader.inbox.extend(&bytes);
                 if let Some(packets) = &mut reader.packets {
                     packets.push_back(length);
                 }
+                self.files.attach(peer, bytes.len(), passed);
                 Ok(bytes.len())
             }
         }

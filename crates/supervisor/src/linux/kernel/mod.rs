@@ -17,6 +17,7 @@ mod interfaces;
 mod io;
 mod ipc;
 mod metadata;
+mod passed_files;
 mod paths;
 mod poll;
 mod posix_timers;
@@ -24,9 +25,12 @@ mod process;
 mod run;
 mod signal;
 mod socket;
+mod socket_address;
+mod socket_options;
 mod temp_dirs;
 mod thread;
 mod time;
+mod unix_socket;
 mod wait;
 
 use std::collections::BTreeMap;
@@ -195,8 +199,10 @@ impl Kernel {
                 limit = limit.min(now + SEND_DELAY_NANOS);
                 self.slice.outputs.append(&mut self.files.outputs);
             }
-            if now >= limit || self.slice.outputs.iter().any(|output| !matches!(output, Output::Send { .. }))
-            {
+            let can_wait = |output: &Output| {
+                matches!(output, Output::Send { .. } | Output::Configure { .. } | Output::Window { .. })
+            };
+            if now >= limit || !self.slice.outputs.iter().all(can_wait) {
                 return Ok(());
             }
             let Some(thread) = self.choose_thread() else {
@@ -237,6 +243,8 @@ impl Kernel {
             Input::ConnectFailed { socket, error } => self.files.disconnected(socket, Some(error)),
             Input::Closed { socket, error } => self.files.disconnected(socket, error),
             Input::Received { socket, bytes } => self.files.received(socket, &bytes)?,
+            Input::HalfClosed { socket } => self.files.half_closed(socket),
+            Input::Backlog { socket, bytes } => self.files.set_backlog(socket, bytes),
             Input::Accepted { socket, port, peer } => self.accepted(socket, port, peer),
         }
         Ok(())

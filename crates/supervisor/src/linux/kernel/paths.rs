@@ -218,6 +218,15 @@ impl Kernel {
     }
 
     pub(super) fn resolve(&self, call: &Call, directory: i32, name: &[u8]) -> Result<Target> {
+        match self.resolve_by_directory(call, directory, name)? {
+            Target::Unchanged => {
+                Ok(self.private_socket_path(call, directory, name)?.map_or(Target::Unchanged, Target::Path))
+            }
+            target => Ok(target),
+        }
+    }
+
+    fn resolve_by_directory(&self, call: &Call, directory: i32, name: &[u8]) -> Result<Target> {
         let path = Path::new(OsStr::from_bytes(name));
         if !path.is_absolute() {
             return self.temp_target(call, directory, path);

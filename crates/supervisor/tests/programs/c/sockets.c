@@ -44,7 +44,7 @@ static void connections(void) {
     static char sent[3000000], received[sizeof sent];
     struct addrinfo *found;
     for (size_t i = 0; i < sizeof sent; i++) sent[i] = i % 251;
-    FAILS(socket(AF_INET6, SOCK_STREAM, 0), EAFNOSUPPORT);
+    FAILS(socket(AF_APPLETALK, SOCK_STREAM, 0), EAFNOSUPPORT);
     CHECK(getaddrinfo("unknown.invalid", "1", NULL, &found) != 0);
 
     int fd = socket(AF_INET, SOCK_STREAM, 0), error;

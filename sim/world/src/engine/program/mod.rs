@@ -393,6 +393,9 @@ impl World {
             Output::Listen { port } => self.program_listen(p, port),
             Output::StopListening { port } => self.net.close_port(p, port),
             Output::Send { socket, bytes } => self.program_send(p, socket, &bytes),
+            Output::Configure { socket, options } => self.program_configure(p, socket, options),
+            Output::Window { socket, is_full } => self.program_window(p, socket, is_full),
+            Output::HalfClose { socket } => self.program_half_close(p, socket),
             Output::Close { socket } => self.program_close(p, socket),
             Output::Stdout(bytes) if program.spec.builtin.is_some() => self.read_reports(p, &bytes),
             Output::Stdout(bytes) => {

@@ -1,7 +1,7 @@
 //! Connects a program's sockets to the world's network.
 //!
 //! The network carries frames. On a connection to a node, they are those of Kafka's protocol. Between two programs, each
-//! write travels as one frame, whose size prefix the receiver does not see.
+//! write travels as one frame, whose size prefix the receiver does not see, and an empty frame is a half-close.
 
 use std::net::Ipv4Addr;
 
@@ -10,7 +10,7 @@ use wire::sorted::SortedMap;
 use crate::net::BROKER_PORT;
 use broker_core::io::Listener;
 use bytes::Bytes;
-use supervisor::protocol::{Input, SocketError, SocketId};
+use supervisor::protocol::{Input, SocketError, SocketId, TcpOptions};
 use wire::Rope;
 use wire::sans_io::{ConnError, ConnId};
 
@@ -22,7 +22,7 @@ use crate::engine::World;
 use crate::engine::process::{InboxItem, ProcessFactory};
 use crate::net::{Listening, Port};
 
-/// The most bytes that may wait at the sender of one connection. A program's writes never block.
+/// The most bytes that may wait at the sender of one connection. A function's writes never block.
 pub(super) const MAX_BACKLOG_BYTES: usize = 256 << 20;
 
 /// The most connections that a program may open in one virtual second. On its own host a refusal takes microseconds, so
@@ -66,6 +66,12 @@ impl Sockets {
     fn insert(&mut self, conn: ConnId, id: SocketId, peer: Peer) {
         self.conns.insert(id, conn);
         self.by_conn.insert(conn, Socket { id, peer });
+    }
+
+    /// Returns the connection of a socket, and whether it leads to a program.
+    fn find(&self, socket: SocketId) -> Option<(ConnId, bool)> {
+        let conn = *self.conns.get(&socket)?;
+        Some((conn, matches!(self.by_conn.get(&conn)?.peer, Peer::Program)))
     }
 
     fn remove(&mut self, conn: ConnId) -> Option<Socket> {
@@ -135,6 +141,7 @@ impl World {
         let Some(&conn) = sockets.conns.get(&socket) else { return };
         let (node, chunks) = match sockets.by_conn.get_mut(&conn).map(|socket| &mut socket.peer) {
             Some(Peer::Framed { node, frames }) => (*node, frames.push(bytes)),
+            Some(Peer::Program) if bytes.is_empty() => return,
             Some(Peer::Program) => return self.send_to_program(p, conn, bytes),
             Some(Peer::Connecting { .. }) | None => return,
         };
@@ -160,6 +167,31 @@ impl World {
         }
     }
 
+    pub(super) fn program_configure(&mut self, p: u32, socket: SocketId, options: TcpOptions) {
+        if let Some((conn, _)) = self.sockets(p).find(socket) {
+            self.net.configure(&mut self.queue, self.now, p, conn, options);
+        }
+    }
+
+    /// A node is not held back: it sends only the responses that the program has asked for.
+    pub(super) fn program_window(&mut self, p: u32, socket: SocketId, is_full: bool) {
+        match self.sockets(p).find(socket) {
+            Some((conn, true)) if is_full => self.net.pause(p, conn),
+            Some((conn, true)) => self.resume_conn(p, conn),
+            _ => {}
+        }
+    }
+
+    pub(super) fn program_half_close(&mut self, p: u32, socket: SocketId) {
+        let Some((conn, to_program)) = self.sockets(p).find(socket) else { return };
+        if to_program {
+            return self.send_to_program(p, conn, &[]);
+        }
+        // Kafka closes a connection when it reads the end of the stream.
+        self.close(p, conn, "");
+        self.procs[p as usize].inbox.push_back(InboxItem::Closed { conn, error: ConnError::Closed });
+    }
+
     pub(super) fn program_close(&mut self, p: u32, socket: SocketId) {
         if let Some(&conn) = self.sockets(p).conns.get(&socket) {
             self.remove_socket(p, conn);
@@ -179,11 +211,14 @@ impl World {
 
     /// Returns the input for a frame, unless the program has closed its connection.
     pub(super) fn program_received(&mut self, p: u32, conn: ConnId, frame: Rope) -> Option<Input> {
+        self.net.restart_idle_time(self.now, p, conn);
         let Socket { id, peer } = self.sockets(p).by_conn.get(&conn)?;
         let (socket, from_node) = (*id, matches!(peer, Peer::Framed { node: Some(_), .. }));
         let mut bytes = Vec::with_capacity(4 + frame.len());
         if !matches!(peer, Peer::Program) {
             bytes.extend((frame.len() as u32).to_be_bytes());
+        } else if frame.is_empty() {
+            return Some(Input::HalfClosed { socket });
         }
         frame.pieces().iter().for_each(|piece| bytes.extend_from_slice(piece));
         if from_node {
@@ -207,6 +242,11 @@ impl World {
             InboxItem::Sent { bytes_left, .. } if bytes_left > MAX_BACKLOG_BYTES => {
                 return Err(ProgramError::Backlog);
             }
+            InboxItem::Sent { conn, bytes_left } => self
+                .sockets(p)
+                .by_conn
+                .get(&conn)
+                .map(|socket| Input::Backlog { socket: socket.id, bytes: bytes_left }),
             _ => None,
         })
     }
@@ -242,6 +282,9 @@ impl World {
         if let (None, Some(other)) = (node, other) {
             let peer = self.procs[other as usize].name.clone();
             self.emit_program_event(p, ProgramEvent::ConnectedToProgram { peer });
+        }
+        if node.is_none() {
+            self.net.set_between_programs(p, conn);
         }
         Some(Input::Connected { socket })
     }
