@@ -111,6 +111,10 @@ def test_dead_letters_are_counted_but_do_not_suffice(check: Check) -> None:
     assert "dead letter in parked" in why and "ERROR no customer" in why
 
 
+def test_a_topic_does_not_make_up_for_a_command_without_results(check: Check) -> None:
+    assert "nothing in --results" in check(1, "--results true", "send('audit')")["last"]["why"]
+
+
 def test_same_state(check: Check) -> None:
     options = f"""--to totals --same-state --value '{{"amount":{{number}}}}' {KILL}"""
     assert check(0, options, "send('totals')")["same_state"] == 1

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use reports::Verdict;
+use reports::{PlaceRole, Verdict};
 use search::sweep::pool::StopReason;
 use search::sweep::show::{Status, SweepInfo};
 use search::sweep::summary::failure_reason;
@@ -155,7 +155,9 @@ pub fn advice(run: &Run) -> Vec<String> {
     }
     let reason = failure_reason(report);
     for (name, program) in report.programs.iter().filter(|_| run.setup.reference.is_some()) {
-        let errors = program.errors.iter().filter(|line| !reason.contains(line.trim()));
+        // The reason may have a line in a shortened form.
+        let is_new = |line: &&String| !reason.contains(&line.trim().chars().take(100).collect::<String>());
+        let errors = program.errors.iter().filter(is_new);
         let quoted: String = errors.take(MAX_QUOTED_LINES).map(|line| format!("\n  | {line}")).collect();
         advice.extend((!quoted.is_empty()).then(|| format!("{name} printed:{quoted}")));
     }
@@ -168,12 +170,13 @@ pub fn advice(run: &Run) -> Vec<String> {
         );
     }
     let inputs = &run.outcomes().inputs;
-    let places = run.setup.places();
-    let is_setup_wrong = run.setup.reference.is_some()
-        && !run.setup.same_state
-        && inputs.iter().any(|input| input.is_fetched)
-        && !inputs.iter().any(|input| places.iter().any(|place| input.results.contains_key(place)));
-    if is_setup_wrong || run.setup.assumes_stdout() && inputs.iter().any(|input| !input.results.is_empty()) {
+    let reads_nothing =
+        run.setup.consumes() && !inputs.is_empty() && !inputs.iter().any(|input| input.is_fetched);
+    if run.setup.reference.is_some() && reads_nothing {
+        let text = "--from must name a topic that it reads. If it waits for further topics, create them with --topic.";
+        advice.push(text.to_owned());
+    }
+    if run.setup.reference.is_some() && may_have_results_elsewhere(run) {
         advice.push(
             "--to and --results say where the results are, --value what an input looks like, and --result-id how a \
              result names it. --same-state tests results that name no input."
@@ -181,6 +184,18 @@ pub fn advice(run: &Run) -> Vec<String> {
         );
     }
     advice
+}
+
+/// Returns true if a program has fetched input, and nothing but perhaps its log shows what became of it.
+fn may_have_results_elsewhere(run: &Run) -> bool {
+    let outcomes = run.outcomes();
+    let is_outcome = |place: &String| match outcomes.places.get(place) {
+        Some(PlaceRole::Results) => !run.setup.assumes_stdout(),
+        role => role == Some(&PlaceRole::DeadLetters),
+    };
+    !run.setup.same_state
+        && outcomes.inputs.iter().any(|input| input.is_fetched)
+        && !outcomes.inputs.iter().flat_map(|input| input.results.keys()).any(is_outcome)
 }
 
 /// Says how the scenario of `--print` differs from the one that a test would run.
@@ -306,6 +321,9 @@ impl Summary<'_> {
             }
             Status::Pass if self.seen.filtered > 0 => {
                 format!(" ({} of {} inputs filtered)", self.seen.filtered, self.seen.inputs)
+            }
+            Status::Pass if self.reference.is_some_and(Reference::count_varies) => {
+                " (the number of results varies)".to_owned()
             }
             _ => String::new(),
         };

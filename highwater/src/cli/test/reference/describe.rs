@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use super::model::{Fate, Model};
 use super::{INTERNAL_SUFFIXES, Reference};
+use crate::cli::test::part::Sink;
 use crate::cli::test::runs::Run;
 use crate::cli::test::setup::Setup;
 
@@ -52,8 +53,12 @@ impl Reference {
                  which do with --only REGEX (--only . for all)."
                     .to_owned(),
             );
+            let name = &self.setup.name;
+            limits.extend(
+                self.errors.first().map(|line| format!("Without faults, {name} printed:\n  | {line}")),
+            );
         }
-        if self.models.iter().any(|model| model.count_varies) {
+        if self.count_varies() {
             let text = "The number of an input's results varies without faults, so the loss of some of them may not show.";
             limits.push(text.to_owned());
         }
@@ -93,6 +98,24 @@ impl Reference {
             }));
         }
         json!({ "runs": self.runs, "inputs": self.outcomes.inputs.len(), "outcomes": outcomes })
+    }
+
+    pub fn count_varies(&self) -> bool {
+        self.models.iter().any(|model| model.count_varies)
+    }
+
+    /// Returns the problem if a command or a stub has no results. An unused topic may be a route for other inputs.
+    pub(super) fn unused_endpoint(&self) -> Option<String> {
+        let mut places =
+            self.setup.places().into_iter().zip(&self.setup.to).filter(|_| !self.setup.same_state);
+        let (place, _) = places.find(|(place, sink)| {
+            matches!(sink, Sink::Command(_) | Sink::Requests(_)) && self.inputs_in(place) == 0
+        })?;
+        Some(format!(
+            "nothing in {} names an input, so a loss there would not show. Correct or remove that option, or say with \
+             --result-id how a result names its input",
+            self.setup.label(&place)
+        ))
     }
 
     pub(super) fn advice_on_skipped(&self) -> Option<String> {

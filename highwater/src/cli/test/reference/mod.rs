@@ -37,6 +37,8 @@ pub struct Reference {
     count: u32,
     has_backlog: bool,
     outcomes: Outcomes,
+    /// The errors that the program has printed.
+    errors: Vec<String>,
     /// One for each source. Empty with `--same-state`.
     models: Arc<[Model]>,
     /// True if more input did not change the final state.
@@ -52,6 +54,7 @@ impl Reference {
             count: 0,
             has_backlog: false,
             outcomes: Outcomes::default(),
+            errors: Vec::new(),
             models: Arc::default(),
             is_state_constant: false,
         };
@@ -125,7 +128,12 @@ impl Reference {
         if let Some(reason) = describe::only_dead_letters(&run) {
             return Err(Stop::failed(run.reject(reason)));
         }
-        run.passed()
+        let run = run.passed()?;
+        self.errors = run.program().map(|program| program.errors.clone()).unwrap_or_default();
+        match self.unused_endpoint() {
+            Some(reason) => Err(Stop::failed(run.reject(reason))),
+            None => Ok(run),
+        }
     }
 
     /// Adds the topics in which the program has results. With `--to`, these are only the topics that take inputs in
@@ -170,8 +178,7 @@ impl Reference {
         self.setup.expected =
             if learns { Expected::Results(self.models.clone()) } else { Expected::OneResult };
 
-        let may_repeat =
-            self.setup.forbids_duplicates() && self.models.iter().any(|model| model.count_varies);
+        let may_repeat = self.setup.forbids_duplicates() && self.count_varies();
         for (index, run) in std::iter::once(first).chain(second).enumerate() {
             if may_repeat || self.models.iter().any(|model| model.has_loss[index]) {
                 self.judge(executor, &run)?;
