@@ -76,6 +76,8 @@ impl Output {
             return;
         }
         match severity(&line) {
+            // Every idempotent producer of librdkafka logs this on a new cluster.
+            _ if line.ends_with("Coordinator load in progress: retrying") => {}
             Severity::Error => self.errors.add(&line),
             Severity::Warning => self.warnings.add(&line),
             Severity::Routine => {}
