@@ -41,6 +41,7 @@ impl Capabilities for NodeKind {
                 "\"postgres\", \"redis\", \"needs\" and \"aliases\" need the simulated network: on this machine's, a \
                  program could reach a real database instead"
             }
+            BrokerAddresses => "\"broker_addresses\" needs the simulated network",
             ResultCommands => "on this machine's network, a results command could reach a real database",
             Jam => "real links can be cut, but not jammed",
             ConnectionReset => "connections of real nodes cannot be reset",

@@ -9,6 +9,7 @@
 //! 3. Call [`Supervisor::resume`] whenever there is an input or the deadline of the last [`Slice`] is due.
 //! 4. Drop the supervisor after an exit or an error, or to kill the program.
 
+pub mod dns;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod linux;
 pub mod protocol;

@@ -204,6 +204,11 @@ pub enum Notice {
     /// A call has succeeded, but not with the effect that it has on Linux.
     #[error("{description}")]
     Difference { description: String },
+    #[error(
+        "looked up the host {name}, which did not resolve; `highwater test` adds hosts with --broker-address, --with and \
+         --stub"
+    )]
+    UnknownHost { name: String },
     #[error("sent UDP datagrams, which the simulator discards")]
     DatagramsDiscarded,
     #[error("has a thread that has spun in a loop without a system call for over a second")]

@@ -308,6 +308,7 @@ pub(crate) fn program_spec(
         instance: index as u32 + 1,
         code: code.expect("a run begins only if its programs are allowed"),
         brokers: bootstrap(scenario),
+        broker_addresses: scenario.broker_addresses(),
     }
 }
 

@@ -59,9 +59,11 @@ struct Health {
     asked_to_stop: bool,
     /// Whether any incarnation got a response from a node, or reached another program.
     connected: bool,
-    listens: bool,
+    /// The ports on which any incarnation has listened.
+    ports: SortedSet<u16>,
     sent_request: bool,
     refused: SortedSet<String>,
+    refused_outside_cluster: SortedSet<String>,
     /// The exit code of the last incarnation, if that failed without being asked to stop.
     crash_code: Option<i32>,
     total_crashes: u32,
@@ -216,7 +218,21 @@ impl ProgramHealth {
 
     /// Describes each limit of the supervisor that a program has met, and its crashes.
     pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
-        self.processes.iter().flat_map(|(name, health)| health.warnings(name))
+        self.processes
+            .iter()
+            .flat_map(|(name, health)| [health.warnings(name), self.missing_servers(name, health)].concat())
+    }
+
+    /// Describes the addresses that a process has tried, and at whose ports no program has ever listened.
+    fn missing_servers(&self, name: &str, health: &Health) -> Vec<String> {
+        let ports = || self.processes.values().flat_map(|health| &health.ports);
+        let is_missing = |address: &&String| !ports().any(|port| address.ends_with(&format!(":{port}")));
+        let missing = health.refused_outside_cluster.iter().filter(is_missing);
+        missing
+            .map(|address| {
+                format!("{name} could not connect to {address}, where nothing listens in the simulation")
+            })
+            .collect()
     }
 
     /// Returns the most telling lines of a process.
@@ -254,9 +270,14 @@ impl Health {
             ProgramEvent::Response { .. } => self.connected = true,
             ProgramEvent::ConnectedToProgram { .. } if !self.has_delivery => self.connected = true,
             ProgramEvent::Listening { .. } if self.takes_requests => self.connected = true,
-            ProgramEvent::Listening { .. } => self.listens = true,
-            ProgramEvent::Refused { address } if self.refused.len() < MAX_REFUSED => {
-                self.refused.insert(address.clone());
+            ProgramEvent::Listening { port } => _ = self.ports.insert(*port),
+            ProgramEvent::Refused { address, is_node } => {
+                if self.refused.len() < MAX_REFUSED {
+                    self.refused.insert(address.clone());
+                }
+                if !is_node && self.refused_outside_cluster.len() < 2 * MAX_REFUSED {
+                    self.refused_outside_cluster.insert(address.clone());
+                }
             }
             // The user cannot change what a server asks of the kernel.
             ProgramEvent::Notice(notice)
@@ -318,7 +339,7 @@ impl Health {
         self.is_builtin
             || self.takes_requests
             || self.connected
-            || (!self.has_delivery && !self.sent_request && (self.listens || hidden_servers))
+            || (!self.has_delivery && !self.sent_request && (!self.ports.is_empty() || hidden_servers))
     }
 
     fn warnings(&self, name: &str) -> Vec<String> {
@@ -344,7 +365,11 @@ impl Health {
             Some(code) if !self.restarts => Some(ProgramProblem::Crashed { name, code, output }),
             _ if client_works => None,
             _ => {
-                let refused = self.refused.iter().cloned().collect();
+                let unknown = self.notices.iter().filter_map(|notice| match notice {
+                    Notice::UnknownHost { name } => Some(name),
+                    _ => None,
+                });
+                let refused = self.refused.iter().chain(unknown).cloned().collect();
                 let brokers = if self.is_function {
                     "Context::bootstrap_servers()"
                 } else {

@@ -37,9 +37,7 @@ impl ProgramVerdicts {
             programs.push((client.name.clone(), program.delivery.clone()));
             indexes.extend(client.processes().into_iter().map(|process| (process.into(), index)));
         }
-        let programs = Programs::new(scenario.producer_names(), programs)
-            .hiding(scenario.secrets.clone())
-            .with_http(scenario);
+        let programs = Programs::of(scenario, programs).hiding(scenario.secrets.clone()).with_http(scenario);
         Some(Box::new(ProgramVerdicts {
             programs,
             scenario: Arc::new(scenario.clone()),

@@ -134,7 +134,7 @@ fn entry_kind(event: &SimEventKind) -> EntryKind {
 fn describe_program_event(event: &ProgramEvent) -> Option<(String, Tone)> {
     match event {
         ProgramEvent::Listening { port } => Some((format!("listens on port {port}"), Tone::Plain)),
-        ProgramEvent::Refused { address } => Some((format!("could not connect to {address}"), Tone::Bad)),
+        ProgramEvent::Refused { address, .. } => Some((format!("could not connect to {address}"), Tone::Bad)),
         ProgramEvent::Report(report) => report.problem().map(|text| (text, Tone::Bad)),
         ProgramEvent::Notice(notice) => Some((notice.to_string(), Tone::Bad)),
         _ => None,

@@ -89,6 +89,8 @@ pub enum ProgramEvent {
     /// Nothing accepted a connection to this `host:port`.
     Refused {
         address: String,
+        /// True if the address leads to the host of a node.
+        is_node: bool,
     },
     Notice(supervisor::protocol::Notice),
     /// Takes the place of `Stdout` for a built-in program.

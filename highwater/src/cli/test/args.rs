@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 use scenario::program::InputFilter;
 
+use super::connection::ConnectionArgs;
 use super::dependencies::DependencyArgs;
 use super::faults::FaultKind;
 use super::http::HttpArgs;
@@ -82,6 +83,9 @@ pub struct TestArgs {
     /// Reports hide its value unless the program prints it. The saved scenario of a failure keeps it.
     #[arg(long, value_name = "NAME=VALUE", value_parser = parse_variable)]
     pub env: Vec<(String, String)>,
+    /// Do not give a JVM the options that shorten its start
+    #[arg(long)]
+    pub no_jvm_defaults: bool,
     /// Inject only these kinds of faults [default: all that apply]
     #[arg(long, alias = "fault", value_name = "KIND,…", value_delimiter = ',', value_parser = spelling::one_of::<FaultKind>())]
     pub faults: Vec<FaultKind>,
@@ -142,6 +146,8 @@ pub struct TestArgs {
     pub command: Vec<String>,
     #[command(flatten)]
     pub input: InputArgs,
+    #[command(flatten)]
+    pub connection: ConnectionArgs,
     #[command(flatten)]
     pub schemas: SchemaArgs,
     #[command(flatten)]

@@ -221,8 +221,7 @@ impl Part for Http {
         let mut client = draft.feeds[0].pacing();
         client["method"] = json!(method);
         client["url"] = Url { host: draft.setup.name.clone(), ..url.clone() }.to_string().into();
-        client["body"] = json!(draft.setup.input.values);
-        client["keys"] = 12.into();
+        draft.setup.input.write(&draft.feeds[0], "body", &mut client);
         draft.add_client(CALLER, json!({ "http_client": client }));
     }
 }

@@ -1,35 +1,85 @@
-//! The contents of the input of `highwater test`.
+//! The contents of the input of `highwater test`, and the ids that tie results to it.
 
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use client::workload::{EncodeError, Placeholder, RecordTemplate, Template};
 use scenario::ValueFileError;
-use serde_json::json;
+use scenario::format::ids::{DISTINCTIVE_NUMBER, InputId, MAX_NUMBERS};
+use scenario::format::templates::{self, Format};
+use scenario::program::{IdSource, IdSourceError};
+use serde_json::{Value, json};
 
 use super::args::TestArgs;
-use super::part::{Draft, Part};
+use super::document::{SHOP, one_or_list};
+use super::part::{Draft, Feed, Part};
 
 const DEFAULT_VALUE: &str = r#"{"id":"{message}","key":"{key}","amount":{number}}"#;
 /// Enough keys to reach all partitions, and few enough that batches in flight share one, so that reordering shows.
-const KEYS: u32 = 12;
+const KEYS: u64 = 12;
+/// No counter or round amount is near it, and it keeps the last digits: `shop-212` has the id 7100212.
+const FIRST_ID: u64 = 7_100_000;
+const _: () = assert!(FIRST_ID >= DISTINCTIVE_NUMBER);
 
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Input")]
 pub struct InputArgs {
-    /// The text of each input; {message} is its name, {number} its number and {key} its key
+    /// The text of each input, in which {message}, {uuid} or {number} is its id
     /// [default: {"id":"{message}","key":"{key}","amount":{number}}]
     ///
-    /// Each template needs {message}, which ties a result to its input.
+    /// {message} is a name such as shop-212. {key} is the key, {1..50} each of these numbers in turn, {uuid:LABEL} a
+    /// further UUID, and {now} or {now_ms} the time. With several --from, TOPIC= before the argument limits this option
+    /// and the next five to that topic.
     #[arg(long, value_name = "TEMPLATE", requires = "source")]
-    pub value: Option<String>,
+    pub value: Vec<String>,
     /// A file with one template for the input on each line, used in turn
-    #[arg(long, value_name = "FILE", requires = "source", conflicts_with = "value")]
-    pub values: Option<PathBuf>,
+    #[arg(long, value_name = "FILE", requires = "source")]
+    pub values: Vec<String>,
+    /// The key of each input, or '' for none [default: k0 to k11 in turn]
+    #[arg(long, value_name = "TEMPLATE", requires = "source", conflicts_with = "request")]
+    pub key: Vec<String>,
+    /// A header of each input; may be repeated
+    #[arg(long, value_name = "NAME=TEMPLATE", requires = "source")]
+    pub header: Vec<String>,
+    /// Encode the key like Kafka's serializer for string, int, long or double, or decode it from hex or base64
+    #[arg(long, value_name = "FORMAT", requires = "key")]
+    pub key_format: Vec<String>,
+    /// The same for the value
+    #[arg(long, value_name = "FORMAT", requires = "source", conflicts_with = "request")]
+    pub value_format: Vec<String>,
+    /// Where an input has its id: value, key, header:NAME, json:FIELD or regex:PATTERN [default: where its template
+    /// has one]
+    ///
+    /// With this option, {uuid} or {number}, a result does not count for other inputs that it mentions. The same field
+    /// decides, then one named like an id, then the key, then the first mention.
+    #[arg(long, value_name = "ID", requires = "source", value_parser = parse_id)]
+    pub id: Option<String>,
+    /// Where a result has its input's id, if that is not found without help
+    ///
+    /// A line is a value, and the path of an HTTP call is its key.
+    #[arg(long, value_name = "ID", requires = "source", value_parser = parse_id)]
+    pub result_id: Option<String>,
+    /// The first {number}; each further producer starts 10000000 higher [default: 7100000 for an id, or else 0]
+    ///
+    /// Ids below 1000000 need --result-id, since other numbers in a result may equal them.
+    #[arg(long, value_name = "N", requires = "source", value_parser = clap::value_parser!(u64).range(1..=1_000_000_000))]
+    pub first: Option<u64>,
 }
 
 #[derive(Clone, Debug)]
 pub struct Input {
-    pub values: Vec<String>,
+    /// By [`Feed::source_index`].
+    sources: Vec<SourceInput>,
+    id: Option<String>,
+    result_id: Option<String>,
+}
+
+/// The input of one topic, or the requests.
+#[derive(Clone, Debug)]
+struct SourceInput {
+    template: RecordTemplate,
+    key_format: Option<Format>,
+    value_format: Option<Format>,
     file: Option<PathBuf>,
 }
 
@@ -38,35 +88,249 @@ pub enum InputError {
     #[error("--values {}: {error}\n  = help: name a text file with one input on each line", path.display())]
     Values { path: PathBuf, error: ValueFileError },
     #[error(
-        "this input lacks {{message}}, so no result could be tied to it: {0}\n  = help: put {{message}} into a field \
-         that the program copies to its result"
+        "this input lacks {{message}}, {{uuid}} or {{number}}, so no result could be tied to it: {0:.200}\n  = help: put \
+         one into a field that the program copies to its result, or compare final states with --same-state"
     )]
-    NoMessage(String),
+    NoId(String),
+    #[error(
+        "--id {0}: no input has {{message}}, {{uuid}} or {{number}} there\n  = help: correct --id, or the template"
+    )]
+    NoIdAt(String),
+    #[error(
+        "{0} is given twice for the same input\n  = help: with several --from, begin each argument with one of these \
+         topics and \"=\""
+    )]
+    Twice(String),
+    #[error("{option}: {problem}")]
+    Invalid { option: &'static str, problem: String },
+    #[error("{0}\n  = help: correct --{part} or --{part}-format", part = .0.part)]
+    Encoding(#[from] EncodeError),
+}
+
+fn invalid(option: &'static str, problem: impl Into<String>) -> InputError {
+    InputError::Invalid { option, problem: problem.into() }
+}
+
+fn parse_id(text: &str) -> Result<String, IdSourceError> {
+    text.parse::<IdSource>().map(|_| text.to_owned())
 }
 
 impl Input {
-    pub fn new(args: &TestArgs, _name: &str) -> Result<Input, InputError> {
-        let values = match &args.input.values {
-            Some(path) => scenario::read_value_lines(path)
-                .map_err(|error| InputError::Values { path: path.clone(), error })?,
-            None => vec![args.input.value.clone().unwrap_or_else(|| DEFAULT_VALUE.to_owned())],
-        };
-        if let Some(value) = values.iter().find(|value| !args.same_state && !value.contains("{message}")) {
-            return Err(InputError::NoMessage(value.chars().take(200).collect()));
+    pub fn new(args: &TestArgs) -> Result<Input, InputError> {
+        let InputArgs { id, result_id, first, .. } = &args.input;
+        let topics = super::setup::without_repeats(args.from.iter().map(String::as_str));
+        let named: Option<IdSource> = id.as_ref().map(|id| id.parse().expect("clap has checked it"));
+        let (mut sources, mut has_named_id, mut has_number) = (Vec::new(), false, false);
+        for index in 0..topics.len().max(1) {
+            let mut source = SourceInput::new(args, &Scope { topics: &topics, index })?;
+            let mut searched = source.template.clone();
+            if let Some(request) = &args.http.request {
+                searched.key = Some(Template::new(&request.url.path));
+            }
+            let ids = InputId::find(&searched, named.as_ref().as_slice());
+            if let Some(turn) = ids.iter().position(Vec::is_empty).filter(|_| !args.same_state) {
+                return Err(InputError::NoId(searched.values[turn].text().to_owned()));
+            }
+            has_named_id |= ids.iter().flatten().any(|id| Some(&id.place) == named.as_ref());
+            if searched.parts().any(|part| part.has(&Placeholder::Number)) {
+                has_number = true;
+                source.template.first = first_number(args, ids.iter().flatten())?;
+            }
+            templates::check_encoding(&source.template, SHOP, None)?;
+            sources.push(source);
         }
-        Ok(Input { values, file: args.input.values.clone() })
+        if let Some(id) = id.as_ref().filter(|_| !has_named_id) {
+            return Err(InputError::NoIdAt(id.clone()));
+        }
+        if first.is_some() && !has_number {
+            return Err(invalid("--first", "no template has {number}"));
+        }
+        check_use(args, &sources)?;
+        Ok(Input { sources, id: id.clone(), result_id: result_id.clone() })
+    }
+
+    /// Writes the templates to the settings of a producer or an HTTP client, which differ in `value_key`.
+    pub fn write(&self, feed: &Feed, value_key: &str, client: &mut Value) {
+        let SourceInput { template, key_format, value_format, .. } = &self.sources[feed.source_index];
+        if template.keys > 0 {
+            client["keys"] = template.keys.into();
+        }
+        if let Some(key) = &template.key {
+            client["key"] = key.text().into();
+        }
+        for (name, value) in &template.headers {
+            client["headers"][name] = value.text().into();
+        }
+        client[value_key] = one_or_list(template.values.iter().map(|value| json!(value.text())));
+        if template.first > 0 {
+            client["first"] = (template.first + feed.index as u64 * MAX_NUMBERS).into();
+        }
+        for (key, format) in [("key_format", key_format), ("value_format", value_format)] {
+            if let Some(format) = format {
+                client[key] = format.name().into();
+            }
+        }
+    }
+}
+
+fn first_number<'a>(args: &TestArgs, mut ids: impl Iterator<Item = &'a InputId>) -> Result<u64, InputError> {
+    // Where only states are compared, a number may as well be an amount, and sums of large ones would overflow.
+    let is_id =
+        ids.any(|id| id.is_number() && (!args.same_state || id.is_evident() || args.input.id.is_some()));
+    let needs_place = is_id && !args.same_state && args.input.result_id.is_none();
+    match args.input.first {
+        Some(..DISTINCTIVE_NUMBER) if needs_place => Err(invalid(
+            "--first",
+            "other numbers in a result may equal such small ids\n  = help: say where a result has its id, as in \
+             --result-id json:orderId or --result-id 'regex:^(\\d+)'",
+        )),
+        Some(first) => Ok(first),
+        None => Ok(if is_id { FIRST_ID } else { 0 }),
+    }
+}
+
+/// Refuses input with which another option could not do its work.
+fn check_use(args: &TestArgs, sources: &[SourceInput]) -> Result<(), InputError> {
+    let templates = || sources.iter().map(|source| &source.template);
+    let repeats_keys = |template: &RecordTemplate| match &template.key {
+        Some(key) => key.placeholders().all(|it| matches!(it, Placeholder::Key | Placeholder::Cycle { .. })),
+        None => template.keys > 0,
+    };
+    if args.ordered && !templates().any(repeats_keys) {
+        return Err(invalid(
+            "--ordered",
+            "no two inputs have the same key\n  = help: use a key such as '{1..12}'",
+        ));
+    }
+    if args.same_state && templates().flat_map(RecordTemplate::parts).any(Template::depends_on_time) {
+        let problem = "with {now} or {now_ms}, each run has other input\n  = help: write a fixed time";
+        return Err(invalid("--same-state", problem));
+    }
+    Ok(())
+}
+
+/// Selects the arguments for one of the topics of `--from`.
+struct Scope<'a> {
+    topics: &'a [&'a str],
+    index: usize,
+}
+
+impl Scope<'_> {
+    /// Returns the arguments for this topic alone, without their `TOPIC=`, and those for all topics.
+    fn split<'t>(&self, arguments: &'t [String]) -> [Vec<&'t str>; 2] {
+        let (mut own, mut shared) = (Vec::new(), Vec::new());
+        for argument in arguments {
+            match argument.split_once('=') {
+                // With one topic, `orders={message}` is a template like any other.
+                Some((topic, rest))
+                    if self.topics.contains(&topic) && (self.topics.len() > 1 || is_json(rest)) =>
+                {
+                    own.extend((topic == self.topics[self.index]).then_some(rest));
+                }
+                _ => shared.push(argument.as_str()),
+            }
+        }
+        [own, shared]
+    }
+
+    fn one<'t>(&self, option: &str, arguments: &'t [String]) -> Result<Option<&'t str>, InputError> {
+        let [own, shared] = self.split(arguments);
+        if own.len() > 1 || shared.len() > 1 {
+            return Err(InputError::Twice(option.to_owned()));
+        }
+        Ok(own.first().or(shared.first()).copied())
+    }
+
+    fn format(&self, option: &'static str, arguments: &[String]) -> Result<Option<Format>, InputError> {
+        let unknown =
+            |name| invalid(option, format!("found '{name}', expected {}", Format::NAMES.join(", ")));
+        self.one(option, arguments)?
+            .map(|name| Format::from_name(name).ok_or_else(|| unknown(name)))
+            .transpose()
+    }
+
+    /// Returns the templates of the values, and their file.
+    fn values(&self, args: &InputArgs) -> Result<(Vec<String>, Option<PathBuf>), InputError> {
+        let mut chosen = (None, None);
+        for (texts, files) in self.split(&args.value).into_iter().zip(self.split(&args.values)).rev() {
+            match texts.len() + files.len() {
+                0 => {}
+                1 => chosen = (texts.first().copied(), files.first().map(PathBuf::from)),
+                _ => return Err(InputError::Twice("--value or --values".to_owned())),
+            }
+        }
+        if let (_, Some(path)) = chosen {
+            return match scenario::read_value_lines(&path) {
+                Ok(lines) => Ok((lines, Some(path))),
+                Err(error) => Err(InputError::Values { path, error }),
+            };
+        }
+        let text = chosen.0.unwrap_or(DEFAULT_VALUE);
+        match text.split_once('=') {
+            Some((topic, rest)) if self.topics.len() > 1 && is_json(rest) && !topic.contains(['{', ' ']) => {
+                Err(invalid("--value", format!("{topic} is not a topic of --from")))
+            }
+            _ => Ok((vec![text.to_owned()], None)),
+        }
+    }
+
+    fn headers(&self, arguments: &[String]) -> Result<Vec<(String, Template)>, InputError> {
+        let mut headers: Vec<(String, Template)> = Vec::new();
+        for level in self.split(arguments) {
+            let own_count = headers.len();
+            for header in level {
+                // The error does not quote it, since it may hold a token.
+                let (name, value) = (header.split_once('=').filter(|(name, _)| !name.contains(": ")))
+                    .ok_or_else(|| invalid("--header", "expected NAME=TEMPLATE, such as event-id={uuid}"))?;
+                templates::check_header_name(name).map_err(|problem| invalid("--header", problem))?;
+                match headers.iter().position(|(earlier, _)| earlier == name) {
+                    None => headers.push((name.to_owned(), Template::new(value))),
+                    Some(earlier) if earlier < own_count => {}
+                    Some(_) => return Err(InputError::Twice(format!("--header {name}"))),
+                }
+            }
+        }
+        Ok(headers)
+    }
+}
+
+fn is_json(text: &str) -> bool {
+    text.strip_prefix('{').is_some_and(|rest| rest.trim_start().starts_with('"'))
+}
+
+impl SourceInput {
+    fn new(args: &TestArgs, scope: &Scope<'_>) -> Result<SourceInput, InputError> {
+        let (values, file) = scope.values(&args.input)?;
+        let key = scope.one("--key", &args.input.key)?.map(Template::new);
+        key.iter().try_for_each(templates::check_key).map_err(|problem| invalid("--key", problem))?;
+        let key_format = scope.format("--key-format", &args.input.key_format)?;
+        let value_format = scope.format("--value-format", &args.input.value_format)?;
+        let template = RecordTemplate {
+            keys: if key.as_ref().is_none_or(|key| key.has(&Placeholder::Key)) { KEYS } else { 0 },
+            key: key.filter(|key| !key.text().is_empty()),
+            headers: scope.headers(&args.input.header)?,
+            values: values.iter().map(|value| Template::new(value)).collect(),
+            first: 0,
+            key_encoder: key_format.and_then(Format::encoder),
+            value_encoder: value_format.and_then(Format::encoder),
+        };
+        Ok(SourceInput { template, key_format, value_format, file })
     }
 }
 
 impl Part for Input {
     fn files(&self) -> Vec<&Path> {
-        self.file.as_deref().into_iter().collect()
+        self.sources.iter().filter_map(|source| source.file.as_deref()).collect()
     }
 
     fn edit(&self, draft: &mut Draft) {
-        for (_, producer) in draft.producers() {
-            producer["keys"] = KEYS.into();
-            producer["value"] = if let [one] = &self.values[..] { json!(one) } else { json!(self.values) };
+        for (feed, producer) in draft.producers() {
+            self.write(feed, "value", producer);
+        }
+        for (key, place) in [("id", &self.id), ("result_id", &self.result_id)] {
+            if let Some(place) = place {
+                draft.program()["delivery"][key] = json!(place);
+            }
         }
     }
 }

@@ -5,6 +5,7 @@
 //! is shrunk and saved, and the reports of a sweep then refer to the saved file.
 
 mod args;
+mod connection;
 mod dependencies;
 mod dependency_faults;
 mod document;

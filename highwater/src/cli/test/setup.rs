@@ -10,6 +10,7 @@ use serde_json::{Map, Value};
 use world::rng::derive;
 
 use super::args::TestArgs;
+use super::connection::Connection;
 use super::dependencies::Dependencies;
 use super::document::{BACKLOG, Expected, ReferenceRun, SHOP, UPSTREAM};
 use super::faults::{Fault, FaultKind, FaultWriter};
@@ -58,6 +59,7 @@ pub struct Setup {
     pub dependencies: Dependencies,
     pub http: Http,
     pub jvm: Jvm,
+    pub connection: Connection,
 }
 
 /// Options that do not describe a test.
@@ -99,11 +101,12 @@ impl Setup {
             name = "service".to_owned();
         }
         let mut setup = Setup {
-            input: Input::new(args, &name).map_err(SetupError::part)?,
+            input: Input::new(args).map_err(SetupError::part)?,
             schemas: Schemas::new(args, &name).map_err(SetupError::part)?,
             dependencies: Dependencies::new(args, &name).map_err(SetupError::part)?,
             http: Http::new(args, &name).map_err(SetupError::part)?,
-            jvm: Jvm::new(args, &name).map_err(SetupError::part)?,
+            jvm: Jvm::new(args),
+            connection: Connection::new(args).map_err(SetupError::part)?,
             name,
             from: Vec::new(),
             to: Vec::new(),
@@ -220,7 +223,8 @@ impl Setup {
 
     /// Returns the groups of options in the order in which they edit a scenario.
     pub fn parts(&self) -> impl Iterator<Item = &dyn Part> {
-        let parts: [&dyn Part; 5] = [&self.input, &self.schemas, &self.dependencies, &self.http, &self.jvm];
+        let parts: [&dyn Part; 6] =
+            [&self.input, &self.schemas, &self.dependencies, &self.http, &self.jvm, &self.connection];
         parts.into_iter()
     }
 
@@ -310,7 +314,7 @@ impl Setup {
     }
 }
 
-fn without_repeats<T: PartialEq>(items: impl IntoIterator<Item = T>) -> Vec<T> {
+pub fn without_repeats<T: PartialEq>(items: impl IntoIterator<Item = T>) -> Vec<T> {
     let mut unique = Vec::new();
     for item in items {
         if !unique.contains(&item) {

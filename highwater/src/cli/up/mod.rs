@@ -5,7 +5,7 @@
 
 mod args;
 mod parent;
-mod passwords;
+pub(super) mod passwords;
 mod security;
 
 use std::fmt::Display;

@@ -16,7 +16,7 @@ fn variable() -> String {
 }
 
 /// Parses a value of `--user`. The error does not quote it, since it may be a password.
-pub(super) fn user(text: &str) -> Result<(String, Secret), String> {
+pub fn user(text: &str) -> Result<(String, Secret), String> {
     let lines = variable();
     let from_variable =
         || lines.lines().filter_map(|line| line.split_once(':')).rfind(|(name, _)| *name == text);

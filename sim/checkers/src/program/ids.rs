@@ -9,7 +9,6 @@ use std::sync::Arc;
 
 use client::WholeRecord;
 use scenario::program::IdSource;
-use serde_json::Value;
 use wire::TopicPartition;
 
 use super::journal::quotation;
@@ -18,35 +17,6 @@ use crate::history::Message;
 
 /// The length of the beginning of a value that identifies it in a report, in bytes.
 const EXCERPT_BYTES: usize = 60;
-
-/// Returns the ids at a place of a record. There are several if a JSON field is an array, or a pattern matches
-/// more than once.
-fn pick<'a>(source: &IdSource, record: &'a WholeRecord) -> Vec<Cow<'a, [u8]>> {
-    let mut ids: Vec<Cow<'a, [u8]>> = match source {
-        IdSource::Value => vec![record.value[..].into()],
-        IdSource::Key => vec![record.key[..].into()],
-        IdSource::Header(name) => {
-            record.headers.iter().filter(|(key, _)| key == name).map(|(_, value)| value[..].into()).collect()
-        }
-        IdSource::Json(pointer) => {
-            let document: Option<Value> = serde_json::from_slice(&record.value).ok();
-            let values = match document.as_ref().and_then(|document| document.pointer(pointer)) {
-                Some(Value::Array(values)) => &values[..],
-                None | Some(Value::Null) => &[],
-                Some(value) => std::slice::from_ref(value),
-            };
-            let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-            values.iter().map(|value| text(value).into_bytes().into()).collect()
-        }
-        IdSource::Regex(regex) => {
-            let found =
-                regex.captures_iter(&record.value).filter_map(|groups| groups.get(1).or(groups.get(0)));
-            found.map(|id| id.as_bytes().into()).collect()
-        }
-    };
-    ids.retain(|id| !id.is_empty());
-    ids
-}
 
 /// The ids of the inputs of one delivery. The default has none.
 #[derive(Clone, Debug, Default)]
@@ -80,7 +50,7 @@ impl InputIds {
 
     /// Adds the id of an input. Returns false if it has none.
     pub fn add(&mut self, input: &WholeRecord) -> bool {
-        let Some(id) = pick(self.source(), input).into_iter().next() else { return false };
+        let Some(id) = self.source().pick(input).into_iter().next() else { return false };
         if self.exact.get(&id).is_none() {
             let (id, index) = (Arc::<[u8]>::from(&*id), self.ids.len());
             let has_capitals = id.iter().any(u8::is_ascii_uppercase);
@@ -120,7 +90,7 @@ impl InputIds {
     }
 
     pub(crate) fn in_input(&self, record: &WholeRecord) -> Option<Message> {
-        self.exact.get(pick(self.source(), record).first()?).map(message)
+        self.exact.get(self.source().pick(record).first()?).map(message)
     }
 
     /// Returns the inputs of a result, sorted and each once.
@@ -128,7 +98,7 @@ impl InputIds {
         if self.ids.is_empty() {
             return Vec::new();
         }
-        let picked = pick(self.result_source.as_ref().unwrap_or(self.source()), record);
+        let picked = self.result_source.as_ref().unwrap_or(self.source()).pick(record);
         let lowercase = self.lowercase.as_ref().unwrap_or(&self.exact);
         let known =
             |id: &Cow<'_, [u8]>| self.exact.get(id).or_else(|| lowercase.get(&id.to_ascii_lowercase()));

@@ -124,7 +124,7 @@ impl FinalLog {
         let orders =
             |journal: &Journal| reads(journal) && journal.delivery.as_ref().is_some_and(|it| it.ordered);
         let mut entry = LogRecord::new(record);
-        let (names, identity) = (names.in_result(record), names.in_input(record));
+        let (names, identity) = (names.in_result(&partition.topic, record), names.in_input(record));
         let messages = [&names[..], &identity].concat();
         if let Some(&message) = messages.first() {
             let hash = entry.key.filter(|_| journals.iter().any(orders));

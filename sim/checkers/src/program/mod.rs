@@ -1,7 +1,7 @@
 //! The verdict on users' programs, from their frames and their output alone.
 //!
 //! 1. During the run, `frames` decodes requests and responses, and a `journal` for each program keeps what it fetched,
-//!    committed, sent and printed. `names` finds the inputs that a result belongs to.
+//!    committed, sent and printed. `names` and `mentions` find the inputs that a result belongs to.
 //! 2. After the faults, `catch_up` decides how long each program runs on, by its `progress` and the `needs` of its inputs.
 //! 3. The final reader reads the topics, and `log` ties its records to the requests that wrote them.
 //! 4. `writes`, `reads` and `commits` check the client history, `delivery` checks the guarantee, and `warnings` names
@@ -23,6 +23,7 @@ mod ids;
 mod journal;
 mod last_values;
 mod log;
+mod mentions;
 mod names;
 mod needs;
 mod operations;
@@ -158,6 +159,11 @@ impl Programs {
     /// `programs`, which has the name and the guarantee of each.
     pub fn new(producers: Vec<String>, programs: Vec<(String, Option<Delivery>)>) -> Programs {
         Programs::with_names(MessageNames::new(producers), programs)
+    }
+
+    /// Like [`Programs::new`], with the ids that the scenario's templates give the inputs.
+    pub fn of(scenario: &scenario::Scenario, programs: Vec<(String, Option<Delivery>)>) -> Programs {
+        Programs::with_names(MessageNames::of(scenario), programs)
     }
 
     /// Sets the passwords that quotations of printed lines must not show.

@@ -1,32 +1,50 @@
 //! Finds the names of messages in a program's results, which may be text, JSON or binary.
 
 use std::collections::BTreeMap;
-use std::ops::Bound;
+use std::ops::{Bound, Range};
 use std::sync::Arc;
 
 use client::WholeRecord;
 use client::workload::MESSAGE_HEADER;
-
+use scenario::Scenario;
 use wire::TopicPartition;
 
 use super::ids::InputIds;
+use super::mentions::{ResultId, TemplateIds};
 use crate::history::Message;
 
-/// Finds names of the form `PRODUCER-N`, in upper or lower case, or else the ids of outside clients' records.
-#[derive(Clone, Debug)]
+/// Finds names of the form `PRODUCER-N`, in upper or lower case, or else the ids from templates or of outside
+/// clients' records.
+#[derive(Clone, Debug, Default)]
 pub struct MessageNames {
     producers: Vec<String>,
+    templates: Option<Arc<TemplateIds>>,
+    /// By topic.
+    result_ids: BTreeMap<String, ResultId>,
     outside: Option<Arc<InputIds>>,
 }
 
 impl MessageNames {
     /// `producers` is in the order of [`Message::client`].
     pub fn new(producers: Vec<String>) -> MessageNames {
-        MessageNames { producers, outside: None }
+        MessageNames { producers, ..MessageNames::default() }
+    }
+
+    pub fn of(scenario: &Scenario) -> MessageNames {
+        let mut names = MessageNames::new(scenario.producer_names());
+        names.templates = TemplateIds::new(scenario.producer_ids()).map(Arc::new);
+        for delivery in scenario.programs().flat_map(|(_, program)| &program.delivery) {
+            let topics = delivery
+                .to
+                .iter()
+                .filter_map(|sink| Some((sink.topic()?.to_owned(), ResultId::of(delivery, sink)?)));
+            names.result_ids.extend(topics);
+        }
+        names
     }
 
     pub fn outside(ids: InputIds) -> MessageNames {
-        MessageNames { producers: Vec::new(), outside: Some(Arc::new(ids)) }
+        MessageNames { outside: Some(Arc::new(ids)), ..MessageNames::default() }
     }
 
     /// Returns `None` unless the clients are outside ones.
@@ -39,7 +57,15 @@ impl MessageNames {
         self.ids().is_some_and(|ids| ids.is_distinct(partition, offset))
     }
 
+    /// Returns the name of a message, with the id by which the user's program knows it.
     pub fn format(&self, message: Message) -> String {
+        match self.templates.as_ref().and_then(|templates| templates.text(message)) {
+            Some(id) => format!("{} (id {id})", self.name(message)),
+            None => self.name(message),
+        }
+    }
+
+    pub fn name(&self, message: Message) -> String {
         if let Some(ids) = self.ids() {
             return ids.format(message);
         }
@@ -51,15 +77,27 @@ impl MessageNames {
     }
 
     /// Returns the messages that a line of the program or of a results command names.
-    pub(crate) fn in_line(&self, line: &str) -> Vec<Message> {
-        self.in_fields([line.as_bytes()])
+    pub(crate) fn in_line(&self, line: &str, id: Option<&ResultId>) -> Vec<Message> {
+        let record = WholeRecord {
+            offset: 0,
+            create_time: None,
+            key: Vec::new(),
+            value: line.into(),
+            headers: Vec::new(),
+        };
+        self.in_record(&record, id)
+    }
+
+    pub(crate) fn in_result(&self, topic: &str, record: &WholeRecord) -> Vec<Message> {
+        self.in_record(record, self.result_ids.get(topic))
     }
 
     /// Returns the messages that a result names in its value, its key or the values of its headers.
-    pub(crate) fn in_result(&self, record: &WholeRecord) -> Vec<Message> {
-        match self.ids() {
-            Some(ids) => ids.in_result(record),
-            None => self.in_fields(fields(record)),
+    pub(crate) fn in_record(&self, record: &WholeRecord, id: Option<&ResultId>) -> Vec<Message> {
+        match (self.ids(), &self.templates) {
+            (Some(ids), _) => ids.in_result(record),
+            (None, Some(templates)) => templates.in_result(self, record, id),
+            (None, None) => self.in_fields(fields(record)),
         }
     }
 
@@ -70,7 +108,7 @@ impl MessageNames {
         }
         match record.headers.iter().find(|(key, _)| key == MESSAGE_HEADER) {
             Some((_, value)) => self.in_fields([value.as_slice()]),
-            None => self.in_result(record),
+            None => self.in_record(record, None),
         }
     }
 
@@ -78,18 +116,21 @@ impl MessageNames {
     pub(crate) fn in_fields<'a>(&self, fields: impl IntoIterator<Item = &'a [u8]>) -> Vec<Message> {
         let mut found = Vec::new();
         for bytes in fields {
-            let field = Field::new(bytes);
-            let is_dash =
-                |at: &usize| bytes[*at] == b'-' && bytes.get(at + 1).is_some_and(u8::is_ascii_digit);
-            found.extend((0..bytes.len()).filter(is_dash).filter_map(|dash| self.around(&field, dash)));
+            found.extend(self.with_spans(bytes).map(|(_, message)| message));
         }
         found.sort_unstable();
         found.dedup();
         found
     }
 
+    pub(super) fn with_spans(&self, bytes: &[u8]) -> impl Iterator<Item = (Range<usize>, Message)> {
+        let field = Field::new(bytes);
+        let is_dash = |at: &usize| bytes[*at] == b'-' && bytes.get(at + 1).is_some_and(u8::is_ascii_digit);
+        (0..bytes.len()).filter(is_dash).filter_map(move |dash| self.around(&field, dash))
+    }
+
     /// Parses the name whose number begins after `dash`. Of the producers `shop` and `web-shop`, the longer one wins.
-    fn around(&self, field: &Field<'_>, dash: usize) -> Option<Message> {
+    fn around(&self, field: &Field<'_>, dash: usize) -> Option<(Range<usize>, Message)> {
         let digits = field.bytes[dash + 1..].iter().take_while(|byte| byte.is_ascii_digit()).count();
         let candidates = (0u32..).zip(&self.producers).filter_map(|(client, producer)| {
             let start = dash.checked_sub(producer.len())?;
@@ -101,9 +142,9 @@ impl MessageNames {
             let end = (ends.find(|end| field.has_length_prefix(start, *end)))
                 .or_else(|| field.begins_word(start).then_some(dash + 1 + digits))?;
             let number = parse_number(&field.bytes[dash + 1..end])?;
-            Some(((producer.len(), name == producer.as_bytes()), Message { client, number }))
+            Some(((producer.len(), name == producer.as_bytes()), Message { client, number }, start, end))
         });
-        candidates.max().map(|(_, message)| message)
+        candidates.max().map(|(_, message, start, end)| (start..end, message))
     }
 }
 

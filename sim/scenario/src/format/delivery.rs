@@ -51,9 +51,13 @@ pub(super) const DELIVERY: Schema = Schema::Object(&Object {
         opt(
             "id",
             Schema::Text,
-            "The id of an input: value, key, header:NAME, json:FIELD, json:/POINTER or regex:PATTERN.",
+            "Where an input has {number}, {uuid} or {message} as its id: value, key, header:NAME, json:FIELD, json:/POINTER or regex:PATTERN. A result then does not count for other inputs that it mentions.",
         ),
-        opt("result_id", Schema::Text, "Where a result has the id of its input, in the same syntax."),
+        opt(
+            "result_id",
+            Schema::Text,
+            "Where a result has the id of its input, in the same syntax. If to has several places, a result without that part is searched as usual.",
+        ),
         opt(
             "expected",
             Schema::Either(&[Schema::List(&RULE), ANY], "a list of result rules, or \"any\""),

@@ -5,6 +5,7 @@
 pub(crate) mod acls;
 pub(crate) mod addresses;
 pub(crate) mod attack;
+pub mod broker_addresses;
 pub(crate) mod build;
 pub mod builtin;
 pub(crate) mod clusters;
@@ -12,6 +13,7 @@ mod delivery;
 pub(crate) mod dependencies;
 pub(crate) mod end;
 mod http;
+pub mod ids;
 pub(crate) mod mirror;
 pub(crate) mod model;
 pub(crate) mod names;
@@ -473,6 +475,7 @@ const PROGRAM: Schema = Schema::Object(&Object {
         opt("env", CONFIG, "Environment variables. $HIGHWATER_DIR in a value is replaced."),
         dependencies::NEEDS,
         dependencies::ALIASES,
+        broker_addresses::FIELD,
         opt("delivery", DELIVERY, "The guarantee that the program must give."),
     ],
 });

@@ -26,6 +26,8 @@ pub struct Program {
     pub needs: Vec<String>,
     /// Further names of its host.
     pub aliases: Vec<String>,
+    /// Further addresses of the cluster.
+    pub broker_addresses: Vec<wire::sans_io::Endpoint>,
     /// The variables of the programs that need this one.
     pub exports: SortedMap<String, String>,
     /// For a server, `command` is only the name of its executable.

@@ -35,9 +35,12 @@ pub(crate) const SECURITY: Schema = Schema::Object(&Object {
     fields: &[
         opt(
             "mechanism",
-            Schema::Text,
-            "The SASL mechanism of clients and between brokers: PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512. Default: \
-             SCRAM-SHA-256.",
+            Schema::Either(
+                &[Schema::Text, Schema::List(&Schema::Text)],
+                "a mechanism or a list of mechanisms",
+            ),
+            "The SASL mechanism of clients and between brokers: PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512. Of a list, they \
+             use the first, and brokers accept all. Default: SCRAM-SHA-256.",
         ),
         opt("users", Schema::Map(&Schema::Scalar), "The password of each user."),
         acls::AUTHORIZER,
@@ -58,6 +61,8 @@ pub(crate) const PASSWORD: Field =
 #[derive(Clone, Debug, PartialEq)]
 pub struct Security {
     pub mechanism: Mechanism,
+    /// The further mechanisms that brokers accept.
+    others: Vec<Mechanism>,
     /// `None` without an authorizer.
     pub authorization: Option<Authorization>,
     /// Shared by all copies of the scenario, so that a sweep derives each user's keys once.
@@ -67,7 +72,7 @@ pub struct Security {
 #[derive(Debug)]
 struct User {
     password: Secret,
-    derived: OnceLock<(Login, Option<Credential>)>,
+    derived: OnceLock<(Login, Vec<Credential>)>,
 }
 
 impl PartialEq for User {
@@ -87,20 +92,23 @@ impl Security {
     /// Parses the key `security` of a cluster.
     pub(crate) fn parse(cluster: &Tree) -> Result<Option<Security>, Diagnostic> {
         let Some(tree) = cluster.field("security") else { return Ok(None) };
-        let mechanism = tree.optional("mechanism", |name| {
-            Mechanism::from_name(read::text(name)?).map_err(|error| name.error(error.to_string()))
-        })?;
-        let mechanism = mechanism.unwrap_or(Mechanism::Scram(Hash::Sha256));
+        let all = tree.optional("mechanism", mechanisms)?.unwrap_or(vec![Mechanism::Scram(Hash::Sha256)]);
+        let (mechanism, others) = (all[0], all[1..].to_vec());
         let user = |password: String| User { password: password.into(), derived: OnceLock::new() };
         let mut users = SortedMap::new();
         for name in [ADMIN_USER, BROKER_USER, NODE_USER] {
             users.insert(name.to_owned(), user(format!("{name}-secret")));
         }
         for (index, entry) in tree.field("users").map_or(&[][..], Tree::entries).iter().enumerate() {
-            check_user_name(entry, index, mechanism)?;
+            all.iter().try_for_each(|mechanism| check_user_name(entry, index, *mechanism))?;
             users.insert(entry.key.clone(), user(password(&entry.value)?));
         }
-        Ok(Some(Security { mechanism, authorization: Authorization::parse(tree)?, users: Arc::new(users) }))
+        Ok(Some(Security {
+            mechanism,
+            others,
+            authorization: Authorization::parse(tree)?,
+            users: Arc::new(users),
+        }))
     }
 
     pub(crate) fn user_names(&self) -> impl Iterator<Item = &str> {
@@ -115,7 +123,7 @@ impl Security {
     /// Returns the SCRAM credentials with which the cluster is formatted.
     pub fn credentials(&self) -> Vec<Credential> {
         let names = self.user_names().filter(|name| *name != NODE_USER);
-        names.filter_map(|name| self.derived(name)?.1.clone()).collect()
+        names.filter_map(|name| self.derived(name)).flat_map(|(_, credentials)| credentials.clone()).collect()
     }
 
     /// Returns the login of a user with the password that it has at the start.
@@ -123,13 +131,17 @@ impl Security {
         self.derived(name).map(|(login, _)| login)
     }
 
-    fn derived(&self, name: &str) -> Option<&(Login, Option<Credential>)> {
+    fn derived(&self, name: &str) -> Option<&(Login, Vec<Credential>)> {
         let user = self.users.get(name)?;
         Some(user.derived.get_or_init(|| {
             let mut login = Login::new(self.mechanism, name, user.password.clone());
             // These credentials exist only in a simulation, where a random salt would prevent their reuse.
-            let credential = login.prepare(format!("salt of {name}").as_bytes(), MIN_ITERATIONS);
-            (login, credential)
+            let prepare =
+                |login: &mut Login| login.prepare(format!("salt of {name}").as_bytes(), MIN_ITERATIONS);
+            let others =
+                self.others.iter().map(|other| prepare(&mut Login::new(*other, name, user.password.clone())));
+            let credentials = [prepare(&mut login)].into_iter().chain(others).flatten().collect();
+            (login, credentials)
         }))
     }
 
@@ -183,6 +195,15 @@ impl Security {
                 added.push((jaas_key(self.mechanism), jaas::entry(self.mechanism, &[])));
                 enabled = format!("{enabled},{}", self.mechanism.name());
             }
+            for &other in self.others.iter().filter(|_| !is_controller) {
+                let entry = if other == Mechanism::Plain {
+                    self.listener_entry(other, user)
+                } else {
+                    jaas::entry(other, &[])
+                };
+                added.push((jaas_key(other), entry));
+                enabled = format!("{enabled},{}", other.name());
+            }
             let key = if is_controller {
                 format!("{prefix}.sasl.enabled.mechanisms")
             } else {
@@ -204,8 +225,8 @@ impl Security {
         if mechanism != Mechanism::Plain {
             return self.login(own).expect("the users of nodes always exist").jaas_entry();
         }
-        let accepted =
-            self.users.iter().filter(|(name, _)| self.mechanism == Mechanism::Plain || *name == own);
+        let accepts_all = self.mechanism == Mechanism::Plain || self.others.contains(&Mechanism::Plain);
+        let accepted = self.users.iter().filter(|(name, _)| accepts_all || *name == own);
         let users: Vec<_> =
             accepted.map(|(name, user)| (format!("user_{name}"), user.password.expose())).collect();
         let mut options = vec![("username", own), ("password", self.users[own].password.expose())];
@@ -218,6 +239,24 @@ impl Cluster {
     /// Returns the settings with which a client logs in, which are none without `security`. `None` stands for `admin`.
     pub fn login_settings(&self, login: Option<&UserLogin>) -> SortedMap<String, String> {
         self.security.as_ref().map(|security| security.client_settings(login)).unwrap_or_default()
+    }
+}
+
+/// Parses one mechanism or a list, which is not empty.
+fn mechanisms(tree: &Tree) -> Result<Vec<Mechanism>, Diagnostic> {
+    let mut all = Vec::new();
+    for name in tree.one_or_many() {
+        let mechanism =
+            Mechanism::from_name(read::text(name)?).map_err(|error| name.error(error.to_string()))?;
+        if all.contains(&mechanism) {
+            return Err(name.error(format!("{} is in the list twice", mechanism.name())));
+        }
+        all.push(mechanism);
+    }
+    if all.is_empty() {
+        Err(tree.error("found an empty list, expected at least one mechanism"))
+    } else {
+        Ok(all)
     }
 }
 

@@ -17,8 +17,12 @@ use crate::syntax::tree::Tree;
 pub(super) const KEY: Field =
     opt("key", Schema::Text, "A template for the key, like value. In it, {key} is k0, k1, … as keys says.");
 pub(super) const HEADERS: Field = opt("headers", CONFIG, "A template for each header, by name.");
-pub(super) const FIRST: Field =
-    opt("first", Schema::Int(0, i32::MAX as i64), "The {number} of the first message. Default: 0.");
+pub(super) const FIRST: Field = opt(
+    "first",
+    Schema::Int(0, i32::MAX as i64),
+    "The {number} of the first message. From 1, it is the id of an input without {message}, and from 1000000 it is \
+     found anywhere in a result. Default: 0.",
+);
 pub(super) const KEY_FORMAT: Field = opt(
     "key_format",
     Schema::Words(&Format::NAMES),

@@ -29,6 +29,7 @@ pub enum Capability {
     Dependencies,
     /// A command in the `to` of a delivery.
     ResultCommands,
+    BrokerAddresses,
     Cut,
     Jam,
     ConnectionReset,
@@ -164,6 +165,7 @@ pub fn check(scenario: &Scenario, environment: &dyn Capabilities) -> Result<(), 
             (program.server.is_some(), Capability::Dependencies, client.name.as_str()),
             (!program.needs.is_empty(), Capability::Dependencies, "needs"),
             (!program.aliases.is_empty(), Capability::Dependencies, "aliases"),
+            (!program.broker_addresses.is_empty(), Capability::BrokerAddresses, "broker_addresses"),
             (program.has_result_commands(), Capability::ResultCommands, "delivery"),
         ] {
             if is_set {

@@ -122,6 +122,7 @@ impl Recipe {
             options,
             instance: 1,
             code: ProgramCode::Command(self.host.clone()),
+            broker_addresses: Default::default(),
             brokers: Vec::new(),
         }
     }

@@ -121,6 +121,11 @@ impl Case<'_> {
             .map(|it| (it, "the value, the key or a header of each result"));
         let line = self.journal.external.values().find_map(|it| Some((it.sample.as_ref()?, "each result")));
         if let Some((sample, part)) = record.or(line) {
+            if self.journal.delivery.as_ref().is_some_and(|delivery| delivery.result_id.is_some()) {
+                return Some(format!(
+                    "no result of {name} {place} has an input, such as {example}, where \"result_id\" says; the first is \"{sample}\""
+                ));
+            }
             return Some(format!(
                 "no result of {name} {place} contains the name of an input, such as {example}; the first is \"{sample}\". Keep the name in {part}"
             ));

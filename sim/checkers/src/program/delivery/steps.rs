@@ -86,7 +86,7 @@ impl Case<'_> {
                 .extend(requests.map(|request| (request.at.time, stub.as_str().into(), Action::Called)));
         }
         handling.steps.cold_sort_by_key(|(at, ..)| *at);
-        Handling { message: Some(self.names.format(message)), ..handling }
+        Handling { message: Some(self.names.name(message)), ..handling }
     }
 
     /// Returns the handling of a record of a program without inputs. `stated` is its id, and the line with it.

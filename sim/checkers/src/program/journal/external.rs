@@ -9,6 +9,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::{Journal, Shared, Stamp, Tally, fingerprint, quotation};
 use crate::history::Message;
+use crate::program::mentions::ResultId;
 
 /// The results in one sink.
 #[derive(Clone, Debug, Default)]
@@ -25,11 +26,21 @@ pub struct External {
 }
 
 impl Journal {
+    fn result_id(&self, sink: usize) -> Option<ResultId> {
+        ResultId::of(self.delivery.as_ref()?, self.sinks().get(sink)?)
+    }
+
     pub fn on_results(&mut self, shared: &Shared, sink: usize, lines: Vec<String>) {
+        let id = self.result_id(sink);
         let external = self.external.entry(sink).or_default();
         external.tally = Tally::default();
         for line in &lines {
-            external.tally.add(&shared.names.in_line(line), shared.now, None, xxh3_64(line.as_bytes()));
+            external.tally.add(
+                &shared.names.in_line(line, id.as_ref()),
+                shared.now,
+                None,
+                xxh3_64(line.as_bytes()),
+            );
         }
         let first = lines.iter().find(|line| !line.trim().is_empty());
         external.sample = first.map(|line| quotation(shared.secrets.hide_known(line).as_bytes()));
@@ -41,7 +52,8 @@ impl Journal {
     pub fn on_stub_request(&mut self, shared: &Shared, stub: &str, request: &WholeRecord, status: u16) {
         let is_stub = |sink: &Sink| matches!(sink, Sink::Requests(name) if name == stub);
         let Some(sink) = self.sinks().iter().position(is_stub) else { return };
-        let (external, names) = (self.external.entry(sink).or_default(), shared.names.in_result(request));
+        let names = shared.names.in_record(request, self.result_id(sink).as_ref());
+        let external = self.external.entry(sink).or_default();
         if !names.is_empty() {
             self.last_activity = shared.now.time;
         }

@@ -16,6 +16,7 @@ use super::{Act, Answer, MAX_REPEATS, RunId, Shared, Stamp, Tally, Write, quotat
 use crate::history::Message;
 use crate::ledger::Ack;
 use crate::program::frames::{ProducedBatch, whole_records};
+use crate::program::mentions::ResultId;
 use crate::program::names::fields;
 
 /// The beginning of a line with which a producer states that it considers a message sent.
@@ -29,6 +30,7 @@ const MIN_REQUEST_TIMEOUT: Nanos = Nanos::from_millis(1_000);
 pub struct Output {
     /// The places of the results of a program that has inputs.
     sinks: Vec<Sink>,
+    printed_id: Option<ResultId>,
     /// The topic of a program that has no inputs.
     stated_topic: Option<String>,
     pub attempts: Vec<Attempt>,
@@ -173,7 +175,11 @@ impl Output {
                 stated_topic: delivery.result_topics().next().map(str::to_owned),
                 ..Output::default()
             },
-            Some(delivery) => Output { sinks: delivery.to.clone(), ..Output::default() },
+            Some(delivery) => Output {
+                sinks: delivery.to.clone(),
+                printed_id: ResultId::of(delivery, &Sink::Stdout),
+                ..Output::default()
+            },
             _ => Output::default(),
         }
     }
@@ -199,7 +205,7 @@ impl Output {
         if !self.sinks.contains(&Sink::Stdout) || line.trim().is_empty() {
             return false;
         }
-        let names = shared.names.in_line(line);
+        let names = shared.names.in_line(line, self.printed_id.as_ref());
         self.printed.add(&names, act.at, Some(act.run), xxh3_64(line.as_bytes()));
         for message in &names {
             shared.effects.processed += u64::from(self.processed.insert(*message));
@@ -274,7 +280,7 @@ impl Output {
             fingerprint: fingerprint(record),
             create_time: record.create_time,
             key: key_hash(record),
-            names: shared.names.in_result(record).into(),
+            names: shared.names.in_result(&partition.topic, record).into(),
         };
         let is_stated = self.stated_topic.as_deref() == Some(&*partition.topic);
         if is_stated || self.is_sink(&partition.topic) {

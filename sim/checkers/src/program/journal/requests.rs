@@ -71,7 +71,7 @@ impl Requests {
     pub fn on_program_event(&mut self, event: &ProgramEvent) {
         match event {
             ProgramEvent::Listening { port } => _ = self.ports.insert(*port),
-            ProgramEvent::Refused { address } if self.refused.len() < MAX_REFUSED => {
+            ProgramEvent::Refused { address, .. } if self.refused.len() < MAX_REFUSED => {
                 self.refused.insert(address.clone());
             }
             _ => {}

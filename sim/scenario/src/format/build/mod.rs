@@ -54,6 +54,7 @@ pub(crate) fn scenario(
     placement::record_moves(&steps, trees, &names, &mut clients)?;
     super::security::check_clients(root, &clusters, &clients)?;
     let limit = root.optional("limit", read::duration)?.unwrap_or(Duration(3_600_000_000_000));
+    super::ids::check(root, &clients, limit)?;
     if timing == Timing::Checked {
         expect::check_rate_windows(&steps, trees, &mut 0)?;
         totals::check(trees, &steps, limit)?;

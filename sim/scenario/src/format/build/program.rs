@@ -33,6 +33,9 @@ pub(super) fn with_command(tree: &Tree, command: Vec<String>) -> Result<Program,
         delivery: tree.optional("delivery", delivery)?,
         needs: strings(tree.field("needs")),
         aliases: strings(tree.field("aliases")),
+        broker_addresses: tree
+            .optional("broker_addresses", crate::format::broker_addresses::read)?
+            .unwrap_or_default(),
         ..Program::default()
     })
 }

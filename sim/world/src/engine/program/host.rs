@@ -65,6 +65,21 @@ const DEFAULT_VARIABLES: [(&str, &str); 4] = [
     ("TZ", "UTC"),
 ];
 
+const BOOTSTRAP_VARIABLE: &str = "KAFKA_BOOTSTRAP_SERVERS";
+
+/// Returns the other variables in which frameworks and services look for the brokers.
+fn usual_variables(bootstrap: &str) -> [(&str, &str); 5] {
+    // Where no framework defines the variable, a program may not split a list.
+    let first = bootstrap.split(',').next().unwrap_or_default();
+    [
+        ("SPRING_KAFKA_BOOTSTRAP_SERVERS", bootstrap),
+        ("SPRING_CLOUD_STREAM_KAFKA_BINDER_BROKERS", bootstrap),
+        ("BOOTSTRAP_SERVERS", first),
+        ("KAFKA_BOOTSTRAP_SERVER", first),
+        ("KAFKA_BROKERS", first),
+    ]
+}
+
 /// The user's permission to run programs, with what they need from this machine. It is no part of a scenario file.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ProgramHost {
@@ -107,9 +122,13 @@ impl ProgramHost {
         dir: &Path,
     ) -> Vec<(String, String)> {
         let instance = program.instance.to_string();
-        let own = [("KAFKA_BOOTSTRAP_SERVERS", bootstrap), (INSTANCE_VARIABLE, instance.as_str())];
-        let own =
-            DEFAULT_VARIABLES.into_iter().chain(own).map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let own = [(BOOTSTRAP_VARIABLE, bootstrap), (INSTANCE_VARIABLE, instance.as_str())];
+        let usual = usual_variables(program.env.get(BOOTSTRAP_VARIABLE).map_or(bootstrap, String::as_str));
+        let own = DEFAULT_VARIABLES
+            .into_iter()
+            .chain(own)
+            .chain(usual)
+            .map(|(name, value)| (name.to_owned(), value.to_owned()));
         let mut variables = SortedMap::from_iter(self.env.iter().cloned().chain(own));
         variables.extend(program.env.iter().map(|(name, value)| (name.clone(), expand_dir(value, dir))));
         variables.into_iter().collect()

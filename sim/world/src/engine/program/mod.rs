@@ -9,6 +9,7 @@
 //!
 //! A [function] has the same slices, without a supervisor.
 
+mod broker_addresses;
 mod buffers;
 pub mod builtin;
 mod dir_image;
@@ -26,6 +27,7 @@ use supervisor::protocol::{self, ExitStatus, Input, Launch, Output, Resume};
 use wire::Rope;
 use wire::sans_io::{ConnId, Endpoint, Instant, Nanos};
 
+pub use broker_addresses::BrokerAddresses;
 pub use buffers::{Chunk, FrameBuffer, LineBuffer};
 pub use dir_image::DirImage;
 pub use state_dir::StateDir;
@@ -71,6 +73,7 @@ pub struct ProgramSpec {
     pub code: ProgramCode,
     /// The endpoints of the brokers, ordered by id.
     pub brokers: Vec<Endpoint>,
+    pub broker_addresses: BrokerAddresses,
 }
 
 /// How a server or a command that Highwater configures differs from a user's program.
@@ -344,15 +347,8 @@ impl World {
         let timed_out = queued.is_empty() && program.wake_at != Some(program.slice_end);
         let mut inputs = Vec::new();
         if std::mem::replace(&mut program.names_generation, generation) != generation {
-            let at = self.procs[p as usize].host;
-            let known = self.hosts().filter(|host| self.net.resolve(at, self.host_name(*host)).is_some());
-            let entry = |host| (self.host_name(host).to_string(), address_of(host));
-            let addresses =
-                self.net.addresses().iter().filter(|(_, name)| self.net.resolve(at, name).is_some());
-            let addresses = addresses.map(|(host, name)| (name.clone(), address_of(*host)));
-            inputs.push(Input::Hosts(
-                known.map(entry).chain(addresses).chain(self.program_aliases(at)).collect(),
-            ));
+            let spec = program.spec.clone();
+            inputs.push(Input::Hosts(self.hosts_file(self.procs[p as usize].host, &spec)));
         }
         if let Some(capture) = self.capture.as_mut().filter(|_| timed_out) {
             capture.other_input(p);

@@ -105,13 +105,19 @@ impl World {
     /// Returns the destination of a connection, or `None` if no host has the address.
     ///
     /// On `localhost`, a program finds what it would on a developer's machine: its own ports, then those that brokers
-    /// publish, then the brokers from port 9092 upwards, then the ports of other programs.
+    /// publish, then the brokers from port 9092 upwards, then the ports of other programs, and last the usual ports
+    /// of Compose files.
     fn route(&mut self, p: u32, address: Ipv4Addr, port: u16) -> Option<Port> {
-        if !address.is_loopback() && !address.is_unspecified() {
-            return self.hosts().find(|host| address_of(*host) == address).map(|host| (host, port));
-        }
         let spec = self.program(p)?.spec.clone();
         let own = self.procs[p as usize].host;
+        if self.is_given_address(own, &spec, address, port) {
+            return self.any_broker(&spec);
+        }
+        let usual = self.usual_broker(&spec, address, port);
+        if !address.is_loopback() && !address.is_unspecified() {
+            return usual
+                .or_else(|| self.hosts().find(|host| address_of(*host) == address).map(|host| (host, port)));
+        }
         let listeners = || self.net.listeners_on(port);
         let broker = || {
             let endpoint = spec.brokers.get(usize::from(port.checked_sub(BROKER_PORT)?))?;
@@ -121,7 +127,7 @@ impl World {
         if listeners().any(|host| host == own) {
             return Some((own, port));
         }
-        self.net.published_port(port).or_else(broker).or_else(program).or(Some((own, port)))
+        self.net.published_port(port).or_else(broker).or_else(program).or(usual).or(Some((own, port)))
     }
 
     fn has_program(&self, host: u32) -> bool {
@@ -295,8 +301,10 @@ impl World {
             && (node.is_none() || error == ConnError::Refused)
         {
             let host = self.hosts().find(|host| address_of(*host) == address);
-            let host = host.map_or_else(|| address.to_string(), |host| self.host_name(host).to_string());
-            self.emit_program_event(p, ProgramEvent::Refused { address: format!("{host}:{port}") });
+            let name = host.map(|host| self.host_name(host).to_string());
+            let name = name.or_else(|| self.program(p)?.spec.broker_addresses.name_of(address));
+            let address = format!("{}:{port}", name.unwrap_or_else(|| address.to_string()));
+            self.emit_program_event(p, ProgramEvent::Refused { address, is_node: node.is_some() });
         }
         Some(Input::ConnectFailed { socket: id, error: socket_error(error) })
     }
