@@ -147,7 +147,11 @@ fn client(name: &str, kind: &str, tree: &Tree, clusters: &[Cluster]) -> Result<C
         rack: tree.optional("rack", read::protocol_string)?,
         clusters: used,
         location: tree.optional("location", |name| Ok(placement::cluster_named(clusters, name)?.id))?,
-        login: security::user_login(tree, &security::all_users(clusters.iter()))?,
+        login: match &kind {
+            // These keys of a server are not Kafka's.
+            ClientKind::Program(program) if program.server.is_some() => None,
+            _ => security::user_login(tree, &security::all_users(clusters.iter()))?,
+        },
         poison: crate::format::poison::parse(tree)?,
         kind,
     };
