@@ -30,8 +30,8 @@ pub struct Launch {
     pub address: Ipv4Addr,
     /// Decides the order of threads and all random bytes.
     pub seed: [u8; 32],
-    /// Under root, makes the program see itself as the user `nobody`, and root's files as its own. This is for servers
-    /// that refuse to run as root. It takes no rights away.
+    /// Makes the program see itself as the user `nobody`, and the real user's files as its own. This is for servers
+    /// that refuse to run as root, or as a user without a name. It takes no rights away.
     pub unprivileged: bool,
     /// Whether standard output is a terminal.
     pub terminal: bool,

@@ -72,8 +72,9 @@ pub struct Identity {
     pub user: Ids,
     pub group: Ids,
     groups: Vec<u32>,
-    /// Whether Highwater runs as root.
-    has_rights_of_root: bool,
+    /// The user and group of Highwater.
+    host_user: u32,
+    host_group: u32,
     capabilities: Capabilities,
     /// The flag of `PR_SET_KEEPCAPS`.
     pub keeps_capabilities: bool,
@@ -88,8 +89,7 @@ struct Capabilities {
 
 impl Identity {
     pub fn new(unprivileged: bool) -> Identity {
-        let has_rights_of_root = sys::user_id() == ROOT;
-        let (user, group, groups) = if unprivileged && has_rights_of_root {
+        let (user, group, groups) = if unprivileged {
             (NOBODY, NOBODY, Vec::new())
         } else {
             (sys::user_id(), sys::group_id(), sys::groups())
@@ -98,7 +98,8 @@ impl Identity {
             user: Ids::all(user),
             group: Ids::all(group),
             groups,
-            has_rights_of_root,
+            host_user: sys::user_id(),
+            host_group: sys::group_id(),
             capabilities: Capabilities::default(),
             keeps_capabilities: false,
         }
@@ -112,10 +113,10 @@ impl Identity {
         self.capabilities.effective = if self.user.effective == ROOT { ROOT_CAPABILITIES } else { 0 };
     }
 
-    /// Returns the user and group that a file appears to have. What the process creates really belongs to root.
+    /// Returns the user and group that a file appears to have. What the process creates really belongs to Highwater's user.
     pub fn visible_owner(&self, user: u32, group: u32) -> (u32, u32) {
-        let visible = |id, own: Ids| if self.has_rights_of_root && id == ROOT { own.effective } else { id };
-        (visible(user, self.user), visible(group, self.group))
+        let visible = |id: u32, of_host: u32, own: Ids| if id == of_host { own.effective } else { id };
+        (visible(user, self.host_user, self.user), visible(group, self.host_group, self.group))
     }
 
     /// Returns the lines for `/proc/self/status`.
