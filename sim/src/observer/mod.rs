@@ -158,7 +158,6 @@ pub struct Observer {
     pub intercepts: Intercepts,
     pub(crate) faults: faults::Faults,
     pub programs: ProgramHealth,
-    /// Empty until the end of the run.
     pub(crate) result_commands: Vec<result_commands::ResultCommand>,
     pub(crate) verdicts: Option<Box<ProgramVerdicts>>,
     /// Present if the scenario has several clusters.

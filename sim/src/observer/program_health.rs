@@ -52,6 +52,7 @@ struct Health {
     takes_requests: bool,
     is_function: bool,
     is_server: bool,
+    is_dependency: bool,
     needs: Vec<String>,
     is_builtin: bool,
     /// The start of the current or last incarnation.
@@ -91,6 +92,8 @@ pub enum ProgramProblem {
     CrashedAtOnce { name: String, code: i32, output: Quote },
     #[error("{name} exited with {code} and was not started again{output}")]
     Crashed { name: String, code: i32, output: Quote },
+    #[error("{name} exited with 0, but other programs need it; a server must stay in the foreground{output}")]
+    StoppedServing { name: String, output: Quote },
     #[error("{name} crashes in a loop: it failed {crashes} times in a row{output}")]
     CrashLoop { name: String, crashes: u32, output: Quote },
     #[error("{name} never connected to a broker{}; the brokers are at {brokers}, without TLS{output}",
@@ -125,6 +128,7 @@ impl ProgramHealth {
                     .flat_map(|it| &it.from)
                     .any(|from| matches!(from, Source::Requests(_))),
                 is_server: program.server.is_some(),
+                is_dependency: scenario.is_dependency(client),
                 needs: program.needs.clone(),
                 is_builtin: program.builtin.is_some(),
                 ..Health::default()
@@ -149,6 +153,9 @@ impl ProgramHealth {
             world.is_some_and(|world| self.dependencies.had_outage(world, name, &health.needs, since))
         };
         let problem = match &event.kind {
+            SimEventKind::Proc(ProcEvent::Exited { code: 0 }) if health.serves() && !health.asked_to_stop => {
+                Some(ProgramProblem::StoppedServing { name: name.to_owned(), output: health.output.quote() })
+            }
             // To exit and be restarted is a correct way to wait for a database.
             SimEventKind::Proc(ProcEvent::Exited { code })
                 if *code != 0 && health.restarts && had_outage(health) =>
@@ -201,7 +208,9 @@ impl ProgramHealth {
                 .any(|other| other.client == health.client && other.works(hidden_servers));
             health.final_problem(name, client_works)
         };
-        self.fatal.clone().or_else(|| self.processes.iter().find_map(problem))
+        // A broken dependency explains the problems of those that need it.
+        let dependencies = self.processes.iter().filter(|(_, health)| health.is_dependency);
+        self.fatal.clone().or_else(|| dependencies.chain(self.processes.iter()).find_map(problem))
     }
 
     /// Fails if a program has crashed before it connected, because a file that its command names does not exist.
@@ -240,6 +249,13 @@ impl ProgramHealth {
         self.processes.get(process).map(|health| health.output.quote()).unwrap_or_default()
     }
 
+    /// Forgets what the servers have printed so far.
+    pub(crate) fn forget_server_output(&mut self) {
+        for health in self.processes.values_mut().filter(|health| health.is_server) {
+            health.output = Output::default();
+        }
+    }
+
     /// Returns the errors of the first instance of a program that has printed any.
     pub(crate) fn errors(&self, client: &str) -> Vec<String> {
         let instances = self.processes.values().filter(|health| health.client == client);
@@ -253,6 +269,11 @@ impl ProgramHealth {
 }
 
 impl Health {
+    /// Returns whether the process is a dependency that only accepts connections.
+    fn serves(&self) -> bool {
+        self.is_dependency && self.listens && !self.connected && !self.has_delivery
+    }
+
     fn count_output(&mut self, name: &str, line: &str) -> Option<ProgramProblem> {
         self.lines += 1;
         self.bytes += line.len() as u64;
@@ -328,6 +349,9 @@ impl Health {
         (self.crash_code, self.crash_output) = (Some(code), self.output.quote());
         let (name, crashes, output) = (name.to_owned(), self.crashes, self.output.quote());
         let limit = if self.connected { MAX_CRASHES } else { MAX_CRASHES_UNCONNECTED };
+        if !self.restarts && self.serves() {
+            return Some(ProgramProblem::Crashed { name, code, output });
+        }
         if !self.restarts && !self.connected {
             return Some(ProgramProblem::CrashedAtOnce { name, code, output });
         }

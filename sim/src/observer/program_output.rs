@@ -195,7 +195,7 @@ fn without_styles(line: &str) -> String {
 }
 
 /// Returns a line as it is quoted: short, and without passwords or control characters.
-pub(super) fn readable(line: &str) -> String {
+pub(crate) fn readable(line: &str) -> String {
     let line = scenario::secrets::hide(line.trim_end());
     let line = json_message(&line).unwrap_or_else(|| line.into_owned());
     let mut chars: Vec<char> = line.replace('\t', "  ").chars().collect();

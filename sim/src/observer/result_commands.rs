@@ -12,6 +12,8 @@ pub(crate) struct ResultCommand {
     pub program: usize,
     /// Its index in `to`.
     pub sink: usize,
+    /// Whether it runs once before any input, instead of at the end. It then keeps its lines.
+    pub is_initial: bool,
     /// The processes of its program.
     pub instances: Vec<String>,
     /// Its own processes, which run together.

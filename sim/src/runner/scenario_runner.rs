@@ -23,6 +23,7 @@ use super::steps::chaos::Scheduled;
 use super::{RunFailure, RunOptions};
 use crate::observer::Observer;
 use crate::observer::export::Export;
+use crate::observer::result_commands::ResultCommand;
 
 /// A step after all repetitions were expanded.
 #[derive(Clone, Debug)]
@@ -66,6 +67,8 @@ pub struct ScenarioRunner {
     pub reports: Vec<StepReport>,
     pub step_listener: Option<StepListener>,
     pub(super) servers: Servers,
+    /// The results commands that ran before any input was sent.
+    pub(super) initial_results: Vec<ResultCommand>,
     /// The dependency because of which the run could not begin.
     pub(super) not_ready: Option<NotReady>,
     pub(super) halts: Halts,
@@ -130,6 +133,7 @@ impl ScenarioRunner {
             step_listener: None,
             servers: Servers::default(),
             not_ready: None,
+            initial_results: Vec::new(),
             halts: Halts::default(),
             replay: Replay::default(),
             plan: Arc::new(plan),

@@ -127,6 +127,26 @@ def test_a_failing_results_command_is_no_loss(highwater: Highwater, tmp_path: pa
     assert "missing-result" not in text
 
 
+def test_results_of_an_earlier_run_do_not_pass(highwater: Highwater) -> None:
+    command = service("", 'print(name, file=open("done", "a"))')
+    text = text_of(highwater(*TEST, "--results", "cat done", "--", *command), 1)
+    assert "printed a result before any input was sent" in text
+
+
+def test_a_server_that_leaves_is_named(highwater: Highwater) -> None:
+    server = """x=python3 -c 'import socket, time; s = socket.create_server(("", 80)); time.sleep(1); print("bye")'"""
+    text = text_of(highwater(*TEST, "--to", "out", "--with", server, "--", *service("", "pass")), 1)
+    assert "x exited with 0, but other programs need it" in text
+    assert "| bye" in text
+
+
+def test_too_much_output_quotes_its_error(highwater: Highwater) -> None:
+    flood = 'print("ERROR bad key"); [print("x" * 60000) for _ in range(2000)]'
+    text = text_of(highwater(*TEST, "--to", "out", "--", "python3", "-c", flood), 1)
+    assert "printed more than" in text
+    assert "| ERROR bad key" in text
+
+
 def test_a_migration_ends_before_its_program_starts(highwater: Highwater, tmp_path: pathlib.Path) -> None:
     clients = {
         "app": {"program": {"command": ["redis-cli", "get", "schema"], "needs": ["migrate"]}},

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use world::net::is_localhost;
 
 use super::args::TestArgs;
+use super::faults::{Fault, FaultKind};
 use super::part::{Draft, Part, Sink};
 use super::server_url::ServerUrl;
 use super::setup::is_reserved_name;
@@ -34,7 +35,7 @@ pub struct DependencyArgs {
     pub sql: Vec<PathBuf>,
     /// A shell command that prints one line for each result, such as a query with psql; may be repeated
     ///
-    /// It runs several times at the end of each run, on the program's simulated host, with its variables and its
+    /// It runs at the start of each run and several times at its end, on the program's simulated host, with its variables and its
     /// $HIGHWATER_DIR, and must change nothing. It runs for each of the --instances if it names $HIGHWATER_DIR or
     /// $HIGHWATER_INSTANCE, or if there is no --with.
     #[arg(long, value_name = "COMMAND", requires = "source")]
@@ -121,6 +122,22 @@ impl Dependencies {
             None => {}
         }
         Ok(Dependencies { all, sql: sql.clone(), results: results.clone() })
+    }
+
+    /// Returns a caveat for a failed run that has killed a command, whose durability Highwater does not configure.
+    pub fn advice(&self, faults: &[Fault]) -> Option<String> {
+        let commands = self.all.iter().filter(|dependency| dependency.kind == Kind::Command);
+        let names: Vec<&str> = commands.map(|command| command.name.as_str()).collect();
+        let has = |kind: FaultKind| faults.iter().any(|fault| fault.kind == kind);
+        let was_killed =
+            has(FaultKind::DependencyKill) || has(FaultKind::DbKillInCommit) && names.len() == self.all.len();
+        (was_killed && !names.is_empty()).then(|| {
+            format!(
+                "If {} forgets acknowledged writes when it is killed, that may be the cause: make it keep them in \
+                 $HIGHWATER_DIR, or add --skip dependency-kill,db-kill-in-commit.",
+                names.join(" or ")
+            )
+        })
     }
 }
 

@@ -162,6 +162,7 @@ pub fn advice(run: &Run) -> Vec<String> {
         advice.extend((!quoted.is_empty()).then(|| format!("{name} printed:{quoted}")));
     }
     advice.extend(run.help.clone());
+    advice.extend(run.setup.dependencies.advice(&run.faults));
     let mut warnings = run.program().into_iter().flat_map(|program| &program.warnings);
     if !run.setup.warms_up && warnings.any(|warning| warning.name == "starts-at-latest") {
         advice.push(

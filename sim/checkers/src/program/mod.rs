@@ -216,6 +216,13 @@ impl Programs {
         self.journals[program].on_results(&self.shared, sink, lines);
     }
 
+    /// Returns the first of these lines that would count as the result of one of a program's inputs.
+    pub fn first_result<'a>(&self, program: usize, lines: &'a [String]) -> Option<&'a String> {
+        let progress = Progress::new(&self.journals, program, &self.shared, BTreeMap::new());
+        let inputs: std::collections::BTreeSet<_> = progress.inputs().collect();
+        lines.iter().find(|line| self.shared.names.in_line(line).iter().any(|named| inputs.contains(named)))
+    }
+
     /// Records whether the network now separates the process `client` from the process `dependency`.
     pub fn on_link(&mut self, client: &Arc<str>, dependency: &Arc<str>, at: SimTime, is_cut: bool) {
         let now = self.shared.tick(at);

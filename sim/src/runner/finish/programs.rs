@@ -58,7 +58,7 @@ impl ScenarioRunner {
         }
         let scenario = self.scenario.clone();
         self.restore_programs(env).await?;
-        self.add_result_commands(env);
+        self.add_result_commands(env, false);
         for stage in [Stage::Producers, Stage::Consumers, Stage::Others] {
             let programs =
                 scenario.programs().enumerate().filter(|(_, (_, program))| Stage::of(program) == stage);
@@ -88,6 +88,7 @@ impl ScenarioRunner {
         for layer in scenario.dependency_layers().iter().rev() {
             self.stop_programs(env, layer, DEPENDENCY_GRACE).await?;
         }
+        self.check_initial_results()?;
         self.await_transactions(env)
     }
 

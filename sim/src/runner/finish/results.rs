@@ -3,6 +3,9 @@
 //! A command is a second process on the program's host, with the same directory, variables and `HIGHWATER_DIR`. It runs
 //! whenever the wait for the program asks for results, and a last time when the program has stopped. One that connects
 //! to the program itself has its last run just before that.
+//!
+//! It also runs before any input is sent. Every run has the same inputs, so results that an earlier one has left in a
+//! file would hide any loss.
 
 use std::sync::Arc;
 
@@ -14,6 +17,7 @@ use world::{ProcId, ProcSpec, ProcessFactory, ProgramCode, SimTime};
 
 use super::control;
 use crate::build;
+use crate::observer::program_output::readable;
 use crate::observer::result_commands::{ResultCommand, State};
 use crate::runner::environment::{ClusterProbe, Environment, ProcessAction};
 use crate::runner::{RunFailure, ScenarioRunner};
@@ -22,8 +26,21 @@ const TIMEOUT_SECONDS: u64 = 30;
 const TIMEOUT: Nanos = Nanos::from_secs(TIMEOUT_SECONDS);
 
 impl ScenarioRunner {
+    /// Runs all commands before any input is sent. They may fail, since the program has yet to create its tables.
+    pub(in crate::runner) async fn read_initial_results<E: Environment>(
+        &mut self,
+        env: &mut E,
+    ) -> Result<(), RunFailure> {
+        self.add_result_commands(env, true);
+        self.run_result_commands(env, |_| true).await?;
+        self.initial_results = std::mem::take(&mut self.observer.result_commands);
+        self.observer.programs.forget_server_output();
+        self.changed_at = env.now();
+        Ok(())
+    }
+
     /// Creates the processes of all commands, without starting them.
-    pub(super) fn add_result_commands<E: Environment>(&mut self, env: &mut E) {
+    pub(super) fn add_result_commands<E: Environment>(&mut self, env: &mut E, is_initial: bool) {
         let scenario = self.scenario.clone();
         for (index, (client, program)) in scenario.programs().enumerate() {
             for (sink, words) in program.delivery.iter().flat_map(|delivery| delivery.commands()) {
@@ -34,13 +51,14 @@ impl ScenarioRunner {
                     let mut spec = build::program_spec(&scenario, client, program, instance);
                     let host =
                         scenario.program_host.clone().expect("a run begins only if its commands are allowed");
-                    let shares_dir_of = env.probe().process(instance).filter(|_| is_local);
+                    // sqlite3 would create an empty database before the program does.
+                    let shares_dir_of = env.probe().process(instance).filter(|_| is_local && !is_initial);
                     spec.command = words.to_vec();
                     spec.code = ProgramCode::Command(host);
                     spec.options =
                         LaunchOptions { prints_data: true, shares_dir_of, ..LaunchOptions::default() };
                     self.servers.provide_clients(&mut spec);
-                    let mut name = format!("{instance}-results");
+                    let mut name = format!("{instance}-{}results", if is_initial { "initial-" } else { "" });
                     while env.probe().process(&name).is_some() {
                         name.push('+');
                     }
@@ -50,6 +68,7 @@ impl ScenarioRunner {
                 self.observer.result_commands.push(ResultCommand {
                     program: index,
                     sink,
+                    is_initial,
                     instances,
                     procs,
                     asks_program: false,
@@ -84,11 +103,13 @@ impl ScenarioRunner {
     /// Passes the lines of the commands that have succeeded to the verdict, and kills those whose time is over.
     pub(super) async fn collect_results<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
         let (now, observer) = (env.now(), &mut self.observer);
-        let Some(verdicts) = &mut observer.verdicts else { return Ok(()) };
         for command in observer.result_commands.iter_mut().filter(|command| is_over(command, now)) {
             command.state = match command.state {
                 State::Running { failure: Some(code), .. } => State::Failed { code },
+                State::Running { left: 0, .. } if command.is_initial => State::Succeeded,
                 State::Running { left: 0, since, .. } => {
+                    let verdicts =
+                        observer.verdicts.as_mut().expect("the cluster of the programs is selected");
                     let lines = std::mem::take(&mut command.lines);
                     verdicts.programs.on_results(command.program, command.sink, since, lines);
                     State::Succeeded
@@ -122,6 +143,31 @@ impl ScenarioRunner {
             self.collect_results(env).await?;
         }
         Ok(())
+    }
+
+    /// Returns a program and a line that was among its results before any input was sent.
+    fn stale_result(&self) -> Option<(usize, String)> {
+        let programs = &self.observer.verdicts.as_ref()?.programs;
+        self.initial_results.iter().find_map(|command| {
+            let (_, program) = self.scenario.programs().nth(command.program)?;
+            // A state in a new database may well begin with rows that have the ids of inputs.
+            let may_be_seeded =
+                !program.delivery.as_ref()?.is_counted(command.sink) && !program.needs.is_empty();
+            let line = programs.first_result(command.program, &command.lines).filter(|_| !may_be_seeded)?;
+            Some((command.program, readable(&self.scenario.secrets.hide_known(line))))
+        })
+    }
+
+    /// Fails if results were there before their inputs.
+    pub(super) fn check_initial_results(&self) -> Result<(), RunFailure> {
+        let Some((index, line)) = self.stale_result() else { return Ok(()) };
+        let (client, _) = self.scenario.programs().nth(index).expect("the index is valid");
+        Err(RunFailure::expectation(format!(
+            "the results command of {} printed a result before any input was sent, which could hide a loss. Keep the \
+             program's files in $HIGHWATER_DIR, since all runs share other files, and leave out the rows of SQL files. \
+             It printed:\n  | {line}",
+            client.name
+        )))
     }
 
     /// Keeps a program from being judged if the last run of one of its commands has failed.

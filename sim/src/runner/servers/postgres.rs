@@ -38,7 +38,7 @@ const DEFAULT_SETTINGS: [(&str, &str); 11] = [
     ("max_parallel_workers_per_gather", "0"),
     ("shared_buffers", "16MB"),
     ("dynamic_shared_memory_type", "mmap"),
-    ("max_files_per_process", "200"),
+    ("max_files_per_process", "100"),
     // Ten instances with the usual pool of ten would leave none for a results command.
     ("max_connections", "250"),
     ("log_line_prefix", ""),

@@ -71,6 +71,9 @@ impl ScenarioRunner {
             }
             self.changed_at = env.now();
         }
+        if scenario.programs().any(|(_, program)| program.has_result_commands()) {
+            Box::pin(self.read_initial_results(env)).await?;
+        }
         for client in scenario.clients.iter().filter(|client| !scenario.is_dependency(client)) {
             for process in client.processes() {
                 let proc = self.prepare_client(env, client, &process);
