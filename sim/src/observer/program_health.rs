@@ -50,6 +50,9 @@ struct Health {
     has_delivery: bool,
     /// Such a service may connect to Kafka late, or leave that to a relay.
     takes_requests: bool,
+    /// Such a program may state messages that it has handed to another one.
+    is_producer: bool,
+    calls_program: bool,
     is_function: bool,
     is_server: bool,
     is_dependency: bool,
@@ -122,6 +125,7 @@ impl ProgramHealth {
                 restarts,
                 has_delivery,
                 is_function,
+                is_producer: program.delivery.as_ref().is_some_and(|it| it.from.is_empty()),
                 takes_requests: program
                     .delivery
                     .iter()
@@ -206,7 +210,11 @@ impl ProgramHealth {
                 .processes
                 .values()
                 .any(|other| other.client == health.client && other.works(hidden_servers));
-            health.final_problem(name, client_works)
+            let hands_over = health.is_producer
+                && !health.sent_request
+                && (health.calls_program || hidden_servers)
+                && self.processes.values().any(|other| other.sent_request && other.connected);
+            health.final_problem(name, client_works || hands_over)
         };
         // A broken dependency explains the problems of those that need it.
         let dependencies = self.processes.iter().filter(|(_, health)| health.is_dependency);
@@ -290,6 +298,7 @@ impl Health {
             ProgramEvent::Request { .. } => self.sent_request = true,
             ProgramEvent::Response { .. } => self.connected = true,
             ProgramEvent::ConnectedToProgram { .. } if !self.has_delivery => self.connected = true,
+            ProgramEvent::ConnectedToProgram { .. } => self.calls_program = true,
             ProgramEvent::Listening { .. } if self.takes_requests => self.connected = true,
             ProgramEvent::Listening { port } => _ = self.ports.insert(*port),
             ProgramEvent::Refused { address, is_node } => {
