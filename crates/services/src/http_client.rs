@@ -146,12 +146,7 @@ impl Client {
         let deadline = Instant::now() + self.config.timeout;
         let failed = |reason: &str| Report::Failed { number, reason: reason.to_owned() };
         let outcome = match timeout_at(deadline, exchange(stream, request)).await {
-            Ok(Ok(response)) => Report::Answered {
-                number,
-                status: response.status().as_u16(),
-                headers: header_list(response.headers()),
-                body: read_body(response.into_body(), deadline).await,
-            },
+            Ok(Ok(response)) => read_response(number, response, deadline).await,
             Ok(Err(error)) if error.is_parse() => failed("the response was not HTTP/1.1 without TLS"),
             Ok(Err(_)) => failed("the connection was closed without a response"),
             Err(_) => failed(&format!("no response came within {} s", self.config.timeout.as_secs_f64())),
@@ -206,14 +201,24 @@ async fn exchange(stream: TcpStream, request: Request<Full<Bytes>>) -> hyper::Re
     sender.send_request(request).await
 }
 
-/// Returns the start of what arrives of a body. The status alone says whether the request was accepted.
-async fn read_body(mut body: Incoming, deadline: Instant) -> String {
+async fn read_response(number: u64, response: Response<Incoming>, deadline: Instant) -> Report {
+    let (head, mut body) = response.into_parts();
     let mut bytes = Vec::new();
-    while bytes.len() < MAX_BODY_BYTES
-        && let Ok(Some(Ok(frame))) = timeout_at(deadline, body.frame()).await
-    {
-        bytes.extend_from_slice(&frame.into_data().unwrap_or_default());
-    }
+    let is_truncated = loop {
+        match timeout_at(deadline, body.frame()).await {
+            Ok(Some(Ok(frame))) if bytes.len() < MAX_BODY_BYTES => {
+                bytes.extend_from_slice(&frame.into_data().unwrap_or_default())
+            }
+            Ok(None) => break false,
+            _ => break true,
+        }
+    };
     bytes.truncate(MAX_REPORTED_BYTES);
-    text(&bytes)
+    Report::Answered {
+        number,
+        status: head.status.as_u16(),
+        headers: header_list(&head.headers),
+        body: text(&bytes),
+        is_truncated,
+    }
 }

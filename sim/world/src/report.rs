@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 pub enum Report {
     /// An HTTP client has connected to the process `to`, and sends a request. It never uses a number twice.
     Sent { number: u64, to: String, request: HttpMessage },
-    /// The body lacks its end if the connection was lost after the status.
-    Answered { number: u64, status: u16, headers: Vec<(String, String)>, body: String },
+    /// `is_truncated` means that the connection was lost, or the time was over, before the end of the body.
+    Answered { number: u64, status: u16, headers: Vec<(String, String)>, body: String, is_truncated: bool },
     /// A request got no response, so the service may or may not have handled it.
     Failed { number: u64, reason: String },
     /// A stub has read a request, and responds with `status`.

@@ -2,13 +2,14 @@
 
 use std::net::Ipv4Addr;
 
-use scenario::builtin::{HttpClient, Url, check_method};
+use scenario::builtin::{HttpClient, Url, check_header, check_method};
 use serde_json::{Value, json};
 use world::net::is_localhost;
 
 use super::args::TestArgs;
 use super::dependencies::DependencyError;
 use super::faults::{COMMIT_WAIT, FaultWriter, READING, START_WAIT};
+use super::input::parse_id;
 use super::part::{Draft, Part, Sink, Source};
 
 /// The client that sends the requests.
@@ -30,6 +31,12 @@ pub struct HttpArgs {
         value_parser = parse_request
     )]
     pub request: Option<Request>,
+    /// Where a response has the id, if the program makes it: json:FIELD, header:Location, regex:PATTERN or value
+    ///
+    /// A request that is not accepted then has no id, and is not checked. So prefer an id in the request, if the
+    /// results have any of its fields.
+    #[arg(long, value_name = "ID", requires = "request", conflicts_with_all = ["id", "from"], value_parser = parse_id)]
+    pub response_id: Option<String>,
     /// Answer the program's HTTP calls to this address, without TLS; may be repeated [default response: 200 {}]
     ///
     /// An example is 'payments:8080 201 {"ok":true}'. With --to http://HOST:PORT[/PATH], which implies a stub, the calls
@@ -58,6 +65,7 @@ pub struct Stub {
 #[derive(Clone, Debug)]
 pub struct Http {
     pub request: Option<Request>,
+    response_id: Option<String>,
     pub stubs: Vec<Stub>,
 }
 
@@ -129,7 +137,11 @@ impl Stub {
 
 impl Http {
     pub fn new(args: &TestArgs, program: &str) -> Result<Http, String> {
-        let mut http = Http { request: args.http.request.clone(), stubs: Vec::new() };
+        let mut http = Http {
+            request: args.http.request.clone(),
+            response_id: args.http.response_id.clone(),
+            stubs: Vec::new(),
+        };
         for stub in &args.http.stub {
             http.add(stub.clone(), program).map_err(|problem| format!("--stub: {problem}"))?;
         }
@@ -141,6 +153,10 @@ impl Http {
         }
         if http.request.is_some() && args.rate > Some(HttpClient::MAX_RATE) {
             return Err(format!("--request allows a --rate of at most {}", HttpClient::MAX_RATE));
+        }
+        let headers = args.input.header.iter().filter(|_| http.request.is_some());
+        for (name, value) in headers.filter_map(|header| header.split_once('=')) {
+            check_header(name, value).map_err(|problem| format!("--header: {problem}"))?;
         }
         let stubs = http.stubs.iter().map(|stub| stub.name.as_str());
         let mut names = stubs.chain(http.request.as_ref().map(|_| CALLER));
@@ -222,6 +238,16 @@ impl Part for Http {
         client["method"] = json!(method);
         client["url"] = Url { host: draft.setup.name.clone(), ..url.clone() }.to_string().into();
         draft.setup.input.write(&draft.feeds[0], "body", &mut client);
+        // Django and others refuse a host name that they do not know.
+        if !client["headers"]
+            .as_object()
+            .is_some_and(|all| all.keys().any(|it| it.eq_ignore_ascii_case("host")))
+        {
+            client["headers"]["Host"] = format!("localhost:{}", url.port).into();
+        }
+        if let Some(place) = &self.response_id {
+            draft.program()["delivery"]["response_id"] = json!(place);
+        }
         draft.add_client(CALLER, json!({ "http_client": client }));
     }
 }

@@ -111,7 +111,7 @@ fn invalid(option: &'static str, problem: impl Into<String>) -> InputError {
     InputError::Invalid { option, problem: problem.into() }
 }
 
-fn parse_id(text: &str) -> Result<String, IdSourceError> {
+pub fn parse_id(text: &str) -> Result<String, IdSourceError> {
     text.parse::<IdSource>().map(|_| text.to_owned())
 }
 
@@ -128,7 +128,11 @@ impl Input {
                 searched.key = Some(Template::new(&request.url.path));
             }
             let ids = InputId::find(&searched, named.as_ref().as_slice());
-            if let Some(turn) = ids.iter().position(Vec::is_empty).filter(|_| !args.same_state) {
+            if let Some(turn) = ids
+                .iter()
+                .position(Vec::is_empty)
+                .filter(|_| !args.same_state && args.http.response_id.is_none())
+            {
                 return Err(InputError::NoId(searched.values[turn].text().to_owned()));
             }
             has_named_id |= ids.iter().flatten().any(|id| Some(&id.place) == named.as_ref());

@@ -10,6 +10,7 @@ use world::{ProgramEvent, SimEventKind, SimTime};
 
 use super::Programs;
 use super::journal::{Effects, Journal};
+use super::response_ids::Recording;
 use crate::history::Message;
 
 /// A service that has rejected this many requests and accepted none is given the wrong ones.
@@ -53,7 +54,7 @@ pub struct Recovery {
 }
 
 impl Programs {
-    /// Sets the HTTP clients and stubs.
+    /// Sets the HTTP clients and stubs. It must be the last step of the construction, whose result it may record.
     pub fn with_http(mut self, scenario: &Scenario) -> Programs {
         let (producers, http) = (scenario.producer_names(), &mut self.shared.http);
         for (client, program) in scenario.programs() {
@@ -74,6 +75,17 @@ impl Programs {
                 http.stubs
                     .insert(client.name.clone(), Stub { config: config.clone(), applied: BTreeSet::new() });
             }
+        }
+        for journal in &self.journals {
+            let Some(place) = journal.delivery.as_ref().and_then(|it| it.response_id.as_ref()) else {
+                continue;
+            };
+            let places = journal.callers().map(|name| (http.callers[name].index, place.clone()));
+            self.shared.names.responses.places.extend(places);
+        }
+        if !self.shared.names.responses.places.is_empty() {
+            let (journals, shared) = (self.journals.clone(), self.shared.clone());
+            self.recording = Some(Box::new(Recording { journals, shared, events: Vec::new() }));
         }
         self
     }
@@ -113,6 +125,9 @@ impl Programs {
         let caller = self.shared.http.callers.get_mut(process)?;
         caller.remaining -= effects.sent;
         let message = Message { client: caller.index, number: u32::try_from(*number).ok()? };
+        if let Report::Answered { status: 200..300, headers, body, .. } = report {
+            self.shared.names.responses.learn(message, &as_record("", headers, body));
+        }
         for journal in self.journals.iter_mut().filter(|journal| journal.callers().any(|it| it == process)) {
             journal.on_http_report(&self.shared, message, report);
         }

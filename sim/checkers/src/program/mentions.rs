@@ -33,9 +33,9 @@ fn compile(pattern: &str) -> Regex {
 /// A delivery's `result_id` for one of its sinks.
 #[derive(Clone, Debug)]
 pub struct ResultId {
-    place: IdSource,
+    pub place: IdSource,
     /// If true, a result that lacks the place is searched as if none were given.
-    is_optional: bool,
+    pub is_optional: bool,
 }
 
 impl ResultId {
@@ -285,12 +285,15 @@ fn lists(text: &[u8], mentions: &[Mention]) -> Vec<List> {
     lists
 }
 
+pub fn is_relation(name: &str) -> bool {
+    ids::words_of(name).iter().any(|word| RELATIONS.contains(&word.as_str()))
+}
+
 fn rank(own: &[InputId], place: &IdSource, list: &List) -> Rank {
     let label = if let List::Label(label) = list { Some(label.as_str()) } else { None };
     let path = if let IdSource::Json(pointer) = place { Some(pointer.as_str()) } else { place.field_name() };
     let name = label.or(place.field_name()).unwrap_or_default();
     let plain = |name: &str| ids::words_of(name).concat();
-    let is_relation = |name: &str| ids::words_of(name).iter().any(|word| RELATIONS.contains(&word.as_str()));
     match place {
         _ if label.is_some_and(is_relation) => Rank::Relation,
         // Only the likeliest id counts here: an amount may have {number} too, and the program may change it.

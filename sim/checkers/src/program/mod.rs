@@ -30,6 +30,7 @@ mod operations;
 pub mod outside;
 mod progress;
 mod reads;
+mod response_ids;
 mod stored;
 #[cfg(test)]
 mod tests;
@@ -137,6 +138,8 @@ pub struct Programs {
     journals: Vec<Journal>,
     shared: Shared,
     log: FinalLog,
+    /// `None` unless ids in HTTP responses are still to come.
+    recording: Option<Box<response_ids::Recording>>,
     /// For each program that was waited for: why the wait ended, and the end offsets of its input partitions then.
     endings: BTreeMap<usize, (Ending, BTreeMap<TopicPartition, i64>)>,
 }
@@ -187,6 +190,7 @@ impl Programs {
             journals: programs.into_iter().map(|(name, delivery)| Journal::new(name, delivery)).collect(),
             shared,
             log,
+            recording: None,
             endings: BTreeMap::new(),
         }
     }
@@ -200,11 +204,18 @@ impl Programs {
         event: &SimEventKind,
     ) -> Effects {
         let now = self.shared.tick(at);
+        if let Some(recording) = &mut self.recording {
+            recording.events.push((program, process.clone(), now, event.clone()));
+        }
+        self.dispatch(program, process, event)
+    }
+
+    fn dispatch(&mut self, program: usize, process: &Arc<str>, event: &SimEventKind) -> Effects {
         if let Some(effects) = self.on_http_event(program, process, event) {
             return effects;
         }
         if self.journals[program].delivery.is_none() && !self.shared.http.callers.contains_key(&**process) {
-            self.shared.incidents.on_event(process, now, event);
+            self.shared.incidents.on_event(process, self.shared.now, event);
         }
         self.journals[program].on_event(&mut self.shared, process, event)
     }

@@ -11,6 +11,7 @@ use wire::TopicPartition;
 
 use super::ids::InputIds;
 use super::mentions::{ResultId, TemplateIds};
+use super::response_ids::ResponseIds;
 use crate::history::Message;
 
 /// Finds names of the form `PRODUCER-N`, in upper or lower case, or else the ids from templates or of outside
@@ -22,6 +23,7 @@ pub struct MessageNames {
     /// By topic.
     result_ids: BTreeMap<String, ResultId>,
     outside: Option<Arc<InputIds>>,
+    pub(super) responses: ResponseIds,
 }
 
 impl MessageNames {
@@ -59,7 +61,7 @@ impl MessageNames {
 
     /// Returns the name of a message, with the id by which the user's program knows it.
     pub fn format(&self, message: Message) -> String {
-        match self.templates.as_ref().and_then(|templates| templates.text(message)) {
+        match self.responses.text(message).cloned().or_else(|| self.templates.as_ref()?.text(message)) {
             Some(id) => format!("{} (id {id})", self.name(message)),
             None => self.name(message),
         }
@@ -94,11 +96,12 @@ impl MessageNames {
 
     /// Returns the messages that a result names in its value, its key or the values of its headers.
     pub(crate) fn in_record(&self, record: &WholeRecord, id: Option<&ResultId>) -> Vec<Message> {
-        match (self.ids(), &self.templates) {
+        let named = match (self.ids(), &self.templates) {
             (Some(ids), _) => ids.in_result(record),
             (None, Some(templates)) => templates.in_result(self, record, id),
             (None, None) => self.in_fields(fields(record)),
-        }
+        };
+        self.responses.apply(named, record, id)
     }
 
     /// Returns the messages that an input is. If it has a producer's header, other names in it are only content.

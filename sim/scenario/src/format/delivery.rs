@@ -54,6 +54,12 @@ pub(super) const DELIVERY: Schema = Schema::Object(&Object {
             "Where an input has {number}, {uuid} or {message} as its id: value, key, header:NAME, json:FIELD, json:/POINTER or regex:PATTERN. A result then does not count for other inputs that it mentions.",
         ),
         opt(
+            "response_id",
+            Schema::Text,
+            "Where an HTTP response has the id of its request, if the program makes the id itself. Written like id; \
+             header:Location takes the end of that URL.",
+        ),
+        opt(
             "result_id",
             Schema::Text,
             "Where a result has the id of its input, in the same syntax. If to has several places, a result without that part is searched as usual.",
@@ -122,6 +128,8 @@ pub struct Delivery {
     pub dead_letters: Vec<String>,
     pub id: Option<IdSource>,
     pub result_id: Option<IdSource>,
+    /// The place of the id in the response to a request, if the program makes the id itself.
+    pub response_id: Option<IdSource>,
     /// The last rule that matches an input applies.
     pub expected: Vec<Expected>,
     /// Whether any number of results is accepted, for a run that finds out what to expect.

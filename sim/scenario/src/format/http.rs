@@ -293,6 +293,13 @@ pub(super) fn check_deliveries(root: &Tree, clients: &[Client]) -> Result<(), Di
         if let Some(name) = names("to").find(|name| program(name).and_then(Program::http_stub).is_none()) {
             return Err(name.error(format!("found {}, expected the name of an http_stub", name.describe())));
         }
+        if let Some(place) = delivery.field("response_id")
+            && (names("from").next().is_none() || delivery.field("id").is_some())
+        {
+            return Err(place
+                .error("\"response_id\" needs requests in \"from\", and excludes \"id\"")
+                .help("remove it"));
+        }
         for name in names("from") {
             let Some(caller) = program(name).and_then(Program::http_client) else {
                 return Err(

@@ -53,9 +53,8 @@ struct Awaited<'a> {
 impl ScenarioRunner {
     /// Lets the programs with a guarantee catch up, stops all programs, and waits for their transactions to end.
     pub(crate) async fn finish_programs<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
-        if self.observer.verdicts.is_none() {
-            return Ok(());
-        }
+        let Some(verdicts) = &mut self.observer.verdicts else { return Ok(()) };
+        verdicts.programs.apply_response_ids();
         let scenario = self.scenario.clone();
         self.restore_programs(env).await?;
         self.add_result_commands(env, false);

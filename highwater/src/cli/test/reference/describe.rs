@@ -62,6 +62,14 @@ impl Reference {
             let text = "The number of an input's results varies without faults, so the loss of some of them may not show.";
             limits.push(text.to_owned());
         }
+        let sent = self.outcomes.inputs.last().map_or(0, |last| last.number as usize + 1);
+        if self.setup.http.request.is_some() && self.setup.only.is_none() && self.outcomes.inputs.len() < sent
+        {
+            let accepted = self.outcomes.inputs.len();
+            limits.push(format!(
+                "Even without faults, only {accepted} of the first {sent} requests were accepted."
+            ));
+        }
         if self.is_state_constant {
             limits.push("Fewer inputs gave the same state, so the loss of an input may not show.".to_owned());
         }

@@ -49,14 +49,14 @@ impl<'a> Case<'a> {
             .map(|(&message, request)| Handled { message, request, assessment: results.assess(message, 1) })
             .collect();
         let mut judgement = Judgement::default();
+        // Such a run shows what to expect of an accepted request, which the others must not dilute.
+        let accepts_any = self.journal.delivery.as_ref().is_some_and(|delivery| delivery.accepts_any());
         let mut last_complete: BTreeMap<RunId, SimTime> = BTreeMap::new();
         for handled in &all {
             let Handled { message, request, ref assessment } = *handled;
             let is_complete = assessment.status == Status::Complete;
-            if request.is_accepted() || is_complete || handled.is_lost() {
+            if request.is_accepted() || !accepts_any && (is_complete || handled.is_lost()) {
                 self.count(&mut judgement, results, assessment);
-            }
-            if request.is_accepted() {
                 judgement.outcomes.inputs.push(self.outcome(results, message, self.names.producer(message)));
             }
             if is_complete {
@@ -293,6 +293,9 @@ impl<'a> Case<'a> {
                 "\"only\" matches the body of no accepted request, so the delivery of {name} was not checked. Correct the pattern"
             ));
         };
+        if let Some(problem) = self.unusable_response_ids(all) {
+            return Some(problem);
+        }
         if ending == Ending::ClusterUnavailable {
             return Some(format!(
                 "the delivery of {name} could not be checked, because the cluster did not recover"
@@ -301,7 +304,45 @@ impl<'a> Case<'a> {
         if all.iter().any(|handled| results.counted().any(|place| place.traces.contains(&handled.message))) {
             return None;
         }
-        self.unnamed_results(first.message, results, judgement).map(|problem| problem + &refused)
+        let problem = self.unnamed_results(first.message, results, judgement)?;
+        Some(
+            match first
+                .request
+                .response_body()
+                .filter(|body| !body.is_empty() && self.names.responses.places.is_empty())
+            {
+                Some(body) => format!(
+                    "{problem}{refused}. If {name} makes the id itself, say with \"response_id\" (--response-id) where it is in a response such as \"{body}\""
+                ),
+                None => problem + &refused,
+            },
+        )
+    }
+
+    fn unusable_response_ids(&self, all: &[Handled<'_>]) -> Option<String> {
+        let delivery = self.journal.delivery.as_ref().filter(|it| it.response_id.is_some())?;
+        let (name, ids) = (&self.journal.name, &self.names.responses);
+        let mut accepted = all.iter().filter(|handled| handled.request.is_accepted());
+        let lacks_id = |it: &&Handled<'_>| ids.text(it.message).is_none();
+        if let Some(Handled { message, request, .. }) = accepted.clone().find(lacks_id) {
+            return Some(format!(
+                "the response for {} has no id at the place of \"response_id\" (--response-id). {}, with \"{}\"",
+                self.names.format(*message),
+                self.exchange(request),
+                request.response_body().unwrap_or_default()
+            ));
+        }
+        if let Some([one, other]) = ids.repeated.map(|both| both.map(|message| self.names.format(message))) {
+            return Some(format!(
+                "{name} gave {one} and {other} the same id, so their results cannot be told apart"
+            ));
+        }
+        let needs_place = delivery.result_id.is_none() && delivery.commands().count() < delivery.to.len();
+        let short = accepted.find(|handled| needs_place && ids.is_short(handled.message))?;
+        Some(format!(
+            "other numbers in a result may equal an id as short as that of {}. Say with \"result_id\" (--result-id) where a result has its id",
+            self.names.format(short.message)
+        ))
     }
 
     fn no_request(&self) -> String {
@@ -336,6 +377,16 @@ impl<'a> Case<'a> {
                 self.exchange(first)
             );
             warnings.push(ProgramWarning { name: "rejected-requests", text });
+        }
+        let unknown = requests.all.values().filter(|request| !request.is_accepted()).count() as u64;
+        if unknown > 0
+            && self.journal.delivery.as_ref().is_some_and(|it| it.response_id.is_some() && it.to.len() > 1)
+        {
+            let text = format!(
+                "{name} gave no id for {} that it did not accept, so results in only some places would not show.",
+                counted(unknown, "request")
+            );
+            warnings.push(ProgramWarning { name: "requests-without-id", text });
         }
         let is_stalled =
             self.shared.http.recovery.as_ref().is_some_and(|it| it.stalled.contains(&self.index));

@@ -218,7 +218,7 @@ pub struct Shared {
     /// The values in the records of programs that are acknowledged and committed.
     pub acked_values: LastValues,
     /// The stamp of the current event.
-    now: Stamp,
+    pub now: Stamp,
     effects: Effects,
 }
 

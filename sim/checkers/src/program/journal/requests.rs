@@ -52,6 +52,10 @@ impl HttpRequest {
         if let Some((_, Reply::Status { status, .. })) = self.reply { Some(status) } else { None }
     }
 
+    pub fn response_body(&self) -> Option<&str> {
+        if let Some((_, Reply::Status { body, .. })) = &self.reply { Some(body) } else { None }
+    }
+
     pub fn is_accepted(&self) -> bool {
         matches!(self.status(), Some(200..300))
     }
@@ -91,6 +95,7 @@ impl Journal {
     /// Records what an HTTP client has reported about the request `message`.
     pub fn on_http_report(&mut self, shared: &Shared, message: Message, report: &Report) {
         let quote = |text: &str| quotation(shared.secrets.hide(text).as_bytes());
+        let responses = &shared.names.responses;
         let reply = match report {
             Report::Sent { to, request, .. } => {
                 let Some(&run) = self.latest.get(to.as_str()) else { return };
@@ -102,6 +107,12 @@ impl Journal {
                 };
                 self.requests.all.insert(message, request);
                 return;
+            }
+            // A caller that needs the id in the body cannot take the status for an answer.
+            Report::Answered { is_truncated: true, .. }
+                if responses.places.contains_key(&message.client) && responses.text(message).is_none() =>
+            {
+                Reply::Failed("its response broke off".to_owned())
             }
             Report::Answered { status, body, .. } => {
                 let words: Vec<&str> = body.split_whitespace().collect();

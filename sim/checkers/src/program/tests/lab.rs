@@ -179,6 +179,7 @@ impl Lab {
                 status: status.parse().unwrap(),
                 headers: Vec::new(),
                 body: String::new(),
+                is_truncated: false,
             }),
             ["lose-commit"] => self.programs.on_intercept(
                 &self.process,

@@ -23,6 +23,7 @@ pub(super) fn delivery(tree: &Tree) -> Result<Delivery, Diagnostic> {
         only: tree.optional("only", InputFilter::read)?,
         dead_letters: items(tree, "dead_letters").iter().map(read::string).collect::<Result<_, _>>()?,
         id: tree.optional("id", IdSource::read)?,
+        response_id: tree.optional("response_id", IdSource::read)?,
         result_id: tree.optional("result_id", IdSource::read)?,
         expects_any: tree.field("expected").and_then(Tree::text).is_some(),
         ..Delivery::default()
