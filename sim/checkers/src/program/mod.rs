@@ -228,10 +228,13 @@ impl Programs {
     }
 
     /// Returns the first of these lines that would count as the result of one of a program's inputs.
-    pub fn first_result<'a>(&self, program: usize, lines: &'a [String]) -> Option<&'a String> {
+    pub fn first_result<'a>(&self, program: usize, sink: usize, lines: &'a [String]) -> Option<&'a String> {
         let progress = Progress::new(&self.journals, program, &self.shared, BTreeMap::new());
         let inputs: std::collections::BTreeSet<_> = progress.inputs().collect();
-        lines.iter().find(|line| self.shared.names.in_line(line).iter().any(|named| inputs.contains(named)))
+        let id = mentions::ResultId::of(progress.delivery, &progress.delivery.to[sink]);
+        lines.iter().find(|line| {
+            self.shared.names.in_line(line, id.as_ref()).iter().any(|named| inputs.contains(named))
+        })
     }
 
     /// Records whether the network now separates the process `client` from the process `dependency`.

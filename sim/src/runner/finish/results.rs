@@ -153,7 +153,9 @@ impl ScenarioRunner {
             // A state in a new database may well begin with rows that have the ids of inputs.
             let may_be_seeded =
                 !program.delivery.as_ref()?.is_counted(command.sink) && !program.needs.is_empty();
-            let line = programs.first_result(command.program, &command.lines).filter(|_| !may_be_seeded)?;
+            let line = programs
+                .first_result(command.program, command.sink, &command.lines)
+                .filter(|_| !may_be_seeded)?;
             Some((command.program, readable(&self.scenario.secrets.hide_known(line))))
         })
     }
