@@ -279,7 +279,7 @@ impl ProgramHealth {
 impl Health {
     /// Returns whether the process is a dependency that only accepts connections.
     fn serves(&self) -> bool {
-        self.is_dependency && self.listens && !self.connected && !self.has_delivery
+        self.is_dependency && !self.ports.is_empty() && !self.connected && !self.has_delivery
     }
 
     fn count_output(&mut self, name: &str, line: &str) -> Option<ProgramProblem> {
@@ -299,8 +299,10 @@ impl Health {
             ProgramEvent::Response { .. } => self.connected = true,
             ProgramEvent::ConnectedToProgram { .. } if !self.has_delivery => self.connected = true,
             ProgramEvent::ConnectedToProgram { .. } => self.calls_program = true,
-            ProgramEvent::Listening { .. } if self.takes_requests => self.connected = true,
-            ProgramEvent::Listening { port } => _ = self.ports.insert(*port),
+            ProgramEvent::Listening { port } => {
+                self.ports.insert(*port);
+                self.connected |= self.takes_requests;
+            }
             ProgramEvent::Refused { address, is_node } => {
                 if self.refused.len() < MAX_REFUSED {
                     self.refused.insert(address.clone());
