@@ -52,6 +52,28 @@ fn listings_are_sorted_and_disks_have_a_fixed_size() {
 }
 
 #[test]
+fn files_that_a_program_does_not_change_keep_their_real_times() {
+    let script = "cd $HIGHWATER_DIR; cat file; ls -l; : >>file; echo a 1<file; mkdir file; rm absent; true";
+    let mut world = World::start(shell(script), 1).unwrap();
+    let paths = [world.state_dir.path().join("file"), world.state_dir.path().to_owned()];
+    fs::write(&paths[0], "").unwrap();
+    let times = || paths.each_ref().map(|path| path.metadata().unwrap().modified().unwrap());
+    let before = times();
+    assert_eq!(world.run(10 * SECOND), Ok(Some(ExitStatus::Code(0))), "{}", world.printed);
+    assert_eq!(times(), before);
+}
+
+#[test]
+fn a_listing_of_tmp_has_private_entries_and_no_other_runs_and_warns() {
+    let script = "own=$(basename $(mktemp -p /tmp)); ls /tmp | grep -cx $own; cd /tmp; ls | grep -cx $own; \
+                  rm $own; ls | grep -c -e $own -e ^highwater-program-; true";
+    let mut world = World::start(shell(script), 1).unwrap();
+    assert_eq!(world.run(10 * SECOND), Ok(Some(ExitStatus::Code(0))), "{}", world.printed);
+    assert_eq!(world.printed, "1\n1\n0\n");
+    assert!(matches!(world.notices()[..], [Notice::Difference { .. }]));
+}
+
+#[test]
 fn grep_prints_its_matches() {
     assert_eq!(repeats(&shell("echo one | grep o"), 1), "one\n");
 }

@@ -104,9 +104,9 @@ def probe_own_files_in_tmp() -> object:
     path = Path(tempfile.mkdtemp(dir="/tmp"))
     fd = os.open("/tmp", os.O_RDONLY)
     os.chdir("/tmp")
-    seen = [path.name in os.listdir("/tmp"), path.name in os.listdir(fd), os.path.isdir(path.name)]
+    seen = [path.is_dir(), os.access(path.name, os.F_OK, dir_fd=fd), os.path.isdir(path.name)]
     os.rmdir(path.name, dir_fd=fd)
-    return seen, path.exists(), path.name in os.listdir()
+    return seen, path.exists(), os.path.exists(path.name)
 
 
 def probe_removed_working_directory() -> object:

@@ -10,10 +10,10 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{DirEntryExt, FileTypeExt, MetadataExt};
 use std::path::Path;
 
-use libc::{DT_DIR, EBADF};
+use libc::DT_DIR;
 
 use super::metadata::{Inode, inode};
-use super::paths::descriptor_path;
+use super::paths::{DescriptorInfo, descriptor_path};
 use super::temp_dirs::{self, PRIVATE_DIR};
 use super::{Call, Kernel, Outcome};
 use crate::linux::tracer::{Result, errno, for_program};
@@ -36,7 +36,7 @@ struct Entry {
 impl Kernel {
     pub(super) fn getdents(&mut self, call: &Call) -> Result<Outcome> {
         let (fd, room) = (call.int(0), call.args[2] as u32 as usize);
-        let Some(start) = offset(call, fd) else { return errno(EBADF) };
+        let start = DescriptorInfo::read(call, fd)?.position as usize;
         let path = descriptor_path(call, fd);
         let directory = for_program(path.metadata())?;
         let listing = self.processes[&call.process].listings.get(&fd);
@@ -69,6 +69,10 @@ impl Kernel {
         let name = path.read_link()?;
         let own = Entry { inode: directory.ino(), kind: DT_DIR };
         if let Some(temp_dir) = self.temp_dirs.name_of(directory) {
+            self.differs(&format!(
+                "listed {temp_dir}, which other processes of this machine change, so a seed may not repeat; use a \
+                 directory of its own"
+            ));
             let private = self.private_dir(temp_dir);
             entries.retain(|name, _| !temp_dirs::is_hidden(name));
             entries.extend(self.unwatched(|| read_entries(&private)).unwrap_or_default());
@@ -96,11 +100,6 @@ impl Entry {
         record.insert(kind_at, self.kind);
         record
     }
-}
-
-fn offset(call: &Call, fd: i32) -> Option<usize> {
-    let info = fs::read_to_string(format!("/proc/{}/fdinfo/{fd}", call.memory.0.0)).ok()?;
-    info.lines().find_map(|line| line.strip_prefix("pos:"))?.trim().parse().ok()
 }
 
 fn read_entries(path: &Path) -> io::Result<BTreeMap<OsString, Entry>> {

@@ -86,8 +86,13 @@ impl Kernel {
     pub(super) fn finish_write(&mut self, id: Id, next: Option<&Call>) {
         let Some(PendingWrite { fd, wall }) = self.thread(id).pending_write.take() else { return };
         let writes_again = |next: &Call| matches!(next.number, SYS_write | SYS_pwrite64) && next.int(0) == fd;
-        if !next.is_some_and(writes_again) {
-            self.store_time(&descriptor_path(&self.call_of(id), fd), wall, true);
+        if next.is_some_and(writes_again) {
+            return;
+        }
+        // The mode of the link is the descriptor's access mode. Without write access, the call has failed.
+        let link = descriptor_path(&self.call_of(id), fd);
+        if link.symlink_metadata().is_ok_and(|link| link.mode() & S_IWUSR != 0) {
+            self.store_time(&link, wall, true);
         }
     }
 

@@ -7,10 +7,10 @@ use std::ops::Range;
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::Path;
 
-use libc::{EBADF, EINVAL, O_ACCMODE, O_APPEND, O_CLOEXEC, O_PATH, SCM_RIGHTS, SOL_SOCKET};
+use libc::{EINVAL, O_ACCMODE, O_APPEND, O_CLOEXEC, O_PATH, SCM_RIGHTS, SOL_SOCKET};
 
 use super::files::{FileId, Files};
-use super::paths::{descriptor_path, place};
+use super::paths::{DescriptorInfo, descriptor_path, place};
 use super::{Call, Kernel};
 use crate::linux::tracer::{Failure, Result, errno, for_program, shared_path};
 
@@ -94,12 +94,8 @@ impl Kernel {
     }
 
     fn file_to_pass(&mut self, call: &Call, fd: i32) -> Result<PassedFile> {
-        let info = fs::read_to_string(format!("/proc/{}/fdinfo/{fd}", call.memory.0.0)).or(errno(EBADF))?;
-        let field = |name: &str, radix| {
-            let value = info.lines().find_map(|line| line.strip_prefix(name));
-            value.and_then(|value| u64::from_str_radix(value.trim(), radix).ok()).map_or(errno(EBADF), Ok)
-        };
-        let flags = field("flags:", 8)? & (O_ACCMODE | O_APPEND | O_PATH) as u64;
+        let DescriptorInfo { flags, position } = DescriptorInfo::read(call, fd)?;
+        let flags = flags & (O_ACCMODE | O_APPEND | O_PATH) as u64;
         let handle =
             for_program(fs::File::options().read(true).custom_flags(O_PATH).open(descriptor_path(call, fd)))?;
         let (emulated, file) =
@@ -108,7 +104,7 @@ impl Kernel {
         if emulated.is_none() && file.is_file() && file.nlink() > 0 && flags & O_APPEND as u64 == 0 {
             self.differs("passed a file through a socket; in the simulator, the two processes share neither its position nor its locks");
         }
-        Ok(PassedFile { emulated, handle, flags, position: field("pos:", 10)? })
+        Ok(PassedFile { emulated, handle, flags, position })
     }
 
     /// Gives the files to the caller of `recvmsg`, as far as it has room for them.

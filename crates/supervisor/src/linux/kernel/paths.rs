@@ -86,6 +86,24 @@ pub fn descriptor_path(call: &Call, fd: i32) -> PathBuf {
     }
 }
 
+/// The state of a real descriptor of the calling thread.
+pub struct DescriptorInfo {
+    pub flags: u64,
+    pub position: u64,
+}
+
+impl DescriptorInfo {
+    pub fn read(call: &Call, fd: i32) -> Result<DescriptorInfo> {
+        let Pid(thread) = call.memory.0;
+        let info = fs::read_to_string(format!("/proc/{thread}/fdinfo/{fd}")).or(errno(EBADF))?;
+        let field = |name: &str, radix| {
+            let value = info.lines().find_map(|line| line.strip_prefix(name));
+            value.and_then(|value| u64::from_str_radix(value.trim(), radix).ok()).map_or(errno(EBADF), Ok)
+        };
+        Ok(DescriptorInfo { flags: field("flags:", 8)?, position: field("pos:", 10)? })
+    }
+}
+
 /// Returns the supervisor's name for the target of a path. It has its own working directory and `/proc/self`.
 pub fn reachable_path(call: &Call, directory: i32, name: &[u8], target: Target) -> PathBuf {
     let path = match target {
