@@ -64,6 +64,12 @@ fn a_run_without_a_question_has_a_picture_of_its_isr() {
 }
 
 #[test]
+fn the_picture_shows_the_partition_of_the_finding() {
+    let page = printed("run tests/data/loss-after-other-elections.json --seed 1");
+    assert!(page.contains("\nThe replicas of orders-0\n"), "{page}");
+}
+
+#[test]
 fn one_loss_is_reported_once() {
     assert_eq!(printed("run power-loss --seed 1").matches(", not promised: ").count(), 1);
     assert_eq!(printed("run power-loss --seed 1 -v").matches(", not promised: ").count(), 4);

@@ -7,15 +7,15 @@ use reports::{ReplicaPhase, Ribbon, RibbonRow};
 use scenario::Cluster;
 use world::{ProcEvent, SimTime};
 
-/// The number of partitions that are followed: the first to change.
-const MAX_PARTITIONS: usize = 8;
-
 /// Values with the times from which they hold. The first one holds from time zero.
 type Changes<T> = Vec<(SimTime, T)>;
 
 #[derive(Clone, Default)]
 pub(crate) struct IsrHistory {
+    /// In the order of their first changes.
     partitions: Vec<(TopicPartition, Changes<PartitionState>)>,
+    /// The index of each entry of `partitions`.
+    indexes: BTreeMap<TopicPartition, usize>,
     /// Whether a node runs, by its name.
     nodes: BTreeMap<String, Changes<bool>>,
 }
@@ -28,12 +28,12 @@ impl IsrHistory {
         before: &PartitionState,
         after: &PartitionState,
     ) {
-        if let Some((_, states)) = self.partitions.iter_mut().find(|(known, _)| known == partition) {
-            states.push((at, after.clone()));
-        } else if self.partitions.len() < MAX_PARTITIONS
-            && !wire::topic_name::is_internal(&partition.topic)
+        if let Some(&index) = self.indexes.get(partition) {
+            self.partitions[index].1.push((at, after.clone()));
+        } else if !wire::topic_name::is_internal(&partition.topic)
             && (before.leader, &before.isr) != (after.leader, &after.isr)
         {
+            self.indexes.insert(partition.clone(), self.partitions.len());
             self.partitions
                 .push((partition.clone(), vec![(SimTime(0), before.clone()), (at, after.clone())]));
         }
@@ -49,12 +49,22 @@ impl IsrHistory {
         self.nodes.entry(name.to_owned()).or_insert_with(|| vec![(SimTime(0), !runs)]).push((at, runs));
     }
 
-    /// Returns the ribbon of the first partition whose leader changed, or else of the first whose ISR did.
-    pub(crate) fn ribbon(&self, cluster: &Cluster, seconds: impl Fn(SimTime) -> f64) -> Option<Ribbon> {
+    /// Returns the ribbon of a finding's partition, if that has changed. Without a finding, it is that of the first
+    /// partition whose leader changed, or else of the first whose ISR did.
+    pub(crate) fn ribbon(
+        &self,
+        cluster: &Cluster,
+        finding: Option<TopicPartition>,
+        seconds: impl Fn(SimTime) -> f64,
+    ) -> Option<Ribbon> {
         let has_election =
             |states: &Changes<PartitionState>| states.iter().any(|(_, it)| it.leader != states[0].1.leader);
-        let (partition, states) =
-            self.partitions.iter().find(|(_, states)| has_election(states)).or(self.partitions.first())?;
+        let (partition, states) = match finding {
+            Some(partition) => &self.partitions[*self.indexes.get(&partition)?],
+            None => {
+                self.partitions.iter().find(|(_, states)| has_election(states)).or(self.partitions.first())?
+            }
+        };
         let always = vec![(SimTime(0), true)];
         let replicas =
             cluster.nodes.iter().filter(|node| states.iter().any(|(_, it)| it.replicas.contains(&node.id)));

@@ -102,7 +102,18 @@ impl ScenarioRunner {
         if self.scenario.clusters().count() > 1 {
             return None;
         }
-        self.observer.timeline.isr_history.ribbon(&self.scenario.cluster, |at| self.observer.seconds(at))
+        let index = match self.violation_mismatch() {
+            Some((Mismatch::Unexpected(index), _)) => index,
+            _ => 0,
+        };
+        let partition = match self.observer.findings().get(index).map(|(_, it)| &it.violation.subject) {
+            Some(Subject::Partition(topic, index)) => Some(wire::TopicPartition::new(topic.as_str(), *index)),
+            _ => None,
+        };
+        self.observer
+            .timeline
+            .isr_history
+            .ribbon(&self.scenario.cluster, partition, |at| self.observer.seconds(at))
     }
 
     /// Returns the verdict of a run that reached its end, with the reason unless it passed.
