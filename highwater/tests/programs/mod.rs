@@ -153,7 +153,6 @@ fn a_program_that_does_not_work_never_passes() {
         ("lost", None, &["never connected", "127.0.0.1:5432"]),
         ("reconnect", None, &["times in one second", "127.0.0.1:5432"]),
         ("flood", None, &["printed more than"]),
-        ("unknown-call", None, &["kcmp"]),
     ] {
         let mut program = json!({ "command": ["./probe", mode] });
         if let Some(delay) = restart {
@@ -170,6 +169,12 @@ fn a_program_that_does_not_work_never_passes() {
         Project::of(json!({ "command": ["./absent"] })).highwater("run service/s.json --allow-programs");
     assert_eq!(missing.status.code(), Some(2));
     assert!(text(&missing).contains("app: cannot run \"./absent\""), "{}", text(&missing));
+}
+
+#[test]
+fn a_program_that_copes_without_a_system_call_gets_a_warning() {
+    let report = Project::of(json!({ "command": ["./probe", "unknown-call"] })).run("", 0);
+    assert!(report["warnings"].to_string().contains("msgget"), "{report}");
 }
 
 #[test]

@@ -139,7 +139,7 @@ int main(int argc, char **argv) {
         memset(lines, 'x', sizeof lines);
         for (;;) fwrite(lines, 1, sizeof lines, stdout);
     }
-    if (!strcmp(mode, "unknown-call")) syscall(SYS_kcmp, 0, 0, 0, 0, 0);
+    if (!strcmp(mode, "unknown-call")) syscall(SYS_msgget, 0, 0);
     if (!strcmp(mode, "leftover")) usleep(1000 * (useconds_t)grow("leftover"));
     if (!strcmp(mode, "environment")) printf("%s %s\n", getenv("MODE"), getenv("SECRET") ? "leaked" : "clean");
     return 0;
