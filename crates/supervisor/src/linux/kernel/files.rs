@@ -48,7 +48,7 @@ pub enum Kind {
         backlog: VecDeque<FileId>,
     },
     /// A UDP socket, which sends into the void.
-    Datagram,
+    Datagram(VecDeque<super::datagrams::Datagram>),
     Counter {
         value: u64,
         is_semaphore: bool,
@@ -411,6 +411,7 @@ impl Files {
     pub fn unread(&self, id: FileId) -> usize {
         match &self[id].kind {
             Kind::Stream(stream) => stream.inbox.len(),
+            Kind::Datagram(inbox) => inbox.front().map_or(0, |datagram| datagram.bytes.len()),
             Kind::Watcher(watcher) => watcher.unread(),
             _ => 0,
         }
@@ -435,7 +436,8 @@ impl Files {
     /// Returns the poll events that a file has now.
     pub fn events(&self, id: FileId) -> u32 {
         match &self[id].kind {
-            Kind::Stdout | Kind::Stderr | Kind::Datagram => WRITABLE,
+            Kind::Stdout | Kind::Stderr => WRITABLE,
+            Kind::Datagram(inbox) => WRITABLE | when(!inbox.is_empty(), READABLE),
             Kind::Random => READABLE | WRITABLE,
             Kind::Stream(stream) => self.stream_events(id, stream),
             Kind::Listener { backlog } => when(!backlog.is_empty(), READABLE),

@@ -204,9 +204,12 @@ impl Kernel {
                 format!("{}\n", self.launch.host_name)
             }
             ["etc", "nsswitch.conf"] => {
-                "passwd: files\ngroup: files\nhosts: files\nservices: files\nprotocols: files\n".into()
+                "passwd: files\ngroup: files\nhosts: files dns\nservices: files\nprotocols: files\n".into()
             }
-            ["etc", "resolv.conf"] => "nameserver 127.0.0.1\noptions timeout:1 attempts:1\n".into(),
+            // The default search domain of billing.1 would be 1. With single-request, glibc needs no sendmmsg.
+            ["etc", "resolv.conf"] => {
+                "nameserver 127.0.0.1\nsearch .\noptions timeout:1 attempts:1 single-request\n".into()
+            }
             ["etc", "host.conf"] => "multi on\n".into(),
             ["sys", "devices", "system", "cpu", "online" | "possible" | "present"] => {
                 format!("0-{}\n", PROCESSORS - 1)

@@ -12,7 +12,7 @@ use super::wait::{Condition, Timeout, Wait};
 use super::{Call, Kernel, Outcome};
 use crate::linux::sys::memory::Memory;
 use crate::linux::tracer::{Result, errno};
-use crate::protocol::{Error, Notice, Output};
+use crate::protocol::{Error, Output};
 
 /// The most that one attempt copies, which bounds the size of a slice.
 const MAX_CHUNK_BYTES: usize = 1 << 20;
@@ -134,7 +134,11 @@ impl Kernel {
                 self.entropy.fill_bytes(&mut bytes);
                 Some(bytes)
             }
-            Kind::Datagram => None,
+            Kind::Datagram(inbox) => {
+                let peeks = transfer.flags & libc::MSG_PEEK != 0;
+                let datagram = if peeks { inbox.front().cloned() } else { inbox.pop_front() };
+                datagram.map(|datagram| datagram.bytes.into_iter().take(length).collect())
+            }
             Kind::Listener { .. } => return errno(ENOTCONN),
             Kind::Counter { value, is_semaphore } if length >= 8 => {
                 let taken = if *is_semaphore { (*value).min(1) } else { *value };
@@ -170,7 +174,7 @@ impl Kernel {
             .then(|| self.wait_for_file(call, id, READABLE, blocks))
     }
 
-    /// Fills in the sender's address, which only netlink has, and the empty control data.
+    /// Fills in the sender's address, which only netlink and UDP have, and the empty control data.
     fn write_sender(&self, call: &Call, transfer: &Transfer) -> Result<()> {
         let (id, (address, length_address)) = (transfer.file, transfer.sender);
         if transfer.has_control {
@@ -179,8 +183,13 @@ impl Kernel {
         if address != 0 {
             let is_netlink =
                 self.files[id].socket.as_ref().is_some_and(|socket| socket.family == libc::AF_NETLINK);
-            let sender =
-                if is_netlink { [libc::AF_NETLINK, 0, 0].map(i32::to_le_bytes).concat() } else { Vec::new() };
+            let sender = match &self.files[id].kind {
+                // The length must survive until a datagram arrives.
+                Kind::Datagram(inbox) if inbox.is_empty() => return Ok(()),
+                Kind::Datagram(inbox) => self.files.socket(id).address_bytes(inbox[0].sender, &[]),
+                _ if is_netlink => [libc::AF_NETLINK, 0, 0].map(i32::to_le_bytes).concat(),
+                _ => Vec::new(),
+            };
             write_truncated(call.memory, address, length_address, &sender)?;
             call.memory.write_i32(length_address, sender.len() as i32)?;
         }
@@ -243,8 +252,13 @@ impl Kernel {
             Kind::Stdout => self.print(&transfer, Output::Stdout)?,
             Kind::Stderr => self.print(&transfer, Output::Stderr)?,
             Kind::Random => length,
-            Kind::Datagram => {
-                self.notice(Notice::DatagramsDiscarded);
+            Kind::Datagram(_) => {
+                self.send_datagram(
+                    call,
+                    id,
+                    transfer.sender.0,
+                    &transfer.gather(crate::dns::MAX_MESSAGE_BYTES)?,
+                )?;
                 length
             }
             Kind::Listener { .. } => return errno(EPIPE),

@@ -4,6 +4,7 @@
 //! random draw, so the number of such calls cannot change a run. Every other call is *shared*: it takes virtual time, and
 //! before and after it the seed may choose another thread.
 
+mod datagrams;
 mod descriptors;
 mod directories;
 mod dispatch;

@@ -19,7 +19,6 @@ use crate::protocol::{Output, SocketId, TcpOptions};
 
 const FIRST_EPHEMERAL_PORT: u64 = 32_768;
 const EPHEMERAL_PORTS: u64 = 28_000;
-const DNS_PORT: u16 = 53;
 
 fn tcp_stream(peer: Peer) -> Kind {
     Kind::Stream(Stream::new(Transport::Tcp, peer))
@@ -54,7 +53,7 @@ impl Kernel {
         let (family, flags) = (call.int(0), call.int(1));
         let kind = match (family, flags & 0xf, call.int(2)) {
             (AF_INET | AF_INET6, SOCK_STREAM, 0 | libc::IPPROTO_TCP) => tcp_stream(Peer::Unconnected),
-            (AF_INET | AF_INET6, SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => Kind::Datagram,
+            (AF_INET | AF_INET6, SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => Kind::Datagram(VecDeque::new()),
             (AF_INET | AF_INET6, ..) => return errno(libc::EPROTONOSUPPORT),
             (AF_UNIX, kind, _) => Kind::Stream(Stream::unix(kind, Peer::Unconnected)),
             (AF_NETLINK, _, libc::NETLINK_ROUTE) => {
@@ -93,9 +92,7 @@ impl Kernel {
             return errno(libc::ENETUNREACH);
         }
         match &self.files[id].kind {
-            // Resolvers then fail at once for a name that is not in the hosts file.
-            Kind::Datagram if remote.port() == DNS_PORT => return errno(libc::ECONNREFUSED),
-            Kind::Datagram => {
+            Kind::Datagram(_) => {
                 self.set_endpoints(id, remote);
                 return SUCCESS;
             }

@@ -28,19 +28,23 @@ pub fn loopback_like(address: IpAddr) -> IpAddr {
 impl Socket {
     /// Reads the IP address of a `bind` or a `connect`.
     pub fn read_address(&self, call: &Call) -> Result<SocketAddr> {
-        if call.int(2) < size_of::<libc::sockaddr_in>() as i32 {
+        self.address_at(call.memory, call.args[1], call.int(2))
+    }
+
+    pub fn address_at(&self, memory: Memory, pointer: u64, length: i32) -> Result<SocketAddr> {
+        if length < size_of::<libc::sockaddr_in>() as i32 {
             return errno(EINVAL);
         }
-        let [word] = call.memory.read_words(call.args[1])?;
+        let [word] = memory.read_words(pointer)?;
         let [family, _, port_high, port_low, ipv4 @ ..] = word.to_le_bytes();
         let address = match (i32::from(family), self.family) {
             // `getaddrinfo` tries addresses of both families with one UDP socket.
             (AF_INET, own) if own == AF_INET || self.kind == SOCK_DGRAM => IpAddr::from(ipv4),
             // The scope at the end is optional.
-            (_, AF_INET6) if call.int(2) < 24 => return errno(EINVAL),
+            (_, AF_INET6) if length < 24 => return errno(EINVAL),
             (AF_INET6, AF_INET6) => {
                 let mut octets = [0; 16];
-                call.memory.read_into(call.args[1] + 8, &mut octets)?;
+                memory.read_into(pointer + 8, &mut octets)?;
                 Ipv6Addr::from(octets).to_canonical()
             }
             _ => return errno(EAFNOSUPPORT),
@@ -58,20 +62,24 @@ impl Socket {
 
     /// Writes as much of an address as fits, and its whole length.
     fn write_address(&self, call: &Call, address: SocketAddr, name: &[u8]) -> Result<()> {
+        let bytes = self.address_bytes(address, name);
+        write_truncated(call.memory, call.args[1], call.args[2], &bytes)?;
+        Ok(call.memory.write_i32(call.args[2], bytes.len() as i32)?)
+    }
+
+    pub fn address_bytes(&self, address: SocketAddr, name: &[u8]) -> Vec<u8> {
         let (family, port) = ((self.family as u16).to_le_bytes(), address.port().to_be_bytes());
         let ipv6 = match address.ip() {
             IpAddr::V4(address) => address.to_ipv6_mapped(),
             IpAddr::V6(address) => address,
         };
-        let bytes = match (self.family, name) {
+        match (self.family, name) {
             (AF_INET, _) => [&family[..], &port, &ipv4_of(address.ip()).octets(), &[0; 8]].concat(),
             (AF_INET6, _) => [&family[..], &port, &[0; 4], &ipv6.octets(), &[0; 4]].concat(),
             (AF_NETLINK, _) => [&family[..], &[0; 2], &NETLINK_PORT.to_le_bytes(), &[0; 4]].concat(),
             (_, [] | [0, ..]) => [&family, name].concat(),
             _ => [&family, name, &[0]].concat(),
-        };
-        write_truncated(call.memory, call.args[1], call.args[2], &bytes)?;
-        Ok(call.memory.write_i32(call.args[2], bytes.len() as i32)?)
+        }
     }
 
     /// Whether this socket, if it is bound to `bound`, gets the connections to `address`.

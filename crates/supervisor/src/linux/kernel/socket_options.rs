@@ -137,7 +137,7 @@ impl Kernel {
             ((SOL_SOCKET, SO_ACCEPTCONN), Kind::Listener { .. }) => integer(1),
             ((SOL_SOCKET, SO_TYPE), _) => integer(socket.kind),
             ((SOL_SOCKET, SO_DOMAIN), _) => integer(socket.family),
-            ((SOL_SOCKET, SO_PROTOCOL), Kind::Datagram) => integer(IPPROTO_UDP),
+            ((SOL_SOCKET, SO_PROTOCOL), Kind::Datagram(_)) => integer(IPPROTO_UDP),
             ((SOL_SOCKET, SO_PROTOCOL), _) if matches!(socket.family, AF_INET | AF_INET6) => {
                 integer(IPPROTO_TCP)
             }
