@@ -96,6 +96,7 @@ def handle(record, order):
         ("--value {number} --first 999999", "--result-id"),
         ("--header highwater-message=1", "sets the header"),
         ("--from b --key a=1 --key c=2", "--key is given twice"),
+        ("--from b --key orders=1 --key b=2 --key 3", "has no effect"),
         ("--broker-address kafka", "with a port"),
         ("--user app", "expected NAME:PASSWORD"),
     ],

@@ -42,7 +42,7 @@ pub struct InputArgs {
     #[arg(long, value_name = "NAME=TEMPLATE", requires = "source")]
     pub header: Vec<String>,
     /// Encode the key like Kafka's serializer for string, int, long or double, or decode it from hex or base64
-    #[arg(long, value_name = "FORMAT", requires = "key")]
+    #[arg(long, value_name = "FORMAT", requires = "key", conflicts_with = "request")]
     pub key_format: Vec<String>,
     /// The same for the value
     #[arg(long, value_name = "FORMAT", requires = "source", conflicts_with = "request")]
@@ -149,6 +149,7 @@ impl Input {
         if first.is_some() && !has_number {
             return Err(invalid("--first", "no template has {number}"));
         }
+        check_overridden(&args.input, &topics)?;
         check_use(args, &sources)?;
         Ok(Input { sources, id: id.clone(), result_id: result_id.clone() })
     }
@@ -209,6 +210,24 @@ fn check_use(args: &TestArgs, sources: &[SourceInput]) -> Result<(), InputError>
     if args.same_state && templates().flat_map(RecordTemplate::parts).any(Template::depends_on_time) {
         let problem = "with {now} or {now_ms}, each run has other input\n  = help: write a fixed time";
         return Err(invalid("--same-state", problem));
+    }
+    Ok(())
+}
+
+/// Refuses an argument for all topics if each has its own.
+fn check_overridden(args: &InputArgs, topics: &[&str]) -> Result<(), InputError> {
+    let values = [&args.value[..], &args.values].concat();
+    let options = [
+        ("--value", &values),
+        ("--key", &args.key),
+        ("--key-format", &args.key_format),
+        ("--value-format", &args.value_format),
+    ];
+    for (option, arguments) in options {
+        let has_both = |index| Scope { topics, index }.split(arguments).iter().all(|level| !level.is_empty());
+        if !topics.is_empty() && (0..topics.len()).all(has_both) {
+            return Err(invalid(option, "each topic has its own, so the one without TOPIC= has no effect"));
+        }
     }
     Ok(())
 }
