@@ -47,7 +47,7 @@ pub struct TestArgs {
     ///
     /// The state is the lines of --results in any order, and the last value for each key of the topics of --to. This
     /// tests counters and aggregates.
-    #[arg(long, requires = "from", conflicts_with_all = ["guarantee", "ordered", "only"])]
+    #[arg(long, requires = "from", conflicts_with_all = ["guarantee", "ordered", "only", "result_id"])]
     pub same_state: bool,
     /// The program's delivery guarantee [default: at-least-once]
     ///

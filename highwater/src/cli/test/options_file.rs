@@ -169,8 +169,10 @@ fn replaces(definition: &Command, new: &Arg, old: &Arg) -> bool {
         return new.get_id() != "env";
     }
     let conflicts = |one, other| definition.get_arg_conflicts_with(one).contains(&other);
-    // Asking for a report must not change what is tested, so clap refuses that conflict.
-    new.get_id() != "html" && (conflicts(new, old) || conflicts(old, new))
+    // Asking for a report or for real nodes must not change what is tested, so clap refuses those conflicts. Without
+    // its stub, a program would call the real host.
+    let is_refused = new.get_id() == "html" || new.get_id() == "live" && old.get_id() != "html";
+    !is_refused && (conflicts(new, old) || conflicts(old, new))
 }
 
 #[cfg(test)]
