@@ -86,6 +86,10 @@ pub struct InputOutcome {
     pub source: String,
     pub is_fetched: bool,
     pub is_committed: bool,
+    /// The number of instances that have fetched it.
+    pub readers: usize,
+    /// The places in which two of its results are equal.
+    pub equal_results: Vec<String>,
     /// The number of results in each place that has any.
     pub results: BTreeMap<String, u64>,
 }

@@ -120,3 +120,43 @@ def test_a_counter_shows_a_redelivery(highwater: Highwater, tmp_path: pathlib.Pa
     assert (code, counts["same_state"]) == (3, False), report
     assert r"has \"41\" instead of \"40\"" in report
     assert "more than once" in report
+
+
+def sweep(highwater: Highwater, service: str, handler: str, *options: str) -> tuple[int, str]:
+    """Returns the exit code and the unwrapped output of a test with one seed."""
+    usual = "--from orders --topic refunds --topic retry --value {message} --rate 2 --seeds 1..1 --faults restart"
+    done = highwater("test", *usual.split(), *options, "--env", f"HANDLER={handler}", "--", "python3", "-c", service)
+    return done.returncode, " ".join((done.stdout + done.stderr).split())
+
+
+def test_a_repeated_row_does_not_hide_the_loss_of_another(highwater: Highwater) -> None:
+    service = SERVICE.replace("while True:", "restarted = rows.tell() > 0\nwhile True:")
+    handler = "print(name, 'debit', file=rows); print(name, 'credit', file=rows)"
+    code, output = sweep(highwater, service, handler, "--results", ROWS["command"][2])
+    assert code == 0, output
+    assert "different results in --results were only counted" in output
+    handler = handler.replace("'credit'", "'debit' if restarted else 'credit'")
+    code, output = sweep(highwater, service, handler, "--results", ROWS["command"][2])
+    assert code == 3, output
+    assert "only 1 of 2 rows, apart from repetitions" in output
+
+
+def test_instances_in_separate_groups_are_no_fan_out(highwater: Highwater) -> None:
+    service = SERVICE.replace('"g"', 'os.environ["HIGHWATER_INSTANCE"]')
+    options = ["--to", "invoices", "--instances", "2", "--guarantee", "exactly-once"]
+    code, output = sweep(highwater, service, "send('invoices', name)", *options)
+    assert code == 3, output
+    assert "without faults: shop-" in output
+    assert "has 2 results" in output
+
+
+def test_no_option_is_dropped_or_ignored(highwater: Highwater, tmp_path: pathlib.Path) -> None:
+    for stored, given in [
+        ("--from a --stub localhost:8099", "--live"),
+        ("--request 'POST :8099/orders' --to b", "--live"),
+        ("--from a --to b", "--same-state --result-id key"),
+    ]:
+        (tmp_path / "highwater.args").write_text(f"{stored} -- true")
+        done = highwater("test", *given.split())
+        assert done.returncode == 2, done.stdout
+        assert "cannot be used with" in done.stderr

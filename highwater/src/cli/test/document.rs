@@ -249,6 +249,9 @@ impl Setup {
                     model.rules(&feeds.map(|feed| feed.name.as_str()).collect::<Vec<_>>())
                 });
                 delivery["expected"] = rules.collect();
+                if !self.distinct.is_empty() {
+                    delivery["distinct"] = json!(self.distinct);
+                }
             }
             Expected::State(states) => {
                 for (place, state) in states.iter() {

@@ -41,6 +41,8 @@ pub struct Setup {
     pub same_state: bool,
     pub warms_up: bool,
     pub expected: Expected,
+    /// The places in which inputs had several results without faults, and never two equal ones.
+    pub distinct: Vec<String>,
     /// The number of inputs of each steady feed. Without one, they send until the end of the steps.
     pub count: Option<u32>,
     /// Set for a run without faults.
@@ -118,6 +120,7 @@ impl Setup {
             same_state: args.same_state,
             warms_up: args.warm_up,
             expected: if args.same_state { Expected::Any } else { Expected::OneResult },
+            distinct: Vec::new(),
             count: None,
             reference: None,
             ordered: args.ordered,

@@ -1,6 +1,6 @@
 //! The results that an input needs, and where they may be. The wait and the judgement both decide by this.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use reports::PlaceRole;
 use scenario::program::{Counts, Delivery, Expected};
@@ -88,4 +88,10 @@ impl Journal {
         }
         counts.values().map(|runs| runs.values().sum::<u64>() - runs.values().max().unwrap_or(&0)).sum()
     }
+}
+
+/// Returns how many results equal an earlier one.
+pub fn count_copies(fingerprints: impl Iterator<Item = u64>) -> u64 {
+    let mut seen = BTreeSet::new();
+    fingerprints.filter(|fingerprint| !seen.insert(*fingerprint)).count() as u64
 }

@@ -7,7 +7,7 @@ use scenario::program::{Counts, Delivery, Sink};
 use world::SimTime;
 
 use super::journal::{Journal, PartitionId, Shared, Tally};
-use super::needs::{meets, writes_results_of};
+use super::needs::{count_copies, meets, writes_results_of};
 use crate::history::Message;
 
 pub struct Progress<'a> {
@@ -71,7 +71,13 @@ impl<'a> Progress<'a> {
         for (sink, writer, tally) in &self.results {
             let (count, kept) = tally.of(message);
             let by_run = kept.iter().filter_map(|result| Some((result.run?, result.fingerprint)));
-            counts[*sink] += if count > 1 { count - writer.redelivered(message, by_run) } else { count };
+            let may_be_redelivered = count > 1 && !self.delivery.distinct.contains(sink);
+            counts[*sink] += count - if may_be_redelivered { writer.redelivered(message, by_run) } else { 0 };
+        }
+        for sink in (0..self.delivery.to.len()).filter(|sink| self.delivery.distinct.contains(sink)) {
+            let tallies = self.results.iter().filter(|(other, ..)| *other == sink);
+            let results = tallies.flat_map(|(.., tally)| tally.of(message).1);
+            counts[sink] -= count_copies(results.map(|result| result.fingerprint));
         }
         counts
     }

@@ -69,11 +69,11 @@ impl Case<'_> {
         self.journal.input.fetched.keys().find_map(|(message, partition, offset)| {
             let (raises, (complete, medium)) = (raises.get(partition)?, results.secured_at(*message)?);
             let commit = raises.get(raises.partition_point(|commit| commit.offset <= *offset))?;
-let (verb, delay) = match medium {
-Medium::Line => ("printed", self.cluster.output_delay()),
-Medium::Request => ("received", self.cluster.output_delay()),
-Medium::Record | Medium::Row { .. } => ("acknowledged", Nanos::ZERO),
-};
+            let (verb, delay) = match medium {
+                Medium::Line => ("printed", self.cluster.output_delay()),
+                Medium::Request => ("received", self.cluster.output_delay()),
+                Medium::Record | Medium::Row { .. } => ("acknowledged", Nanos::ZERO),
+            };
             let is_early = commit.act.at < complete && commit.act.at.time + delay <= complete.time;
             (commit.transaction.is_none() && is_early).then(|| {
                 format!(

@@ -70,6 +70,11 @@ pub(super) const DELIVERY: Schema = Schema::Object(&Object {
             "The results that each input needs; the last rule that matches applies. With \"any\", they are only counted. Default: one, in any place of to.",
         ),
         opt(
+            "distinct",
+            TEXTS,
+            "The places in which the results of one input all differ, so that a copy does not count towards expected.",
+        ),
+        opt(
             "state",
             Schema::Map(&STATE),
             "The final state of places of to: the lines of \"command\" in any order, or the last value for each key of a topic. Their results count only if expected names them.",
@@ -134,6 +139,8 @@ pub struct Delivery {
     pub expected: Vec<Expected>,
     /// Whether any number of results is accepted, for a run that finds out what to expect.
     pub expects_any: bool,
+    /// The indexes of the sinks in which equal results of one input are copies.
+    pub distinct: Vec<usize>,
     /// By the name of the place. `None` accepts any state.
     pub state: BTreeMap<String, Option<FinalState>>,
 }

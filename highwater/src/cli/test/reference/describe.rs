@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use reports::plain::counted;
 use reports::{FinalState, InputOutcome, PlaceRole};
 use serde_json::{Value, json};
 
@@ -62,6 +63,9 @@ impl Reference {
             let text = "The number of an input's results varies without faults, so the loss of some of them may not show.";
             limits.push(text.to_owned());
         }
+        if !self.setup.same_state && !self.setup.assumes_stdout() {
+            limits.extend(self.fan_out_places().iter().map(|place| self.fan_out_limit(place)));
+        }
         let sent = self.outcomes.inputs.last().map_or(0, |last| last.number as usize + 1);
         if self.setup.http.request.is_some() && self.setup.only.is_none() && self.outcomes.inputs.len() < sent
         {
@@ -90,6 +94,21 @@ impl Reference {
             limits.push(format!("What {} writes to {topics} was not checked.", self.setup.name));
         }
         limits
+    }
+
+    fn fan_out_limit(&self, place: &String) -> String {
+        let label = self.setup.label(place);
+        if self.setup.distinct.contains(place) {
+            format!(
+                "An input's different results in {label} were only counted, so one that is repeated with a new time \
+                 or id can hide the loss of another."
+            )
+        } else {
+            format!(
+                "Inputs have equal results in {label} even without faults. These were taken as intended and only \
+                 counted, so a repeated one can hide the loss of another."
+            )
+        }
     }
 
     pub fn to_json(&self) -> Value {
@@ -163,10 +182,6 @@ fn fates(setup: &Setup, source: &str, model: &Model) -> String {
     let rest: u64 = fates.iter().skip(MAX_FATES).map(|(_, inputs)| **inputs).sum();
     parts.extend((rest > 0).then(|| format!("{rest} had other outcomes")));
     format!("Without faults, of {all} from {source}, {}.", parts.join("; "))
-}
-
-fn counted(count: u64, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 /// Returns the problem if all inputs of a source that have any outcome are dead letters.

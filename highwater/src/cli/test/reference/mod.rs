@@ -112,9 +112,26 @@ impl Reference {
     /// Runs the program without faults and without expectations.
     fn observe(&mut self, executor: &Executor, count: Option<u32>, is_reordered: bool) -> Result<Run, Stop> {
         let reference = Some(ReferenceRun { has_backlog: self.has_backlog, is_reordered });
-        let setup = Setup { reference, count, expected: Expected::Any, ..self.setup.clone() };
+        // A single instance shows whether several results are fan-out, or the same work done by each instance.
+        let instances =
+            if is_reordered && self.may_repeat_in_each_instance() { 1 } else { self.setup.instances };
+        let setup = Setup { reference, count, instances, expected: Expected::Any, ..self.setup.clone() };
         self.runs += 1;
         executor.run_alone(setup, self.seed.wrapping_add(is_reordered.into()))
+    }
+
+    /// Returns true if all instances fetch the same inputs, and the guarantee forbids that each makes their results.
+    fn may_repeat_in_each_instance(&self) -> bool {
+        let is_read_by_all =
+            self.outcomes.inputs.iter().all(|input| input.readers == self.setup.instances as usize);
+        self.setup.forbids_duplicates() && is_read_by_all && !self.fan_out_places().is_empty()
+    }
+
+    /// Returns the places in which some input had several results.
+    fn fan_out_places(&self) -> Vec<String> {
+        let mut places = self.setup.places();
+        places.retain(|place| self.outcomes.inputs.iter().any(|input| input.results.get(place) > Some(&1)));
+        places
     }
 
     /// Finds the places of results, and fails if the program does not work.
@@ -177,6 +194,10 @@ impl Reference {
             samples.iter().zip(&others).map(|(one, other)| Model::new(one, other, &spare)).collect();
         self.setup.expected =
             if learns { Expected::Results(self.models.clone()) } else { Expected::OneResult };
+        self.setup.distinct = self.fan_out_places();
+        for input in std::iter::once(&first).chain(&second).flat_map(|run| &run.outcomes().inputs) {
+            self.setup.distinct.retain(|place| !input.equal_results.contains(place));
+        }
 
         let may_repeat = self.setup.forbids_duplicates() && self.count_varies();
         for (index, run) in std::iter::once(first).chain(second).enumerate() {

@@ -230,7 +230,9 @@ impl<'a> Case<'a> {
         let Some(end) = end else {
             let fetched = self.time(fetch.at);
             return Mistake::Unknown.because(format!(
-"{who} fetched it at {fetched}, at offset {}, and {committed} without having {produced} {result}.", input.offset));
+                "{who} fetched it at {fetched}, at offset {}, and {committed} without having {produced} {result}.",
+                input.offset
+            ));
         };
         let facts = format!("{who} {committed}, and {} before it had {produced} {result}.", self.ended(end));
         let mut commits = self.journal.all_effective_commits().filter(|_| commit.offset == input.offset + 1);

@@ -167,7 +167,9 @@ impl<'a> Case<'a> {
     }
 
     fn input_outcome(&self, input: &Input<'_>, results: &Results<'_>) -> InputOutcome {
+        let readers: BTreeSet<_> = self.fetches(input).iter().map(|fetch| self.who(fetch.run)).collect();
         InputOutcome {
+            readers: readers.len(),
             is_fetched: self.fetched(input).is_some(),
             is_committed: self.journal.committed(input.index) > Some(input.offset),
             ..self.outcome(results, input.message, &input.partition.topic)

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::results::Assessment;
 use super::{Input, Judgement, Medium, Outcome, Results, Trace, Traces};
 use crate::Checker;
+use crate::evidence::Exemption;
 use crate::history::Message;
 use crate::mistake::Mistake;
 use crate::program::case::{Case, Explanation, ProgramFinding};
@@ -207,9 +208,6 @@ impl<'a> Case<'a> {
         } else {
             Mistake::NotIdempotent
         };
-        let lost_offsets = self
-            .commit_between(input, fetch, again)
-            .and_then(|it| self.cluster.offsets_loss(&it.group, it.act.at.time));
         let facts = format!(
             "{who} fetched the input at {fetched}. {}.{} {} fetched it again at {}.",
             self.commit_facts(input, fetch, again),
@@ -217,7 +215,14 @@ impl<'a> Case<'a> {
             self.who(again.run),
             self.time(again.at)
         );
-        mistake.because(facts).allowed_by(lost_offsets)
+        mistake.because(facts).allowed_by(self.lost_commit(input))
+    }
+
+    /// Returns why the cluster may have lost the commit that preceded the second fetch of an input.
+    pub(super) fn lost_commit(&self, input: &Input<'_>) -> Option<Exemption> {
+        let [fetch, again, ..] = *self.fetches(input) else { return None };
+        let commit = self.commit_between(input, fetch, again)?;
+        self.cluster.offsets_loss(&commit.group, commit.act.at.time)
     }
 
     /// Returns a commit beyond an input that took effect between two of its fetches.

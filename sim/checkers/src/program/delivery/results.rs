@@ -97,7 +97,10 @@ impl<'a> Results<'a> {
         let sinks = self.delivery.to.len();
         let (mut found, mut allowed) = (vec![0; sinks], vec![u64::MAX; sinks]);
         for &sink in &needs.counted {
-            found[sink] = self.count_different(message, &traces[sink]);
+            found[sink] = match self.delivery.distinct.contains(&sink) {
+                true => traces[sink].count - traces[sink].copies(),
+                false => self.count_different(message, &traces[sink]),
+            };
             if !self.delivery.expects_any {
                 allowed[sink] = copies * alternatives.iter().map(|counts| counts[sink]).fold(1, u64::max);
             }
@@ -251,14 +254,18 @@ impl<'a> Case<'a> {
 
     /// Returns the outcome of an input that was fetched and committed.
     pub(super) fn outcome(&self, results: &Results<'_>, message: Message, source: &str) -> InputOutcome {
-        let counts = results.places.iter().map(|place| (place.name.clone(), place.traces.of(&message).count));
+        let traces = results.places.iter().map(|place| (&place.name, place.traces.of(&message)));
+        let used: Vec<(&String, Trace)> = traces.filter(|(_, trace)| trace.count > 0).collect();
+        let with_copies = used.iter().filter(|(_, trace)| trace.count > 1 && trace.copies() > 0);
         InputOutcome {
             producer: self.names.producer(message).to_owned(),
             number: message.number,
             source: source.to_owned(),
             is_fetched: true,
             is_committed: true,
-            results: counts.filter(|(_, count)| *count > 0).collect(),
+            readers: 1,
+            equal_results: with_copies.map(|(place, _)| (*place).clone()).collect(),
+            results: used.iter().map(|(place, trace)| ((*place).clone(), trace.count)).collect(),
         }
     }
 

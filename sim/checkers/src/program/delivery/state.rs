@@ -8,9 +8,10 @@ use scenario::program::{Delivery, Sink};
 
 use super::{Input, Judgement};
 use crate::Checker;
+use crate::evidence::Exemption;
 use crate::mistake::Mistake;
 use crate::program::case::Case;
-use crate::program::journal::{Stamp, quotation};
+use crate::program::journal::{PartitionId, Stamp, quotation};
 
 /// The number of differing lines or keys that a finding shows.
 const MAX_SHOWN: usize = 3;
@@ -19,7 +20,7 @@ impl Case<'_> {
     pub(super) fn check_state(&self, delivery: &Delivery, inputs: &[Input<'_>], judgement: &mut Judgement) {
         // The expected state is that after all inputs.
         let is_comparable = judgement.problem.is_none() && judgement.abandoned == 0;
-        let mut differences = Vec::new();
+        let (mut differences, mut lost_values) = (Vec::new(), Vec::new());
         for (index, sink) in delivery.to.iter().enumerate() {
             let place = delivery.place(index);
             let found = match sink {
@@ -28,7 +29,10 @@ impl Case<'_> {
             };
             let Some(found) = found else { continue };
             if is_comparable && let Some(Some(expected)) = delivery.state.get(&place) {
-                differences.extend((found != *expected).then(|| self.difference(&place, &found, expected)));
+                if found != *expected {
+                    differences.push(self.difference(&place, &found, expected));
+                    lost_values.push(sink.topic().and_then(|topic| self.lost_last_value(topic)));
+                }
                 judgement.same_state = Some(differences.is_empty());
             }
             judgement.outcomes.state.insert(place, found);
@@ -38,10 +42,37 @@ impl Case<'_> {
         }
         let headline = format!("The final state of {} is not the expected one.", self.journal.name);
         let facts = differences.join(" ") + &self.state_facts(inputs, judgement);
+        let exemption = (lost_values.into_iter().reduce(Option::and).flatten())
+            .or_else(|| self.lost_input(inputs))
+            .or_else(|| inputs.iter().find_map(|input| self.lost_commit(input)));
         Mistake::Unknown
             .because(facts)
+            .allowed_by(exemption)
             .finding(Checker::DifferentState, self.subject(), &headline)
             .add_to(&mut judgement.findings);
+    }
+
+    /// Returns why the cluster may have lost the last record that the program wrote for some key of a topic.
+    fn lost_last_value(&self, topic: &str) -> Option<Exemption> {
+        let mut last = BTreeMap::new();
+        for (id, attempt, record) in self.sends() {
+            if *attempt.partition.topic == *topic && self.journal.output.is_confirmed(attempt) {
+                last.insert(record.key, id);
+            }
+        }
+        last.into_values().find_map(|id| self.explain_gone(self.gone(&[id])?, "it").exemption)
+    }
+
+    /// Returns why the cluster may have lost an input. Its offset is now that of another input, or the end of the log.
+    fn lost_input(&self, inputs: &[Input<'_>]) -> Option<Exemption> {
+        let start = Stamp::default().time;
+        let at_end = |index: &PartitionId| {
+            let partition = self.journal.input.name_of(*index);
+            self.cluster.loss(&partition, self.cluster.final_read(&partition)?.end, start)
+        };
+        let replaced =
+            inputs.iter().find_map(|input| self.cluster.loss(&input.partition, input.offset, start));
+        replaced.or_else(|| self.journal.input.partitions.keys().find_map(at_end))
     }
 
     fn quoted(&self, text: &str) -> String {

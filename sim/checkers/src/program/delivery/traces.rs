@@ -12,7 +12,7 @@ use crate::history::Message;
 use crate::program::case::Case;
 use crate::program::journal::{Act, Stamp};
 use crate::program::log::{Fate, PackedId, SendId, acked_offset, sends};
-use crate::program::needs::writes_results_of;
+use crate::program::needs::{count_copies, writes_results_of};
 
 /// The form of the results in a place.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -69,6 +69,13 @@ pub(super) struct Trace {
 }
 
 impl Trace {
+    /// Returns how many results equal an earlier one.
+    pub fn copies(&self) -> u64 {
+        // A record that no known request has written has no fingerprint.
+        let known = self.results.iter().filter(|result| result.place.is_none() || result.at.is_some());
+        count_copies(known.map(|result| result.fingerprint))
+    }
+
     pub fn lacks_result(&self) -> bool {
         self.count == 0 && !self.is_uncertain
     }

@@ -142,6 +142,8 @@ impl Lab {
             ["start"] => self.start(),
             ["kill"] => self.end(ProcEvent::Killed),
             ["exit", code] => self.end(ProcEvent::Exited { code: number(code) as i32 }),
+            ["pause"] => self.emit(SimEventKind::Proc(ProcEvent::Paused)),
+            ["unpause"] => self.emit(SimEventKind::Proc(ProcEvent::Resumed)),
             ["term"] => self.emit(SimEventKind::Proc(ProcEvent::AskedToStop)),
             ["print", ref text @ ..] => self.emit(SimEventKind::Stdout(text.join(" ") + "\n")),
             ["fetch", from, to] => self.fetch(number(from), number(to)),
@@ -524,7 +526,7 @@ impl ClusterEvidence for Lab {
     }
 
     fn loss(&self, partition: &TopicPartition, _: i64, _: SimTime) -> Option<Exemption> {
-        let is_lost = &*partition.topic == "invoices" && self.has("unclean");
+        let is_lost = self.has(if &*partition.topic == "orders" { "unclean-input" } else { "unclean" });
         is_lost.then(|| ExemptionKind::UncleanElection.because(String::new()))
     }
 

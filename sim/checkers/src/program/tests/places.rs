@@ -70,6 +70,18 @@ fn accepted_outcomes_are_counted_at_once_and_without_warnings() {
 /// The delivery, the script, and the mistake and the text of the first finding.
 const FINDINGS: &[(&str, &str, Mistake, &str)] = &[
     (
+        ROWS,
+        "db:start; db:pause; fetch 0 2; commit 2; db:unpause; rows shop-0",
+        Mistake::CommitDespiteFault,
+        "fetched it at 0.3 s, while db was paused, and committed",
+    ),
+    (
+        ROWS,
+        "db:start; fetch 0 2; db:pause; db:unpause; commit 2; rows shop-0",
+        Mistake::CommitDespiteFault,
+        "In between, db was paused from 0.3 s to 0.4 s.",
+    ),
+    (
         BOTH,
         "fetch 0 2; commit 2; kill; start; send 0; send 1 INVALID_RECORD; rows shop-0 shop-1",
         Mistake::FailureIgnored,
@@ -287,6 +299,8 @@ fn dead_letter_topics_are_known_by_their_names() {
 fn a_contradictory_delivery_is_refused() {
     let cases = [
         ("'to': []", "empty list"),
+        ("'to': 'a', 'distinct': ['b']", "\"b\" is not in"),
+        ("'to': 'a', 'distinct': ['a']", "needs numbers of results"),
         ("'to': {}", "needs either"),
         ("'to': ['command', { 'command': ['a'] }]", "two places"),
         ("'to': 'a', 'dead_letters': ['a']", "also in"),
@@ -302,5 +316,62 @@ fn a_contradictory_delivery_is_refused() {
     for (keys, text) in cases {
         let error = delivery(keys).unwrap_err();
         assert!(error.contains(text), "{keys}: {error}");
+    }
+}
+
+/// Returns the acts that make these results in a topic, in a command or in a stub.
+fn acts(keys: &str, results: &str) -> String {
+    let each = |act: fn(&str) -> String| results.split(' ').map(act).collect::<Vec<_>>().join("; ");
+    match keys {
+        TOPIC => each(|result| format!("send {result}")),
+        STUB => each(|result| format!("call {result} 200")),
+        _ => format!("rows {results}"),
+    }
+}
+
+#[test]
+fn a_copy_does_not_replace_a_distinct_result() {
+    for (to, place) in [(TOPIC, "invoices"), (ROWS, "command"), (STUB, "payments")] {
+        let counts = format!("{to}, 'expected': [{{ 'results': {{ '{place}': 2 }} }}]");
+        let distinct = format!("{counts}, 'distinct': ['{place}']");
+        for (keys, last, missing) in [(&distinct, "a", 1), (&distinct, "b", 0), (&counts, "a", 0)] {
+            let results = acts(to, &format!("shop-0/a shop-0/b shop-1/a shop-1/{last}"));
+            let mut lab = play(keys, &format!("fetch 0 2; {results}; commit 2"));
+            assert_eq!(lab.wait().0 == Ending::CaughtUp, missing == 0, "{keys}: {results}");
+            let verdict = lab.judge();
+            let report = verdict.reports["billing"].delivery.as_ref().unwrap();
+            assert_eq!([report.missing(), verdict.findings.len() as u64], [missing; 2], "{keys}: {results}");
+            assert_eq!(report.outcomes.inputs[1].equal_results == [place], last == "a");
+        }
+    }
+}
+
+#[test]
+fn rows_and_calls_have_an_order() {
+    for (to, text) in
+        [(ROWS, "in lines 1 and 2 of the results command"), (STUB, "comes before that for shop-0, although")]
+    {
+        let findings = |results: &str| {
+            let script = format!("fetch 0 2; {}; commit 2", acts(to, results));
+            play(&format!("{to}, 'ordered': true"), &script).judge().findings
+        };
+        assert_eq!(findings("shop-0 shop-1"), []);
+        assert!(findings("shop-1 shop-0")[0].violation.text.contains(text), "{to}");
+    }
+}
+
+#[test]
+fn only_an_allowed_loss_that_can_change_a_state_excuses_it() {
+    for (keys, script, is_excused) in [
+        (VALUES, "set unclean; send one; send two gone", true),
+        (VALUES, "set unclean; send two gone; send one", false),
+        (VALUES, "set acks=1; send one; send two gone", false),
+        (LINES, "set unclean-input; rows a|1 b|1", true),
+        (LINES, "set unclean; commit 2; kill; start; fetch 0 2; rows a|4 b|2", true),
+        (LINES, "set unclean; kill; start; fetch 0 2; rows a|4 b|2", false),
+    ] {
+        let findings = play(keys, &format!("fetch 0 2; {script}; commit 2")).judge().findings;
+        let state = findings.iter().find(|it| it.violation.checker == crate::Checker::DifferentState);
+        assert_eq!(state.map(|it| it.exemption.is_some()), Some(is_excused), "{script}");
     }
 }

@@ -40,6 +40,15 @@ pub(super) fn delivery(tree: &Tree) -> Result<Delivery, Diagnostic> {
         let state = state(entry, &delivery)?;
         delivery.state.insert(entry.key.clone(), state);
     }
+    for place in items(tree, "distinct") {
+        let sink = find_sink(read::text(place)?, &delivery, &|text| place.error(text))?;
+        if !delivery.expected.iter().any(|rule| !rule.results.is_empty()) {
+            return Err(place
+                .error("\"distinct\" needs numbers of results")
+                .help("give them in \"expected\""));
+        }
+        delivery.distinct.push(sink);
+    }
     if delivery.ordered && !(0..delivery.to.len()).any(|sink| delivery.is_counted(sink)) {
         let text = "\"ordered\" needs results that belong to inputs, and only the final state is checked";
         return Err(tree.required("ordered")?.error(text).help("remove \"ordered\" or \"state\""));
@@ -128,10 +137,18 @@ fn check_producer(tree: &Tree, delivery: &Delivery) -> Result<(), Diagnostic> {
 
 /// Returns the index of the sink that an entry's key names.
 fn sink_index(entry: &Entry, delivery: &Delivery) -> Result<usize, Diagnostic> {
+    find_sink(&entry.key, delivery, &|text| entry.key_error(text))
+}
+
+fn find_sink(
+    place: &str,
+    delivery: &Delivery,
+    error: &dyn Fn(String) -> Diagnostic,
+) -> Result<usize, Diagnostic> {
     let names: Vec<String> = (0..delivery.to.len()).map(|sink| delivery.place(sink)).collect();
-    names.iter().position(|name| *name == entry.key).ok_or_else(|| {
+    names.iter().position(|name| name == place).ok_or_else(|| {
         let help = format!("its places are \"{}\"", names.join("\", \""));
-        entry.key_error(format!("\"{}\" is not in \"to\"", entry.key)).help(help)
+        error(format!("\"{place}\" is not in \"to\"")).help(help)
     })
 }
 
