@@ -6,6 +6,7 @@
 
 mod http_client;
 mod message;
+mod registry;
 mod server;
 mod stub;
 
@@ -34,6 +35,7 @@ async fn run() -> io::Result<()> {
     match serde_json::from_slice(&config)? {
         Builtin::HttpClient(config) => http_client::run(config).await,
         Builtin::HttpStub(config) => stub::run(config).await,
+        Builtin::SchemaRegistry(config) => registry::run(config).await,
     }
 }
 

@@ -63,7 +63,7 @@ pub enum LoadError {
     },
 }
 
-/// Reads a scenario file, and the files of values that it names, and validates it with all its variants.
+/// Reads a scenario file, and the files of values and schemas that it names, and validates it with all its variants.
 pub fn load(path: &Path) -> Result<ScenarioFile, LoadError> {
     let text = text::read(path).map_err(|e| LoadError::Unreadable {
         path: format!("{}{}", path.display(), e.position_suffix()),
@@ -76,6 +76,7 @@ pub fn load(path: &Path) -> Result<ScenarioFile, LoadError> {
     })?;
     let text =
         crate::format::value_templates::inline_files(path, &text).map_err(|e| invalid(path, &text, e))?;
+    let text = format::record_schemas::inline_files(path, &text).map_err(|e| invalid(path, &text, e))?;
     parse(path, text)
 }
 

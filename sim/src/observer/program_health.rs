@@ -82,7 +82,11 @@ struct Health {
     lines: u64,
     bytes: u64,
     notices: Vec<Notice>,
+    /// What the schema registry has refused or not checked.
+    registry_problems: SortedSet<String>,
 }
+
+const MAX_REGISTRY_PROBLEMS: usize = 10;
 
 /// The reason why a program has not worked.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -317,6 +321,12 @@ impl Health {
             ProgramEvent::Notice(notice) if !self.notices.contains(notice) => {
                 self.notices.push(notice.clone())
             }
+            ProgramEvent::Report(report)
+                if matches!(**report, Report::Registered { .. } | Report::Refused { .. })
+                    && self.registry_problems.len() < MAX_REGISTRY_PROBLEMS =>
+            {
+                self.registry_problems.extend(report.problem());
+            }
             _ => {}
         }
     }
@@ -380,6 +390,7 @@ impl Health {
     fn warnings(&self, name: &str) -> Vec<String> {
         let mut warnings: Vec<String> =
             self.notices.iter().map(|notice| format!("{name} {notice}")).collect();
+        warnings.extend(self.registry_problems.iter().map(|problem| format!("{name} {problem}")));
         match self.total_crashes {
             0 => {}
             1 => warnings.push(format!("{name} crashed once{}", self.crash_output)),

@@ -39,7 +39,7 @@ impl ProgramVerdicts {
         }
         let programs = Programs::of(scenario, programs).hiding(scenario.secrets.clone()).with_http(scenario);
         Some(Box::new(ProgramVerdicts {
-            programs,
+            programs: programs.decoding(scenario.schemas.clone()),
             scenario: Arc::new(scenario.clone()),
             indexes,
             reports: BTreeMap::new(),

@@ -15,6 +15,10 @@ pub enum Report {
     Received { request: HttpMessage, status: u16 },
     /// A server has closed a connection on which the client did not use HTTP/1.
     BadRequest { is_tls: bool },
+    /// The schema registry has added a version to a subject. `definition` is a `schemas::Definition` in JSON.
+    Registered { subject: String, is_new_version: bool, definition: String },
+    /// The schema registry has responded with an error. `request` is the method and the path.
+    Refused { request: String, reason: String },
 }
 
 impl Report {
@@ -29,6 +33,10 @@ impl Report {
             Report::BadRequest { is_tls: false } => {
                 "received something other than HTTP/1.1; it supports neither HTTP/2 nor gRPC".to_owned()
             }
+            Report::Registered { subject, is_new_version: true, .. } => {
+                format!("accepted another version of {subject} without checking its compatibility")
+            }
+            Report::Refused { request, reason } => format!("refused {request}: {reason}"),
             _ => return None,
         })
     }

@@ -207,15 +207,16 @@ impl Part for Dependencies {
     }
 
     fn edit(&self, draft: &mut Draft) {
-        for (index, Dependency { name, kind, settings }) in self.all.iter().enumerate() {
+        for Dependency { name, kind, settings } in &self.all {
             let mut settings = settings.clone();
             let key = match kind {
                 Kind::Postgres => "postgres",
                 Kind::Redis => "redis",
                 Kind::Command => "program",
             };
-            if *kind == Kind::Command && index > 0 {
-                settings["needs"] = self.all[..index].iter().map(|earlier| earlier.name.as_str()).collect();
+            // So far, the program needs the schema registry and the earlier dependencies.
+            if let Some(needs) = draft.program().get("needs").filter(|_| *kind == Kind::Command) {
+                settings["needs"] = needs.clone();
             }
             if *kind == Kind::Command && !draft.setup.env.is_empty() {
                 settings["env"] = draft.setup.env.clone().into();

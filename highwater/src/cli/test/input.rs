@@ -1,18 +1,22 @@
 //! The contents of the input of `highwater test`, and the ids that tie results to it.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use clap::Args;
-use client::workload::{EncodeError, Placeholder, RecordTemplate, Template};
+use client::workload::{EncodeError, Encoder, Placeholder, RecordTemplate, Template};
 use scenario::ValueFileError;
 use scenario::format::ids::{DISTINCTIVE_NUMBER, InputId, MAX_NUMBERS};
+use scenario::format::record_schemas::SchemaEncoder;
 use scenario::format::templates::{self, Format};
 use scenario::program::{IdSource, IdSourceError};
+use schemas::Schema;
 use serde_json::{Value, json};
 
 use super::args::TestArgs;
 use super::document::{SHOP, one_or_list};
 use super::part::{Draft, Feed, Part};
+use super::schemas::Schemas;
 
 const DEFAULT_VALUE: &str = r#"{"id":"{message}","key":"{key}","amount":{number}}"#;
 /// Enough keys to reach all partitions, and few enough that batches in flight share one, so that reordering shows.
@@ -81,6 +85,8 @@ struct SourceInput {
     key_format: Option<Format>,
     value_format: Option<Format>,
     file: Option<PathBuf>,
+    /// The templates that were derived from schemas, as options.
+    derived: Vec<String>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -103,7 +109,7 @@ pub enum InputError {
     Twice(String),
     #[error("{option}: {problem}")]
     Invalid { option: &'static str, problem: String },
-    #[error("{0}\n  = help: correct --{part} or --{part}-format", part = .0.part)]
+    #[error("{0}\n  = help: correct --{part}, or its format or schema", part = .0.part)]
     Encoding(#[from] EncodeError),
 }
 
@@ -116,13 +122,13 @@ pub fn parse_id(text: &str) -> Result<String, IdSourceError> {
 }
 
 impl Input {
-    pub fn new(args: &TestArgs) -> Result<Input, InputError> {
+    pub fn new(args: &TestArgs, schemas: &Schemas) -> Result<Input, InputError> {
         let InputArgs { id, result_id, first, .. } = &args.input;
         let topics = super::setup::without_repeats(args.from.iter().map(String::as_str));
         let named: Option<IdSource> = id.as_ref().map(|id| id.parse().expect("clap has checked it"));
         let (mut sources, mut has_named_id, mut has_number) = (Vec::new(), false, false);
         for index in 0..topics.len().max(1) {
-            let mut source = SourceInput::new(args, &Scope { topics: &topics, index })?;
+            let mut source = SourceInput::new(args, &Scope { topics: &topics, index }, schemas)?;
             let mut searched = source.template.clone();
             if let Some(request) = &args.http.request {
                 searched.key = Some(Template::new(&request.url.path));
@@ -272,7 +278,7 @@ impl Scope<'_> {
             .transpose()
     }
 
-    /// Returns the templates of the values, and their file.
+    /// Returns the templates of the values, and their file. There are none if no option gives any.
     fn values(&self, args: &InputArgs) -> Result<(Vec<String>, Option<PathBuf>), InputError> {
         let mut chosen = (None, None);
         for (texts, files) in self.split(&args.value).into_iter().zip(self.split(&args.values)).rev() {
@@ -288,7 +294,7 @@ impl Scope<'_> {
                 Err(error) => Err(InputError::Values { path, error }),
             };
         }
-        let text = chosen.0.unwrap_or(DEFAULT_VALUE);
+        let Some(text) = chosen.0 else { return Ok((Vec::new(), None)) };
         match text.split_once('=') {
             Some((topic, rest)) if self.topics.len() > 1 && is_json(rest) && !topic.contains(['{', ' ']) => {
                 Err(invalid("--value", format!("{topic} is not a topic of --from")))
@@ -322,9 +328,31 @@ fn is_json(text: &str) -> bool {
 }
 
 impl SourceInput {
-    fn new(args: &TestArgs, scope: &Scope<'_>) -> Result<SourceInput, InputError> {
-        let (values, file) = scope.values(&args.input)?;
-        let key = scope.one("--key", &args.input.key)?.map(Template::new);
+    fn new(args: &TestArgs, scope: &Scope<'_>, schemas: &Schemas) -> Result<SourceInput, InputError> {
+        let topic = scope.topics.get(scope.index).copied().unwrap_or_default();
+        let (key_schema, value_schema) = (schemas.of_keys(topic), schemas.of_values(topic));
+        let mut derived = Vec::new();
+        let mut derive = |option: &'static str, schema: &Schema| {
+            let missing = || {
+                invalid(
+                    option,
+                    format!("it is needed, since no template can be derived from {}", schema.name()),
+                )
+            };
+            let text = schema.template().ok_or_else(missing)?;
+            derived.push(format!("{option} '{text}'"));
+            Ok::<_, InputError>(text)
+        };
+        let (mut values, file) = scope.values(&args.input)?;
+        if values.is_empty() {
+            values
+                .push(value_schema.map_or(Ok(DEFAULT_VALUE.to_owned()), |schema| derive("--value", schema))?);
+        }
+        let key = match (scope.one("--key", &args.input.key)?, key_schema) {
+            (Some(""), Some(_)) => return Err(invalid("--key-schema", "with --key '', there is no key")),
+            (None, Some(schema)) => Some(Template::new(&derive("--key", schema)?)),
+            (text, _) => text.map(Template::new),
+        };
         key.iter().try_for_each(templates::check_key).map_err(|problem| invalid("--key", problem))?;
         let key_format = scope.format("--key-format", &args.input.key_format)?;
         let value_format = scope.format("--value-format", &args.input.value_format)?;
@@ -334,14 +362,32 @@ impl SourceInput {
             headers: scope.headers(&args.input.header)?,
             values: values.iter().map(|value| Template::new(value)).collect(),
             first: 0,
-            key_encoder: key_format.and_then(Format::encoder),
-            value_encoder: value_format.and_then(Format::encoder),
+            key_encoder: encoder("--key-format", key_format, key_schema)?,
+            value_encoder: encoder("--value-format", value_format, value_schema)?,
         };
-        Ok(SourceInput { template, key_format, value_format, file })
+        Ok(SourceInput { template, key_format, value_format, file, derived })
+    }
+}
+
+/// Returns the encoder with which templates are checked. The scenario has its own.
+fn encoder(
+    option: &'static str,
+    format: Option<Format>,
+    schema: Option<&Schema>,
+) -> Result<Option<Arc<dyn Encoder>>, InputError> {
+    match (format, schema.cloned()) {
+        (Some(_), Some(_)) => Err(invalid(option, "it cannot be combined with a schema")),
+        (None, Some(schema)) => Ok(Some(Arc::new(SchemaEncoder(schemas::Encoder { schema, id: None })))),
+        (format, None) => Ok(format.and_then(Format::encoder)),
     }
 }
 
 impl Part for Input {
+    fn notes(&self) -> Vec<String> {
+        let derived = self.sources.iter().flat_map(|source| &source.derived);
+        derived.map(|option| format!("Derived from the schema: {option}")).collect()
+    }
+
     fn files(&self) -> Vec<&Path> {
         self.sources.iter().filter_map(|source| source.file.as_deref()).collect()
     }

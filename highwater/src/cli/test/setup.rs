@@ -102,9 +102,10 @@ impl Setup {
         if name == CALLER && args.http.request.is_some() {
             name = "service".to_owned();
         }
+        let schemas = Schemas::new(args, &name).map_err(SetupError::part)?;
         let mut setup = Setup {
-            input: Input::new(args).map_err(SetupError::part)?,
-            schemas: Schemas::new(args, &name).map_err(SetupError::part)?,
+            input: Input::new(args, &schemas).map_err(SetupError::part)?,
+            schemas,
             dependencies: Dependencies::new(args, &name).map_err(SetupError::part)?,
             http: Http::new(args, &name).map_err(SetupError::part)?,
             jvm: Jvm::new(args),

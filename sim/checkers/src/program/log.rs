@@ -116,6 +116,7 @@ impl FinalLog {
         names: &MessageNames,
         journals: &[Journal],
         partition: &TopicPartition,
+        stored: &WholeRecord,
         record: &WholeRecord,
     ) {
         let reads = |journal: &Journal| journal.input.topics.contains(&partition.topic);
@@ -123,7 +124,8 @@ impl FinalLog {
             |index: &usize| reads(&journals[*index]) && journals[*index].input.filters(&record.value);
         let orders =
             |journal: &Journal| reads(journal) && journal.delivery.as_ref().is_some_and(|it| it.ordered);
-        let mut entry = LogRecord::new(record);
+        // `record` is the decoded form, but requests are matched by the bytes that they had.
+        let mut entry = LogRecord::new(stored);
         let (names, identity) = (names.in_result(&partition.topic, record), names.in_input(record));
         let messages = [&names[..], &identity].concat();
         if let Some(&message) = messages.first() {

@@ -15,6 +15,7 @@
 mod case;
 mod catch_up;
 mod commits;
+mod decoding;
 mod delivery;
 mod dependencies;
 mod frames;
@@ -44,6 +45,7 @@ use std::sync::Arc;
 use client::WholeRecord;
 use reports::ProgramReport;
 use reports::ledger::Removal;
+use scenario::format::record_schemas::RecordSchemas;
 use scenario::program::Delivery;
 use scenario::secrets::Secrets;
 use wire::TopicPartition;
@@ -175,6 +177,13 @@ impl Programs {
         self
     }
 
+    /// Sets the schemas with which records are decoded.
+    pub fn decoding(mut self, schemas: RecordSchemas) -> Programs {
+        let deliveries = self.journals.iter().filter_map(|journal| journal.delivery.clone());
+        self.shared.decoding = decoding::Decoding::new(schemas, deliveries.collect());
+        self
+    }
+
     fn with_names(names: MessageNames, programs: Vec<(String, Option<Delivery>)>) -> Programs {
         let (mut shared, mut log) = (Shared::new(names), FinalLog::default());
         for delivery in programs.iter().filter_map(|(_, delivery)| delivery.as_ref()) {
@@ -204,6 +213,7 @@ impl Programs {
         event: &SimEventKind,
     ) -> Effects {
         let now = self.shared.tick(at);
+        self.shared.decoding.on_event(event);
         if let Some(recording) = &mut self.recording {
             recording.events.push((program, process.clone(), now, event.clone()));
         }
@@ -266,7 +276,8 @@ impl Programs {
 
     /// Records a record that the final reader has found.
     pub fn on_final_record(&mut self, partition: &TopicPartition, record: &WholeRecord) {
-        self.log.add(&self.shared.names, &self.journals, partition, record);
+        let decoded = self.shared.decoding.decode(&partition.topic, record);
+        self.log.add(&self.shared.names, &self.journals, partition, record, &decoded);
     }
 
     /// Returns the topics that the final reader must read: those of guarantees, and those that programs wrote to.

@@ -116,6 +116,7 @@ impl Programs {
         self.journals = recording.journals;
         let latest = std::mem::replace(&mut self.shared, recording.shared);
         self.shared.names = latest.names;
+        self.shared.decoding = latest.decoding;
         for (program, process, at, event) in recording.events {
             self.shared.now = at;
             self.dispatch(program, &process, &event);

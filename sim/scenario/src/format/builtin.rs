@@ -6,16 +6,18 @@ pub use world::report::{HttpMessage, Report};
 
 pub use super::http::{HttpClient, HttpStub, Url, check_header, check_method};
 use super::program::Program;
+pub use super::record_schemas::SchemaRegistry;
 use crate::ClientKind;
 
 /// The keys of the kinds of client that are built-in programs.
-pub const KINDS: &[&str] = &["http_client", "http_stub"];
+pub const KINDS: &[&str] = &["http_client", "http_stub", "schema_registry"];
 
 /// The configuration of a built-in program.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Builtin {
     HttpClient(HttpClient),
     HttpStub(HttpStub),
+    SchemaRegistry(SchemaRegistry),
 }
 
 impl Builtin {
@@ -29,6 +31,7 @@ impl Builtin {
         match self {
             Builtin::HttpClient(_) => "(Highwater's HTTP client)",
             Builtin::HttpStub(_) => "(Highwater's HTTP stub)",
+            Builtin::SchemaRegistry(_) => "(Highwater's schema registry)",
         }
     }
 }

@@ -64,6 +64,7 @@ pub(super) const DELIVERY: Schema = Schema::Object(&Object {
             Schema::Text,
             "Where a result has the id of its input, in the same syntax. If to has several places, a result without that part is searched as usual.",
         ),
+        super::record_schemas::RESULT_SCHEMAS,
         opt(
             "expected",
             Schema::Either(&[Schema::List(&RULE), ANY], "a list of result rules, or \"any\""),

@@ -22,6 +22,7 @@ pub(crate) mod placement;
 mod poison;
 pub mod program;
 pub(crate) mod properties;
+pub mod record_schemas;
 pub(crate) mod security;
 pub mod server;
 pub(crate) mod setting_changes;
@@ -246,6 +247,11 @@ const CLIENT: Schema = Schema::Object(&Object {
         opt("program", PROGRAM, "Runs your own executable. Needs --allow-programs."),
         opt("http_client", http::HTTP_CLIENT, "Sends HTTP requests to a program. Needs --allow-programs."),
         opt("http_stub", http::HTTP_STUB, "Answers the HTTP requests of programs. Needs --allow-programs."),
+        opt(
+            "schema_registry",
+            record_schemas::SCHEMA_REGISTRY,
+            "Serves schemas to programs. Needs --allow-programs.",
+        ),
         opt("postgres", server::POSTGRES, "Runs the installed PostgreSQL. Needs --allow-programs."),
         opt("redis", server::REDIS, "Runs the installed Redis. Needs --allow-programs."),
         opt("function", FUNCTION, "Runs your own async Rust function. Only the Rust library can supply one."),
@@ -253,7 +259,7 @@ const CLIENT: Schema = Schema::Object(&Object {
 });
 
 /// Keys that select the kind of a client.
-pub const CLIENT_KINDS: [&str; 12] = [
+pub const CLIENT_KINDS: [&str; 13] = [
     "producer",
     "consumer",
     "transactional",
@@ -263,6 +269,7 @@ pub const CLIENT_KINDS: [&str; 12] = [
     "program",
     "http_client",
     "http_stub",
+    "schema_registry",
     "postgres",
     "redis",
     "function",
@@ -327,6 +334,8 @@ const PRODUCER: Schema = Schema::Object(&Object {
         templates::FIRST,
         templates::KEY_FORMAT,
         templates::VALUE_FORMAT,
+        record_schemas::VALUE_SCHEMA,
+        record_schemas::KEY_SCHEMA,
         opt("partition", Schema::Int(0, 100_000), "Send all messages to this partition."),
     ],
 });

@@ -30,6 +30,7 @@ pub struct Scenario {
     pub links: Vec<ClusterLink>,
     /// The clients of all clusters, in file order.
     pub clients: Vec<Client>,
+    pub schemas: super::record_schemas::RecordSchemas,
     /// Steps in order, without those of other variants.
     pub steps: Vec<Step>,
     pub finally: Finally,

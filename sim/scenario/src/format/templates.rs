@@ -124,7 +124,8 @@ pub fn check_header_name(name: &str) -> Result<(), String> {
 
 /// Parses the templates of a producer, if it has any.
 pub(super) fn parse(name: &str, producer: &Tree) -> Result<Option<RecordTemplate>, Diagnostic> {
-    let keys = ["value", "key", "headers", "first", "key_format", "value_format"];
+    let keys =
+        ["value", "key", "headers", "first", "key_format", "value_format", "key_schema", "value_schema"];
     let Some(given) = keys.into_iter().find(|key| producer.field(key).is_some()) else { return Ok(None) };
     if let Some(size) = producer.field("size") {
         return Err(size

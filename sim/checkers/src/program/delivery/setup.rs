@@ -68,7 +68,11 @@ impl Case<'_> {
         if has_results || self.journal.needs.counted.is_empty() {
             return None;
         }
-        self.unnamed_results(first.message, results, judgement)
+        let problem = self.unnamed_results(first.message, results, judgement)?;
+        Some(match &self.journal.output.undecoded {
+            Some(reason) => format!("{problem}. {reason}"),
+            None => problem,
+        })
     }
 
     /// Returns the last line on the program's standard error as a sentence after a full stop, or an empty string.

@@ -315,7 +315,8 @@ impl Input {
             }
             for record in whole_records(&batch).iter().filter(|record| record.offset >= from) {
                 shared.effects.received += 1;
-                let is_filtered = self.filters(&record.value);
+                let is_filtered = self.only.is_some()
+                    && self.filters(&shared.decoding.decode(&data.partition.topic, record).value);
                 for message in shared.names.in_input(record) {
                     let fetched = self.fetched.entry((message, index, record.offset)).or_default();
                     fetched.acts = match fetched.acts.len() {

@@ -210,6 +210,7 @@ pub struct Shared {
     pub secrets: Secrets,
     pub names: MessageNames,
     pub decoder: Decoder,
+    pub decoding: super::decoding::Decoding,
     pub commits: Commits,
     pub http: Http,
     /// The topics of the programs without inputs.
@@ -229,6 +230,7 @@ impl Shared {
             secrets: Secrets::default(),
             names,
             decoder,
+            decoding: Default::default(),
             commits,
             http: Http::default(),
             stated_topics: BTreeSet::new(),

@@ -52,6 +52,8 @@ pub struct Output {
     unconfirmed_values: BTreeMap<usize, Vec<WholeRecord>>,
     /// The beginning of the first record for a result topic.
     pub sample: Option<String>,
+    /// A sentence that says why the fields of that record cannot be read.
+    pub undecoded: Option<String>,
     /// Whether a request had `acks` 0 or 1.
     pub has_weak_acks: bool,
     /// The number of attempts since the last acknowledged one, and the latest attempt, by run and content of the batch.
@@ -276,18 +278,22 @@ impl Output {
     }
 
     fn on_record(&mut self, shared: &Shared, partition: &TopicPartition, record: &WholeRecord) -> SentRecord {
+        let decoded = shared.decoding.decode(&partition.topic, record);
         let sent = SentRecord {
             fingerprint: fingerprint(record),
             create_time: record.create_time,
             key: key_hash(record),
-            names: shared.names.in_result(&partition.topic, record).into(),
+            names: shared.names.in_result(&partition.topic, &decoded).into(),
         };
         let is_stated = self.stated_topic.as_deref() == Some(&*partition.topic);
         if is_stated || self.is_sink(&partition.topic) {
-            self.sample.get_or_insert_with(|| quotation(&record.value));
+            if self.sample.is_none() {
+                self.undecoded = shared.decoding.problem(&partition.topic, &record.value);
+            }
+            self.sample.get_or_insert_with(|| quotation(&decoded.value));
         }
         if is_stated || shared.stated_topics.contains(&*partition.topic) {
-            self.contents.entry(sent.fingerprint).or_insert_with(|| record.clone());
+            self.contents.entry(sent.fingerprint).or_insert_with(|| decoded.into_owned());
         }
         sent
     }
@@ -336,7 +342,9 @@ impl Output {
             }
         }
         for record in self.unconfirmed_values.remove(&index).unwrap_or_default() {
-            shared.acked_values.add(&attempt.partition, &record);
+            shared
+                .acked_values
+                .add(&attempt.partition, &shared.decoding.decode(&attempt.partition.topic, &record));
         }
     }
 

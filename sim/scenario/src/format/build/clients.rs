@@ -9,7 +9,7 @@ use crate::format::names::{Names, RESERVED};
 use crate::format::settings::{ConfigScope, check_client_config, settings};
 use crate::format::values::{parse_partition, strings};
 use crate::format::verbs::command;
-use crate::format::{http, mirror, placement, security};
+use crate::format::{http, mirror, placement, record_schemas, security};
 use crate::syntax::read;
 use crate::syntax::tree::Tree;
 use crate::{Attack, Client, ClientKind, Cluster, Commit, Duration, StartPosition, units};
@@ -123,6 +123,7 @@ fn client(name: &str, kind: &str, tree: &Tree, clusters: &[Cluster]) -> Result<C
         },
         "mirror" => ClientKind::Mirror(Box::new(mirror.expect("the mirror was parsed above"))),
         "http_client" => ClientKind::Program(Box::new(http::client(name, tree)?)),
+        "schema_registry" => ClientKind::Program(Box::new(record_schemas::registry(name, tree)?)),
         "http_stub" => ClientKind::Program(Box::new(http::stub(tree)?)),
         "hostile" => hostile(tree, cluster)?,
         "postgres" => ClientKind::Program(Box::new(server::postgres(name, tree)?)),

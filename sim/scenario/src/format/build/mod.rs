@@ -44,6 +44,7 @@ pub(crate) fn scenario(
     let (clusters, topics) = clusters::clusters(root)?;
     let links = clusters::links(root, &clusters)?;
     let mut clients = clients::clients(root, &clusters)?;
+    let schemas = super::record_schemas::resolve(root, &mut clients)?;
     let mut names = Names::new(clusters.iter(), topics.iter().flatten(), &clients, text, variants);
     clients::check_topic_references(root, &mut names)?;
     if clusters.iter().flat_map(|cluster| &cluster.nodes).any(|node| node.address.is_some()) {
@@ -75,6 +76,7 @@ pub(crate) fn scenario(
         other_clusters,
         links,
         clients,
+        schemas,
         steps,
         finally,
         sometimes: sometimes(root.field("sometimes"))?,

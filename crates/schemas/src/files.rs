@@ -1,0 +1,92 @@
+//! Finds the files that a schema file depends on.
+
+use std::io::Read;
+use std::path::{Path, PathBuf};
+
+use crate::{Format, SchemaError, Source, formats};
+
+const MAX_FILE_BYTES: u64 = 4 << 20;
+pub(crate) const MAX_FILES: usize = 500;
+
+/// The places where the files of a schema may be.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct SearchPath<'a> {
+    /// Searched before the folder of the schema itself.
+    pub folders: &'a [PathBuf],
+    /// A canonical folder outside of which nothing is read.
+    pub within: Option<&'a Path>,
+}
+
+/// Returns a schema file, followed by the files that it needs.
+///
+/// Protobuf's imports are looked for in the file's folder and those above it, and Avro's named types in the `.avsc`
+/// files beside it. What is not found is left for the compiler to report.
+pub fn read_sources(file: &Path, search: SearchPath<'_>) -> Result<Vec<Source>, SchemaError> {
+    let main = search.read(file, &file_name(file))?;
+    let absolute = file.canonicalize().unwrap_or_default();
+    let folders = search.folders.iter().map(PathBuf::as_path);
+    match formats::detect(&main)? {
+        Format::Protobuf => search.with_imports(main, folders.chain(absolute.ancestors().skip(1)).collect()),
+        Format::Avro => {
+            let candidates = folders.chain(absolute.parent()).flat_map(avro_files);
+            let candidates = candidates.filter_map(|path| search.read(&path, &file_name(&path)).ok());
+            Ok(formats::needed_avro_sources([main].into_iter().chain(candidates).collect()))
+        }
+        Format::Json => Ok(vec![main]),
+    }
+}
+
+impl SearchPath<'_> {
+    fn with_imports(self, main: Source, folders: Vec<&Path>) -> Result<Vec<Source>, SchemaError> {
+        let mut wanted = formats::imports(&main)?;
+        let mut sources = vec![main];
+        while let Some(name) = wanted.pop() {
+            let is_new = sources.iter().all(|source| source.name != name);
+            let mut paths = folders.iter().map(|folder| folder.join(&name));
+            let Some(path) = paths.find(|path| is_new && self.allows(path)) else { continue };
+            if sources.len() == MAX_FILES {
+                return Err(SchemaError::new(&sources[0].name, format!("it needs over {MAX_FILES} files")));
+            }
+            let source = self.read(&path, &name)?;
+            wanted.extend(formats::imports(&source)?);
+            sources.push(source);
+        }
+        Ok(sources)
+    }
+
+    fn allows(self, path: &Path) -> bool {
+        path.canonicalize().is_ok_and(|path| self.within.is_none_or(|folder| path.starts_with(folder)))
+    }
+
+    fn read(self, path: &Path, name: &str) -> Result<Source, SchemaError> {
+        let refuse = |problem: &str| SchemaError::new(&path.to_string_lossy(), problem);
+        let unreadable = |error: std::io::Error| refuse(&format!("it cannot be read: {error}"));
+        // Opening a pipe would block.
+        if !path.metadata().map_err(unreadable)?.is_file() {
+            return Err(refuse("it is not a regular file"));
+        }
+        if !self.allows(path) {
+            return Err(refuse("it is outside the scenario's folder"));
+        }
+        let mut bytes = Vec::new();
+        let file = std::fs::File::open(path).map_err(unreadable)?;
+        file.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes).map_err(unreadable)?;
+        if bytes.len() as u64 > MAX_FILE_BYTES {
+            return Err(refuse(&format!("it has more than {} MiB", MAX_FILE_BYTES >> 20)));
+        }
+        let text = String::from_utf8(bytes).map_err(|_| refuse("it is not text in UTF-8"))?;
+        Ok(Source { name: name.to_owned(), text: text.trim_start_matches('\u{feff}').to_owned() })
+    }
+}
+
+fn file_name(path: &Path) -> String {
+    path.file_name().unwrap_or_default().to_string_lossy().into_owned()
+}
+
+fn avro_files(folder: &Path) -> Vec<PathBuf> {
+    let paths = folder.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
+    let mut files: Vec<PathBuf> =
+        paths.filter(|path| path.extension().is_some_and(|it| it == "avsc")).collect();
+    files.sort();
+    files
+}
