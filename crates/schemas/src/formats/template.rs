@@ -26,5 +26,5 @@ fn is_id(field: &str) -> bool {
 pub fn object(fields: &[(String, String)]) -> String {
     let fields: Vec<String> =
         fields.iter().map(|(name, value)| format!("{}:{value}", Value::from(name.as_str()))).collect();
-    format!("{{{}}}", fields.join(","))
+    format!("{{{}}}", fields.join(", "))
 }
