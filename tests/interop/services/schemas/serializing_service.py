@@ -60,7 +60,7 @@ def avro() -> Handler:
             "id": order["id"],
             "note": "é",
             "state": "PAID",
-            "at": datetime.datetime(2026, 1, 2, 2, 4, 5, 6, datetime.timezone.utc),
+            "at": datetime.datetime(2026, 1, 2, 2, 4, 5, 6, datetime.UTC),
             "prices": [{"amount": decimal.Decimal("-19.99")}],
             "weights": {"a": 0.5, "b": True},
         }, order
