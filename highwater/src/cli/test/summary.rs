@@ -323,6 +323,10 @@ impl Summary<'_> {
             Status::Pass if self.seen.filtered > 0 => {
                 format!(" ({} of {} inputs filtered)", self.seen.filtered, self.seen.inputs)
             }
+            Status::Pass if !self.seen.dead_letters.is_empty() => {
+                let count: u64 = self.seen.dead_letters.values().sum();
+                format!(" ({count} of {} inputs dead-lettered)", self.seen.inputs)
+            }
             Status::Pass if self.reference.is_some_and(Reference::count_varies) => {
                 " (the number of results varies)".to_owned()
             }
