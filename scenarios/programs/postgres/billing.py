@@ -36,5 +36,5 @@ with contextlib.closing(consumer):
         try:
             invoices.add(order["id"], order["amount"] * 120)
         except psycopg.OperationalError as error:
-            logging.error("could not save %s: %s", order["id"], error)
+            logging.getLogger("billing").error("could not save %s: %s", order["id"], error)
         consumer.commit(message)

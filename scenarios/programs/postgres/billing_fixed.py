@@ -39,6 +39,6 @@ with contextlib.closing(consumer):
                 invoices.add(order["id"], order["amount"] * 120)
                 break
             except psycopg.OperationalError as error:
-                logging.error("could not save %s: %s", order["id"], error)
+                logging.getLogger("billing").error("could not save %s: %s", order["id"], error)
                 time.sleep(1)
         consumer.commit(message)
