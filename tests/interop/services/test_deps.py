@@ -184,7 +184,8 @@ def test_a_missing_server_names_its_package(highwater: Highwater) -> None:
 
 
 @pytest.mark.parametrize(
-    ("needs", "more", "part"), [("app", [], "has a cycle"), ("shop", [], "no program or server"), ("redis", ["--live"], "real database")]
+    ("needs", "more", "part"),
+    [("app", [], "has a cycle"), ("shop", [], "no program or server"), ("redis", ["--live"], "real database")],
 )
 def test_a_scenario_is_refused(highwater: Highwater, tmp_path: pathlib.Path, needs: str, more: list[str], part: str) -> None:
     clients = {"app": {"program": {"command": ["true"], "needs": [needs]}}, "redis": {"redis": {}}}

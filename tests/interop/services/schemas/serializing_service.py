@@ -71,7 +71,7 @@ def avro() -> Handler:
 
 def protobuf() -> Handler:
     from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, ProtobufSerializer
-    from google.protobuf import descriptor_pb2, descriptor_pool, json_format, message_factory, text_format  # type: ignore
+    from google.protobuf import descriptor_pb2, descriptor_pool, json_format, message_factory, text_format
 
     pool = descriptor_pool.Default()
     for file in text_format.Parse(DESCRIPTORS, descriptor_pb2.FileDescriptorSet()).file:
