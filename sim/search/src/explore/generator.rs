@@ -436,7 +436,13 @@ impl ScenarioGenerator {
                 let max = self.size.replicas_per_broker.max(50);
                 json!(self.rng.log_uniform(0, max).max(least))
             }
-            (ObjectId::Producer, "partition" | "value") => return omit,
+            (ObjectId::Producer, "partition") => return omit,
+            // The content of a record matters only to users' programs.
+            (
+                ObjectId::Producer,
+                "value" | "key" | "headers" | "first" | "key_format" | "value_format" | "key_schema"
+                | "value_schema",
+            ) => return omit,
             // The schedule decides when a client is down.
             (_, "restart") => return omit,
             (ObjectId::TransactionalClient, "to") => match self.target(earlier_keys.get("from")?.as_str()?) {
