@@ -1,7 +1,7 @@
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
-use supervisor::protocol::{ExitStatus, Input, Output, SocketId};
+use supervisor::protocol::{ExitStatus, Input, Notice, Output, SocketId};
 
 use crate::world::{SECOND, World, case, shell};
 
@@ -53,6 +53,13 @@ fn epoll_reports_levels_and_edges() {
 #[test]
 fn connections_carry_large_transfers_and_report_errors() {
     repeats(&case("connections"), 1);
+}
+
+#[test]
+fn an_unknown_host_does_not_resolve_and_is_reported() {
+    let mut world = World::start(shell("getent ahosts unknown.invalid"), 1).unwrap();
+    assert_eq!(world.run(60 * SECOND), Ok(Some(ExitStatus::Code(2))));
+    assert_eq!(world.notices(), [Notice::UnknownHost { name: "unknown.invalid".to_owned() }]);
 }
 
 #[test]

@@ -42,10 +42,8 @@ static void readiness(void) {
 
 static void connections(void) {
     static char sent[3000000], received[sizeof sent];
-    struct addrinfo *found;
     for (size_t i = 0; i < sizeof sent; i++) sent[i] = i % 251;
     FAILS(socket(AF_APPLETALK, SOCK_STREAM, 0), EAFNOSUPPORT);
-    CHECK(getaddrinfo("unknown.invalid", "1", NULL, &found) != 0);
 
     int fd = socket(AF_INET, SOCK_STREAM, 0), error;
     FAILS(connect_to(fd, "server", "9"), ECONNREFUSED);
