@@ -1,4 +1,4 @@
-//! What has no native counterpart to compare with. The comparisons are in tests/interop/services/probes.
+//! Tests of behaviour without a native counterpart. The comparisons are in tests/interop/services/probes.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;

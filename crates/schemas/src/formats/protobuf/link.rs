@@ -142,7 +142,7 @@ const MAX_NESTING: usize = 32;
 /// Returns the greatest depth of braces outside comments and strings.
 fn nesting(text: &str) -> usize {
     let (mut depth, mut deepest) = (0_usize, 0);
-    // What ends the current comment or string.
+    // The closing delimiter of the current comment or string.
     let mut end: Option<&[u8]> = None;
     let mut rest = text.as_bytes();
     while !rest.is_empty() {

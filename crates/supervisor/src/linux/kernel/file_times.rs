@@ -25,7 +25,7 @@ pub struct PendingWrite {
     wall: u64,
 }
 
-/// What a successful call with a path modifies.
+/// The files that a successful call with a path modifies.
 #[derive(Clone, Copy)]
 pub enum Change {
     /// The opened file if it is new or truncated, and the directory of a new one.

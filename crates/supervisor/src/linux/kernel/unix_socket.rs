@@ -17,7 +17,7 @@ use super::temp_dirs::PRIVATE_DIR;
 use super::{Call, Id, Kernel, Outcome, SUCCESS};
 use crate::linux::tracer::{Failure, Result, errno, for_program};
 
-/// What the peer of a Unix socket can learn about it.
+/// The details of a Unix socket that its peer can query.
 #[derive(Clone, Default)]
 pub struct UnixEnd {
     /// A path without its NUL, an abstract name with its leading NUL, or nothing.

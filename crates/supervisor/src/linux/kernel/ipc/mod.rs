@@ -34,7 +34,7 @@ impl<T> Default for Table<T> {
     }
 }
 
-/// What segments and sets of semaphores have in common. Times are seconds of the wall clock.
+/// The metadata common to segments and semaphore sets. Times are seconds of the wall clock.
 struct Header {
     key: i32,
     /// A user and a group.

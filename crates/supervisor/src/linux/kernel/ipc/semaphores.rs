@@ -20,7 +20,7 @@ const SEMBUF_BYTES: usize = 6;
 pub struct Semaphore {
     value: i32,
     last_user: Id,
-    /// What `SEM_UNDO` adds to the value at the end of each process.
+    /// The `SEM_UNDO` adjustment of each process, added to the value when it exits.
     adjustments: BTreeMap<Id, i32>,
 }
 
