@@ -37,6 +37,7 @@ impl Capabilities for NodeKind {
             }
             HostileClients => "hostile clients run only against simulated nodes",
             LinksBetweenPrograms => "programs connect to each other directly, not through Highwater",
+            WriteIntercepts => "only the simulator sees a program's writes to its output and its files",
             Dependencies => {
                 "\"postgres\", \"redis\", \"needs\" and \"aliases\" need the simulated network: on this machine's, a \
                  program could reach a real database instead"

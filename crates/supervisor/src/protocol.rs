@@ -47,6 +47,33 @@ pub struct Resume {
     /// The wall clock at the same instant, in nanoseconds since 1970. A fault can set it back.
     pub wall: i64,
     pub inputs: Vec<Input>,
+    /// The writes that this slice may make. The next one ends it with [`Output::BeforeWrite`]. With `None`, writes are
+    /// not counted.
+    pub write_limit: Option<WriteCounts>,
+}
+
+/// A kind of system call whose effect outlasts the program.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum WriteKind {
+    /// A write to standard output.
+    Output,
+    /// A call that changes the content of a regular file, or creates, renames or removes an entry of a directory.
+    File,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WriteCounts {
+    pub output: u64,
+    pub file: u64,
+}
+
+impl WriteCounts {
+    pub fn of(&mut self, kind: WriteKind) -> &mut u64 {
+        match kind {
+            WriteKind::Output => &mut self.output,
+            WriteKind::File => &mut self.file,
+        }
+    }
 }
 
 /// Identifies a connection within an incarnation. The supervisor numbers outgoing connections from 1. The world numbers
@@ -137,6 +164,8 @@ pub struct Slice {
     pub outputs: Vec<Output>,
     /// The time at which to resume without an input: `end` if a thread is ready, otherwise the earliest timeout.
     pub deadline: Option<u64>,
+    /// The writes within [`Resume::write_limit`].
+    pub writes: WriteCounts,
     /// One line for each system call, if [`Launch::trace`] is set.
     pub trace: Vec<String>,
 }
@@ -178,6 +207,9 @@ pub enum Output {
     },
     Stdout(Vec<u8>),
     Stderr(Vec<u8>),
+    /// A thread is about to exceed [`Resume::write_limit`]. Always the last output. The next slice consists of that
+    /// write alone, so the program can be killed just before or just after it.
+    BeforeWrite(WriteKind),
     /// Each distinct notice is reported once.
     Notice(Notice),
     /// The program's first process has ended, and its descendants were killed. Always the last output.

@@ -226,3 +226,42 @@ fn a_film_has_both_streams_without_passwords() {
     assert_eq!(output["table"]["stream"], json!([1, 0, 1]));
     assert_eq!(output["table"]["at"][1].as_i64().unwrap() / 1_000_000, 2);
 }
+
+/// Returns a project in which `probe count` meets an intercept, and must then have printed a text.
+fn counting(intercept: Value, text: &str) -> Project {
+    let clients = json!({ "app": { "program": { "command": ["./probe", "count"], "restart": "1s" } } });
+    let hits = json!({ "expect": { "intercept": "x", "hits": 1 } });
+    Project::new(clients, json!([{ "intercept": intercept, "as": "x" }, printed("app", text), hits]))
+}
+
+#[test]
+fn a_kill_lands_just_before_or_after_a_write() {
+    // The first FileWrite creates the file.
+    for (api, when, text) in [
+        ("OutputWrite", "before", "1,2,\n3,4,5,end"),
+        ("OutputWrite", "after", "1,2,3,\n3,4,5,end"),
+        ("FileWrite", "before", "1,2,\n2,3,4,5,end"),
+        ("FileWrite", "after", "1,2,\n3,4,5,end"),
+    ] {
+        let intercept =
+            json!({ "api": api, "from": "app", "skip": 2, "do": { "kill": "sender", "when": when } });
+        counting(intercept, text).run(" --check-determinism --film f.json", 0);
+    }
+}
+
+#[test]
+fn impossible_intercepts_of_writes_are_refused() {
+    let kill = json!({ "kill": "sender" });
+    for (intercept, option, expected) in [
+        (json!({ "api": "FileWrite", "do": "hold" }), "", "the only action on FileWrite"),
+        (json!({ "api": "FileWrite", "do": { "kill": "app" } }), "", "the only action on FileWrite"),
+        (json!({ "api": "FileWrite", "to": "app", "do": kill }), "", "\"to\" does not go with"),
+        (json!({ "api": "OutputWrite", "group": "g", "do": kill }), "", "\"group\" does not go with"),
+        (json!({ "api": ["Produce", "OutputWrite"], "do": kill }), "", "does not go with another API"),
+        (json!({ "api": "OutputWrite", "do": kill }), " --live", "only the simulator sees"),
+    ] {
+        let output =
+            counting(intercept, "end").highwater(&format!("run service/s.json --allow-programs{option}"));
+        assert!(output.status.code() == Some(2) && text(&output).contains(expected), "{}", text(&output));
+    }
+}

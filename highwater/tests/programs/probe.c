@@ -105,6 +105,19 @@ static void send_text(const char *host, const char *port) {
     close(fd);
 }
 
+/* Prints the numbers from 1 to 5, and notes each in a file afterwards. A restart goes on after the last noted one. */
+_Noreturn static void count(void) {
+    if (chdir(getenv("HIGHWATER_DIR")) != 0) exit(1);
+    int fd = open("noted", O_CREAT | O_WRONLY | O_APPEND, 0600);
+    for (long number = lseek(fd, 0, SEEK_END) + 1; number <= 5; number++) {
+        printf("%ld,", number);
+        fflush(stdout);
+        if (write(fd, "x", 1) != 1) exit(1);
+    }
+    puts("end");
+    idle();
+}
+
 int main(int argc, char **argv) {
     const char *mode = argc > 1 ? argv[1] : "";
     setvbuf(stdout, NULL, _IOLBF, 0);
@@ -139,6 +152,7 @@ int main(int argc, char **argv) {
         memset(lines, 'x', sizeof lines);
         for (;;) fwrite(lines, 1, sizeof lines, stdout);
     }
+    if (!strcmp(mode, "count")) count();
     if (!strcmp(mode, "unknown-call")) syscall(SYS_msgget, 0, 0);
     if (!strcmp(mode, "leftover")) usleep(1000 * (useconds_t)grow("leftover"));
     if (!strcmp(mode, "environment")) printf("%s %s\n", getenv("MODE"), getenv("SECRET") ? "leaked" : "clean");

@@ -73,6 +73,7 @@ impl Entry {
             _ => self.action.clone(),
         };
         let receiver = match hit.receiver {
+            Receiver::Host => return format!("{} intercepted{name}: {action}", hit.api),
             Receiver::Broker(id) => format!("broker {id}"),
             Receiver::Program(proc) => {
                 let program = self.programs.iter().find(|(known, _)| *known == proc);

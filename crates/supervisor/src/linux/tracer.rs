@@ -229,6 +229,18 @@ impl Tracer {
         }
     }
 
+    /// Like [`Tracer::complete_call`], for a call that the filter may pass to the listener first.
+    pub fn complete_notifying_call(&mut self, thread: Pid) -> Result<()> {
+        ptrace::resume(thread, Until::CallBoundary, 0)?;
+        loop {
+            match self.wait_or_notification(thread)? {
+                Stop::CallBoundary => return Ok(()),
+                Stop::Notified(_) => self.respond(thread, None)?,
+                _ => ptrace::resume(thread, Until::CallBoundary, 0)?,
+            }
+        }
+    }
+
     /// Makes a thread that is outside a system call execute one, at the `syscall` instruction at `registers.rip`.
     pub fn inject(&mut self, thread: Pid, registers: &Registers, number: i64, args: &[u64]) -> Result<u64> {
         let registers = Registers { rax: number as u64, orig_rax: u64::MAX, ..with_args(registers, args) };

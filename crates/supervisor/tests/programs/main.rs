@@ -6,3 +6,4 @@ mod bad_input;
 mod behaviour;
 mod machine;
 mod world;
+mod writes;

@@ -43,6 +43,8 @@ pub struct World {
     /// All other outputs, except the bytes sent to `server`.
     pub outputs: Vec<Output>,
     pub trace: Vec<String>,
+    /// The writes that the program may still make.
+    pub write_limit: Option<WriteCounts>,
     connections: Vec<(SocketId, u16)>,
 }
 
@@ -85,6 +87,7 @@ impl World {
             printed: String::new(),
             outputs: Vec::new(),
             trace: Vec::new(),
+            write_limit: None,
             connections: Vec::new(),
         })
     }
@@ -114,16 +117,17 @@ impl World {
         self
     }
 
-    /// Runs until the program exits, waits without a deadline, or reaches the given time.
+    /// Runs until the program exits, waits without a deadline, or reaches the given time or its write limit.
     pub fn run(&mut self, until: u64) -> Result<Option<ExitStatus>, Error> {
         while self.now < until {
-            let (wall, inputs) = (WALL_AT_START + self.now as i64, std::mem::take(&mut self.inputs));
-            let slice = self.supervisor.resume(&Resume { monotonic: self.now, wall, inputs })?;
-            self.now = slice.end;
+            let slice = self.slice()?;
             self.trace.extend(slice.trace);
             for output in slice.outputs {
                 if let Output::Exit(status) = output {
                     return Ok(Some(status));
+                }
+                if let Output::BeforeWrite(_) = output {
+                    return Ok(None);
                 }
                 self.apply(output);
             }
@@ -134,6 +138,19 @@ impl World {
             }
         }
         Ok(None)
+    }
+
+    /// Runs one slice, and leaves its outputs to the caller.
+    pub fn slice(&mut self) -> Result<Slice, Error> {
+        let (wall, inputs) = (WALL_AT_START + self.now as i64, std::mem::take(&mut self.inputs));
+        let write_limit = self.write_limit;
+        let slice = self.supervisor.resume(&Resume { monotonic: self.now, wall, inputs, write_limit })?;
+        self.now = slice.end;
+        if let Some(limit) = &mut self.write_limit {
+            limit.output -= slice.writes.output;
+            limit.file -= slice.writes.file;
+        }
+        Ok(slice)
     }
 
     fn apply(&mut self, output: Output) {

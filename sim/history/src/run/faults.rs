@@ -235,6 +235,8 @@ impl RunHistory {
                     Api::SqlCommit => "a database commit",
                     Api::HttpRequest => "an HTTP request",
                     Api::TcpWrite => "a TCP write",
+                    Api::OutputWrite => "a write to the output",
+                    Api::FileWrite => "a file write",
                 };
                 ("intercepted", format!("{request} of {name} was intercepted"))
             }

@@ -44,6 +44,8 @@ pub enum Capability {
     NameResolution,
     /// `intercept` and `release`.
     Intercepts,
+    /// An `intercept` of a program's writes to its output or its files.
+    WriteIntercepts,
     PowerLoss,
     /// `covered`, which needs the log end offsets of all replicas.
     CoveredLoss,
@@ -235,6 +237,9 @@ impl Check<'_> {
             Verb::Names(_) => require(Capability::NameResolution)?,
             Verb::Intercept(intercept) if intercept.is_between_programs() => {
                 self.require(Capability::LinksBetweenPrograms, origin, intercept.apis[0].name())?;
+            }
+            Verb::Intercept(intercept) if intercept.apis[0].is_write() => {
+                self.require(Capability::WriteIntercepts, origin, intercept.apis[0].name())?;
             }
             Verb::Intercept(_) | Verb::Release(_) => require(Capability::Intercepts)?,
             Verb::PowerOff(..) => require(Capability::PowerLoss)?,

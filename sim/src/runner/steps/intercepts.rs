@@ -30,6 +30,7 @@ impl ScenarioRunner {
         let everybody: Vec<Target> =
             self.scenario.clients.iter().map(|client| Target::Name(client.name.clone())).collect();
         let from = if intercept.from.is_empty() { &everybody } else { &intercept.from };
+        self.check_writers(probe, intercept)?;
         let (mut brokers, mut processes, by_process) =
             (Vec::new(), Vec::new(), self.scenario.has_named_clusters());
         let programs = self.receiving_programs(probe, intercept)?;
@@ -74,6 +75,23 @@ impl ScenarioRunner {
         };
         self.observer.intercepts.0.push(entry);
         control(env, Control::Add(Box::new(rule)))
+    }
+
+    /// Refuses to intercept the writes of a process that has none, or whose system calls are not supervised.
+    fn check_writers(&self, probe: &impl ClusterProbe, intercept: &Intercept) -> Result<(), RunFailure> {
+        let api = intercept.apis[0];
+        if !api.is_write() {
+            return Ok(());
+        }
+        let commands = self.scenario.programs().filter(|(_, it)| !it.is_function() && it.builtin.is_none());
+        let known: Vec<String> = commands.flat_map(|(client, _)| client.processes()).collect();
+        for target in &intercept.from {
+            if let Some(name) = self.resolve(probe, target)?.iter().find(|name| !known.contains(name)) {
+                let problem = format!("{api} needs a program with a command of its own, and {name} is none");
+                return Err(RunFailure::in_verb("intercept", problem));
+            }
+        }
+        Ok(())
     }
 
     /// Returns the process and the name of each program to which the intercept's requests can go.

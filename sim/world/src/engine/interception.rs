@@ -61,6 +61,10 @@ impl World {
         self.interception.get_or_insert_default();
     }
 
+    pub(super) fn interceptor(&self) -> Option<&Interceptor> {
+        self.interception.as_ref().map(|state| &state.machine)
+    }
+
     /// Changes the rules. Returns false if intercepts are not enabled.
     pub(super) fn control_intercepts(&mut self, control: Control) -> bool {
         self.intercept_between_steps(Input::Control(control));
@@ -193,7 +197,7 @@ impl World {
         }
     }
 
-    fn intercept(&mut self, input: Input) {
+    pub(super) fn intercept(&mut self, input: Input) {
         let Some(state) = &mut self.interception else { return };
         let (is_late, mut outputs) = (!matches!(input, Input::Request { .. }), Vec::new());
         state.machine.handle(self.now, input, &mut outputs);

@@ -11,7 +11,8 @@
 //! As on TCP, requests and responses of one connection keep their order: whatever follows a held frame waits for it, and
 //! nothing follows a dropped one.
 //!
-//! The simulated world also reports the connections between programs, with [`Input::StreamOpened`].
+//! The simulated world also reports the connections between programs, with [`Input::StreamOpened`], and the writes of
+//! programs, with [`Input::Wrote`].
 
 mod connection;
 mod effect;
@@ -22,6 +23,7 @@ mod rule;
 mod stream;
 #[cfg(test)]
 mod tests;
+mod writes;
 
 use wire::Rope;
 use wire::messages::MetadataResponse;
@@ -36,6 +38,7 @@ pub use request::{client_apis, names_group, names_topic};
 use rule::Rules;
 pub use rule::{Action, Api, Filter, Hit, ProcessFault, Receiver, Rule, RuleId, Stage, Victim};
 use stream::Stream;
+pub(crate) use writes::NextWrite;
 
 /// The size of the frames behind a held one at which the client is disconnected, in bytes. TCP would block the sender
 /// instead, until its request timeout.
@@ -75,6 +78,13 @@ pub enum Input {
     },
     BrokerClosed {
         conn: ConnKey,
+    },
+    /// The program `client` has made `count` writes of one of [`Api::WRITES`]. A write on which a rule acts comes alone,
+    /// while the program is stopped at it.
+    Wrote {
+        client: ProcId,
+        api: Api,
+        count: u64,
     },
     Timer,
 }
@@ -203,6 +213,9 @@ impl Interceptor {
             Input::Control(Control::End(rule)) => self.expire(now, Expiry::Rule(rule), out),
             Input::Control(Control::EndAll) => self.expire(now, Expiry::All, out),
             Input::Timer => self.expire(now, Expiry::DueAt(now), out),
+            Input::Wrote { client, api, count } => {
+                Context { now, shared: &mut self.shared, out }.on_writes(client, api, count);
+            }
             Input::Opened { conn, client, broker } => {
                 let previous = self.connections.insert(conn, Connection::new(conn, client, broker));
                 assert!(previous.is_none(), "the driver reused {conn:?}");

@@ -23,7 +23,7 @@ pub struct Rule {
     pub action: Action,
 }
 
-/// A kind of request. All but Kafka's are sent from one program to another.
+/// A kind of request: one of Kafka, one [between programs](Api::BETWEEN_PROGRAMS), or a program's [write](Api::WRITES).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Api {
     Kafka(ApiKey),
@@ -32,10 +32,15 @@ pub enum Api {
     HttpRequest,
     /// A write of the program that has connected. Its response is the next write of the other.
     TcpWrite,
+    /// A program's write to its standard output.
+    OutputWrite,
+    /// A program's system call that changes a regular file, or creates, renames or removes an entry of a directory.
+    FileWrite,
 }
 
 impl Api {
     pub const BETWEEN_PROGRAMS: [Api; 3] = [Api::SqlCommit, Api::HttpRequest, Api::TcpWrite];
+    pub const WRITES: [Api; 2] = [Api::OutputWrite, Api::FileWrite];
 
     pub fn name(self) -> &'static str {
         match self {
@@ -43,7 +48,14 @@ impl Api {
             Api::SqlCommit => "SqlCommit",
             Api::HttpRequest => "HttpRequest",
             Api::TcpWrite => "TcpWrite",
+            Api::OutputWrite => "OutputWrite",
+            Api::FileWrite => "FileWrite",
         }
+    }
+
+    /// Returns true for one of [`Api::WRITES`].
+    pub fn is_write(self) -> bool {
+        Api::WRITES.contains(&self)
     }
 
     pub fn kafka(self) -> Option<ApiKey> {
@@ -63,6 +75,8 @@ pub enum Receiver {
     /// A node id.
     Broker(i32),
     Program(ProcId),
+    /// The sender's own host, which takes its [writes](Api::WRITES).
+    Host,
 }
 
 /// The conditions that a request must meet. `None` accepts everything.
@@ -186,6 +200,7 @@ impl Victim {
     pub(super) fn resolve(&self, sender: ProcId, receiver: Receiver) -> Vec<ProcId> {
         match (self, receiver) {
             (Victim::Sender, _) => vec![sender],
+            (Victim::Receiver, Receiver::Host) => unreachable!("only the sender of a write can be killed"),
             (Victim::Receiver, Receiver::Program(proc)) => vec![proc],
             (Victim::Receiver, Receiver::Broker(_)) => {
                 unreachable!("a scenario cannot signal a receiving broker")
@@ -208,6 +223,8 @@ impl<P: fmt::Display> Action<P> {
         let when = match (self.stage(), api) {
             (Stage::Request, Api::Kafka(_)) => "before the broker has applied the request",
             (Stage::Response, Api::Kafka(_)) => "after the broker has applied the request",
+            (Stage::Request, _) if api.is_write() => "just before the write",
+            (Stage::Response, _) if api.is_write() => "just after the write",
             (Stage::Request, _) => "before the request arrives",
             (Stage::Response, _) => "between the request and its response",
             (Stage::Answered, _) => "after the response has left",
@@ -274,9 +291,14 @@ impl Rules {
         self.0.retain(|rule| !has_ended(rule.id));
     }
 
+    /// Returns the rules that have hits left.
+    pub fn active(&self) -> impl Iterator<Item = &Rule> {
+        self.0.iter().filter(|rule| rule.times != Some(0))
+    }
+
     /// Returns true if a rule that has hits left satisfies `test`.
     pub(crate) fn any_active(&self, test: impl Fn(&Rule) -> bool) -> bool {
-        self.0.iter().any(|rule| rule.times != Some(0) && test(rule))
+        self.active().any(test)
     }
 
     /// Returns the first rule that acts on a request, and uses up one of its hits. Earlier rules that match count the

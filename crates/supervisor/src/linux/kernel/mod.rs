@@ -33,6 +33,7 @@ mod thread;
 mod time;
 mod unix_socket;
 mod wait;
+mod write_limit;
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt;
@@ -45,7 +46,7 @@ use super::sys::ptrace::{self, Registers};
 use super::tracer::{self, Failure, Result, Tracer};
 use super::vdso::{Clock, SYSCALL_INSTRUCTION};
 use super::{filter, internal, launch, names, sys};
-use crate::protocol::{Error, ExitStatus, Input, Launch, Notice, Output, Resume, Slice};
+use crate::protocol::{Error, ExitStatus, Input, Launch, Notice, Output, Resume, Slice, WriteCounts};
 use files::Files;
 use process::{Process, Zombie};
 use thread::{State, Thread};
@@ -129,6 +130,9 @@ pub struct Kernel {
     printed_bytes: usize,
     cpuid: BTreeMap<(u32, u32), [u32; 4]>,
     notices: Vec<Notice>,
+    write_limit: Option<WriteCounts>,
+    /// The thread that the write limit has stopped.
+    stopped_writer: Option<Id>,
     slice: Slice,
 }
 
@@ -168,6 +172,8 @@ impl Kernel {
             printed_bytes: 0,
             cpuid: BTreeMap::new(),
             notices: Vec::new(),
+            write_limit: None,
+            stopped_writer: None,
             slice: Slice::default(),
             launch,
         };
@@ -179,10 +185,17 @@ impl Kernel {
         let start = resume.monotonic.max(self.clock.now());
         self.idle_until(start);
         self.set_clocks(start, resume.wall.saturating_sub_unsigned(resume.monotonic));
+        // An input could interrupt the write with a signal.
+        let stopped_writer = self.stopped_writer.take();
+        if let Some(thread) = stopped_writer {
+            self.complete_write(thread).map_err(into_error)?;
+        }
         for input in resume.inputs {
             self.apply(input).map_err(into_error)?;
         }
-        self.run_until(start + SLICE_NANOS).map_err(into_error)?;
+        self.write_limit = resume.write_limit;
+        let nanos = if stopped_writer.is_some() { 0 } else { SLICE_NANOS };
+        self.run_until(start + nanos).map_err(into_error)?;
         self.slice.end = self.clock.now().max(start);
         self.slice.deadline = self.deadline().map(|deadline| deadline.max(self.slice.end));
         if self.slice.deadline.is_none() && self.is_deadlocked() {
@@ -269,6 +282,9 @@ impl Kernel {
     fn step(&mut self, id: Id) -> Result<()> {
         let Some(attempt) = &self.threads[&id].attempt else { return self.run(id) };
         if !attempt.repeated {
+            if self.stops_before_output(id) {
+                return Ok(());
+            }
             self.busy_calls = (self.busy_calls + 1).min(CALLS_PER_DOUBLING * MAX_DOUBLINGS);
             self.clock.advance(CALL_NANOS << (self.busy_calls / CALLS_PER_DOUBLING));
         }

@@ -50,6 +50,16 @@ pub fn path_arguments(number: i64) -> Option<&'static [usize]> {
     })
 }
 
+/// Returns the flags of a call that opens a file.
+pub fn open_flags(call: &Call) -> Option<i32> {
+    match call.number {
+        SYS_open => Some(call.int(1)),
+        SYS_openat => Some(call.int(2)),
+        SYS_creat => Some(O_CREAT | O_TRUNC | O_WRONLY),
+        _ => None,
+    }
+}
+
 /// Returns the descriptor of the directory to which the path at `position` is relative.
 pub fn directory_of(call: &Call, position: usize) -> i32 {
     if position == 0 || matches!(call.number, SYS_rename | SYS_link | SYS_symlink) {
@@ -131,11 +141,7 @@ impl Kernel {
         if matches!(call.number, SYS_readlink | SYS_readlinkat) {
             return self.readlink(call, positions[0]);
         }
-        let open_flags = match call.number {
-            SYS_open | SYS_openat => Some(call.int(positions[0] + 1)),
-            SYS_creat => Some(O_CREAT | O_TRUNC | O_WRONLY),
-            _ => None,
-        };
+        let open_flags = open_flags(call);
         // The files of generated content must stay open until the call has ended.
         let (mut args, mut generated) = (call.args, Vec::new());
         for (slot, &position) in positions.iter().enumerate() {

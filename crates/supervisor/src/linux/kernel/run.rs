@@ -103,6 +103,10 @@ impl Kernel {
                         _ => thread.registers = ptrace::registers(thread.real)?,
                     }
                     let call = self.call_of(id);
+                    if self.stops_before_file_write(&call) {
+                        self.finish_write(id, None);
+                        return Ok(());
+                    }
                     self.finish_write(id, Some(&call));
                     let Some(outcome) = self.local_call(&call) else {
                         let thread = self.thread(id);

@@ -28,9 +28,11 @@
 #include <sys/shm.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
 #include <sys/timerfd.h>
+#include <sys/uio.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -59,6 +61,7 @@ static long tenths(void) {
 #include "machine.c"
 #include "sockets.c"
 #include "tasks.c"
+#include "writes.c"
 
 /* Executes a program as on a host whose kernel has no seccomp listeners. */
 static void without_listener(char **command) {
@@ -78,7 +81,7 @@ int main(int argc, char **argv) {
 #define CASE(name) if (argc == 2 && !strcmp(argv[1], #name)) return name(), 0;
     CASE(identity) CASE(threads) CASE(timers) CASE(signals) CASE(processes) CASE(print_and_pause)
     CASE(readiness) CASE(connections) CASE(server) CASE(interfaces)
-    CASE(keyed_segment) CASE(change_user)
+    CASE(keyed_segment) CASE(change_user) CASE(writes)
     CASE(crash) CASE(unknown_call) CASE(bad_arguments) CASE(deadlock) CASE(many_threads) CASE(many_processes)
     CASE(spin_for_flag) CASE(spin_alone) CASE(spin_beside_sleeper) CASE(count_until_flag) CASE(two_sleepers)
     return 2;

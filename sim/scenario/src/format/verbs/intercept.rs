@@ -32,7 +32,7 @@ pub(super) static RELEASE: VerbSpec = VerbSpec {
 /// A fault on the requests that meet all conditions.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Intercept {
-    /// At least one. Either all are Kafka's, or none is.
+    /// At least one. All are Kafka's, or all are between programs, or there is one kind of write.
     pub apis: Vec<Api>,
     /// Clients and instances; all if empty.
     pub from: Vec<Target>,
@@ -56,7 +56,7 @@ impl Intercept {
 }
 
 fn are_between_programs(apis: &[Api]) -> bool {
-    apis.iter().any(|api| api.kafka().is_none())
+    apis.iter().any(|api| Api::BETWEEN_PROGRAMS.contains(api))
 }
 
 const NAMES: Schema =
@@ -70,7 +70,7 @@ const INTERCEPT_SCHEMA: Schema = Schema::Object(&Object {
         req(
             "api",
             NAMES,
-            "The API under Kafka's name, such as \"Produce\", or a list of them. Between programs: \"SqlCommit\" (PostgreSQL commits a write), \"HttpRequest\" (HTTP/1) or \"TcpWrite\" (any bytes).",
+            "The API under Kafka's name, such as \"Produce\", or a list of them. Between programs: \"SqlCommit\" (PostgreSQL commits a write), \"HttpRequest\" (HTTP/1) or \"TcpWrite\" (any bytes). To kill a program at a system call: \"OutputWrite\" (standard output) or \"FileWrite\".",
         ),
         opt("from", NAMES, "The clients or instances that send the request. Default: all clients."),
         opt("to", TARGETS, "The brokers or programs that receive it. Default: all."),
@@ -154,6 +154,9 @@ pub(super) fn intercept_name(tree: &Tree, names: &Names<'_>) -> Result<String, D
 fn intercept(verb: &VerbInput<'_>, names: &mut Names<'_>) -> Result<Intercept, Diagnostic> {
     let tree = verb.value;
     let apis = apis(tree.required("api")?)?;
+    if apis[0].is_write() {
+        check_write(tree, apis[0], names)?;
+    }
     if are_between_programs(&apis) && names.programs.is_empty() {
         return Err(tree
             .required("api")?
@@ -174,7 +177,7 @@ fn intercept(verb: &VerbInput<'_>, names: &mut Names<'_>) -> Result<Intercept, D
         Some(always) if always.text().is_some() => None,
         times => Some(times.map(read::integer).transpose()?.unwrap_or(1)),
     };
-    let (from, to) = if are_between_programs(&apis) {
+    let (from, to) = if apis[0].kafka().is_none() {
         let programs = |tree: &Tree| programs(tree, apis[0], names);
         (tree.optional("from", programs)?, tree.optional("to", programs)?)
     } else {
@@ -193,6 +196,28 @@ fn intercept(verb: &VerbInput<'_>, names: &mut Names<'_>) -> Result<Intercept, D
     };
     check_possible(&intercept, tree.required("do")?)?;
     Ok(intercept)
+}
+
+/// Rejects all that an intercept of a program's writes cannot have.
+fn check_write(tree: &Tree, api: Api, names: &Names<'_>) -> Result<(), Diagnostic> {
+    let (apis, action) = (tree.required("api")?, tree.required("do")?);
+    if names.programs.is_empty() {
+        return Err(apis
+            .error(format!("{api} is a system call of a program, but there is no program"))
+            .help("use an API of Kafka, such as \"Produce\""));
+    }
+    if let Some((key, value)) = ["to", "topic", "group"].iter().find_map(|key| Some((key, tree.field(key)?)))
+    {
+        return Err(value
+            .error(format!("\"{key}\" does not go with {api}"))
+            .help("remove it, and select the write with \"from\" and \"skip\""));
+    }
+    if action.field("kill").and_then(Tree::text) != Some("sender") {
+        return Err(action
+            .error(format!("the only action on {api} is a kill of the program that writes"))
+            .help("use { \"kill\": \"sender\" }, with \"when\": \"before\" or \"after\""));
+    }
+    Ok(())
 }
 
 /// Rejects an intercept that must fire, but whose errors Kafka never returns for its APIs.
@@ -221,7 +246,14 @@ fn non_empty(tree: &Tree) -> Result<&[Tree], Diagnostic> {
 }
 
 fn apis(tree: &Tree) -> Result<Vec<Api>, Diagnostic> {
-    let known = || intercept::client_apis().iter().copied().map(Api::Kafka).chain(Api::BETWEEN_PROGRAMS);
+    let known = || {
+        intercept::client_apis()
+            .iter()
+            .copied()
+            .map(Api::Kafka)
+            .chain(Api::BETWEEN_PROGRAMS)
+            .chain(Api::WRITES)
+    };
     let api = |item: &Tree| {
         let name = read::text(item)?;
         known().find(|api| api.name() == name).ok_or_else(|| {
@@ -233,6 +265,11 @@ fn apis(tree: &Tree) -> Result<Vec<Api>, Diagnostic> {
         })
     };
     let apis: Vec<Api> = non_empty(tree)?.iter().map(api).collect::<Result<_, _>>()?;
+    if let Some(write) = apis.iter().find(|api| api.is_write() && apis.len() > 1) {
+        return Err(tree
+            .error(format!("{write} does not go with another API"))
+            .help("use an intercept for each"));
+    }
     match apis.iter().find(|api| api.kafka().is_some() != apis[0].kafka().is_some()) {
         Some(other) => Err(tree
             .error(format!("of {} and {other}, one goes to a broker and one to a program", apis[0]))
@@ -277,7 +314,9 @@ fn programs(tree: &Tree, api: Api, names: &Names<'_>) -> Result<Vec<Target>, Dia
             return Ok(Target::Name(name));
         }
         let known: Vec<&str> = names.programs.iter().map(String::as_str).collect();
-        let message = format!("there is no program \"{name}\", and {api} goes from one program to another");
+        let reason =
+            if api.is_write() { "is a system call of a program" } else { "goes from one program to another" };
+        let message = format!("there is no program \"{name}\", and {api} {reason}");
         Err(item.error(message).suggest(&name, &known))
     };
     non_empty(tree)?.iter().map(program).collect()
@@ -352,6 +391,9 @@ fn stage(action: &Tree, apis: &[Api]) -> Result<Stage, Diagnostic> {
 }
 
 fn victim(tree: &Tree, apis: &[Api], names: &Names<'_>) -> Result<Victim<Target>, Diagnostic> {
+    if apis[0].is_write() {
+        return Ok(Victim::Sender);
+    }
     // A client may itself be called "sender" or "receiver".
     match tree.text().filter(|word| !names.clients.iter().any(|client| client == word)) {
         Some("sender") => Ok(Victim::Sender),

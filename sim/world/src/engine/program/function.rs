@@ -208,7 +208,7 @@ impl RunningFunction {
             return Err(ProgramError::Flood);
         }
         let (outputs, deadline) = (std::mem::take(&mut state.outputs), state.deadline.map(|at| at.0));
-        Ok(Slice { end: resume.monotonic, outputs, deadline, trace: Vec::new() })
+        Ok(Slice { end: resume.monotonic, outputs, deadline, ..Slice::default() })
     }
 }
 

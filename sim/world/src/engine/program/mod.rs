@@ -17,6 +17,7 @@ pub mod function;
 mod host;
 mod sockets;
 mod state_dir;
+mod writes;
 
 use std::net::Ipv4Addr;
 use std::path::Path;
@@ -183,6 +184,8 @@ pub(super) struct ProgramSlot {
     slice_end: SimTime,
     /// The time at which the program must run even without an input.
     wake_at: Option<SimTime>,
+    /// Set if an intercept has chosen a write for a kill, which follows the world's current step.
+    awaits_kill: bool,
     /// The virtual time that the program has run since all its threads last waited.
     busy: Nanos,
     max_busy: Nanos,
@@ -219,7 +222,9 @@ impl ProgramSlot {
     #[inline(never)]
     pub fn deadline(&self) -> Option<Instant> {
         let has_work = !self.inputs.is_empty() || !self.outputs.is_empty();
-        if has_work { Some(self.slice_end) } else { self.wake_at }.map(SimTime::mono)
+        if has_work { Some(self.slice_end) } else { self.wake_at }
+            .filter(|_| !self.awaits_kill)
+            .map(SimTime::mono)
     }
 }
 
@@ -237,6 +242,7 @@ impl World {
             outputs: Vec::new(),
             slice_end: self.now,
             wake_at: Some(self.now),
+            awaits_kill: false,
             busy: Nanos::ZERO,
             max_busy,
             names_generation: None,
@@ -299,20 +305,17 @@ impl World {
     #[cold]
     #[inline(never)]
     pub(super) fn on_program_deadline(&mut self, p: u32) {
-        for output in self.program(p).map(|program| std::mem::take(&mut program.outputs)).unwrap_or_default()
-        {
-            self.apply_program_output(p, output);
-        }
+        self.apply_program_outputs(p);
         let now = self.now.mono();
         if self.program(p).and_then(|program| program.deadline()).is_some_and(|due| due <= now)
-            && let Err(error) = self.run_slice(p)
+            && let Err(error) = self.take_program_inputs(p).and_then(|inputs| self.run_slice(p, inputs))
         {
             self.fail_program(p, error);
         }
     }
 
-    fn run_slice(&mut self, p: u32) -> Result<(), ProgramError> {
-        let inputs = self.take_program_inputs(p)?;
+    fn run_slice(&mut self, p: u32, inputs: Vec<Input>) -> Result<(), ProgramError> {
+        let write_limit = self.write_limit(p);
         let (now, skew) = (self.now, self.clock_skew(self.procs[p as usize].host));
         let wall = (WALL_EPOCH_MS * 1_000_000).saturating_add(now.0 as i64).saturating_add(skew);
         self.counts.events += 1;
@@ -320,7 +323,7 @@ impl World {
         if inputs.contains(&Input::Terminate) {
             program.max_busy = MAX_BUSY_TIME;
         }
-        let resume = Resume { monotonic: now.0, wall, inputs };
+        let resume = Resume { monotonic: now.0, wall, inputs, write_limit };
         let slice = match &mut program.executor {
             Executor::Supervisor(supervisor) => supervisor.resume(&resume)?,
             Executor::Function(function) => function.resume(resume)?,
@@ -329,6 +332,7 @@ impl World {
         program.wake_at = slice.deadline.map(|at| SimTime(at).max(program.slice_end));
         program.outputs = slice.outputs;
         let result = program.count_busy_time(now);
+        self.count_writes(p, slice.writes);
         if let Some(calls) = &mut self.traced_calls {
             let (after_item, room) = (self.digest.items(), MAX_TRACED_CALLS - calls.len());
             let call = |text| TracedCall { after_item, proc: ProcId(p), text };
@@ -381,6 +385,13 @@ impl World {
         aliases
     }
 
+    fn apply_program_outputs(&mut self, p: u32) {
+        for output in self.program(p).map(|program| std::mem::take(&mut program.outputs)).unwrap_or_default()
+        {
+            self.apply_program_output(p, output);
+        }
+    }
+
     fn apply_program_output(&mut self, p: u32, output: Output) {
         // An earlier output may have ended the program, by its exit or through an intercept.
         let Some(program) = self.program(p) else { return };
@@ -402,6 +413,7 @@ impl World {
                 let lines = program.stderr.push(&bytes);
                 lines.into_iter().for_each(|line| self.print(p, Stream::Stderr, line));
             }
+            Output::BeforeWrite(kind) => self.on_stopped_write(p, kind),
             Output::Notice(notice) => self.emit_program_event(p, ProgramEvent::Notice(notice)),
             Output::Exit(ExitStatus::Code(code)) => self.exit(p, code),
             // As a shell reports it.
