@@ -43,6 +43,7 @@ impl Capabilities for NodeKind {
                  program could reach a real database instead"
             }
             BrokerAddresses => "\"broker_addresses\" needs the simulated network",
+            ThreadDelays => "only the simulator schedules a program's threads",
             ResultCommands => "on this machine's network, a results command could reach a real database",
             Jam => "real links can be cut, but not jammed",
             ConnectionReset => "connections of real nodes cannot be reset",

@@ -35,8 +35,16 @@ pub struct Launch {
     pub unprivileged: bool,
     /// Whether standard output is a terminal.
     pub terminal: bool,
+    pub thread_delays: Option<ThreadDelays>,
     /// Fills [`Slice::trace`].
     pub trace: bool,
+}
+
+/// The inclusive range of the time for which a thread that could run is now and then held back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ThreadDelays {
+    pub min_nanos: u64,
+    pub max_nanos: u64,
 }
 
 /// Lets the program run, after applying the inputs in order.

@@ -265,3 +265,16 @@ fn impossible_intercepts_of_writes_are_refused() {
         assert!(output.status.code() == Some(2) && text(&output).contains(expected), "{}", text(&output));
     }
 }
+
+#[test]
+fn thread_delays_change_a_run_that_still_repeats() {
+    let command = ["./probe", "client", "localhost", "9092"];
+    let delayed = |range: &str| Project::of(json!({ "command": command, "thread_delays": range }));
+    let report = delayed("1ms..50ms").run(" --check-determinism", 0);
+    assert_ne!(report["digest"], Project::of(json!({ "command": command })).run("", 0)["digest"]);
+    for (range, option, expected) in [("1s..1m", "", "at most 10s"), ("5ms", " --live", "only the simulator")]
+    {
+        let output = delayed(range).highwater(&format!("run service/s.json --allow-programs{option}"));
+        assert!(output.status.code() == Some(2) && text(&output).contains(expected), "{}", text(&output));
+    }
+}

@@ -25,10 +25,12 @@ use scenario::{
     Attack, BOOTSTRAP_SERVERS, BROKER_PORT, CONTROLLER_PORT, Client, ClientKind, Cluster, DurationRange, LAB,
     LinkSettings, NodeDef, Scenario, StartPosition, node_config,
 };
+use supervisor::protocol::ThreadDelays;
 use wire::Uuid;
 use wire::sans_io::{Endpoint, Nanos};
 use wire::sorted::SortedMap;
 use world::net::{Port, is_localhost};
+use world::program::LaunchOptions;
 use world::rng::derive;
 use world::{
     Between, ClientBoot, ClientFactory, ClientStartError, DiskSpec, LinkSpec, MachineFactory, NodeSetup,
@@ -298,13 +300,15 @@ pub(crate) fn program_spec(
         true => scenario.functions.get(&client.name).cloned().map(ProgramCode::Function),
         false => scenario.program_host.clone().map(ProgramCode::Command),
     };
+    let thread_delays =
+        program.thread_delays.map(|range| ThreadDelays { min_nanos: range.low.0, max_nanos: range.high.0 });
     ProgramSpec {
         command: program.command.clone(),
         builtin: program.builtin.as_ref().map(|builtin| builtin.to_json()),
         dir: program.dir.clone(),
         env: scenario.variables_of(program),
         aliases: program.aliases.clone(),
-        options: Default::default(),
+        options: LaunchOptions { thread_delays, ..LaunchOptions::default() },
         instance: index as u32 + 1,
         code: code.expect("a run begins only if its programs are allowed"),
         brokers: bootstrap(scenario),

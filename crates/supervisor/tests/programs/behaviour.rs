@@ -1,7 +1,7 @@
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
-use supervisor::protocol::{ExitStatus, Input, Notice, Output, SocketId};
+use supervisor::protocol::{ExitStatus, Input, Notice, Output, SocketId, ThreadDelays};
 
 use crate::world::{SECOND, World, case, shell};
 
@@ -26,6 +26,21 @@ fn the_seed_decides_addresses_ids_and_random_bytes() {
 fn the_seed_decides_the_order_of_threads() {
     let orders: BTreeSet<String> = (1..=4).map(|seed| repeats(&case("threads"), seed)).collect();
     assert_eq!(orders.len(), 4);
+}
+
+#[test]
+fn a_held_thread_is_overtaken_for_a_small_share_of_the_time() {
+    let run = |thread_delays| {
+        let mut world = World::start(case("lateness"), 1).unwrap();
+        world.restart(|launch| launch.thread_delays = thread_delays);
+        let numbers: Vec<u64> = world.finish().printed.split(' ').map(|it| it.parse().unwrap()).collect();
+        (numbers[0], numbers[1])
+    };
+    let delays = Some(ThreadDelays { min_nanos: 10_000_000, max_nanos: 20_000_000 });
+    let (plain, held) = (run(None), run(delays));
+    assert!(plain.0 <= 2 && (10..=22).contains(&held.0), "{plain:?} {held:?}");
+    assert!(held.1 <= plain.1 * 11 / 10, "{plain:?} {held:?}");
+    assert_eq!(held, run(delays));
 }
 
 #[test]

@@ -76,6 +76,7 @@ impl World {
             seed: [seed; 32],
             terminal: true,
             unprivileged: false,
+            thread_delays: None,
             trace: true,
         };
         Ok(World {

@@ -485,6 +485,12 @@ const PROGRAM: Schema = Schema::Object(&Object {
         dependencies::NEEDS,
         dependencies::ALIASES,
         broker_addresses::FIELD,
+        opt(
+            "thread_delays",
+            Schema::DurationRange,
+            "Now and then hold back one thread for this long, at most 10s, as a loaded machine does. This takes up to a \
+             tenth of the time.",
+        ),
         opt("delivery", DELIVERY, "The guarantee that the program must give."),
     ],
 });

@@ -11,7 +11,7 @@ pub use super::delivery::{
 pub use super::server::{Postgres, Redis, Server};
 use crate::secrets::Secrets;
 use crate::text::shell_quote;
-use crate::{Client, Scenario};
+use crate::{Client, DurationRange, Scenario};
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Program {
@@ -28,6 +28,8 @@ pub struct Program {
     pub aliases: Vec<String>,
     /// Further addresses of the cluster.
     pub broker_addresses: Vec<wire::sans_io::Endpoint>,
+    /// The time for which a thread that could run is now and then held back.
+    pub thread_delays: Option<DurationRange>,
     /// The variables of the programs that need this one.
     pub exports: SortedMap<String, String>,
     /// For a server, `command` is only the name of its executable.

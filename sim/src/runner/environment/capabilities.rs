@@ -30,6 +30,7 @@ pub enum Capability {
     /// A command in the `to` of a delivery.
     ResultCommands,
     BrokerAddresses,
+    ThreadDelays,
     Cut,
     Jam,
     ConnectionReset,
@@ -168,6 +169,7 @@ pub fn check(scenario: &Scenario, environment: &dyn Capabilities) -> Result<(), 
             (!program.needs.is_empty(), Capability::Dependencies, "needs"),
             (!program.aliases.is_empty(), Capability::Dependencies, "aliases"),
             (!program.broker_addresses.is_empty(), Capability::BrokerAddresses, "broker_addresses"),
+            (program.thread_delays.is_some(), Capability::ThreadDelays, "thread_delays"),
             (program.has_result_commands(), Capability::ResultCommands, "delivery"),
         ] {
             if is_set {

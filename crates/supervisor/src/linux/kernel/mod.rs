@@ -5,6 +5,7 @@
 //! before and after it the seed may choose another thread.
 
 mod datagrams;
+mod delays;
 mod descriptors;
 mod directories;
 mod dispatch;
@@ -109,6 +110,7 @@ pub struct Kernel {
     clock: Clock,
     schedule: ChaCha8Rng,
     entropy: ChaCha8Rng,
+    delays: Option<delays::Delays>,
     threads: BTreeMap<Id, Thread>,
     processes: BTreeMap<Id, Process>,
     zombies: Vec<Zombie>,
@@ -155,6 +157,7 @@ impl Kernel {
             clock,
             schedule: stream(0),
             entropy: stream(1),
+            delays: launch.thread_delays.map(|range| delays::Delays::new(range, stream(2))),
             threads: BTreeMap::new(),
             processes: BTreeMap::new(),
             zombies: Vec::new(),
@@ -226,6 +229,10 @@ impl Kernel {
                 }
                 continue;
             };
+            if let Some(until) = self.delays.as_mut().and_then(|delays| delays.draw(now)) {
+                self.thread(thread).held_until = until;
+                continue;
+            }
             let process = self.threads[&thread].process;
             match self.step(thread) {
                 Err(Failure::Died(status)) if self.processes.contains_key(&process) => {
@@ -265,7 +272,8 @@ impl Kernel {
     }
 
     fn choose_thread(&mut self) -> Option<Id> {
-        let is_ready = |thread: &Thread| matches!(thread.state, State::Ready);
+        let now = self.clock.now();
+        let is_ready = |thread: &Thread| matches!(thread.state, State::Ready) && thread.held_until <= now;
         let current = self.current.filter(|id| self.threads.get(id).is_some_and(is_ready));
         if current.is_some() && self.schedule.next_u32() % 100 >= SWITCH_PERCENT {
             return current;

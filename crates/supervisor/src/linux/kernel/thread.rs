@@ -14,6 +14,8 @@ pub struct Thread {
     pub real: Pid,
     pub process: Id,
     pub state: State,
+    /// The time before which the thread does not run, even if it is ready.
+    pub held_until: u64,
     /// The registers at the start of the latest system call. A notification updates only those that describe the call.
     pub registers: Registers,
     pub hold: Hold,
@@ -72,6 +74,7 @@ impl Thread {
             real,
             process,
             state: State::Ready,
+            held_until: 0,
             registers,
             hold: Hold::Ptrace,
             attempt: None,

@@ -237,7 +237,7 @@ impl Kernel {
     /// Returns the time at which the program can next run without an input.
     pub(super) fn deadline(&self) -> Option<u64> {
         let threads = self.threads.values().filter_map(|thread| match &thread.state {
-            State::Ready => Some(0),
+            State::Ready => Some(thread.held_until),
             State::Waiting(waiting) => waiting.deadline,
             State::Vfork | State::Exited => None,
         });

@@ -157,3 +157,23 @@ static void print_and_pause(void) {
     puts("ready");
     pause();
 }
+
+static volatile long ticks;
+
+static void *tick(void *unused) {
+    for (;; ticks++) usleep(1000);
+    return unused;
+}
+
+/* Sleeps often beside another thread. Prints the most ticks of that thread in one sleep, and the tenths of a second. */
+static void lateness(void) {
+    long most = 0;
+    tenths();
+    start(tick, NULL);
+    for (int i = 0; i < 3000; i++) {
+        long before = ticks;
+        usleep(1000);
+        if (ticks - before > most) most = ticks - before;
+    }
+    printf("%ld %ld", most, tenths());
+}

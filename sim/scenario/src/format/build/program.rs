@@ -7,8 +7,11 @@ use super::delivery::delivery;
 use crate::diagnostic::Diagnostic;
 use crate::format::program::Program;
 use crate::format::values::strings;
-use crate::syntax::read::scalar_to_string;
+use crate::syntax::read::{duration_range, scalar_to_string};
 use crate::syntax::tree::Tree;
+use crate::units::{Duration, DurationRange};
+
+const MAX_THREAD_DELAY: Duration = Duration(10_000_000_000);
 
 pub(super) fn program(tree: &Tree) -> Result<Program, Diagnostic> {
     with_command(tree, command(tree.required("command")?)?)
@@ -36,8 +39,19 @@ pub(super) fn with_command(tree: &Tree, command: Vec<String>) -> Result<Program,
         broker_addresses: tree
             .optional("broker_addresses", crate::format::broker_addresses::read)?
             .unwrap_or_default(),
+        thread_delays: tree.optional("thread_delays", thread_delays)?,
         ..Program::default()
     })
+}
+
+fn thread_delays(tree: &Tree) -> Result<DurationRange, Diagnostic> {
+    let range = duration_range(tree)?;
+    if range.high > MAX_THREAD_DELAY {
+        return Err(tree
+            .error(format!("found {}, but a thread is held back for at most {MAX_THREAD_DELAY}", range.high))
+            .help("use a range such as \"0ms..50ms\", or \"pause\" the whole program"));
+    }
+    Ok(range)
 }
 
 /// Parses a value that is passed to the operating system, whose strings end at a NUL.

@@ -24,7 +24,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use supervisor::Supervisor;
-use supervisor::protocol::{self, ExitStatus, Input, Launch, Output, Resume};
+use supervisor::protocol::{self, ExitStatus, Input, Launch, Output, Resume, ThreadDelays};
 use wire::Rope;
 use wire::sans_io::{ConnId, Endpoint, Instant, Nanos};
 
@@ -77,7 +77,7 @@ pub struct ProgramSpec {
     pub broker_addresses: BrokerAddresses,
 }
 
-/// How a server or a command that Highwater configures differs from a user's program.
+/// How a process differs from the default, which is a user's program.
 #[derive(Clone, Debug, Default)]
 pub struct LaunchOptions {
     /// It does not run as root, and is stopped with SIGINT: at SIGTERM, PostgreSQL waits for its clients to leave.
@@ -88,6 +88,7 @@ pub struct LaunchOptions {
     pub shares_dir_of: Option<ProcId>,
     /// Written to `HIGHWATER_DIR` before its first start.
     pub files: Option<Arc<DirImage>>,
+    pub thread_delays: Option<ThreadDelays>,
 }
 
 /// What runs in a program's process.
@@ -278,6 +279,7 @@ impl World {
             host_name: proc.name.to_string(),
             address: address_of(proc.host),
             seed,
+            thread_delays: spec.options.thread_delays,
             trace: self.traced_calls.is_some(),
         };
         Ok(Executor::Supervisor(Supervisor::start(&spec.host().supervisor, &launch)?))
