@@ -72,6 +72,8 @@ pub struct Options {
     pub reproduce: String,
     /// Fills [`Outcome::edn`].
     pub history: bool,
+    /// Fills [`Outcome::output`].
+    pub output: bool,
     /// Publishes the progress of the run, and lets another thread interrupt it.
     pub handle: Option<Arc<Handle>>,
     /// The listeners at `localhost:9092` and after it. Concurrent runs must have clones of one value.
@@ -85,12 +87,15 @@ pub struct Outcome {
     pub report: RunReport,
     /// The clients' history as EDN, if [`Options::history`] is set.
     pub edn: Option<String>,
+    /// All that programs have printed, if [`Options::output`] is set.
+    pub output: Option<String>,
 }
 
 /// Runs a scenario on a new cluster, which is removed at the end.
 pub fn run(scenario: &Scenario, options: &Options) -> Result<Outcome, LiveError> {
     let run_options = RunOptions {
         history: options.history,
+        output: options.output,
         handle: options.handle.clone(),
         ..RunOptions::of_seed(options.seed)
     };
@@ -113,7 +118,7 @@ pub fn run(scenario: &Scenario, options: &Options) -> Result<Outcome, LiveError>
     if env.supports(Capability::LogEndOffsets).is_err() {
         report.partitions.iter_mut().for_each(|partition| partition.log_end = None);
     }
-    Ok(Outcome { report, edn: runner.observer.take_history() })
+    Ok(Outcome { report, edn: runner.observer.take_history(), output: runner.observer.take_transcript() })
 }
 
 /// Starts the nodes of a run, and the proxy of its clients.

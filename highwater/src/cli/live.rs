@@ -65,14 +65,17 @@ pub fn run(
         kafka_home,
         reproduce,
         history,
+        output: args.output.is_some(),
         handle: Some(handle.clone()),
         ..Default::default()
     };
     warn_of_taken_ports(&options, scenario);
     let outcome =
         wait::for_run(handle, args.json, || live::run(scenario, &options)).map_err(|e| e.to_string())?;
-    if let (Some(path), Some(history)) = (&args.edn, outcome.edn) {
-        std::fs::write(path, history).map_err(|e| format!("{} cannot be written: {e}", path.display()))?;
+    for (path, text) in [(&args.edn, outcome.edn), (&args.output, outcome.output)] {
+        if let (Some(path), Some(text)) = (path, text) {
+            std::fs::write(path, text).map_err(|e| format!("{} cannot be written: {e}", path.display()))?;
+        }
     }
     Ok(outcome.report)
 }

@@ -48,6 +48,9 @@ pub struct RunArgs {
     /// Write the client history in EDN, for Jepsen's Kafka checker or `highwater check`
     #[arg(long, value_name = "FILE")]
     pub edn: Option<PathBuf>,
+    /// Write all that programs print, with the time, process and stream of each line
+    #[arg(long, value_name = "FILE")]
+    pub output: Option<PathBuf>,
     /// Write a film of the run: all events as JSON, compressed if the name ends in .gz
     #[arg(long, value_name = "FILE")]
     pub film: Option<PathBuf>,
@@ -134,6 +137,7 @@ pub fn run(args: &RunArgs) -> u8 {
         reproduce: reproduce(args, &scenario, seed),
         handle: Some(handle.clone()),
         history: args.edn.is_some(),
+        output: args.output.is_some(),
         ..RunOptions::default()
     };
     let outcome = match wait::for_run(&handle, args.json, || run_and_explain(args, &scenario, &options)) {
@@ -203,6 +207,7 @@ fn check_output_paths(args: &RunArgs, mark: &str) -> Result<(), String> {
     let writes = [
         ("--record", args.record.as_ref()),
         ("--edn", args.edn.as_ref()),
+        ("--output", args.output.as_ref()),
         ("--film", args.film.as_ref()),
         ("--html", args.html.as_ref()),
         ("--svg", args.svg.as_ref()),
@@ -273,8 +278,10 @@ fn write_files(
         };
         std::fs::write(path, record.to_text()).map_err(fail(path))?;
     }
-    if let (Some(path), Some(history)) = (&args.edn, &outcome.edn) {
-        std::fs::write(path, history).map_err(fail(path))?;
+    for (path, text) in [(&args.edn, &outcome.edn), (&args.output, &outcome.output)] {
+        if let (Some(path), Some(text)) = (path, text) {
+            std::fs::write(path, text).map_err(fail(path))?;
+        }
     }
     if let Some(path) = &args.trace {
         std::fs::write(path, outcome.trace.join("\n") + "\n").map_err(fail(path))?;

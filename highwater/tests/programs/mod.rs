@@ -278,3 +278,18 @@ fn thread_delays_change_a_run_that_still_repeats() {
         assert!(output.status.code() == Some(2) && text(&output).contains(expected), "{}", text(&output));
     }
 }
+
+#[test]
+fn the_whole_output_of_a_failed_run_is_saved_without_passwords() {
+    let script = "seq 1000; echo $API_TOKEN pg://app:$((6 * 7))tiger@db; sleep 2; printf 'password\\033[0m=hunter22\\033' >&2; exit 3";
+    let project =
+        Project::of(json!({ "command": ["sh", "-c", script], "env": { "API_TOKEN": "t0ken-4711" } }));
+    let report = project.run(" --output out.txt", 1);
+    assert_eq!(report["digest"], project.run("", 1)["digest"]);
+    let saved = std::fs::read_to_string(project.path("out.txt")).unwrap();
+    let lines: Vec<(&str, &str)> = saved.lines().filter_map(|line| line.trim().split_once(' ')).collect();
+    assert_eq!((lines.len(), lines[0].1, lines[1].1), (1004, "app --- started", "app out 1"), "{saved}");
+    assert_eq!(lines[1001].1, "app out [hidden] pg://app:[hidden]@db");
+    assert!(lines[1002].0.starts_with("2.0") && lines[1002].1.starts_with("app err password=[hidden]"));
+    assert!(lines[1003].1.starts_with("app --- exited") && !saved.contains('\u{1b}'));
+}

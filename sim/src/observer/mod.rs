@@ -38,6 +38,7 @@ pub mod session_log;
 pub mod stats;
 mod subscriber;
 mod timeline;
+mod transcript;
 
 use std::sync::Arc;
 
@@ -170,6 +171,8 @@ pub struct Observer {
     pub group_history: Option<Box<GroupHistory>>,
     /// History for external checkers, if requested.
     export: Option<Box<Export>>,
+    /// The output of programs, if requested.
+    transcript: Option<Box<transcript::Transcript>>,
     /// Records the film, if requested.
     pub(crate) recorder: Recorder,
     /// Events captured for explanations, when a run with findings is replayed.
@@ -209,6 +212,7 @@ impl Observer {
             damage: DamageEvents::default(),
             group_history: None,
             export: None,
+            transcript: None,
             recorder: Recorder::default(),
             recordings: Vec::new(),
             session_log: None,

@@ -182,7 +182,7 @@ fn severity(line: &str) -> Severity {
 }
 
 /// Removes the escape sequences for colours.
-fn without_styles(line: &str) -> String {
+pub(super) fn without_styles(line: &str) -> String {
     let mut parts = line.split("\u{1b}[");
     let mut plain = parts.next().unwrap_or_default().to_owned();
     for part in parts {

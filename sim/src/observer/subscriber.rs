@@ -121,6 +121,7 @@ macro_rules! for_each_subscriber {
             $observer.coverage, *$observer.checkers,
             $observer.clients.counter(&mut $observer.checkers),
             $observer.consoles,
+            $observer.transcript,
             $observer.restarts,
             $observer.outages,
             $observer.programs,

@@ -66,6 +66,8 @@ pub struct RunOptions {
     pub frame_bytes: bool,
     /// Fills [`Outcome::edn`].
     pub history: bool,
+    /// Fills [`Outcome::output`].
+    pub output: bool,
     /// Recorders for the events behind findings. They are returned in [`Outcome::recordings`].
     pub recordings: Vec<Recording>,
     /// Lowers the scenario's limit of virtual time.
@@ -101,6 +103,9 @@ pub struct Outcome {
     pub traced_calls: Vec<usize>,
     /// The clients' history as EDN, if [`RunOptions::history`] is set.
     pub edn: Option<String>,
+    /// Each line that a program has printed, with its time, process and stream and without passwords, if
+    /// [`RunOptions::output`] is set.
+    pub output: Option<String>,
     /// The time at which each send was acknowledged, in seconds, if [`RunOptions::history`] is set.
     pub ack_seconds: Vec<f64>,
     /// The recording of the run, if [`RunOptions::film`] or [`RunOptions::frame_bytes`] is set.
@@ -231,6 +236,7 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
         film: runner.observer.finish_film(&mut world),
         ack_seconds: runner.observer.ack_seconds(),
         edn: runner.observer.take_history(),
+        output: runner.observer.take_transcript(),
         recordings: runner.observer.take_recordings(),
     })
 }

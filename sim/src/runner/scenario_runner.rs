@@ -169,6 +169,9 @@ impl ScenarioRunner {
         if options.history {
             runner.observer.start_export(Export::new(&runner.scenario, options.seed));
         }
+        if options.output {
+            runner.observer.start_transcript(&runner.scenario);
+        }
         if options.film || options.frame_bytes {
             runner.observer.recorder.start(options.frame_bytes).set_scenario(&runner.scenario);
         }
