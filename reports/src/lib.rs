@@ -35,7 +35,7 @@ pub use cause::{Cause, CausingStep, Proof};
 pub use mirror::{CopyCounts, FailoverReads, FailoverReport, GroupFailover, MirrorReport};
 pub use outage::{OutageKind, OutagePhase, OutageReport};
 pub use program::{
-    DeliveryReport, FinalState, InputOutcome, Outcomes, PlaceRole, ProgramReport, ProgramWarning,
+    Crash, DeliveryReport, FinalState, InputOutcome, Outcomes, PlaceRole, ProgramReport, ProgramWarning,
 };
 pub use verb::VerbKind;
 
@@ -143,7 +143,7 @@ pub struct RunReport {
     pub scope: scope::Scope,
     /// By client name.
     pub clients: BTreeMap<String, ClientReport>,
-    /// The programs that were started, by client name. Empty if the run did not reach its end.
+    /// The programs that were started, by client name. A run that did not reach its end has only those that crashed.
     pub programs: BTreeMap<String, ProgramReport>,
     /// The groups that a coordinator knew at the end, by name.
     pub groups: BTreeMap<String, GroupReport>,

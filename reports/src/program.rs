@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::plain::counted;
 
 /// The activity of a program in a run.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct ProgramReport {
     /// The number of times that an instance was started.
     pub starts: u64,
@@ -14,6 +14,23 @@ pub struct ProgramReport {
     pub warnings: Vec<ProgramWarning>,
     /// The most telling errors that it or its results commands printed. Not a part of the JSON report.
     pub errors: Vec<String>,
+    /// The different crashes of its instances, in the order of their first occurrence.
+    pub crashes: Vec<Crash>,
+}
+
+/// The exits of a program with one code and one error. The texts are those of the first.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Crash {
+    /// Signal N is 128 + N.
+    pub exit_code: i32,
+    /// The most telling of its last lines, such as an exception or a panic. It is empty if there is none.
+    pub error: String,
+    /// The exit code and the error without numbers, ids and addresses. It is equal for the same crash in other runs.
+    pub signature: String,
+    pub count: u32,
+    pub first_at_seconds: f64,
+    /// The warning about it, exactly as the run's warnings have it.
+    pub text: String,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -162,6 +162,18 @@ struct Program<'a> {
     starts: u64,
     delivery: Option<Delivery<'a>>,
     warnings: Vec<Warning<'a>>,
+    crashes: Vec<Crash<'a>>,
+}
+
+/// See [`crate::Crash`].
+#[derive(Serialize)]
+struct Crash<'a> {
+    exit_code: i32,
+    error: &'a str,
+    signature: &'a str,
+    count: u32,
+    first_at_seconds: f64,
+    text: &'a str,
 }
 
 #[derive(Serialize)]
@@ -286,7 +298,15 @@ fn program(program: &ProgramReport) -> Program<'_> {
         accepts_any: delivery.accepts_any,
     });
     let warnings = program.warnings.iter().map(|warning| Warning { name: warning.name, text: &warning.text });
-    Program { starts: program.starts, delivery, warnings: warnings.collect() }
+    let crashes = program.crashes.iter().map(|crash| Crash {
+        exit_code: crash.exit_code,
+        error: &crash.error,
+        signature: &crash.signature,
+        count: crash.count,
+        first_at_seconds: round(crash.first_at_seconds, 3),
+        text: &crash.text,
+    });
+    Program { starts: program.starts, delivery, warnings: warnings.collect(), crashes: crashes.collect() }
 }
 
 fn step(step: &StepReport) -> Step<'_> {

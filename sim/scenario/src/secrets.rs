@@ -137,7 +137,11 @@ impl Secrets {
     pub fn hide_in_report(&self, report: &mut RunReport) {
         let steps = report.steps.iter_mut().flat_map(|step| [&mut step.text, &mut step.detail]);
         let violations = report.violations.iter_mut().map(|violation| &mut violation.explanation);
-        for text in steps.chain(violations).chain(&mut report.reason).chain(&mut report.warnings) {
+        let crashes = report.programs.values_mut().flat_map(|program| &mut program.crashes);
+        let crashes = crashes.flat_map(|crash| [&mut crash.text, &mut crash.error, &mut crash.signature]);
+        for text in
+            steps.chain(violations).chain(crashes).chain(&mut report.reason).chain(&mut report.warnings)
+        {
             *text = self.hide_known(text).into_owned();
         }
     }

@@ -6,7 +6,8 @@
 mod clients;
 mod cluster;
 mod coverage;
-pub(crate) mod damage;
+pub(crate) mod crashes;
+mod damage;
 pub(crate) mod dependencies;
 mod dispatch;
 pub(crate) mod export;
@@ -35,6 +36,7 @@ pub(crate) mod result_commands;
 mod roles;
 mod selection;
 pub mod session_log;
+mod stack_traces;
 pub mod stats;
 mod subscriber;
 mod timeline;

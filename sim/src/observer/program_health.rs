@@ -14,6 +14,7 @@ use scenario::builtin::Report;
 use scenario::program::Source;
 use world::{ProcEvent, ProgramEvent, SimEvent, SimEventKind, SimTime, World};
 
+use super::crashes::{Crashes, Exit, LastErrors, fault_signal};
 use super::dependencies::Dependencies;
 use super::missing_file::{self, MissingFile};
 use super::program_output::{Output, Quote, readable};
@@ -39,6 +40,8 @@ const MAX_REFUSED: usize = 4;
 pub struct ProgramHealth {
     processes: SortedMap<String, Health>,
     pub(crate) dependencies: Dependencies,
+    /// By client.
+    crashes: SortedMap<String, Crashes>,
     fatal: Option<ProgramProblem>,
 }
 
@@ -70,11 +73,11 @@ struct Health {
     refused_outside_cluster: SortedSet<String>,
     /// The exit code of the last incarnation, if that failed without being asked to stop.
     crash_code: Option<i32>,
-    total_crashes: u32,
     /// The length of the current series of crashes, and the longest life of its incarnations.
     crashes: u32,
     longest_life: Nanos,
     output: Output,
+    last_errors: LastErrors,
     /// The output up to the last crash.
     crash_output: Quote,
     /// The lines that said that something was not found, before the process had connected.
@@ -155,21 +158,34 @@ impl ProgramHealth {
     pub(crate) fn record(&mut self, name: &str, event: &SimEvent, world: Option<&World>) {
         let Some(health) = self.processes.get_mut(name) else { return };
         self.dependencies.record(name, event);
-        health.output.record(&event.kind);
+        if let Some((kind, line)) = health.output.record(&event.kind) {
+            health.last_errors.record(event.at, kind, line);
+        }
         let had_outage = |health: &Health| {
             let since = health.started_at.unwrap_or(event.at);
             world.is_some_and(|world| self.dependencies.had_outage(world, name, &health.needs, since))
         };
+        // To exit and be restarted is a correct way to wait for a database.
+        let mut is_waiting = false;
+        if let SimEventKind::Proc(ProcEvent::Exited { code }) = event.kind
+            && code != 0
+        {
+            is_waiting = health.restarts && had_outage(health);
+            if fault_signal(code).is_some() || !is_waiting && !health.asked_to_stop {
+                let exit =
+                    Exit { process: name, at: event.at, code, was_asked_to_stop: health.asked_to_stop };
+                self.crashes.get_or_default(health.client.clone()).add(
+                    &exit,
+                    &health.last_errors,
+                    &health.output,
+                );
+            }
+        }
         let problem = match &event.kind {
             SimEventKind::Proc(ProcEvent::Exited { code: 0 }) if health.serves() && !health.asked_to_stop => {
                 Some(ProgramProblem::StoppedServing { name: name.to_owned(), output: health.output.quote() })
             }
-            // To exit and be restarted is a correct way to wait for a database.
-            SimEventKind::Proc(ProcEvent::Exited { code })
-                if *code != 0 && health.restarts && had_outage(health) =>
-            {
-                None
-            }
+            SimEventKind::Proc(_) if is_waiting => None,
             SimEventKind::Proc(change) => health.on_process_event(name, event.at, change),
             SimEventKind::Stdout(line) => health.count_output(name, line),
             SimEventKind::Stderr(line) => {
@@ -237,7 +253,16 @@ impl ProgramHealth {
         missing_file::find(scenario, &name, lines).map_or(Ok(()), Err)
     }
 
-    /// Describes each limit of the supervisor that a program has met, and its crashes.
+    /// Returns the different crashes of a program, each with the first sentence of its text.
+    pub(crate) fn crashes(
+        &self,
+        client: &str,
+        seconds: &dyn Fn(SimTime) -> f64,
+    ) -> Vec<(reports::Crash, String)> {
+        self.crashes.get(client).map_or_else(Vec::new, |crashes| crashes.reports(client, seconds))
+    }
+
+    /// Describes each limit of the supervisor that a program has met.
     pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
         self.processes
             .iter()
@@ -337,6 +362,7 @@ impl Health {
             ProcEvent::Started { .. } => {
                 (self.started_at, self.asked_to_stop, self.crash_code) = (Some(at), false, None);
                 self.output.restart();
+                self.last_errors = LastErrors::default();
             }
             ProcEvent::OpenFailed { reason } => {
                 return Some(ProgramProblem::CannotStart { name: name.to_owned(), reason: reason.clone() });
@@ -365,7 +391,6 @@ impl Health {
             (self.crashes, self.longest_life) = (0, Nanos::ZERO);
         }
         self.crashes += 1;
-        self.total_crashes += 1;
         self.longest_life = self.longest_life.max(life);
         (self.crash_code, self.crash_output) = (Some(code), self.output.quote());
         let (name, crashes, output) = (name.to_owned(), self.crashes, self.output.quote());
@@ -391,11 +416,6 @@ impl Health {
         let mut warnings: Vec<String> =
             self.notices.iter().map(|notice| format!("{name} {notice}")).collect();
         warnings.extend(self.registry_problems.iter().map(|problem| format!("{name} {problem}")));
-        match self.total_crashes {
-            0 => {}
-            1 => warnings.push(format!("{name} crashed once{}", self.crash_output)),
-            count => warnings.push(format!("{name} crashed {count} times{}", self.crash_output)),
-        }
         warnings
     }
 

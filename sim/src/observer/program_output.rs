@@ -9,6 +9,8 @@ use std::fmt;
 use serde_json::Value;
 use world::SimEventKind;
 
+use super::stack_traces::{Part, Trace, is_frame};
+
 /// The number of last lines that are kept of each stream.
 const TAIL_LINES: usize = 12;
 /// The number of different errors that are kept from the beginning, and again from the end.
@@ -28,13 +30,40 @@ enum Severity {
     Error,
 }
 
+/// What a line may say about the end of its process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LineKind {
+    Exception,
+    /// An error or a warning.
+    Problem,
+    /// A line on standard error without the level of a log, as programs print before they exit.
+    Message,
+    Routine,
+}
+
 /// A bounded part of a program's output.
 #[derive(Clone, Debug, Default)]
 pub struct Output {
-    stdout: VecDeque<String>,
-    stderr: VecDeque<String>,
     errors: Distinct,
     warnings: Distinct,
+    incarnation: Incarnation,
+}
+
+/// The output since the last start.
+#[derive(Clone, Debug, Default)]
+struct Incarnation {
+    stdout: Stream,
+    stderr: Stream,
+    errors: Distinct,
+    /// The first error that calls itself fatal, of which later ones are consequences.
+    fatal: Option<(String, String)>,
+    last_exception: Option<(String, String)>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Stream {
+    tail: VecDeque<String>,
+    trace: Trace,
 }
 
 /// The first and the last lines that differ in more than their numbers, each with its words.
@@ -63,35 +92,54 @@ impl Quote {
 }
 
 impl Output {
-    /// Records an event, if it is a printed line.
-    pub(crate) fn record(&mut self, event: &SimEventKind) {
-        let (tail, line) = match event {
-            SimEventKind::Stdout(line) => (&mut self.stdout, line),
-            SimEventKind::Stderr(line) => (&mut self.stderr, line),
-            _ => return,
+    /// Records an event, if it is a printed line. Returns the line without styles, unless it is left out.
+    pub(crate) fn record(&mut self, event: &SimEventKind) -> Option<(LineKind, &str)> {
+        let Incarnation { stdout, stderr, errors, fatal, last_exception } = &mut self.incarnation;
+        let (Stream { tail, trace }, line) = match event {
+            SimEventKind::Stdout(line) => (stdout, line),
+            SimEventKind::Stderr(line) => (stderr, line),
+            _ => return None,
         };
-        let line = without_styles(line.trim_end());
-        // The first frame says where an exception was thrown.
-        if line.is_empty() || is_stack_frame(&line) && tail.back().is_some_and(|last| is_stack_frame(last)) {
-            return;
-        }
-        match severity(&line) {
+        let line = Some(without_styles(line.trim_end())).filter(|line| !line.is_empty())?;
+        let part = trace.read(&line);
+        let severity = match part {
+            Part::DistantFrame => return None,
+            Part::Frame => Severity::Routine,
+            Part::Exception => Severity::Error,
             // Every idempotent producer of librdkafka logs this on a new cluster.
-            _ if line.ends_with("Coordinator load in progress: retrying") => {}
-            Severity::Error => self.errors.add(&line),
-            Severity::Warning => self.warnings.add(&line),
+            Part::None if line.ends_with("Coordinator load in progress: retrying") => Severity::Routine,
+            Part::None => severity(&line),
+        };
+        match severity {
+            Severity::Error => {
+                let error = (wording(&line), line.clone());
+                self.errors.add(&error);
+                errors.add(&error);
+                if part == Part::Exception {
+                    *last_exception = Some(error);
+                } else if fatal.is_none() && words(&line).any(|word| word.eq_ignore_ascii_case("fatal")) {
+                    *fatal = Some(error);
+                }
+            }
+            Severity::Warning => self.warnings.add(&(wording(&line), line.clone())),
             Severity::Routine => {}
         }
+        let kind = match part {
+            Part::Exception => LineKind::Exception,
+            _ if severity != Severity::Routine => LineKind::Problem,
+            Part::None if matches!(event, SimEventKind::Stderr(_)) && is_message(&line) => LineKind::Message,
+            _ => LineKind::Routine,
+        };
         if tail.len() == TAIL_LINES {
             tail.pop_front();
         }
         tail.push_back(line);
+        tail.back().map(|line| (kind, line.as_str()))
     }
 
     /// Forgets the last lines, but not the errors, when the program starts again.
     pub(crate) fn restart(&mut self) {
-        self.stdout.clear();
-        self.stderr.clear();
+        self.incarnation = Incarnation::default();
     }
 
     fn problems(&self) -> &[(String, String)] {
@@ -105,18 +153,33 @@ impl Output {
 
     /// Returns the end of the more telling stream, and the errors that are not in it.
     pub(crate) fn quote(&self) -> Quote {
+        self.quote_with(self.problems())
+    }
+
+    /// Like [`Output::quote`], without the errors of earlier incarnations.
+    pub(crate) fn quote_incarnation(&self) -> Quote {
+        self.quote_with(&self.incarnation.errors.0)
+    }
+
+    fn quote_with(&self, problems: &[(String, String)]) -> Quote {
+        let Incarnation { stdout, stderr, fatal, last_exception, .. } = &self.incarnation;
+        let (stdout, stderr) = (&stdout.tail, &stderr.tail);
         let has_error = |tail: &VecDeque<String>| tail.iter().any(|line| severity(line) == Severity::Error);
-        let (heading, tail) =
-            match self.stderr.is_empty() || has_error(&self.stdout) && !has_error(&self.stderr) {
-                true => ("Its standard output ends with:", &self.stdout),
-                false => ("Its standard error ends with:", &self.stderr),
-            };
+        let (heading, tail) = match stderr.is_empty() || has_error(stdout) && !has_error(stderr) {
+            true => ("Its standard output ends with:", stdout),
+            false => ("Its standard error ends with:", stderr),
+        };
         let mut tail: Vec<(String, &String)> = tail.iter().map(|line| (wording(line), line)).collect();
         // A loop would fill the quote with one line.
         tail.reverse();
         tail.dedup_by(|earlier, later| earlier.0 == later.0);
         tail.reverse();
-        let others = self.problems().iter().filter(|(words, _)| tail.iter().all(|(shown, _)| shown != words));
+        // The errors between the first and the last ones are gone, but these two must not be.
+        let is_gone = |(words, _): &&(String, String)| problems.iter().all(|(kept, _)| kept != words);
+        let (first, last) = problems.split_at(problems.len().min(ERRORS_AT_EACH_END));
+        let all =
+            first.iter().chain([fatal, last_exception].into_iter().flatten().filter(is_gone)).chain(last);
+        let others = all.filter(|(words, _)| tail.iter().all(|(shown, _)| shown != words));
         let mut quote = Quote::default();
         quote.add("It logged:", &others.map(|(_, line)| readable(line)).collect::<Vec<_>>());
         quote.add(heading, &tail.iter().map(|(_, line)| readable(line)).collect::<Vec<_>>());
@@ -125,15 +188,14 @@ impl Output {
 }
 
 impl Distinct {
-    fn add(&mut self, line: &str) {
-        let words = wording(line);
-        if self.0.iter().any(|(known, _)| *known == words) {
+    fn add(&mut self, line: &(String, String)) {
+        if self.0.iter().any(|(known, _)| *known == line.0) {
             return;
         }
         if self.0.len() == 2 * ERRORS_AT_EACH_END {
             self.0.remove(ERRORS_AT_EACH_END);
         }
-        self.0.push((words, line.to_owned()));
+        self.0.push(line.clone());
     }
 }
 
@@ -148,14 +210,18 @@ fn wording(line: &str) -> String {
     words(line).filter(|word| !word.contains(|c: char| c.is_ascii_digit())).collect()
 }
 
-/// Recognises the frames of Java, .NET and JavaScript.
-fn is_stack_frame(line: &str) -> bool {
-    line.starts_with([' ', '\t']) && ["at ", "... "].iter().any(|start| line.trim_start().starts_with(start))
+/// Returns false for a line that continues another, or has the level of a log. librdkafka's begin with `%` and a digit.
+fn is_message(line: &str) -> bool {
+    let is_level =
+        |word: &str| ["info", "debug", "trace"].iter().any(|level| word.eq_ignore_ascii_case(level));
+    !line.starts_with([' ', '\t', '%', '{'])
+        && line.contains(char::is_alphabetic)
+        && !words(line).any(is_level)
 }
 
 fn severity(line: &str) -> Severity {
     // Frames, and the settings that Kafka's Java clients list, name exceptions without being one.
-    if line.starts_with('\t') || is_stack_frame(line) {
+    if line.starts_with('\t') || is_frame(line) {
         return Severity::Routine;
     }
     // The levels of pino and of MongoDB.
@@ -226,8 +292,8 @@ mod tests {
 
     fn output(stdout: &str, stderr: &str) -> Output {
         let mut output = Output::default();
-        stderr.lines().for_each(|line| output.record(&SimEventKind::Stderr(line.to_owned())));
-        stdout.lines().for_each(|line| output.record(&SimEventKind::Stdout(line.to_owned())));
+        stderr.lines().for_each(|line| _ = output.record(&SimEventKind::Stderr(line.to_owned())));
+        stdout.lines().for_each(|line| _ = output.record(&SimEventKind::Stdout(line.to_owned())));
         output
     }
 
@@ -260,7 +326,7 @@ mod tests {
         for length in (0..400).step_by(7) {
             output.record(&SimEventKind::Stdout(line(length)));
             let quote = output.quote().to_string();
-            assert!(quote.chars().count() < 22 * MAX_LINE_CHARS && !quote.contains(['\0', '\u{1b}']));
+            assert!(quote.chars().count() < 24 * MAX_LINE_CHARS && !quote.contains(['\0', '\u{1b}']));
         }
     }
 }

@@ -144,6 +144,11 @@ impl Observer {
         FinalEvidence { checkers: &self.checkers, scenario, partitions: partitions.collect() }
     }
 
+    /// Returns the different crashes of a program, each with the first sentence of its text.
+    pub(crate) fn crashes(&self, client: &str) -> Vec<(reports::Crash, String)> {
+        self.programs.crashes(client, &|at| self.seconds(at))
+    }
+
     /// Judges the programs after the final read.
     pub(crate) fn judge_programs(&self, scenario: &Scenario) -> Option<ProgramVerdict> {
         self.verdicts.as_ref().map(|verdicts| verdicts.programs.judge(&self.evidence(scenario)))

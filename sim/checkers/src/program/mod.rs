@@ -343,6 +343,11 @@ impl Programs {
         Operations::of(&self.cases(&placement, cluster).collect::<Vec<_>>())
     }
 
+    /// Returns the part of a program's report that needs no final read.
+    pub fn activity(&self, program: usize) -> ProgramReport {
+        ProgramReport { starts: self.journals[program].runs.len() as u64, ..ProgramReport::default() }
+    }
+
     /// Judges all programs, after the final read.
     pub fn judge(&self, cluster: &dyn ClusterEvidence) -> ProgramVerdict {
         let placement = Placement::new(&self.journals, &self.log, cluster);
@@ -358,7 +363,7 @@ impl Programs {
                 let duplicated = verdict.duplicated.entry(process.clone()).or_default();
                 *duplicated += u64::from(matches!(anomaly, Anomaly::Repeated(_)));
             }
-            let (mut report, mut abandoned) = (ProgramReport::default(), 0);
+            let (mut report, mut abandoned) = (self.activity(index), 0);
             if let Some((delivery, (ending, ends))) = journal.delivery.as_ref().zip(self.endings.get(&index))
             {
                 let mut judgement = case.judge(delivery, *ending, ends);
@@ -366,7 +371,7 @@ impl Programs {
                 (report.delivery, abandoned) = (Some(judgement.report(delivery)), judgement.abandoned);
                 verdict.problems.extend(judgement.problem);
             }
-            (report.starts, report.warnings) = (journal.runs.len() as u64, case.warnings(abandoned));
+            report.warnings = case.warnings(abandoned);
             verdict.reports.insert(journal.name.clone(), report);
         }
         reads::for_each_anomaly(&cases, &mut |anomaly| anomaly.finding.add_to(&mut history));

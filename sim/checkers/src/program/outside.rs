@@ -315,7 +315,7 @@ impl<'a> OutsideClients<'a> {
             starts: 1,
             delivery: Some(judgement.report(&checked)),
             warnings,
-            errors: Vec::new(),
+            ..ProgramReport::default()
         };
         DeliveryVerdict { findings: judgement.findings, problem: judgement.problem, report }
     }

@@ -46,6 +46,9 @@ impl ScenarioRunner {
             program.errors = self.observer.programs.errors(&client.name);
             program.errors.extend(commands.flat_map(|command| command.stderr.errors()));
         }
+        self.add_crashes(&mut programs);
+        let crashes = programs.values().flat_map(|program| &program.crashes);
+        let crash_warnings: Vec<String> = crashes.map(|crash| crash.text.clone()).collect();
         let mut report = RunReport {
             scenario: scenario.name.clone(),
             variant: scenario.variant.clone(),
@@ -86,6 +89,7 @@ impl ScenarioRunner {
                 .chain(&self.chaos_warnings)
                 .cloned()
                 .chain(self.observer.programs.warnings())
+                .chain(crash_warnings)
                 .chain(self.observer.intercepts.warnings())
                 .collect(),
             reproduce: reproduce.to_owned(),
@@ -95,6 +99,19 @@ impl ScenarioRunner {
         report.scope = self.scope(&report);
         scenario.secrets.hide_in_report(&mut report);
         report
+    }
+
+    /// Adds the crashes of programs, also of those that were not judged because the run has ended early.
+    fn add_crashes(&self, programs: &mut BTreeMap<String, reports::ProgramReport>) {
+        for (index, (client, _)) in self.scenario.programs().enumerate() {
+            for (crash, _) in self.observer.crashes(&client.name) {
+                let unjudged = || {
+                    let verdicts = self.observer.verdicts.as_ref();
+                    verdicts.map(|verdicts| verdicts.programs.activity(index)).unwrap_or_default()
+                };
+                programs.entry(client.name.clone()).or_insert_with(unjudged).crashes.push(crash);
+            }
+        }
     }
 
     fn ribbon(&self) -> Option<reports::Ribbon> {

@@ -1,0 +1,235 @@
+//! Tells the crashes of a program apart, by the exit code and by the error that it printed last.
+
+use reports::Crash;
+use reports::plain::counted;
+use wire::sans_io::Nanos;
+use world::SimTime;
+
+use super::program_output::{LineKind, Output, Quote, readable};
+
+/// The number of different crashes that are kept of one program.
+const MAX_DISTINCT: usize = 16;
+/// The time that a program may take to shut down after it has printed an exception, and after any other error.
+const AFTER_EXCEPTION: Nanos = Nanos::from_secs(10);
+const AFTER_ERROR: Nanos = Nanos::from_secs(1);
+/// A signal ends a process at once, so only a line just before it belongs to it.
+const BEFORE_SIGNAL: Nanos = Nanos::from_millis(50);
+
+/// Returns the name of the signal behind an exit code, if a process gets it for a fault of its own.
+pub(super) fn fault_signal(exit_code: i32) -> Option<&'static str> {
+    Some(match exit_code.checked_sub(128)? {
+        4 => "SIGILL",
+        5 => "SIGTRAP",
+        6 => "SIGABRT",
+        7 => "SIGBUS",
+        8 => "SIGFPE",
+        11 => "SIGSEGV",
+        31 => "SIGSYS",
+        _ => return None,
+    })
+}
+
+/// The last lines of one incarnation that may say why it ends.
+#[derive(Clone, Debug, Default)]
+pub(super) struct LastErrors {
+    exception: Option<(SimTime, String)>,
+    other: Option<(SimTime, String)>,
+}
+
+impl LastErrors {
+    pub(super) fn record(&mut self, at: SimTime, kind: LineKind, line: &str) {
+        match (kind, &mut self.exception) {
+            (LineKind::Exception, _) => self.exception = Some((at, line.to_owned())),
+            // Rust prints the message of a panic below its place.
+            (_, Some((_, panic))) if panic.starts_with("thread '") && panic.ends_with(':') => {
+                *panic = format!("{panic} {line}.");
+            }
+            (LineKind::Problem | LineKind::Message, _) => self.other = Some((at, line.to_owned())),
+            (LineKind::Routine, _) => {}
+        }
+    }
+
+    /// Returns the line that best explains an exit, or an empty string.
+    fn cause(&self, at: SimTime, exit_code: i32) -> String {
+        let candidates = [(&self.exception, AFTER_EXCEPTION), (&self.other, AFTER_ERROR)];
+        let recent = candidates.into_iter().find_map(|(line, limit)| {
+            let limit = if fault_signal(exit_code).is_some() { BEFORE_SIGNAL } else { limit };
+            line.as_ref().filter(|(printed, _)| at.since(*printed) <= limit)
+        });
+        recent.map_or_else(String::new, |(_, line)| readable(line))
+    }
+}
+
+/// The exit of a process that counts as a crash.
+pub(super) struct Exit<'a> {
+    pub process: &'a str,
+    pub at: SimTime,
+    pub code: i32,
+    pub was_asked_to_stop: bool,
+}
+
+/// The different crashes of the instances of one program, in the order of their first occurrence.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Crashes(Vec<Distinct>);
+
+/// All fields but `count` describe the first occurrence.
+#[derive(Clone, Debug)]
+struct Distinct {
+    signature: String,
+    count: u32,
+    process: String,
+    at: SimTime,
+    exit_code: i32,
+    was_asked_to_stop: bool,
+    error: String,
+    quote: Quote,
+}
+
+impl Crashes {
+    pub(super) fn add(&mut self, exit: &Exit<'_>, errors: &LastErrors, output: &Output) {
+        let error = errors.cause(exit.at, exit.code);
+        let signature = signature(exit.code, &error);
+        if let Some(known) = self.0.iter_mut().find(|known| known.signature == signature) {
+            known.count += 1;
+        } else if self.0.len() < MAX_DISTINCT {
+            self.0.push(Distinct {
+                signature,
+                count: 1,
+                process: exit.process.to_owned(),
+                at: exit.at,
+                exit_code: exit.code,
+                was_asked_to_stop: exit.was_asked_to_stop,
+                error,
+                quote: output.quote_incarnation(),
+            });
+        }
+    }
+
+    /// Returns each crash, and the first sentence of its text. `seconds` gives the times of the report.
+    pub(super) fn reports(&self, program: &str, seconds: &dyn Fn(SimTime) -> f64) -> Vec<(Crash, String)> {
+        let report = |crash: &Distinct| {
+            let first_at_seconds = seconds(crash.at).max(0.0);
+            let headline = crash.headline(program, first_at_seconds);
+            let report = Crash {
+                exit_code: crash.exit_code,
+                error: crash.error.clone(),
+                signature: crash.signature.clone(),
+                count: crash.count,
+                first_at_seconds,
+                text: format!("{headline}{}", crash.quote),
+            };
+            (report, headline)
+        };
+        self.0.iter().map(report).collect()
+    }
+}
+
+impl Distinct {
+    fn headline(&self, program: &str, seconds: f64) -> String {
+        let Distinct { process, exit_code, error, .. } = self;
+        let mut text = match self.count {
+            1 => format!("{process} crashed once, at {seconds:.3} s"),
+            count => {
+                let instance = if process == program { String::new() } else { format!(" as {process}") };
+                format!(
+                    "{program} crashed {}, first{instance} at {seconds:.3} s",
+                    counted(u64::from(count), "time")
+                )
+            }
+        };
+        text += if self.was_asked_to_stop { ", after SIGTERM" } else { "" };
+        text += &format!(", with exit code {exit_code}");
+        text.extend(fault_signal(*exit_code).map(|signal| format!(" ({signal})")));
+        text.extend((!error.is_empty()).then(|| format!(" and the error \"{error}\"")));
+        text
+    }
+}
+
+/// Returns the exit code and the words of an error, except those with digits. Hyphens keep a UUID together.
+fn signature(exit_code: i32, error: &str) -> String {
+    let words = error.split(|c: char| !c.is_alphanumeric() && !"_-".contains(c));
+    let words = words.filter(|word| word.contains(char::is_alphabetic) && !word.contains(char::is_numeric));
+    words.fold(exit_code.to_string(), |signature, word| signature + " " + word)
+}
+
+#[cfg(test)]
+mod tests {
+    use world::SimEventKind;
+
+    use super::*;
+
+    /// Returns the crashes of incarnations that print these lines to standard error, and exit with these codes.
+    /// The line `...` lets two seconds pass.
+    fn crashes(incarnations: &[(&str, i32)]) -> Vec<Crash> {
+        let (mut crashes, mut output, mut at) = (Crashes::default(), Output::default(), SimTime::ZERO);
+        for (text, code) in incarnations {
+            let mut errors = LastErrors::default();
+            output.restart();
+            for line in text.lines() {
+                if line == "..." {
+                    at = at + Nanos::from_secs(2);
+                } else if let Some((kind, line)) = output.record(&SimEventKind::Stderr(line.to_owned())) {
+                    errors.record(at, kind, line);
+                }
+            }
+            let exit = Exit { process: "app", at, code: *code, was_asked_to_stop: false };
+            crashes.add(&exit, &errors, &output);
+        }
+        crashes.reports("app", &|at| at.0 as f64 / 1e9).into_iter().map(|(crash, _)| crash).collect()
+    }
+
+    const TRACEBACK: &str =
+        "Traceback (most recent call last):\n  File \"a.py\", line 1\n    raise AError(x)\n";
+
+    #[test]
+    fn the_error_is_the_most_telling_line_and_is_quoted() {
+        let goroutines =
+            "goroutine 1 [running]:\npanic({0x1})\n\t/a.go:1\nmain.(*T).run(0x2)\n\t/b.go:2\n".repeat(9);
+        let noise: String = ('a'..='z').map(|letter| format!("%4|1.2|TERMINATE| {letter}\n")).collect();
+        let cases = [
+            (format!("{TRACEBACK}a.NoBrokers: none\n{noise}..."), 1, "a.NoBrokers: none"),
+            (format!("{TRACEBACK}Full\nException ignored in: x\n{TRACEBACK}OSError: closed"), 1, "Full"),
+            (format!("panic: index 3\n{goroutines}"), 2, "panic: index 3"),
+            (
+                "Exception in thread \"main\" a.B\n\tat c\nCaused by: d.E: f\n\tat g".to_owned(),
+                1,
+                "Caused by: d.E: f",
+            ),
+            ("KafkaJSError: gone\n    at f (a.js:1)\n}\nNode.js v20.1.0".to_owned(), 1, "KafkaJSError: gone"),
+            ("thread 'main' panicked at a.rs:1:\nno price\nnote: run".to_owned(), 101, "no price"),
+            (
+                "ERROR refused\n...\ncontext deadline exceeded\nINFO bye".to_owned(),
+                1,
+                "context deadline exceeded",
+            ),
+            ("a.c:7: f: Assertion `p' failed.".to_owned(), 134, "Assertion `p' failed."),
+            ("OSError: handled\n...".to_owned(), 139, ""),
+        ];
+        for (text, code, error) in cases {
+            let crash = &crashes(&[(&text, code)])[0];
+            assert!(crash.error.contains(error) && crash.error.is_empty() == error.is_empty(), "{crash:?}");
+            assert!(crash.text.split_once('\n').unwrap().1.contains(error), "{crash:?}");
+        }
+    }
+
+    #[test]
+    fn the_first_fatal_error_stays_in_the_quote() {
+        let errors = |letters: &str| String::from_iter(letters.chars().map(|it| format!("ERROR {it}\n")));
+        let text = errors("abcde") + "%0|1.2|FATAL| desynchronized\n" + &errors("fghijklmnopqrstuvwxyz");
+        assert!(crashes(&[(&text, 1)])[0].text.contains("desynchronized"));
+    }
+
+    #[test]
+    fn crashes_differ_in_code_or_error_but_not_in_numbers() {
+        let found = crashes(&[
+            ("KeyError: member app-3f2a-abcd at 0x7f", 1),
+            ("ZeroDivisionError: by zero", 1),
+            ("KeyError: member app-77b1-ffee at 0x80", 1),
+            ("", 139),
+        ]);
+        let summary = Vec::from_iter(found.iter().map(|crash| (&*crash.signature, crash.count)));
+        assert_eq!(summary, [("1 KeyError member at", 2), ("1 ZeroDivisionError by zero", 1), ("139", 1)]);
+        assert!(!found[1].text.contains("KeyError"), "{}", found[1].text);
+        assert_eq!(found[2].text, "app crashed once, at 0.000 s, with exit code 139 (SIGSEGV)");
+    }
+}
