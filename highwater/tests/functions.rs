@@ -234,7 +234,11 @@ mod on_madsim {
             );
             assert_eq!(text.contains("tests/functions.rs:"), how != "error", "{text}");
             let restarting = crashing.set("/clients/app/function/restart", "100ms");
-            run(restarting.set("/steps", json!([printed("recovered")]))).assert_passed();
+            let restarting = restarting.set("/steps", json!([printed("recovered")]));
+            run(restarting.clone()).assert_passed();
+            let report = run(restarting.set("/clients/app/function/crashes", "fail"));
+            assert_eq!(report.verdict(), Verdict::Violation, "{report}");
+            assert!(report.to_string().contains("app crashed once"), "{report}");
         }
     }
 

@@ -133,6 +133,8 @@ checkers! {
     NoProgress = "no-progress",
     /// The final state of a program is not the expected one.
     DifferentState = "different-state",
+    /// A program with `"crashes": "fail"` has crashed.
+    Crash = "crash",
 }
 
 impl std::fmt::Display for Checker {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use checkers::handling::DependencyFault;
-use checkers::program::{ProgramVerdict, Programs};
+use checkers::program::{ProgramFinding, ProgramVerdict, Programs};
 use checkers::suite::{Checkers, FinalEvidence};
 use client::ClientEvent;
 use reports::ProgramReport;
@@ -151,7 +151,17 @@ impl Observer {
 
     /// Judges the programs after the final read.
     pub(crate) fn judge_programs(&self, scenario: &Scenario) -> Option<ProgramVerdict> {
-        self.verdicts.as_ref().map(|verdicts| verdicts.programs.judge(&self.evidence(scenario)))
+        let mut verdict = self.verdicts.as_ref()?.programs.judge(&self.evidence(scenario));
+        for (client, _) in scenario.programs().filter(|(_, program)| program.fails_on_crash) {
+            for (crash, headline) in self.crashes(&client.name) {
+                verdict.findings.push(ProgramFinding::crash(
+                    &client.name,
+                    &format!("{headline}."),
+                    crash.count,
+                ));
+            }
+        }
+        Some(verdict)
     }
 
     /// Adds the verdict to the findings. Returns the reasons why guarantees could not be checked.

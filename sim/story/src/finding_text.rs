@@ -61,6 +61,7 @@ pub(crate) fn finding(checker: Checker, it: &str) -> String {
         DuplicateResult => format!("{it} has processed an input twice."),
         ReorderedResult => format!("The results of {it} are out of order."),
         DifferentState => format!("The final state of {it} is not the expected one."),
+        Crash => format!("{it} has crashed."),
         NoProgress => format!("{it} has not caught up with its inputs."),
     }
 }

@@ -70,6 +70,13 @@ pub struct ProgramFinding {
 }
 
 impl ProgramFinding {
+    /// Returns the finding for `count` equal crashes of a program that must not crash.
+    pub fn crash(program: &str, headline: &str, count: u32) -> ProgramFinding {
+        let subject = Subject::Program(program.to_owned());
+        let finding = Mistake::Unknown.because(String::new()).finding(Checker::Crash, subject, headline);
+        ProgramFinding { count: count.into(), ..finding }
+    }
+
     pub fn mistake(&self) -> Mistake {
         match self.violation.detail {
             Detail::Program { mistake, .. } => mistake,

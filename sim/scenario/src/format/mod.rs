@@ -464,6 +464,12 @@ const HOSTILE: Schema = Schema::Object(&Object {
     ],
 });
 
+const CRASHES: Field = opt(
+    "crashes",
+    Schema::Words(&["warn", "fail"]),
+    "With fail, a crash is the violation crash, even if a restart follows. Default: warn.",
+);
+
 const PROGRAM: Schema = Schema::Object(&Object {
     id: ObjectId::Program,
     name: "a program",
@@ -492,6 +498,7 @@ const PROGRAM: Schema = Schema::Object(&Object {
              tenth of the time.",
         ),
         opt("delivery", DELIVERY, "The guarantee that the program must give."),
+        CRASHES,
     ],
 });
 
@@ -507,6 +514,7 @@ const FUNCTION: Schema = Schema::Object(&Object {
         placement::LOCATION,
         opt("env", CONFIG, "Values that the function reads with Context::env."),
         opt("delivery", DELIVERY, "The guarantee that the function must give."),
+        CRASHES,
     ],
 });
 

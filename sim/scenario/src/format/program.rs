@@ -22,6 +22,8 @@ pub struct Program {
     pub dir: Option<String>,
     pub env: SortedMap<String, String>,
     pub delivery: Option<Delivery>,
+    /// Whether a crash is a violation, and not only a warning.
+    pub fails_on_crash: bool,
     /// The names of the programs that are ready before this one starts.
     pub needs: Vec<String>,
     /// Further names of its host.

@@ -5,14 +5,15 @@ use crate::diagnostic::Diagnostic;
 use crate::syntax::tree::Tree;
 use crate::{Client, ClientKind, ExpectField};
 
-/// The checkers of a `delivery`, which run only at the end.
-const AT_THE_END: [Checker; 6] = [
+/// The checkers of programs, which run only at the end.
+const AT_THE_END: [Checker; 7] = [
     Checker::MissingResult,
     Checker::AbortedInput,
     Checker::DuplicateResult,
     Checker::ReorderedResult,
     Checker::NoProgress,
     Checker::DifferentState,
+    Checker::Crash,
 ];
 
 pub(super) fn check(root: &Tree, clients: &[Client]) -> Result<(), Diagnostic> {
@@ -47,7 +48,10 @@ fn check_steps(steps: Option<&Tree>, programs: &[String]) -> Result<(), Diagnost
         if let Some(name) =
             violation.filter(|name| AT_THE_END.iter().any(|late| name.text() == Some(late.name())))
         {
-            let text = "a program's delivery is checked only at the end of the run";
+            let text = match name.text() == Some(Checker::Crash.name()) {
+                true => "a program's crashes are reported only at the end of the run",
+                false => "a program's delivery is checked only at the end of the run",
+            };
             return Err(name.error(text).help("list the name in \"finally\": { \"violations\": […] }"));
         }
     }
