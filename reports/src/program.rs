@@ -16,6 +16,8 @@ pub struct ProgramReport {
     pub errors: Vec<String>,
     /// The different crashes of its instances, in the order of their first occurrence.
     pub crashes: Vec<Crash>,
+    /// The names and versions in its ApiVersions requests, such as `sarama v1.46.2`, sorted. Some libraries give none.
+    pub libraries: Vec<String>,
 }
 
 /// The exits of a program with one code and one error. The texts are those of the first.

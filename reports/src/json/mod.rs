@@ -163,6 +163,7 @@ struct Program<'a> {
     delivery: Option<Delivery<'a>>,
     warnings: Vec<Warning<'a>>,
     crashes: Vec<Crash<'a>>,
+    libraries: &'a [String],
 }
 
 /// See [`crate::Crash`].
@@ -306,7 +307,13 @@ fn program(program: &ProgramReport) -> Program<'_> {
         first_at_seconds: round(crash.first_at_seconds, 3),
         text: &crash.text,
     });
-    Program { starts: program.starts, delivery, warnings: warnings.collect(), crashes: crashes.collect() }
+    Program {
+        starts: program.starts,
+        delivery,
+        warnings: warnings.collect(),
+        crashes: crashes.collect(),
+        libraries: &program.libraries,
+    }
 }
 
 fn step(step: &StepReport) -> Step<'_> {

@@ -50,6 +50,19 @@ pub enum Mistake {
 }
 
 impl Mistake {
+    /// Returns the condition under which the library may be at fault, if the frames look the same in both cases.
+    pub fn library_is_suspect_if(self) -> Option<&'static str> {
+        use Mistake::*;
+        match self {
+            CommitBeyondFetched | CommitWentBack => {
+                Some("the program does that already, or leaves the offsets to its library")
+            }
+            StartedAtLatest | AbortWithoutRewind | FailureIgnored | ExitWithoutFlush | CommitBeforeResult
+            | StatedBeforeAck | SentAgain | FormerOwner => Some("the program does that already"),
+            _ => None,
+        }
+    }
+
     /// Returns the sentence that follows the facts in a report.
     pub fn advice(self) -> Option<&'static str> {
         Some(match self {

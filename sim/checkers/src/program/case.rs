@@ -136,6 +136,19 @@ impl<'a> Case<'a> {
         &self.journal.runs[run].process
     }
 
+    /// Returns a phrase such as "its library, sarama v1.46.2", for the end of a sentence.
+    pub fn library(&self, run: RunId) -> String {
+        library_phrase(self.journal.runs[run].libraries.iter())
+    }
+
+    /// Adds to the advice of a finding that the library may be at fault, if the frames cannot tell.
+    pub(super) fn allow_for_library(&self, finding: &mut ProgramFinding) {
+        if let Some(condition) = finding.mistake().library_is_suspect_if() {
+            let library = library_phrase(self.journal.libraries().into_iter());
+            finding.violation.text += &format!(" If {condition}, the cause may be {library}.");
+        }
+    }
+
     /// Returns the end of a run if it came soon after `act`.
     pub(crate) fn end_soon_after(&self, act: Act) -> Option<End> {
         self.journal.runs[act.run].end.filter(|end| end.at.time <= act.at.time + SOON)
@@ -156,6 +169,14 @@ impl<'a> Case<'a> {
     pub(crate) fn last_error_line(&self, run: RunId) -> String {
         let line = self.journal.runs[run].last_error_line.as_ref();
         line.map_or_else(String::new, |line| format!(" The last line on its standard error was \"{line}\"."))
+    }
+}
+
+fn library_phrase<'a>(libraries: impl Iterator<Item = &'a String>) -> String {
+    match Vec::from_iter(libraries.map(String::as_str))[..] {
+        [] => "its Kafka library".to_owned(),
+        [only] => format!("its library, {only}"),
+        ref all => format!("one of its libraries, {}", all.join(" or ")),
     }
 }
 

@@ -60,8 +60,11 @@ pub enum Request {
     Leave,
     /// OffsetFetch for one group.
     OffsetFetch(Arc<str>),
-    /// ApiVersions, with the name of the client's library. It is empty before version 3.
-    Software(String),
+    /// ApiVersions, with the name and the version of the client's library. They are empty before version 3.
+    Software {
+        name: String,
+        version: String,
+    },
     Other,
 }
 
@@ -228,7 +231,10 @@ impl Decoder {
                 [group] => Request::OffsetFetch((*group.group_id).into()),
                 _ => Request::Other,
             },
-            AnyRequest::ApiVersions(request) => Request::Software(request.client_software_name.to_string()),
+            AnyRequest::ApiVersions(request) => Request::Software {
+                name: request.client_software_name.to_string(),
+                version: request.client_software_version.to_string(),
+            },
             AnyRequest::EndTxn(request) => Request::EndTxn {
                 transactional_id: request.transactional_id.to_string(),
                 commit: request.committed,

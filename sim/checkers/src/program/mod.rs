@@ -345,7 +345,9 @@ impl Programs {
 
     /// Returns the part of a program's report that needs no final read.
     pub fn activity(&self, program: usize) -> ProgramReport {
-        ProgramReport { starts: self.journals[program].runs.len() as u64, ..ProgramReport::default() }
+        let journal = &self.journals[program];
+        let libraries = journal.libraries().into_iter().cloned().collect();
+        ProgramReport { starts: journal.runs.len() as u64, libraries, ..ProgramReport::default() }
     }
 
     /// Judges all programs, after the final read.

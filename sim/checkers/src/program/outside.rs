@@ -315,6 +315,7 @@ impl<'a> OutsideClients<'a> {
             starts: 1,
             delivery: Some(judgement.report(&checked)),
             warnings,
+            libraries: case.journal.libraries().into_iter().cloned().collect(),
             ..ProgramReport::default()
         };
         DeliveryVerdict { findings: judgement.findings, problem: judgement.problem, report }

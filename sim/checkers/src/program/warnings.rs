@@ -90,7 +90,7 @@ impl Case<'_> {
         self.journal.all_effective_commits().find_map(|(partition, commit)| {
             let (reach, clause) = (commit.beyond_fetched?, self.commit_clause(partition, commit));
             Some(format!(
-                "{clause}, when it had fetched only the offsets below {reach}. A restart then skips records."
+                "{clause}, when it had fetched only the offsets below {reach}. A restart then skips records. Unless the program chose that offset, the cause may be {}.", self.library(commit.act.run)
             ))
         })
     }

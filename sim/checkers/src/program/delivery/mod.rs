@@ -113,6 +113,7 @@ impl<'a> Case<'a> {
                 judgement
             }
         };
+        judgement.findings.iter_mut().for_each(|finding| self.allow_for_library(finding));
         judgement.findings.cold_sort_by_key(|finding| (finding.violation.checker, finding.mistake()));
         judgement
     }

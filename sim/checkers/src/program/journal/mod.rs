@@ -112,6 +112,8 @@ pub struct Run {
     pub last_fetch: Option<Stamp>,
     /// The last line on standard error that is not blank.
     pub last_error_line: Option<String>,
+    /// The names and versions that its libraries have given.
+    pub libraries: BTreeSet<String>,
     /// `None` unless the run has joined a group.
     pub session_timeout: Option<Nanos>,
     pub max_poll_interval: Option<Nanos>,
@@ -318,6 +320,10 @@ impl Journal {
         self.delivery.as_ref().is_some_and(|delivery| delivery.guarantee != Guarantee::AtLeastOnce)
     }
 
+    pub fn libraries(&self) -> BTreeSet<&String> {
+        self.runs.iter().flat_map(|run| &run.libraries).collect()
+    }
+
     pub fn is_alive(&self, run: RunId) -> bool {
         self.runs[run].end.is_none()
     }
@@ -406,6 +412,7 @@ impl Journal {
             end: None,
             last_fetch: None,
             last_error_line: None,
+            libraries: BTreeSet::new(),
             session_timeout: None,
             max_poll_interval: None,
             last_assignment: None,
@@ -480,7 +487,11 @@ impl Journal {
                 Awaits::Commit { indexes, group, offsets }
             }
             Request::OffsetFetch(group) => Awaits::OffsetFetch(group),
-            Request::Software(name) => {
+            Request::Software { name, version } => {
+                let libraries = &mut self.runs[act.run].libraries;
+                if !name.is_empty() && libraries.len() < MAX_REPEATS {
+                    libraries.insert(quotation(format!("{name} {version}").as_bytes()));
+                }
                 // Sarama, and KafkaJS and kafka-go, which give no name, read the clock when they build a request.
                 let keeps_timestamps = !name.is_empty() && !name.contains("sarama");
                 self.runs[act.run].keep_timestamps.extend(keeps_timestamps.then_some(conn));
