@@ -27,6 +27,8 @@ pub enum Mistake {
     RetryWithoutIdempotence,
     /// The application itself sent a record again whose outcome it did not know.
     SentAgain,
+    /// An idempotent producer gave two different batches one sequence number, so the second was never appended.
+    SequenceReused,
     CommitOneShort,
     /// Work on a partition went on after the partition was revoked.
     FormerOwner,
@@ -104,6 +106,9 @@ impl Mistake {
             Mistake::RetryWithoutIdempotence => "Set enable.idempotence=true.",
             Mistake::SentAgain => {
                 "A send without an acknowledgement may have succeeded: leave retries to an idempotent producer."
+            }
+            Mistake::SequenceReused => {
+                "Try another version of the library, and report this run to its authors."
             }
             Mistake::CommitOneShort => "Commit the offset of the last processed record plus one.",
             Mistake::FormerOwner => {

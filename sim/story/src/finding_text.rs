@@ -99,6 +99,7 @@ pub(crate) fn mistake(mistake: Mistake) -> Option<&'static str> {
         Mistake::ReadUncommitted => "reads with read_uncommitted",
         Mistake::RetryWithoutIdempotence => "retried a send without idempotence",
         Mistake::SentAgain => "sent a record again as a new one",
+        Mistake::SequenceReused => "reused a sequence number",
         Mistake::CommitOneShort => "committed an offset that is one too low",
         Mistake::FormerOwner => "kept working on a revoked partition",
         Mistake::CommitWentBack => "committed an older offset",

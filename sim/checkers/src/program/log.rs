@@ -104,7 +104,7 @@ impl LogRecord {
         matches!(&self.role, Role::Any(role) if role.filtered_by.contains(&program))
     }
 
-    fn is(&self, sent: &SentRecord) -> bool {
+    pub fn is(&self, sent: &SentRecord) -> bool {
         self.fingerprint == sent.fingerprint
             && self.create_time().is_none_or(|time| sent.create_time == Some(time))
     }

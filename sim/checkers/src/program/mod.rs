@@ -32,6 +32,7 @@ pub mod outside;
 mod progress;
 mod reads;
 mod response_ids;
+mod sequences;
 mod stored;
 #[cfg(test)]
 mod tests;

@@ -96,6 +96,10 @@ impl<'a> Case<'a> {
             Response::Produce(number) => {
                 let acked = sends_of(self.index, self.journal, number).filter_map(|(id, attempt, sent)| {
                     let Answer::Acked { at, .. } = attempt.answer else { return None };
+                    // The offset is that of another batch, and `lost-write` reports this one.
+                    if self.appended_instead(id).is_some() {
+                        return None;
+                    }
                     let statement = Statement {
                         at,
                         who: self.who(attempt.act.run),

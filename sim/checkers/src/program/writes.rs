@@ -251,6 +251,9 @@ impl<'a> Case<'a> {
 
     /// Explains a confirmed record that is not in the log. `noun` names the record.
     pub(crate) fn explain_gone(&self, id: SendId, noun: &str) -> Explanation {
+        if let Some(explanation) = self.explain_reused_sequence(id, noun) {
+            return explanation;
+        }
         let attempt = self.attempt(id);
         let Attempt { act, broker, partition, acks, .. } = attempt;
         let who = self.who(act.run);

@@ -50,6 +50,7 @@ impl Lane {
         let shows_mistake = |index: &usize| match (self.mistake, &self.steps[*index].action) {
             (Mistake::StartedAtLatest, Skipped { .. })
             | (Mistake::WeakAcks | Mistake::Cluster, Lost)
+            | (Mistake::SequenceReused, Sent { .. })
             | (Mistake::ReadUncommitted, Fetched)
             | (Mistake::ExitWithoutFlush | Mistake::CrashLoop | Mistake::Exited, Exited { .. }) => true,
             (Mistake::CommitOneShort | Mistake::CommitWentBack, Committed { offset: to }) => {

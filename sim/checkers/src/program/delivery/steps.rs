@@ -168,7 +168,7 @@ impl Case<'_> {
                     topic: attempt.partition.topic.to_string(),
                     partition: attempt.partition.partition,
                     offset: acked_offset(id, attempt).unwrap_or(-1),
-                    lost: self.gone(&[id]).is_some(),
+                    lost: self.gone(&[id]).is_some() && self.appended_instead(id).is_none(),
                 };
                 steps.push(step(at, action));
             }

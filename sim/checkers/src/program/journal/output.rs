@@ -1,6 +1,6 @@
 //! The part of a journal about results: batches, transactions and printed lines.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
@@ -23,6 +23,8 @@ use crate::program::names::fields;
 const STATEMENT: &str = "highwater: sent ";
 /// The length of a stated id, in bytes. A line with a longer one is malformed.
 const MAX_ID_BYTES: usize = 256;
+/// A broker recognises the last 5 batches of a producer. More may have been sent and refused since.
+const MAX_RECENT_BATCHES: usize = 16;
 /// The shortest time after which a client is taken to have given up a request on a connection that is still open.
 const MIN_REQUEST_TIMEOUT: Nanos = Nanos::from_millis(1_000);
 
@@ -58,8 +60,17 @@ pub struct Output {
     pub has_weak_acks: bool,
     /// The number of attempts since the last acknowledged one, and the latest attempt, by run and content of the batch.
     repeats: BTreeMap<(RunId, u64), (usize, usize)>,
+    /// The last different batches of each producer id in each partition.
+    recent: BTreeMap<(i64, TopicPartition), VecDeque<RecentBatch>>,
     /// The timeout and the latest transaction of each transactional id of each run.
     producers: SortedMap<(RunId, String), (Nanos, Option<usize>)>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct RecentBatch {
+    sequence: (i64, i16, i32),
+    content: u64,
+    attempt: usize,
 }
 
 /// One batch in one Produce request.
@@ -74,6 +85,9 @@ pub struct Attempt {
     pub acks: i16,
     /// The producer id, its epoch and the base sequence; `None` without idempotence.
     pub sequence: Option<(i64, i16, i32)>,
+    /// The index of the last earlier attempt with this `sequence` and other records. That is correct only if it was
+    /// not appended, as when a batch is split.
+    pub same_sequence: Option<usize>,
     /// An index into [`Output::transactions`].
     pub transaction: Option<usize>,
     pub records: Vec<SentRecord>,
@@ -248,6 +262,7 @@ impl Output {
             partition,
             acks,
             sequence,
+            same_sequence: None,
             transaction,
             records,
             batch: shared.names.ids().map(|_| Box::new(batch)),
@@ -267,6 +282,7 @@ impl Output {
             self.attempts.len() - 1
         };
         self.repeats.insert((act.run, content), (tries + 1, index));
+        self.compare_sequence(index, content);
         if let Some(transaction) = transaction.map(|transaction| &mut self.transactions[transaction]) {
             transaction.producer = Some((header.producer_id, header.producer_epoch));
             transaction.attempts.extend((transaction.attempts.last() != Some(&index)).then_some(index));
@@ -275,6 +291,22 @@ impl Output {
         self.has_weak_acks |= acks != -1;
         self.confirm(shared, index);
         index
+    }
+
+    /// Looks for another batch with the sequence number of an attempt, whose records have the hash `content`.
+    fn compare_sequence(&mut self, index: usize, content: u64) {
+        let attempt = &mut self.attempts[index];
+        let Some(sequence) = attempt.sequence else { return };
+        let time = attempt.records.first().and_then(|first| first.create_time).filter(|_| !attempt.restamps);
+        let content = xxh3_64_with_seed(&time.unwrap_or(0).to_le_bytes(), content);
+        let recent = self.recent.entry((sequence.0, attempt.partition.clone())).or_default();
+        recent.retain(|other| (other.sequence, other.content) != (sequence, content));
+        attempt.same_sequence =
+            recent.iter().rfind(|other| other.sequence == sequence).map(|other| other.attempt);
+        if recent.len() == MAX_RECENT_BATCHES {
+            recent.pop_front();
+        }
+        recent.push_back(RecentBatch { sequence, content, attempt: index });
     }
 
     fn on_record(&mut self, shared: &Shared, partition: &TopicPartition, record: &WholeRecord) -> SentRecord {

@@ -294,21 +294,25 @@ impl Lab {
     }
 
     /// `fate` is `acked`, `gone` (acknowledged and then lost), `written` or `lost` (without a response), or an error.
+    /// With `duplicate`, the batch has the sequence number of the previous one, and is acknowledged with its offset.
     fn send(&mut self, value: &str, fate: &str) {
         use {produce_request::*, produce_response::*};
         let value =
             value.parse::<u32>().map_or_else(|_| value.to_owned(), |n| format!(r#"{{"order":"shop-{n}"}}"#));
         if let Some(name) = self.library.clone() {
-            let request =
-                AnyRequest::ApiVersions(with!(ApiVersionsRequest { client_software_name: name.into() }));
+            let request = AnyRequest::ApiVersions(with!(ApiVersionsRequest {
+                client_software_name: name.into(),
+                client_software_version: "1.2".into()
+            }));
             self.exchange(request, Some(AnyResponse::ApiVersions(ApiVersionsResponse::default())));
         }
-        let (transactional, offset) = (self.has("transactional"), self.log.len());
+        let (transactional, offset) =
+            (self.has("transactional"), self.log.len() - usize::from(fate == "duplicate"));
         let producer_id = if self.has("not-idempotent") { -1 } else { 7 };
         let options = BatchOptions {
             transactional,
             producer_id,
-            base_sequence: self.correlation_id,
+            base_sequence: offset as i32,
             ..BatchOptions::default()
         };
         let partition_data =

@@ -157,6 +157,13 @@ const MISTAKES: &[(&str, &str, &str, Mistake, &str)] = &[
     ),
     (
         "",
+        "library kgo; fetch 0 2; send 0 written; send 1 duplicate; commit 2",
+        "missing-result",
+        Mistake::SequenceReused,
+        "offset 0 of invoices-0 without appending it. The record never was in the log, and the likely cause is its library, kgo 1.2.",
+    ),
+    (
+        "",
         "resume -1; latest 1; fetch 1 2; send 1",
         "missing-result",
         Mistake::StartedAtLatest,
@@ -356,6 +363,18 @@ fn each_mistake_is_explained_by_its_own_facts() {
 }
 
 #[test]
+fn advice_allows_that_the_library_is_at_fault() {
+    for verdict in verdicts("", "library kgo; fetch 0 2; send 0 INVALID_RECORD; send 1; commit 2") {
+        let text = &verdict.findings[0].violation.text;
+        assert!(
+            text.ends_with("If the program does that already, the cause may be its library, kgo 1.2."),
+            "{text}"
+        );
+        assert_eq!(verdict.reports["billing"].libraries, ["kgo 1.2"]);
+    }
+}
+
+#[test]
 fn a_finding_has_the_steps_of_its_input_without_the_middle_retries() {
     use crate::handling::Action::*;
     let script = format!(
@@ -437,6 +456,7 @@ fn the_frames_are_a_client_history() {
             &format!("set not-idempotent; {sent}; set clock; library librdkafka; send x written; send x"),
             &[],
         ),
+        ("", &format!("{sent}; send x duplicate"), &["lost-write: broken (1)"]),
         ("", &format!("{sent}; fetch 0 1; fetch 1 2; fetch 0 2"), &[]),
         ("", &format!("{sent}; replace-input 1"), &["inconsistent-offsets: broken (1)"]),
         ("", "set unlisted; abort-input 0; fetch 0 2; fetch 0 2; send 1", &["G1a: broken (1)"]),
