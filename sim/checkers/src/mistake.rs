@@ -11,6 +11,8 @@ pub enum Mistake {
     CommitBeyondFetched,
     StartedAtLatest,
     AbortWithoutRewind,
+    /// A transaction was committed without a response, and its inputs were processed again.
+    AssumedAbort,
     OffsetsOutsideTransaction,
     WeakAcks,
     /// A record was refused or got no response, and was not sent again.
@@ -59,8 +61,10 @@ impl Mistake {
             CommitBeyondFetched | CommitWentBack => {
                 Some("the program does that already, or leaves the offsets to its library")
             }
-            StartedAtLatest | AbortWithoutRewind | FailureIgnored | ExitWithoutFlush | CommitBeforeResult
-            | StatedBeforeAck | SentAgain | FormerOwner => Some("the program does that already"),
+            StartedAtLatest | AbortWithoutRewind | AssumedAbort | FailureIgnored | ExitWithoutFlush
+            | CommitBeforeResult | StatedBeforeAck | SentAgain | FormerOwner => {
+                Some("the program does that already")
+            }
             _ => None,
         }
     }
@@ -79,6 +83,9 @@ impl Mistake {
             }
             Mistake::StartedAtLatest => "Set auto.offset.reset=earliest.",
             Mistake::AbortWithoutRewind => "After an abort, seek back to the committed offsets.",
+            Mistake::AssumedAbort => {
+                "A commit without a response may have succeeded: repeat it, or continue at the offsets that the coordinator returns."
+            }
             Mistake::OffsetsOutsideTransaction => {
                 "Commit the offsets in the transaction that has the results, with sendOffsetsToTransaction."
             }

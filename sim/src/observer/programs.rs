@@ -111,6 +111,8 @@ fn watch(
         (SimEventKind::Client(ClientEvent::RecordRead { partition, record }), Role::Reader) => {
             verdicts.programs.on_final_record(partition, record);
         }
+        // The events of a real node are not in order with the frames of a program.
+        (kind, Role::Node(_)) if event.world.is_some() => verdicts.programs.on_node_event(at, kind),
         (kind, Role::Client(role)) => {
             let Some(index) = verdicts.indexes.get(process) else { return };
             let effects = verdicts.programs.on_event(*index, process, at, kind);

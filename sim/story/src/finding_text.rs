@@ -86,6 +86,7 @@ pub(crate) fn mistake(mistake: Mistake) -> Option<&'static str> {
         Mistake::CommitBeyondFetched => "committed an offset beyond what it had fetched",
         Mistake::StartedAtLatest => "began to read at the end of the log",
         Mistake::AbortWithoutRewind => "aborted a transaction and did not rewind",
+        Mistake::AssumedAbort => "took a committed transaction for aborted",
         Mistake::OffsetsOutsideTransaction => "left its offsets out of the transaction",
         Mistake::WeakAcks => "wrote without acks=all",
         Mistake::FailureIgnored => "ignored a failed send",

@@ -9,7 +9,8 @@
 //!
 //! [`outside`] gives the same verdict on the outside clients of a real cluster, whose inputs `ids` identifies.
 //!
-//! All inputs are events, so the verdict is the same on real nodes. An explanation states only what the journal has for
+//! All inputs are events, so the verdict is the same on real nodes, except that a commit whose response was lost is
+//! known there only from a later response. An explanation states only what the journal has for
 //! that very message. A Fetch response proves that the client received a record, and not that the application saw it.
 
 mod case;
@@ -219,6 +220,18 @@ impl Programs {
             recording.events.push((program, process.clone(), now, event.clone()));
         }
         self.dispatch(program, process, event)
+    }
+
+    /// Records an event of a node, if it commits the transaction of a program.
+    pub fn on_node_event(&mut self, at: SimTime, event: &SimEventKind) {
+        let SimEventKind::Node(decision) = event else { return };
+        let owner = self.journals.iter().enumerate().find_map(|(program, journal)| {
+            let transaction = &journal.output.transactions[journal.transaction_committed_by(decision)?];
+            Some((program, journal.runs[transaction.began.run].process.clone()))
+        });
+        if let Some((program, process)) = owner {
+            self.on_event(program, &process, at, event);
+        }
     }
 
     fn dispatch(&mut self, program: usize, process: &Arc<str>, event: &SimEventKind) -> Effects {

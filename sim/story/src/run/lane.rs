@@ -57,7 +57,7 @@ impl Lane {
                 Some(*to) <= offset
             }
             (Mistake::OffsetsOutsideTransaction, Committed { .. } | CommitFailed { .. }) => true,
-            (Mistake::NotIdempotent, Fetched) => self.is_repetition(*index),
+            (Mistake::NotIdempotent | Mistake::AssumedAbort, Fetched) => self.is_repetition(*index),
             (Mistake::FormerOwner, Sent { .. } | Printed) => {
                 let owner = self.steps[..*index].iter().rfind(|step| step.action == Assigned);
                 owner.is_some_and(|owner| owner.process != self.steps[*index].process)

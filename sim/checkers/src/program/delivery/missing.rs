@@ -64,7 +64,12 @@ impl<'a> Case<'a> {
 
     /// Returns a predicate such as "committed offset 213 of orders-0 at 6.114 s".
     pub(super) fn committed(&self, input: &Input<'_>, commit: &Commit) -> String {
-        format!("committed offset {} of {} at {}", commit.offset, input.partition, self.time(commit.act.at))
+        format!(
+            "committed offset {} of {} at {}",
+            commit.offset,
+            input.partition,
+            self.time(self.journal.time_of(commit))
+        )
     }
 
     fn explain_jump(&self, input: &Input<'_>, Jump { act, to, reason }: Jump) -> Explanation {
@@ -142,7 +147,7 @@ impl<'a> Case<'a> {
             )));
         }
         let is_acked = attempt?.answer.is_acked();
-        own.filter(|own| is_acked && !own.is_committed()).map(|own| {
+        own.filter(|own| is_acked && !own.took_effect()).map(|own| {
             let facts = format!(
                 "{who} sent it in the transaction that began at {}, which was not committed.",
                 self.time(own.began.at)
@@ -166,12 +171,15 @@ impl<'a> Case<'a> {
     ) -> Explanation {
         let (run, broker) = (attempt.act.run, attempt.broker);
         let (who, sent) = (self.who(run), self.time(attempt.act.at));
+        let transaction = attempt.transaction.map(|index| &self.journal.output.transactions[index]);
         let (last, outcome) = match attempt.answer {
             Answer::Error { at, error } => {
                 (at, format!("received {} from broker-{broker} at {}", error.name(), self.time(at)))
             }
-            Answer::Acked { at, .. } if attempt.transaction.is_some() => {
-                (at, "did not commit its transaction".to_owned())
+            Answer::Acked { at, .. } if transaction.is_some_and(|it| !it.took_effect()) => {
+                let is_requested = transaction.is_some_and(|it| it.commit_requested && it.outcome.is_none());
+                let outcome = if is_requested { "asked in vain to commit" } else { "did not commit" };
+                (at, format!("{outcome} its transaction"))
             }
             Answer::Acked { at, .. } => (at, "received an acknowledgement".to_owned()),
             Answer::None => (attempt.act.at, "received no response".to_owned()),

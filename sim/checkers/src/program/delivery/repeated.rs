@@ -228,7 +228,23 @@ impl<'a> Case<'a> {
     /// Returns a commit beyond an input that took effect between two of its fetches.
     fn commit_between(&self, input: &Input<'_>, fetch: Act, again: Act) -> Option<&'a Commit> {
         let mut commits = self.journal.effective_commits(input.index);
-        commits.find(|commit| commit.offset > input.offset && (fetch.at..again.at).contains(&commit.act.at))
+        commits
+            .find(|it| it.offset > input.offset && (fetch.at..again.at).contains(&self.journal.time_of(it)))
+    }
+
+    /// Returns a clause about the EndTxn requests for a commit that got no response, if there are any.
+    fn lost_responses(&self, commit: &Commit) -> Option<String> {
+        match self.journal.output.transactions[commit.transaction?].unanswered_ends {
+            0 => None,
+            1 => Some("in a transaction for which an EndTxn request got no response".to_owned()),
+            count => Some(format!("in a transaction for which {count} EndTxn requests got no response")),
+        }
+    }
+
+    /// Returns a clause that states a commit, and the responses to it that were lost.
+    fn commit_and_responses(&self, input: &Input<'_>, commit: &Commit) -> String {
+        let lost = self.lost_responses(commit).map_or_else(String::new, |lost| format!(", {lost}"));
+        format!("{} {}{lost}", self.who(commit.act.run), self.committed(input, commit))
     }
 
     /// Returns a sentence such as "shop-7 has 2 results, at offsets 3 and 9 of invoices-0."
@@ -333,18 +349,20 @@ impl<'a> Case<'a> {
         }
         let (who, index) = (self.who(one.run), input.index);
         let refetched = format!("{} fetched the input again at {}", self.who(again.run), self.time(again.at));
-        let mut earlier = self.journal.effective_commits(index).filter(|commit| commit.act.at < again.at);
+        let mut earlier =
+            self.journal.effective_commits(index).filter(|commit| self.journal.time_of(commit) < again.at);
         let last = earlier.next_back();
         if let Some(beyond) = last.filter(|last| last.offset > input.offset) {
-            let facts = format!(
-                "{} {}, and yet {refetched}.",
-                self.who(beyond.act.run),
-                self.committed(input, beyond)
-            );
+            let facts = format!("{}, and yet {refetched}.", self.commit_and_responses(input, beyond));
             let loss = self.cluster.offsets_loss(&beyond.group, beyond.act.at.time);
-            return if loss.is_some() { Mistake::Cluster } else { Mistake::Unknown }
-                .because(facts)
-                .allowed_by(loss);
+            let transaction = beyond.transaction.map(|index| &self.journal.output.transactions[index]);
+            let is_unaware = transaction.is_some_and(|it| it.unanswered_ends > 0 && !it.is_committed());
+            let mistake = match loss {
+                Some(_) => Mistake::Cluster,
+                None if is_unaware && beyond.act.run == again.run => Mistake::AssumedAbort,
+                None => Mistake::Unknown,
+            };
+            return mistake.because(facts).allowed_by(loss);
         }
         if let Some((back, beyond)) = last.zip(earlier.rfind(|commit| commit.offset > input.offset)) {
             return Mistake::CommitWentBack.because(format!(
@@ -405,7 +423,7 @@ impl<'a> Case<'a> {
     /// Returns a clause that says what became of the commit of an input between `fetch` and `again`.
     pub(super) fn commit_facts(&self, input: &Input<'_>, fetch: Act, again: Act) -> String {
         if let Some(commit) = self.commit_between(input, fetch, again) {
-            return format!("{} {}", self.who(commit.act.run), self.committed(input, commit));
+            return self.commit_and_responses(input, commit);
         }
         let partition = self.journal.input.partition(input.index);
         let is_try = |commit: &&Commit| {
@@ -415,7 +433,12 @@ impl<'a> Case<'a> {
         };
         let end = self.journal.runs[fetch.run].end.filter(|end| end.at < again.at);
         let owner = partition.owner_at(again.at).filter(|owner| owner.at > fetch.at);
-        match (partition.commits.iter().rfind(is_try), end, owner) {
+        let tried = partition.commits.iter().rfind(is_try);
+        if let Some((commit, lost)) = tried.and_then(|commit| Some((commit, self.lost_responses(commit)?))) {
+            let ended = end.map_or_else(String::new, |end| format!(", and it {}", self.ended(end)));
+            return format!("Its commit of offset {} was {lost}{ended}", commit.offset);
+        }
+        match (tried, end, owner) {
             (Some(Commit { offset, answer: Answer::Error { at, error }, .. }), ..) => {
                 format!("Its commit of offset {offset} failed with {} at {}", error.name(), self.time(*at))
             }

@@ -174,9 +174,11 @@ impl Case<'_> {
             }
         }
         if let Some(transaction) = attempt.transaction.map(|index| &self.journal.output.transactions[index]) {
-            let committed = transaction.decided.filter(|_| transaction.is_committed());
+            let committed =
+                transaction.committed_at.or(transaction.decided.filter(|_| transaction.is_committed()));
             steps.extend(committed.map(|at| step(at, Action::TransactionCommitted)));
-            steps.extend(transaction.abort_requested.map(|at| step(at, Action::TransactionAborted)));
+            let aborted = transaction.abort_requested.filter(|_| committed.is_none());
+            steps.extend(aborted.map(|at| step(at, Action::TransactionAborted)));
         }
         steps
     }

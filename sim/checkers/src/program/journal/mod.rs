@@ -14,6 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
+use broker_core::event::Event;
 use scenario::program::{Delivery, Guarantee, Sink};
 use scenario::secrets::Secrets;
 use wire::sans_io::{ConnId, Nanos};
@@ -336,8 +337,16 @@ impl Journal {
 
     /// Returns whether a commit has taken effect.
     pub(crate) fn is_effective(&self, commit: &Commit) -> bool {
-        let committed = |transaction: usize| self.output.transactions[transaction].is_committed();
+        let committed = |transaction: usize| self.output.transactions[transaction].took_effect();
         commit.confirmed || commit.answer.is_acked() && commit.transaction.is_none_or(committed)
+    }
+
+    /// Returns the time at which the coordinator decided the transaction of a commit, or else that of its request.
+    pub(crate) fn time_of(&self, commit: &Commit) -> Stamp {
+        commit
+            .transaction
+            .and_then(|index| self.output.transactions[index].committed_at)
+            .unwrap_or(commit.act.at)
     }
 
     /// Returns the commits in an input partition that have taken effect, in the order of their requests.
@@ -396,11 +405,30 @@ impl Journal {
             SimEventKind::Program(ProgramEvent::Response { conn, frame }) => {
                 self.on_response(shared, act, *conn, frame);
             }
+            SimEventKind::Node(event) => {
+                if let Some(index) = self.transaction_committed_by(event) {
+                    self.output.transactions[index].committed_at = Some(act.at);
+                }
+            }
             SimEventKind::Program(ProgramEvent::ConnectedToProgram { .. }) => self.uses_programs = true,
             SimEventKind::Program(ProgramEvent::Closed { conn }) => self.on_closed(act, *conn),
             _ => {}
         }
         std::mem::take(&mut shared.effects)
+    }
+
+    /// Returns the program's transaction that an event of its coordinator commits.
+    pub(super) fn transaction_committed_by(&self, event: &Event) -> Option<usize> {
+        match event {
+            Event::TransactionStateChanged {
+                transactional_id,
+                producer_id,
+                producer_epoch,
+                to: "PrepareCommit",
+                ..
+            } => self.output.being_committed(transactional_id, (*producer_id, *producer_epoch)),
+            _ => None,
+        }
     }
 
     fn start(&mut self, process: &Arc<str>, now: Stamp) {
@@ -604,10 +632,14 @@ impl Journal {
     ) {
         let Some(index) = self.input.index_of(partition) else { return };
         self.input.on_offset_found(act.run, index, offset);
-        if self.committed(index) == Some(offset) {
+        let transactions = &self.output.transactions;
+        let is_known =
+            |commit: &Commit| commit.transaction.is_none_or(|index| transactions[index].is_committed());
+        if self.committed(index) == Some(offset)
+            && self.effective_commits(index).next_back().is_some_and(is_known)
+        {
             return;
         }
-        let transactions = &self.output.transactions;
         let may_be_it = |commit: &&mut Commit| {
             let may_be_committed = |transaction: &Transaction| {
                 commit.answer.is_acked() && transaction.commit_requested && transaction.outcome != Some(false)

@@ -141,7 +141,7 @@ pub struct SentRecord {
 pub struct Transaction {
     pub began: Act,
     pub timeout: Nanos,
-    id: String,
+    pub id: String,
     /// The producer id and its epoch, if the transaction has a batch.
     pub producer: Option<(i64, i16)>,
     attempts: Vec<usize>,
@@ -153,7 +153,10 @@ pub struct Transaction {
     pub abort_requested: Option<Stamp>,
     /// The number of EndTxn requests that got no response.
     pub unanswered_ends: u32,
-    /// `Some(true)` if it is known to be committed, and `Some(false)` if aborted.
+    /// The time at which its coordinator committed it, whether or not the program has learned that. Only the
+    /// simulator shows it.
+    pub committed_at: Option<Stamp>,
+    /// `Some(true)` if the frames show that it is committed, and `Some(false)` if aborted.
     pub outcome: Option<bool>,
     /// The time at which the outcome became known.
     pub decided: Option<Stamp>,
@@ -162,6 +165,11 @@ pub struct Transaction {
 impl Transaction {
     pub fn is_committed(&self) -> bool {
         self.outcome == Some(true)
+    }
+
+    /// Returns whether it is committed, even if the response that says so was lost.
+    pub fn took_effect(&self) -> bool {
+        self.is_committed() || self.committed_at.is_some()
     }
 }
 
@@ -414,6 +422,7 @@ impl Output {
             commit_requested: false,
             abort_requested: None,
             unanswered_ends: 0,
+            committed_at: None,
             outcome: None,
             decided: None,
         });
@@ -451,6 +460,20 @@ impl Output {
             true => self.decide(shared, index, commit),
             false => shared.effects.error = Some(error),
         }
+    }
+
+    /// Returns the transaction that a coordinator commits under this id and producer, if it is of this program.
+    pub(crate) fn being_committed(&self, id: &str, (producer_id, epoch): (i64, i16)) -> Option<usize> {
+        let latest =
+            self.producers.iter().filter(|((_, other), _)| other == id).filter_map(|(_, (_, it))| *it);
+        // With KIP-890, the commit raises the epoch.
+        let is_producer =
+            |(own_id, own): (i64, i16)| own_id == producer_id && (own == epoch || own == epoch - 1);
+        let asked = latest.filter(|index| {
+            let it = &self.transactions[*index];
+            it.commit_requested && !it.took_effect() && it.producer.map_or(!it.superseded, is_producer)
+        });
+        asked.max_by_key(|index| (!self.transactions[*index].superseded, *index))
     }
 
     /// Records the outcome of a transaction, unless it is known.

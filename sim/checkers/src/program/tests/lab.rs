@@ -400,6 +400,16 @@ impl Lab {
         let request = with!(EndTxnRequest { transactional_id: "id".into(), committed: outcome != "abort" });
         let response = (outcome != "unanswered").then(|| AnyResponse::EndTxn(EndTxnResponse::default()));
         self.exchange(AnyRequest::EndTxn(request), response);
+        if outcome == "unanswered" && !self.has("real-nodes") {
+            let event = broker_core::event::Event::TransactionStateChanged {
+                transactional_id: "id".into(),
+                producer_id: 7,
+                producer_epoch: BatchOptions::default().producer_epoch,
+                from: Some("Ongoing"),
+                to: "PrepareCommit",
+            };
+            self.programs.on_node_event(self.now, &SimEventKind::Node(event));
+        }
     }
 
     fn resume(&mut self, offset: i64) {

@@ -234,6 +234,20 @@ const MISTAKES: &[(&str, &str, &str, Mistake, &str)] = &[
     ),
     (
         "exactly",
+        "set transactional; fetch 0 2; send 0; offsets 1; end unanswered; end abort; fetch 0 2; send 0; send 1; offsets 2; end commit",
+        "duplicate-result",
+        Mistake::AssumedAbort,
+        "committed offset 1 of orders-0 at 0.5 s, in a transaction for which an EndTxn request got no response, and yet",
+    ),
+    (
+        "exactly",
+        "set transactional real-nodes; fetch 0 2; send 0; offsets 1; end unanswered; fetch 0 2; send 0; send 1; offsets 2; end commit",
+        "duplicate-result",
+        Mistake::Unknown,
+        "Its commit of offset 1 was in a transaction for which an EndTxn request got no response.",
+    ),
+    (
+        "exactly",
         "set not-idempotent; fetch 0 2; send 0 NOT_ENOUGH_REPLICAS; send 0 written; send 0; send 1",
         "duplicate-result",
         Mistake::RetryWithoutIdempotence,
