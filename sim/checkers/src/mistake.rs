@@ -39,6 +39,8 @@ pub enum Mistake {
     Redelivery,
     /// As `Redelivery`, for results that a Kafka transaction may not cover.
     NotIdempotent,
+    /// A program has stalled after a request whose failure was retriable, and that was never repeated.
+    NotRetried,
     CrashLoop,
     Exited,
     PollInterval,
@@ -126,6 +128,9 @@ impl Mistake {
             }
             Mistake::Redelivery => {
                 "Kafka delivers such records again: make the handler idempotent, or commit results and offsets in one transaction."
+            }
+            Mistake::NotRetried => {
+                "Unless the library has reported the failure to the program, try another version, and report this run to its authors."
             }
             Mistake::CrashLoop => "Handle the error, or set aside a record that cannot be processed.",
             Mistake::Exited => "Keep the program running, or give its client the key \"restart\".",

@@ -105,6 +105,7 @@ pub(crate) fn mistake(mistake: Mistake) -> Option<&'static str> {
         Mistake::FormerOwner => "kept working on a revoked partition",
         Mistake::CommitWentBack => "committed an older offset",
         Mistake::Redelivery | Mistake::NotIdempotent => "processed a redelivered input again",
+        Mistake::NotRetried => "never retried a failed request",
         Mistake::CrashLoop => "crashes in a loop",
         Mistake::Exited => "exited and was not started again",
         Mistake::PollInterval => "exceeds max.poll.interval.ms",

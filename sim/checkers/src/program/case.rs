@@ -168,7 +168,9 @@ impl<'a> Case<'a> {
     /// Returns a sentence with the last line on a run's standard error, after a space, or an empty string.
     pub(crate) fn last_error_line(&self, run: RunId) -> String {
         let line = self.journal.runs[run].last_error_line.as_ref();
-        line.map_or_else(String::new, |line| format!(" The last line on its standard error was \"{line}\"."))
+        line.map_or_else(String::new, |(_, line)| {
+            format!(" The last line on its standard error was \"{line}\".")
+        })
     }
 }
 

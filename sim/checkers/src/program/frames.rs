@@ -394,7 +394,7 @@ impl Decoder {
     }
 
     /// Returns `None` for a hidden topic, and for a topic id that no Metadata response had.
-    fn partition(&self, name: &str, id: Uuid, partition: i32) -> Option<TopicPartition> {
+    pub(super) fn partition(&self, name: &str, id: Uuid, partition: i32) -> Option<TopicPartition> {
         let topic = if name.is_empty() { self.topics.get(&id)?.clone() } else { name.into() };
         (!self.hidden.contains(&topic)).then_some(TopicPartition { topic, partition })
     }

@@ -16,6 +16,7 @@
 mod case;
 mod catch_up;
 mod commits;
+mod concerns;
 mod decoding;
 mod delivery;
 mod dependencies;

@@ -10,6 +10,7 @@ mod requests;
 mod results;
 mod setup;
 mod stall;
+mod standstill;
 mod state;
 mod steps;
 mod traces;

@@ -9,7 +9,7 @@ use crate::Checker;
 use crate::mistake::Mistake;
 use crate::program::case::{Case, Explanation, times};
 use crate::program::catch_up::Ending;
-use crate::program::journal::{End, RunId};
+use crate::program::journal::{End, RunId, Stamp};
 
 /// The number of repetitions from which crashes without progress are a loop.
 const LOOP: usize = 2;
@@ -48,7 +48,7 @@ impl Case<'_> {
             }
             Ending::Ongoing => (
                 format!("{name} has not caught up: {left}."),
-                Mistake::Behind.because(self.stall_facts(first, results)),
+                Mistake::Behind.because(self.stall_facts(first, results, None, None).facts),
             ),
             Ending::NotRunning => {
                 let last = self
@@ -130,11 +130,18 @@ impl Case<'_> {
             return Mistake::Slow
                 .because(format!("It still made new results, the last at {}.", self.time(progress)));
         }
-        Mistake::Unknown.because(self.stall_facts(first, results))
+        self.stall_facts(first, results, progress, Some(until))
     }
 
-    /// States what happened to an input and what the instance that should process it did last.
-    fn stall_facts(&self, first: &Input<'_>, results: &Results<'_>) -> String {
+    /// States what happened to an input and what the instance that should process it did last. `progress` is the time
+    /// of the last new result, and `until` the end of the wait.
+    fn stall_facts(
+        &self,
+        first: &Input<'_>,
+        results: &Results<'_>,
+        progress: Option<Stamp>,
+        until: Option<SimTime>,
+    ) -> Explanation {
         let name = self.names.format(first.message);
         let partition = self.journal.input.partition(first.index);
         let last_fetch =
@@ -155,12 +162,20 @@ impl Case<'_> {
             let failed = self.explain_failed_send(self.attempt(*send), None).facts;
             facts = format!("{facts} As for its result, {failed}");
         }
-        let Some(run) = partition.owners.last().copied().or(partition.last_request).map(|act| act.run) else {
-            return facts;
+        let owner = partition.owners.last().copied().or(partition.last_request).map(|act| act.run);
+        // The instance may have been restarted without getting the partition back.
+        let latest = owner.and_then(|run| self.journal.latest.get(self.who(run)));
+        let Some(&run) = latest.or(self.journal.latest.values().next()) else {
+            return Mistake::Unknown.because(facts);
         };
-        if let Some(at) = self.journal.runs[run].last_fetch {
-            facts = format!("{facts} The last Fetch request of {} was at {}.", self.who(run), self.time(at));
-        }
-        facts + &self.last_error_line(run)
+        let standstill = self.explain_standstill(run, first, until);
+        // A line from before the last progress is about something that the program has overcome.
+        let line = self.journal.runs[run].last_error_line.as_ref().filter(|(at, _)| Some(*at) > progress);
+        facts.extend(
+            line.map(|(at, line)| {
+                format!(" At {}, its standard error ended with \"{line}\".", self.time(*at))
+            }),
+        );
+        Explanation { facts: facts + &standstill.facts, ..standstill }
     }
 }

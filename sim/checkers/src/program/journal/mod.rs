@@ -5,6 +5,7 @@
 
 mod external;
 mod input;
+mod last_requests;
 mod output;
 mod reads;
 mod requests;
@@ -32,6 +33,7 @@ use super::needs::Needs;
 use crate::history::Message;
 use external::External;
 pub use input::{Commit, Fetched, Input, Jump, JumpReason, PartitionId};
+pub use last_requests::{LastRequest, LastRequests, RequestEnd};
 use output::Transaction;
 pub use output::{Attempt, Output, SentRecord, fingerprint, key_hash};
 pub use reads::{Read, ReadRecord, Reads};
@@ -111,14 +113,16 @@ pub struct Run {
     pub asked_to_stop: Option<Stamp>,
     pub end: Option<End>,
     pub last_fetch: Option<Stamp>,
-    /// The last line on standard error that is not blank.
-    pub last_error_line: Option<String>,
+    /// Up to the time at which the end of the run stopped the program. Only a program with a delivery has any.
+    pub last_requests: LastRequests,
+    /// The last line on standard error that is not blank, and not a part of that stop.
+    pub last_error_line: Option<(Stamp, String)>,
     /// The names and versions that its libraries have given.
     pub libraries: BTreeSet<String>,
     /// `None` unless the run has joined a group.
     pub session_timeout: Option<Nanos>,
     pub max_poll_interval: Option<Nanos>,
-    last_assignment: Option<Stamp>,
+    pub last_assignment: Option<Stamp>,
     /// The time at which the run left its group at least `max_poll_interval` after an assignment, until it joins again.
     left_late: Option<Stamp>,
     open: SortedMap<(ConnId, i32), OpenRequest>,
@@ -394,9 +398,12 @@ impl Journal {
                     }
                 }
             }
-            SimEventKind::Stderr(text) => {
+            SimEventKind::Stderr(text)
+                if self.stopped_at.is_none() || self.runs[run].asked_to_stop.is_none() =>
+            {
                 if let Some(line) = text.lines().map(str::trim).rfind(|line| !line.is_empty()) {
-                    self.runs[run].last_error_line = Some(quotation(shared.secrets.hide(line).as_bytes()));
+                    self.runs[run].last_error_line =
+                        Some((act.at, quotation(shared.secrets.hide(line).as_bytes())));
                 }
             }
             SimEventKind::Program(ProgramEvent::Request { conn, broker, frame }) => {
@@ -439,6 +446,7 @@ impl Journal {
             asked_to_stop: None,
             end: None,
             last_fetch: None,
+            last_requests: LastRequests::default(),
             last_error_line: None,
             libraries: BTreeSet::new(),
             session_timeout: None,
@@ -454,6 +462,9 @@ impl Journal {
     fn on_closed(&mut self, act: Act, conn: ConnId) {
         let run = &mut self.runs[act.run];
         run.keep_timestamps.remove(&conn);
+        if self.stopped_at.is_none() {
+            run.last_requests.on_closed(act.at, conn);
+        }
         run.open.retain(|(other, _), request| {
             if let (true, Awaits::Produce(attempts)) = (*other == conn, &request.awaits) {
                 attempts.iter().for_each(|index| self.output.attempts[*index].abandoned = Some(act.at));
@@ -483,6 +494,12 @@ impl Journal {
 
     fn on_request(&mut self, shared: &mut Shared, act: Act, (conn, broker): (ConnId, i32), frame: &Rope) {
         let Some((header, request)) = shared.decoder.request(frame) else { return };
+        if self.delivery.is_some()
+            && self.stopped_at.is_none()
+            && let Some(scope) = shared.decoder.scope(header, frame)
+        {
+            self.runs[act.run].last_requests.on_request(act.at, (conn, broker), header, scope);
+        }
         let awaits = match request {
             Request::Produce { acks, transactional_id, batches } => {
                 let restamps = !self.runs[act.run].keep_timestamps.contains(&conn);
@@ -573,6 +590,10 @@ impl Journal {
         let open = frames::correlation_id(frame).and_then(|id| self.runs[act.run].open.remove(&(conn, id)));
         let Some(OpenRequest { header, sent, broker, awaits }) = open else { return };
         let Some(response) = shared.decoder.response(header, frame) else { return };
+        if self.stopped_at.is_none() {
+            let errors = || shared.decoder.errors(header, frame);
+            self.runs[act.run].last_requests.on_response(act.at, (conn, header.correlation_id), errors);
+        }
         let exchange = Exchange { sent, answered: act, broker, conn };
         match (awaits, response) {
             (Awaits::Produce(attempts), Response::Produce(answers)) => {

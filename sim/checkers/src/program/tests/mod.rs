@@ -317,7 +317,35 @@ const MISTAKES: &[(&str, &str, &str, Mistake, &str)] = &[
         Mistake::Unknown,
         "shop-0 at offset 0",
     ),
-    ("most", "fetch 0 1; commit 1; send 0", "no-progress", Mistake::Unknown, "It never fetched shop-1."),
+    (
+        "most",
+        "fetch 0 1; commit 1; send 0",
+        "no-progress",
+        Mistake::Unknown,
+        "It never fetched shop-1. The last request of billing for orders-0, Fetch to broker-1 at 0.1 s, succeeded at 0.1 s.",
+    ),
+    (
+        "",
+        "library kgo; fetch 0 2; send 0; send 1 NOT_LEADER_OR_FOLLOWER",
+        "no-progress",
+        Mistake::NotRetried,
+        "for invoices-0, Produce to broker-1 at 0.4 s, failed with NOT_LEADER_OR_FOLLOWER at 0.4 s. That Produce request could be retried and never was, so the likely cause is its library, kgo 1.2.",
+    ),
+    // The library may have given up, and told the program.
+    (
+        "",
+        "fetch 0 2; send 0; send 1 NOT_ENOUGH_REPLICAS; send 1 NOT_ENOUGH_REPLICAS",
+        "no-progress",
+        Mistake::Unknown,
+        "; the one before had failed. The requests do not show whether",
+    ),
+    (
+        "",
+        "set transactional; fetch 0 2; send 0; end commit; send 1; offsets 2",
+        "no-progress",
+        Mistake::Unknown,
+        "for the transactional id id, TxnOffsetCommit to broker-1 at 0.6 s, succeeded at 0.6 s.",
+    ),
     (
         "producer",
         "print highwater: sent a; send a; print highwater: sent b; term; exit 0",

@@ -1,0 +1,212 @@
+//! Decodes what a request is about, and the errors in its response.
+
+use std::sync::Arc;
+
+use wire::frame::{RequestHeader, ResponseHeader};
+use wire::messages::{AnyRequest, AnyResponse};
+use wire::{ApiKey, ErrorCode, Reader, Rope, TopicPartition, Uuid};
+
+use super::frames::{Decoder, Header};
+
+/// Something on which a client makes progress through a series of requests.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Concern {
+    Read(TopicPartition),
+    Write(TopicPartition),
+    /// A transactional id.
+    Transaction(Arc<str>),
+    Group,
+    /// The search for any coordinator.
+    Coordinator,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Scope {
+    pub concerns: Vec<Concern>,
+    /// For an incremental Fetch: the id of its session, and the partitions that leave it.
+    pub session: Option<(i32, Vec<Concern>)>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Errors {
+    overall: ErrorCode,
+    partitions: Vec<(TopicPartition, ErrorCode)>,
+    /// The id of a fetch session, or 0.
+    pub session_id: i32,
+}
+
+impl Errors {
+    pub fn of(&self, concern: &Concern) -> ErrorCode {
+        let applies = |(at, _): &&(TopicPartition, ErrorCode)| match concern {
+            Concern::Read(partition) | Concern::Write(partition) => partition == at,
+            _ => true,
+        };
+        let of_partition = self.partitions.iter().find(applies).filter(|_| self.overall.is_none());
+        of_partition.map_or(self.overall, |(_, error)| *error)
+    }
+}
+
+impl Decoder {
+    /// Returns `None` if a request has no concern, gets no response, or is malformed.
+    pub fn scope(&self, header: Header, frame: &Rope) -> Option<Scope> {
+        use ApiKey::*;
+        let only = |concern| Some(Scope { concerns: vec![concern], session: None });
+        match header.api {
+            JoinGroup
+            | SyncGroup
+            | Heartbeat
+            | ConsumerGroupHeartbeat
+            | LeaveGroup
+            | OffsetFetch
+            | OffsetCommit => {
+                return only(Concern::Group);
+            }
+            FindCoordinator => return only(Concern::Coordinator),
+            Produce | Fetch | ListOffsets | OffsetForLeaderEpoch => {}
+            InitProducerId | AddPartitionsToTxn | AddOffsetsToTxn | TxnOffsetCommit | EndTxn => {}
+            _ => return None,
+        }
+        let mut reader = Reader::new(frame);
+        RequestHeader::decode(&mut reader).ok()?;
+        let transaction = |id: &str| only(Concern::Transaction(id.into()));
+        match AnyRequest::decode(header.api, header.version, &mut reader).ok()? {
+            AnyRequest::InitProducerId(request) => transaction(request.transactional_id.as_deref()?),
+            AnyRequest::AddPartitionsToTxn(request) => transaction(&request.v3_and_below_transactional_id),
+            AnyRequest::AddOffsetsToTxn(request) => transaction(&request.transactional_id),
+            AnyRequest::TxnOffsetCommit(request) => transaction(&request.transactional_id),
+            AnyRequest::EndTxn(request) => transaction(&request.transactional_id),
+            request => self.partition_scope(&request),
+        }
+    }
+
+    fn partition_scope(&self, request: &AnyRequest<'_>) -> Option<Scope> {
+        let read = |name: &str, id: Uuid, index: i32| self.partition(name, id, index).map(Concern::Read);
+        let (mut concerns, mut session) = (Vec::new(), None);
+        match request {
+            AnyRequest::Produce(request) if request.acks != 0 => {
+                for topic in &request.topic_data {
+                    let partitions = topic.partition_data.iter();
+                    let partitions =
+                        partitions.filter_map(|p| self.partition(&topic.name, topic.topic_id, p.index));
+                    concerns.extend(partitions.map(Concern::Write));
+                }
+            }
+            AnyRequest::Fetch(request) => {
+                for topic in &request.topics {
+                    concerns.extend(
+                        topic
+                            .partitions
+                            .iter()
+                            .filter_map(|p| read(&topic.topic, topic.topic_id, p.partition)),
+                    );
+                }
+                let forgotten = request.forgotten_topics_data.iter().flat_map(|topic| {
+                    topic.partitions.iter().filter_map(|index| read(&topic.topic, topic.topic_id, *index))
+                });
+                session = (request.session_epoch > 0).then(|| (request.session_id, forgotten.collect()));
+            }
+            AnyRequest::ListOffsets(request) => {
+                for topic in &request.topics {
+                    concerns.extend(
+                        topic
+                            .partitions
+                            .iter()
+                            .filter_map(|p| read(&topic.name, Uuid::ZERO, p.partition_index)),
+                    );
+                }
+            }
+            AnyRequest::OffsetForLeaderEpoch(request) => {
+                for topic in &request.topics {
+                    concerns.extend(
+                        topic.partitions.iter().filter_map(|p| read(&topic.topic, Uuid::ZERO, p.partition)),
+                    );
+                }
+            }
+            _ => return None,
+        }
+        Some(Scope { concerns, session })
+    }
+
+    /// Decodes the response to a request that has a [`Scope`]. Returns `None` if it is malformed.
+    pub fn errors(&self, header: Header, frame: &Rope) -> Option<Errors> {
+        let mut reader = Reader::new(frame);
+        ResponseHeader::decode(&mut reader, header.api, header.version).ok()?;
+        let response = AnyResponse::decode(header.api, header.version, &mut reader).ok()?;
+        let mut partitions = Vec::new();
+        for_each_partition(&response, &mut |name, id, index, error| {
+            if error != 0 {
+                partitions.extend(self.partition(name, id, index).map(|at| (at, error.into())));
+            }
+        });
+        let session_id = if let AnyResponse::Fetch(fetch) = &response { fetch.session_id } else { 0 };
+        Some(Errors { overall: overall_error(&response).into(), partitions, session_id })
+    }
+}
+
+fn overall_error(response: &AnyResponse<'_>) -> i16 {
+    match response {
+        AnyResponse::Fetch(it) => it.error_code,
+        AnyResponse::InitProducerId(it) => it.error_code,
+        AnyResponse::AddOffsetsToTxn(it) => it.error_code,
+        AnyResponse::EndTxn(it) => it.error_code,
+        AnyResponse::JoinGroup(it) => it.error_code,
+        AnyResponse::SyncGroup(it) => it.error_code,
+        AnyResponse::Heartbeat(it) => it.error_code,
+        AnyResponse::ConsumerGroupHeartbeat(it) => it.error_code,
+        AnyResponse::LeaveGroup(it) => it.error_code,
+        // Later versions of these two have lists.
+        AnyResponse::OffsetFetch(it) => it.groups.first().map_or(it.error_code, |group| group.error_code),
+        AnyResponse::FindCoordinator(it) => {
+            it.coordinators.first().map_or(it.error_code, |one| one.error_code)
+        }
+        _ => 0,
+    }
+}
+
+/// Visits the topic's name and id, the index and the error code of each partition in a response.
+fn for_each_partition(response: &AnyResponse<'_>, visit: &mut dyn FnMut(&str, Uuid, i32, i16)) {
+    macro_rules! each {
+        ($topics:expr, $partitions:ident, |$t:ident, $p:ident| $($field:expr),*) => {
+            for $t in $topics {
+                $t.$partitions.iter().for_each(|$p| visit($($field),*));
+            }
+        };
+    }
+    match response {
+        AnyResponse::Produce(it) => {
+            each!(&it.responses, partition_responses, |t, p| &t.name, t.topic_id, p.index, p.error_code)
+        }
+        AnyResponse::Fetch(it) => {
+            each!(&it.responses, partitions, |t, p| &t.topic, t.topic_id, p.partition_index, p.error_code)
+        }
+        AnyResponse::ListOffsets(it) => {
+            each!(&it.topics, partitions, |t, p| &t.name, Uuid::ZERO, p.partition_index, p.error_code)
+        }
+        AnyResponse::OffsetForLeaderEpoch(it) => {
+            each!(&it.topics, partitions, |t, p| &t.topic, Uuid::ZERO, p.partition, p.error_code)
+        }
+        AnyResponse::OffsetCommit(it) => {
+            each!(&it.topics, partitions, |t, p| &t.name, t.topic_id, p.partition_index, p.error_code)
+        }
+        AnyResponse::TxnOffsetCommit(it) => {
+            each!(&it.topics, partitions, |t, p| &t.name, t.topic_id, p.partition_index, p.error_code)
+        }
+        AnyResponse::OffsetFetch(it) => {
+            each!(&it.topics, partitions, |t, p| &t.name, Uuid::ZERO, p.partition_index, p.error_code);
+            let topics = it.groups.iter().flat_map(|group| &group.topics);
+            each!(topics, partitions, |t, p| &t.name, t.topic_id, p.partition_index, p.error_code);
+        }
+        AnyResponse::AddPartitionsToTxn(it) => {
+            let topics = &it.results_by_topic_v3_and_below;
+            each!(
+                topics,
+                results_by_partition,
+                |t, p| &t.name,
+                Uuid::ZERO,
+                p.partition_index,
+                p.partition_error_code
+            )
+        }
+        _ => {}
+    }
+}

@@ -1,0 +1,146 @@
+//! States the last requests of an instance that has stalled, and whether they point to its library.
+
+use wire::sans_io::Nanos;
+use world::SimTime;
+
+use super::Input;
+use crate::mistake::Mistake;
+use crate::program::case::{Case, Explanation};
+use crate::program::concerns::Concern;
+use crate::program::journal::{LastRequest, RequestEnd, RunId};
+
+/// No library waits this long between two attempts while the cluster is healthy.
+const MAX_BACKOFF: Nanos = Nanos::from_secs(15);
+/// A line this soon after a failure may be the library's log of it. A later one may report that it has given up.
+const LOG_DELAY: Nanos = Nanos::from_secs(1);
+
+type Last<'a> = (&'a Concern, &'a LastRequest);
+
+impl<'a> Case<'a> {
+    /// Explains why a run has not processed an input. `until` is the end of the wait with a healthy cluster, if any.
+    pub(super) fn explain_standstill(
+        &self,
+        run: RunId,
+        input: &Input<'_>,
+        until: Option<SimTime>,
+    ) -> Explanation {
+        let requests = self.telling_requests(run, input);
+        let mut facts: String = requests.iter().map(|last| self.last_request_facts(run, *last)).collect();
+        let Some(until) =
+            until.filter(|until| self.journal.runs[run].end.is_none_or(|end| end.at.time >= *until))
+        else {
+            return Mistake::Unknown.because(facts);
+        };
+        let library = self.library(run);
+        let Some((_, dropped)) = requests.iter().find(|last| self.is_dropped(run, input, **last, until))
+        else {
+            facts +=
+                &format!(" The requests do not show whether the cause is in the program or in {library}.");
+            return Mistake::Unknown.because(facts);
+        };
+        let api = dropped.api;
+        facts +=
+            &format!(" That {api} request could be retried and never was, so the likely cause is {library}.");
+        Mistake::NotRetried.because(facts)
+    }
+
+    /// Returns the last requests for an input's partition and for open transactions, and others that have not succeeded.
+    fn telling_requests(&self, run: RunId, input: &Input<'_>) -> Vec<Last<'a>> {
+        let all = &self.journal.runs[run].last_requests.by_concern;
+        let is_fetched = self.fetches(input).iter().any(|fetch| fetch.run == run);
+        let is_open = |id: &str| self.journal.output.undecided().any(|it| it.began.run == run && it.id == id);
+        // A producer that has gone on with other partitions has dealt with a failure, unless it was the input's.
+        let has_input = |partition: &wire::TopicPartition| {
+            let mut sends = self.sends().filter(|(_, it, _)| it.act.run == run && it.partition == *partition);
+            sends.any(|(_, attempt, record)| {
+                !attempt.answer.is_acked() && record.names.contains(&input.message)
+            })
+        };
+        let writes = all.iter().filter(|(concern, _)| matches!(concern, Concern::Write(_)));
+        let last_sent = writes.clone().map(|(_, last)| last.sent).max();
+        let failed_write = writes.filter(|(_, last)| !last.has_succeeded()).find(|(concern, last)| {
+            let ended = last.retriable_failure().unwrap_or(last.sent);
+            last_sent.is_some_and(|sent| sent.time <= ended.time + LOG_DELAY)
+                || matches!(concern, Concern::Write(partition) if has_input(partition))
+        });
+        let is_telling = |(concern, last): &Last<'a>| match concern {
+            // An input that has arrived may be waiting behind a failed write.
+            Concern::Read(partition) => {
+                *partition == input.partition && !(is_fetched && failed_write.is_some())
+            }
+            Concern::Write(_) => failed_write.is_some_and(|(failed, _)| failed == *concern),
+            Concern::Transaction(id) => is_open(id) || !last.has_succeeded(),
+            Concern::Group => {
+                !is_fetched
+                    && (!last.has_succeeded() || !all.contains_key(&Concern::Read(input.partition.clone())))
+            }
+            Concern::Coordinator => !last.has_succeeded(),
+        };
+        all.iter().filter(is_telling).collect()
+    }
+
+    /// Returns whether a request that the input depends on has failed, and its library has not repeated it.
+    fn is_dropped(&self, run: RunId, input: &Input<'_>, (concern, last): Last<'_>, until: SimTime) -> bool {
+        let Some(failed) = last.retriable_failure().filter(|at| at.time + MAX_BACKOFF <= until) else {
+            return false;
+        };
+        let state = &self.journal.runs[run];
+        // A library that has tried several times, or until a timeout, may have left the failure to the program.
+        let is_unreported = last.earlier_failures == 0
+            && failed.time < last.sent.time + MAX_BACKOFF
+            && state.last_error_line.as_ref().is_none_or(|(at, _)| at.time <= failed.time + LOG_DELAY);
+        match concern {
+            // Some libraries fetch only while the program polls.
+            Concern::Read(_) => {
+                self.fetches(input).iter().all(|fetch| fetch.run != run)
+                    && state.last_fetch.is_some_and(|at| failed.time + MAX_BACKOFF <= at.time)
+                    && state.last_assignment.is_none_or(|assigned| {
+                        self.journal
+                            .input
+                            .partition(input.index)
+                            .owners
+                            .last()
+                            .is_some_and(|it| it.at == assigned)
+                    })
+            }
+            // Without idempotence, retries may be turned off.
+            Concern::Write(partition) => {
+                let mut attempts = self.journal.output.attempts.iter();
+                let attempt = attempts.rfind(|it| it.act.run == run && it.partition == *partition);
+                is_unreported && attempt.is_some_and(|attempt| attempt.sequence.is_some())
+            }
+            Concern::Transaction(_) => {
+                let lookup = state.last_requests.by_concern.get(&Concern::Coordinator);
+                is_unreported && lookup.is_none_or(|lookup| lookup.has_succeeded() || lookup.sent < failed)
+            }
+            Concern::Group | Concern::Coordinator => false,
+        }
+    }
+
+    /// Returns a sentence about a request, after a space.
+    fn last_request_facts(&self, run: RunId, (concern, last): Last<'_>) -> String {
+        let about = match concern {
+            Concern::Read(partition) | Concern::Write(partition) => partition.to_string(),
+            Concern::Transaction(id) => {
+                format!("the transactional id {}", crate::program::journal::quotation(id.as_bytes()))
+            }
+            Concern::Group => "its group".to_owned(),
+            Concern::Coordinator => "a coordinator".to_owned(),
+        };
+        let end = match last.end {
+            RequestEnd::Open => "had no response yet".to_owned(),
+            RequestEnd::Disconnected(at) => {
+                format!("had no response when its connection ended at {}", self.time(at))
+            }
+            RequestEnd::Response(at, error) if error.is_none() => format!("succeeded at {}", self.time(at)),
+            RequestEnd::Response(at, error) => format!("failed with {} at {}", error.name(), self.time(at)),
+        };
+        let earlier = match last.earlier_failures {
+            0 => String::new(),
+            1 => "; the one before had failed".to_owned(),
+            count => format!("; the {count} before had failed"),
+        };
+        let (who, sent, LastRequest { api, broker, .. }) = (self.who(run), self.time(last.sent), last);
+        format!(" The last request of {who} for {about}, {api} to broker-{broker} at {sent}, {end}{earlier}.")
+    }
+}
