@@ -56,6 +56,7 @@ impl Capabilities for NodeKind {
             SettingChanges => "real nodes keep the settings of their first start",
             Addresses => "real nodes keep the address of their first start",
             LateNodes => "all real nodes start together: stop this one in the first step instead",
+            BrokersLeftDown => "real nodes do not show which brokers a program has tried to reach",
             RollWithKill => "a real broker that was killed looks ready until its session ends: use \"stop\"",
             ClockFaults => "real nodes share the clock of this machine",
             Chaos => "chaos draws faults that real nodes do not support",

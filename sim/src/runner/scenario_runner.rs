@@ -14,6 +14,7 @@ use world::rng::{SimRng, derive};
 
 use super::environment::{ConditionInputs, Environment};
 use super::experiment::{Ending, Replay};
+use super::finish::leave_down::LeftDown;
 use super::halts::Halts;
 use super::handle::Handle;
 use super::script::{NoScript, Script};
@@ -105,6 +106,7 @@ pub struct ScenarioRunner {
     pub(super) addresses: SortedMap<String, String>,
     /// The nodes that start later, and that no step has started yet.
     pub(super) not_joined: SortedSet<String>,
+    pub(super) left_down: LeftDown,
     /// The ids of the nodes that have lost power or their disk.
     pub(super) damaged: SortedSet<(ClusterId, i32)>,
 }
@@ -126,6 +128,7 @@ impl ScenarioRunner {
                 .filter(|node| node.starts_later)
                 .map(|node| node.name.clone())
                 .collect(),
+            left_down: LeftDown::default(),
             scenarios,
             moved: SortedMap::new(),
             scenario,

@@ -78,7 +78,11 @@ pub enum ProgramEvent {
     Closed {
         conn: ConnId,
     },
-    /// The program has opened a port. Only the simulator observes this and the next two.
+    /// The program has begun to connect to the node `broker`. Only the simulator observes this and the next three.
+    Connecting {
+        broker: i32,
+    },
+    /// The program has opened a port.
     Listening {
         port: u16,
     },

@@ -10,7 +10,7 @@ use wire::sans_io::Nanos;
 use wire::{ApiKey, TopicPartition};
 use world::SimTime;
 
-use super::journal::Journal;
+use super::journal::{Journal, Run};
 use super::progress::Progress;
 use crate::history::Message;
 
@@ -55,6 +55,13 @@ pub enum Ending {
     Ongoing,
 }
 
+/// A broker that stays down while programs catch up.
+#[derive(Clone, Debug)]
+pub struct DownBroker {
+    pub id: i32,
+    pub name: String,
+}
+
 /// The state of the cluster and of a program's processes at one time.
 #[derive(Clone, Debug, Default)]
 pub struct Situation {
@@ -63,7 +70,8 @@ pub struct Situation {
     pub ends: BTreeMap<TopicPartition, i64>,
     /// Whether all input partitions have one.
     pub has_all_ends: bool,
-    /// Whether all partitions have a leader and their full ISR, and no transaction is open in the input topic.
+    /// Whether all partitions have a leader and their full ISR, apart from brokers that stay down, and no transaction is
+    /// open in the input topic.
     pub is_available: bool,
     pub is_running: bool,
 }
@@ -74,7 +82,8 @@ pub struct Wait {
     healed: SimTime,
     within: Nanos,
     available_since: Option<SimTime>,
-    /// The last time at which a request from before the end of the faults was still open.
+    /// The last time at which a request was still open that is from before the end of the faults, or to a broker that
+    /// stays down.
     stale_request: SimTime,
     /// The input that had no result at the last poll, which usually still has none.
     unresolved: Option<Message>,
@@ -112,14 +121,20 @@ impl Wait {
     }
 
     /// Returns the reason to stop waiting for the program, if there is one.
-    pub(super) fn poll(&mut self, progress: &Progress<'_>, situation: &Situation) -> Option<Ending> {
+    pub(super) fn poll(
+        &mut self,
+        progress: &Progress<'_>,
+        situation: &Situation,
+        down: &[DownBroker],
+    ) -> Option<Ending> {
         let (journal, now) = (progress.journal, situation.now);
         if situation.is_available {
             self.available_since.get_or_insert(now);
         }
-        if now <= self.healed + MAX_REQUEST_TIMEOUT
-            && journal.open_requests().any(|(_, sent)| sent < self.healed)
-        {
+        // A host without power does not reset its connections.
+        let is_swallowed = journal.open_requests().any(|(_, sent)| sent < self.healed)
+            || down.iter().any(|broker| journal.awaits_broker(broker.id));
+        if is_swallowed && now <= self.healed + MAX_REQUEST_TIMEOUT {
             self.stale_request = now;
         }
         self.wants_results = false;
@@ -242,6 +257,20 @@ impl Wait {
         let open = journal.output.undecided().filter(|open| counts(&open.began.at.time));
         open.map(|open| abort_time(open.began.at.time, open.timeout)).fold(sessions_end, SimTime::max)
     }
+}
+
+/// Returns an instance whose last `starts` starts have tried only brokers that are down, and got no response.
+pub(super) fn stranded<'a>(journal: &'a Journal, down: &[DownBroker], starts: usize) -> Option<&'a str> {
+    let is_stranded = |run: &&Run| {
+        !run.has_response && run.dialed.iter().all(|id| down.iter().any(|broker| broker.id == *id))
+    };
+    let process = journal.latest.keys().find(|process| {
+        let runs = journal.runs.iter().rev().filter(|run| run.process == **process);
+        // The latest start may not have got as far as a connection yet.
+        let runs = runs.filter(|run| run.end.is_some() || !run.dialed.is_empty());
+        runs.take(starts).filter(|run| !run.dialed.is_empty()).filter(is_stranded).count() == starts
+    })?;
+    Some(process)
 }
 
 /// Returns the time by which a coordinator has aborted an abandoned transaction.

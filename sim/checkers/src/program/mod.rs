@@ -61,7 +61,7 @@ use crate::history::FinalRead;
 pub use crate::mistake::Mistake;
 use case::Case;
 pub use case::ProgramFinding;
-pub use catch_up::{Ending, Situation, Wait};
+pub use catch_up::{DownBroker, Ending, Situation, Wait};
 pub use journal::{Effects, GroupRead, Write};
 use journal::{Journal, Shared};
 pub use log::Acknowledgement;
@@ -147,6 +147,7 @@ pub struct Programs {
     recording: Option<Box<response_ids::Recording>>,
     /// For each program that was waited for: why the wait ended, and the end offsets of its input partitions then.
     endings: BTreeMap<usize, (Ending, BTreeMap<TopicPartition, i64>)>,
+    down_brokers: Vec<DownBroker>,
 }
 
 /// The verdict on all programs.
@@ -204,6 +205,7 @@ impl Programs {
             log,
             recording: None,
             endings: BTreeMap::new(),
+            down_brokers: Vec::new(),
         }
     }
 
@@ -315,12 +317,28 @@ impl Programs {
     pub fn poll(&self, program: usize, wait: &mut Wait, situation: &Situation) -> Option<Ending> {
         let input = &self.journals[program].input;
         let ends = situation.ends.iter().filter_map(|(at, end)| Some((input.index_of(at)?, *end)));
-        wait.poll(&Progress::new(&self.journals, program, &self.shared, ends.collect()), situation)
+        wait.poll(
+            &Progress::new(&self.journals, program, &self.shared, ends.collect()),
+            situation,
+            &self.down_brokers,
+        )
+    }
+
+    /// Records the brokers that stay down from now on.
+    pub fn set_down_brokers(&mut self, brokers: Vec<DownBroker>) {
+        self.down_brokers = brokers;
+    }
+
+    /// Returns an instance that has tried only brokers that stay down, in each of its last `starts` starts.
+    pub fn stranded(&self, starts: usize) -> Option<&str> {
+        self.down_brokers.first()?;
+        self.journals.iter().find_map(|journal| catch_up::stranded(journal, &self.down_brokers, starts))
     }
 
     /// Records that the wait for a program is over. Later inputs need no result.
     pub fn stop_waiting(&mut self, program: usize, ending: Ending, situation: Situation) {
         self.journals[program].stopped_at = Some(self.shared.tick(situation.now));
+        self.journals[program].down_brokers = self.down_brokers.iter().map(|it| it.name.clone()).collect();
         self.endings.insert(program, (ending, situation.ends));
     }
 

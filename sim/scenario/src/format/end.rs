@@ -6,7 +6,7 @@ use crate::diagnostic::Diagnostic;
 use crate::syntax::read;
 use crate::syntax::schema::{Object, ObjectId, Schema, opt, req};
 use crate::syntax::tree::{Kind, Tree};
-use crate::{Duration, Expect};
+use crate::{Client, Duration, Expect};
 
 /// The `finally` section of a scenario.
 #[derive(Clone, Debug, PartialEq)]
@@ -19,6 +19,8 @@ pub struct Finally {
     pub within: Duration,
     /// If true, all nodes are started and all faults are healed first.
     pub restore: bool,
+    /// If true, the brokers that are down after the last step stay down while programs catch up.
+    pub leave_down: bool,
 }
 
 /// Violations that the checkers must find.
@@ -96,10 +98,19 @@ pub(crate) const FINALLY: Schema = Schema::Object(&Object {
             Schema::Bool,
             "If true, all nodes are started and all faults are healed first. Default: false.",
         ),
+        opt(
+            "leave_down",
+            Schema::Bool,
+            "If true, the brokers that are down after the last step stay down while programs catch up. Default: false.",
+        ),
     ],
 });
 
-pub(crate) fn finally(tree: Option<&Tree>, names: &mut Names<'_>) -> Result<Finally, Diagnostic> {
+pub(crate) fn finally(
+    tree: Option<&Tree>,
+    clients: &[Client],
+    names: &mut Names<'_>,
+) -> Result<Finally, Diagnostic> {
     let field = |key: &str| tree.and_then(|t| t.field(key));
     let within = field("within").map(read::duration).transpose()?;
     let violations = match field("violations") {
@@ -120,11 +131,19 @@ pub(crate) fn finally(tree: Option<&Tree>, names: &mut Names<'_>) -> Result<Fina
             .map(|e| expect::reject_rates(e).and_then(|()| expect::expect(e, None, None, names)))
             .collect::<Result<_, _>>()?,
     };
+    let leave_down = field("leave_down").filter(|tree| tree.boolean() == Some(true));
+    let has_delivery = clients.iter().filter_map(Client::program).any(|program| program.delivery.is_some());
+    if let Some(tree) = leave_down.filter(|_| !has_delivery) {
+        let diagnostic =
+            tree.error("\"leave_down\" checks the progress of programs, but none has a \"delivery\"");
+        return Err(diagnostic.help("give a program a \"delivery\", or remove \"leave_down\""));
+    }
     Ok(Finally {
         violations,
         expect,
         within: within.unwrap_or(Duration(60_000_000_000)),
         restore: field("restore").and_then(Tree::boolean).unwrap_or(false),
+        leave_down: leave_down.is_some(),
     })
 }
 

@@ -59,6 +59,8 @@ pub enum Capability {
     Addresses,
     /// Nodes with `"start": "later"`.
     LateNodes,
+    /// `finally.leave_down`, which needs the connection attempts of programs.
+    BrokersLeftDown,
     /// A `roll` that kills nodes and waits for them, which must tell a new process from the session of the old one.
     RollWithKill,
     Chaos,
@@ -179,6 +181,9 @@ pub fn check(scenario: &Scenario, environment: &dyn Capabilities) -> Result<(), 
         check.require(Capability::Programs, Origin::File, &client.name)?;
     }
     scenario.steps.iter().try_for_each(|step| check.step(step))?;
+    if scenario.finally.leave_down {
+        check.require(Capability::BrokersLeftDown, Origin::Finally, "leave_down")?;
+    }
     scenario.finally.expect.iter().try_for_each(|expect| check.expectation(expect, Origin::Finally))
 }
 

@@ -3,6 +3,7 @@
 
 pub mod damage;
 mod final_read;
+pub(super) mod leave_down;
 mod ledger;
 pub mod liveness;
 mod programs;
@@ -90,7 +91,7 @@ impl ScenarioRunner {
         // A program can be expected to catch up only with a healthy cluster.
         let has_delivery = self.scenario.programs().any(|(_, program)| program.delivery.is_some());
         if has_delivery {
-            self.restore_cluster(env).await?;
+            self.restore_for_programs(env).await?;
             self.await_accepted_requests(env).await?;
         }
         // The cluster cannot become idle while other clients write or change it.
@@ -156,14 +157,17 @@ impl ScenarioRunner {
         Ok(())
     }
 
-    /// Ends all faults, and gets every node running again.
+    /// Ends all faults, and gets every node running again that `finally.leave_down` does not keep down.
     async fn restore_cluster<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
         env.heal_everything();
         self.observer.outages.history.heal_links(env.now());
         if let Some(simulation) = env.simulator() {
             self.observer.outages.history.update_disk_faults(simulation.world());
         }
-        let nodes = self.scenario.all_nodes().filter(|node| !self.not_joined.contains(&node.name));
+        let nodes = self
+            .scenario
+            .all_nodes()
+            .filter(|node| !self.not_joined.contains(&node.name) && !self.left_down.contains(&node.name));
         let procs: Vec<ProcId> = nodes.filter_map(|node| env.probe().process(&node.name)).collect();
         for &proc in &procs {
             if !env.probe().is_alive(proc) {

@@ -15,13 +15,13 @@ use crate::runner::steps::evaluate::View;
 use crate::runner::{RunFailure, ScenarioRunner};
 
 /// The interval at which the progress of programs is examined.
-const POLL_INTERVAL: Nanos = Nanos::from_millis(100);
+pub(super) const POLL_INTERVAL: Nanos = Nanos::from_millis(100);
 
 /// The time from SIGTERM to SIGKILL for a dependency, as in `docker stop`. It is too short for `ignores-sigterm`.
 const DEPENDENCY_GRACE: Nanos = Nanos::from_secs(10);
 
 /// The order in which programs are stopped: each may still need those of the later stages.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Stage {
     /// Programs with a guarantee and without inputs.
     Producers,
@@ -58,19 +58,18 @@ impl ScenarioRunner {
         let scenario = self.scenario.clone();
         self.restore_programs(env).await?;
         self.add_result_commands(env, false);
+        let stages = scenario.programs().map(|(_, program)| Stage::of(program));
+        let last_awaited = stages.filter(|stage| *stage != Stage::Others).max();
+        let mut have_caught_up = true;
         for stage in [Stage::Producers, Stage::Consumers, Stage::Others] {
             let programs =
                 scenario.programs().enumerate().filter(|(_, (_, program))| Stage::of(program) == stage);
             let programs: Vec<(usize, (&Client, &Program))> = programs.collect();
-            let awaited = programs.iter().filter_map(|&(index, (client, program))| {
-                let (from, wait) = (
-                    program.delivery.as_ref()?.input_topics().collect(),
-                    Wait::new(env.now(), Nanos(scenario.finally.within.0)),
-                );
-                Some(Awaited { index, client, from, wait, last: None })
-            });
-            let awaited = awaited.collect();
-            self.await_programs(env, awaited).await?;
+            have_caught_up &= self.catch_up(env, &programs).await?;
+            // A program that is behind is stopped first, or it could recover with the broker and hide its stall.
+            if have_caught_up && Some(stage) == last_awaited {
+                self.start_down_brokers(env).await?;
+            }
             let clients = programs.iter().map(|(_, (client, _))| *client);
             let clients: Vec<&Client> =
                 clients.filter(|client| stage != Stage::Others || !scenario.is_dependency(client)).collect();
@@ -87,6 +86,7 @@ impl ScenarioRunner {
         for layer in scenario.dependency_layers().iter().rev() {
             self.stop_programs(env, layer, DEPENDENCY_GRACE).await?;
         }
+        self.start_down_brokers(env).await?;
         self.check_initial_results()?;
         self.await_transactions(env)
     }
@@ -103,35 +103,28 @@ impl ScenarioRunner {
         Ok(())
     }
 
-    /// Waits until all of these programs are done at the same time, since one may read the results of another.
-    async fn await_programs<E: Environment>(
+    /// Waits for those of these programs that have a guarantee. Returns whether all have caught up.
+    async fn catch_up<E: Environment>(
         &mut self,
         env: &mut E,
-        mut awaited: Vec<Awaited<'_>>,
-    ) -> Result<(), RunFailure> {
-        if awaited.is_empty() {
-            return Ok(());
-        }
-        let inputs = ConditionInputs { offsets: true, ..ConditionInputs::metadata() };
-        env.refresh(self, &inputs);
-        let mut next = SimTime::ZERO;
-        let are_done = |awaited: &[Awaited<'_>]| awaited.iter().all(|program| program.last.is_some());
-        while !are_done(&awaited) {
-            let mut wanted = Vec::new();
-            // Each wait ends by itself, so the deadline only divides the time.
-            self.advance(env, env.now() + STOP_GRACE, &inputs, |runner, probe| {
-                let has_results = runner.has_results_to_collect(probe.now());
-                if has_results || probe.now() < next {
-                    return has_results;
-                }
-                next = probe.now() + POLL_INTERVAL;
-                awaited.iter_mut().for_each(|program| runner.poll_program(probe, program));
-                wanted.extend(awaited.iter().filter(|it| it.wait.wants_results()).map(|it| it.index));
-                are_done(&awaited) || !wanted.is_empty()
-            })?;
-            self.collect_results(env).await?;
-            self.start_result_commands(env, |command| wanted.contains(&command.program)).await?;
-        }
+        programs: &[(usize, (&Client, &Program))],
+    ) -> Result<bool, RunFailure> {
+        let within = Nanos(self.scenario.finally.within.0);
+        let awaited = loop {
+            let awaited = programs.iter().filter_map(|&(index, (client, program))| {
+                let from = program.delivery.as_ref()?.input_topics().collect();
+                Some(Awaited { index, client, from, wait: Wait::new(env.now(), within), last: None })
+            });
+            let mut awaited: Vec<Awaited<'_>> = awaited.collect();
+            if awaited.is_empty() {
+                return Ok(true);
+            }
+            self.await_programs(env, &mut awaited).await?;
+            if !self.start_needed_brokers(env).await? {
+                break awaited;
+            }
+        };
+        let have_caught_up = awaited.iter().all(|it| matches!(it.last, Some((Ending::CaughtUp, _))));
         for Awaited { index, client, last, .. } in awaited {
             let Some((verdicts, (ending, situation))) = self.observer.verdicts.as_mut().zip(last) else {
                 continue;
@@ -145,6 +138,35 @@ impl ScenarioRunner {
                     Tone::Plain,
                 );
             }
+        }
+        Ok(have_caught_up)
+    }
+
+    /// Waits until all of these programs are done at the same time, since one may read the results of another.
+    async fn await_programs<E: Environment>(
+        &mut self,
+        env: &mut E,
+        awaited: &mut [Awaited<'_>],
+    ) -> Result<(), RunFailure> {
+        let inputs = ConditionInputs { offsets: true, ..ConditionInputs::metadata() };
+        env.refresh(self, &inputs);
+        let mut next = SimTime::ZERO;
+        let are_done = |awaited: &[Awaited<'_>]| awaited.iter().all(|program| program.last.is_some());
+        while !are_done(awaited) && !self.has_stranded_program() {
+            let mut wanted = Vec::new();
+            // Each wait ends by itself, so the deadline only divides the time.
+            self.advance(env, env.now() + STOP_GRACE, &inputs, |runner, probe| {
+                let has_results = runner.has_results_to_collect(probe.now());
+                if has_results || probe.now() < next {
+                    return has_results;
+                }
+                next = probe.now() + POLL_INTERVAL;
+                awaited.iter_mut().for_each(|program| runner.poll_program(probe, program));
+                wanted.extend(awaited.iter().filter(|it| it.wait.wants_results()).map(|it| it.index));
+                are_done(awaited) || !wanted.is_empty() || runner.has_stranded_program()
+            })?;
+            self.collect_results(env).await?;
+            self.start_result_commands(env, |command| wanted.contains(&command.program)).await?;
         }
         Ok(())
     }
@@ -167,7 +189,7 @@ impl ScenarioRunner {
         let is_available = || {
             let mut partitions = self.observer.cluster.partitions.iter();
             partitions.all(|((topic, index), state)| {
-                state.isr.len() == state.replicas.len() && probe.has_running_leader(self, topic, *index)
+                self.left_down.has_full_isr(state) && probe.has_running_leader(self, topic, *index)
             }) && !inputs.iter().any(|(from, index)| probe.has_open_transaction(self, from, *index))
         };
         let mut situation = Situation {

@@ -87,6 +87,7 @@ impl ScenarioRunner {
                 .warnings
                 .iter()
                 .chain(&self.chaos_warnings)
+                .chain(&self.left_down.warning)
                 .cloned()
                 .chain(self.observer.programs.warnings())
                 .chain(crash_warnings)

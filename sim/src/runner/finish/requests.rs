@@ -15,10 +15,16 @@ impl ScenarioRunner {
             return Ok(());
         };
         self.restore_programs(env).await?;
-        let healed = env.now();
-        self.run_until(env, self.scenario.finally.within.0.saturating_add(delay.0), |runner, _| {
-            runner.observer.verdicts.iter().all(|it| it.programs.unrecovered(healed).next().is_none())
-        })?;
+        let healed = loop {
+            let healed = env.now();
+            self.run_until(env, self.scenario.finally.within.0.saturating_add(delay.0), |runner, _| {
+                runner.observer.verdicts.iter().all(|it| it.programs.unrecovered(healed).next().is_none())
+                    || runner.has_stranded_program()
+            })?;
+            if !self.start_needed_brokers(env).await? {
+                break healed;
+            }
+        };
         if let Some(verdicts) = &mut self.observer.verdicts {
             verdicts.programs.end_recovery(healed, env.now());
         }

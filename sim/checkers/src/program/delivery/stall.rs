@@ -42,8 +42,11 @@ impl Case<'_> {
         let (headline, explanation) = match ending {
             Ending::TimedOut { since, until } => {
                 let waited = until.since(since).0 / 1_000_000_000;
-                let headline =
-                    format!("{name} had not caught up {waited} s after all faults were healed: {left}.");
+                let start = match self.journal.down_brokers.join(" and ") {
+                    down if down.is_empty() => "all faults were healed".to_owned(),
+                    down => format!("the cluster had failed over, with {down} still down"),
+                };
+                let headline = format!("{name} had not caught up {waited} s after {start}: {left}.");
                 (headline, self.explain_stall(first, results, until))
             }
             Ending::Ongoing => (

@@ -119,6 +119,10 @@ pub struct Run {
     pub last_error_line: Option<(Stamp, String)>,
     /// The names and versions that its libraries have given.
     pub libraries: BTreeSet<String>,
+    /// The nodes to which it has tried to connect.
+    pub dialed: SortedSet<i32>,
+    /// Whether a node has responded, and so could tell it the addresses of the others.
+    pub has_response: bool,
     /// `None` unless the run has joined a group.
     pub session_timeout: Option<Nanos>,
     pub max_poll_interval: Option<Nanos>,
@@ -279,6 +283,8 @@ pub struct Journal {
     pub last_activity: SimTime,
     /// The time at which the end of the run stopped the program.
     pub stopped_at: Option<Stamp>,
+    /// The names of the brokers that were kept down until then.
+    pub down_brokers: Vec<String>,
 }
 
 impl Journal {
@@ -298,6 +304,7 @@ impl Journal {
             poll_timeouts: None,
             last_activity: SimTime::ZERO,
             stopped_at: None,
+            down_brokers: Vec::new(),
         }
     }
 
@@ -337,6 +344,14 @@ impl Journal {
     pub(crate) fn open_requests(&self) -> impl Iterator<Item = (ApiKey, SimTime)> {
         let open = self.latest.values().flat_map(|run| self.runs[*run].open.values());
         open.map(|request| (request.header.api, request.sent.time))
+    }
+
+    /// Returns whether a request to this node waits for its response.
+    pub(crate) fn awaits_broker(&self, broker: i32) -> bool {
+        self.latest
+            .values()
+            .flat_map(|run| self.runs[*run].open.values())
+            .any(|request| request.broker == broker)
     }
 
     /// Returns whether a commit has taken effect.
@@ -410,12 +425,16 @@ impl Journal {
                 self.on_request(shared, act, (*conn, *broker), frame);
             }
             SimEventKind::Program(ProgramEvent::Response { conn, frame }) => {
+                self.runs[run].has_response = true;
                 self.on_response(shared, act, *conn, frame);
             }
             SimEventKind::Node(event) => {
                 if let Some(index) = self.transaction_committed_by(event) {
                     self.output.transactions[index].committed_at = Some(act.at);
                 }
+            }
+            SimEventKind::Program(ProgramEvent::Connecting { broker }) => {
+                _ = self.runs[run].dialed.insert(*broker)
             }
             SimEventKind::Program(ProgramEvent::ConnectedToProgram { .. }) => self.uses_programs = true,
             SimEventKind::Program(ProgramEvent::Closed { conn }) => self.on_closed(act, *conn),
@@ -447,6 +466,8 @@ impl Journal {
             end: None,
             last_fetch: None,
             last_requests: LastRequests::default(),
+            dialed: SortedSet::new(),
+            has_response: false,
             last_error_line: None,
             libraries: BTreeSet::new(),
             session_timeout: None,

@@ -100,6 +100,9 @@ impl World {
         let to = target.map_or((None, port), |(host, port)| (Some(host), port));
         self.net.connect_to_host(&mut self.queue, self.now, from, conn, to);
         self.sockets(p).insert(conn, socket, Peer::Connecting { address, port, node });
+        if let Some(broker) = node {
+            self.emit_program_event(p, ProgramEvent::Connecting { broker });
+        }
     }
 
     /// Returns the destination of a connection, or `None` if no host has the address.
