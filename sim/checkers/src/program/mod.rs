@@ -342,12 +342,17 @@ impl Programs {
         self.endings.insert(program, (ending, situation.ends));
     }
 
-    /// Returns the time by which all transactions of programs that stopped at `now` have their markers, if there were any.
-    pub fn transactions_end(&self, now: SimTime) -> Option<SimTime> {
+    /// Returns when the last transaction of programs that stopped at `now` gets its markers, if there were any. Before
+    /// the start of that time, the logs may not show it as open yet.
+    pub fn transactions_end(&self, now: SimTime) -> Option<Range<SimTime>> {
         self.journals.iter().find(|journal| !journal.output.transactions.is_empty())?;
-        let open = self.journals.iter().flat_map(|journal| journal.output.undecided());
-        let ends = open.map(|open| catch_up::abort_time(open.began.at.time, open.timeout));
-        ends.chain([catch_up::abort_time(now, Nanos::ZERO)]).max()
+        let soon = catch_up::abort_time(now, Nanos::ZERO);
+        // A program can exit while the first batch of a transaction is on its way, or is not replicated yet.
+        let may_be_hidden = self.journals.iter().any(|journal| journal.output.undecided().next().is_some());
+        // The frames show neither when the coordinator began a transaction, nor that an InitProducerId has ended it.
+        let all = self.journals.iter().flat_map(|journal| &journal.output.transactions);
+        let ends = all.filter(|it| it.outcome.is_none()).map(|it| catch_up::abort_time(now, it.timeout));
+        Some(if may_be_hidden { soon } else { now }..ends.fold(soon, SimTime::max))
     }
 
     /// Returns the evidence about each program that has run.

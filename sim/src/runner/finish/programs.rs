@@ -229,7 +229,7 @@ impl ScenarioRunner {
 
     /// Waits until no transaction of a program keeps the final reader from later records.
     fn await_transactions<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
-        let Some(deadline) = self
+        let Some(end) = self
             .observer
             .verdicts
             .as_ref()
@@ -237,8 +237,8 @@ impl ScenarioRunner {
         else {
             return Ok(());
         };
-        let (topics, mut next) = (self.program_topics(), SimTime::ZERO);
-        self.advance(env, deadline, &ConditionInputs::metadata(), |runner, probe| {
+        let (topics, mut next) = (self.program_topics(), end.start);
+        self.advance(env, end.end, &ConditionInputs::metadata(), |runner, probe| {
             if probe.now() < next {
                 return false;
             }
