@@ -1,5 +1,8 @@
 //! The mistakes that a program's frames can prove, and the way to avoid each.
 
+pub(crate) const MORE_TIME: &str =
+    "If it needs more time, raise finally.within, or --within of `highwater test`.";
+
 /// The cause of a finding about a program. Films have these names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -135,7 +138,7 @@ impl Mistake {
             Mistake::CrashLoop => "Handle the error, or set aside a record that cannot be processed.",
             Mistake::Exited => "Keep the program running, or give its client the key \"restart\".",
             Mistake::PollInterval => "Process fewer records between polls, or raise max.poll.interval.ms.",
-            Mistake::Slow => "Raise finally.within if it needs more time.",
+            Mistake::Slow => MORE_TIME,
             Mistake::Behind => "Raise \"within\" if it needs more time.",
             Mistake::Cluster | Mistake::Unknown => return None,
         })

@@ -2,7 +2,7 @@
 //!
 //! Waiting costs real time, so the wait ends as soon as nothing more can change the verdict. A program that lacks a
 //! result gets all of `finally.within`, counted from the time at which nothing outside the program holds it up. A slow
-//! program gets that time again with each new result.
+//! program gets that time again with each new result, and so does one that is restarted, a few times.
 
 use std::collections::BTreeMap;
 
@@ -30,6 +30,8 @@ const MAX_TIMEOUT: Nanos = Nanos::from_millis(900_000);
 const FOREIGN_TRANSACTION_TIME: Nanos = Nanos::from_millis(72_000);
 /// The number of crashes of each instance on a healthy cluster after which more time would not help.
 const MAX_CRASHES: usize = 10;
+/// The number of restarts of each instance without a new result that begin the time again.
+const MAX_RESTARTS: usize = 2;
 /// The time without activity after which no further results are awaited, if their number is not known in advance and
 /// all inputs have equally many.
 const QUIET_WHEN_UNIFORM: Nanos = Nanos::from_millis(10_000);
@@ -162,7 +164,9 @@ impl Wait {
         if crashes.count() >= MAX_CRASHES * journal.latest.len() {
             return Some(Ending::TimedOut { since: self.healed, until: now });
         }
-        let is_over = now >= available.max(self.stale_request).max(self.last_progress()) + self.within
+        let start =
+            available.max(self.stale_request).max(self.last_progress()).max(self.last_restart(journal));
+        let is_over = now >= start + self.within
             && (!progress.has_backlog() || now >= self.timeouts_end(journal) + self.within);
         is_over.then_some(Ending::TimedOut { since: self.healed, until: now })
     }
@@ -179,6 +183,15 @@ impl Wait {
 
     fn last_progress(&self) -> SimTime {
         self.progress.1.max(self.version.1)
+    }
+
+    /// Returns the time of the last restart that begins the time again. The exit stands in for one that is pending.
+    fn last_restart(&self, journal: &Journal) -> SimTime {
+        let since = self.progress.1;
+        let starts = journal.runs.iter().map(|run| run.started);
+        let exits = journal.latest.values().filter_map(|run| Some(journal.runs[*run].end?.at.time));
+        let restarts = starts.chain(exits).filter(|at| *at > since).take(MAX_RESTARTS * journal.latest.len());
+        restarts.fold(self.healed, SimTime::max)
     }
 
     /// Asks for the results commands as soon as they may show all results, and until then only to see progress.
@@ -251,7 +264,8 @@ impl Wait {
             .max()
             .unwrap_or(Nanos::ZERO)
             .min(MAX_TIMEOUT);
-        let counts = |at: &SimTime| *at <= self.stale_request + session + self.within;
+        let last_counted = self.last_restart(journal).max(self.stale_request + session + self.within);
+        let counts = |at: &SimTime| *at <= last_counted;
         let ends = journal.runs.iter().filter_map(|run| Some(run.end?.at.time));
         let sessions_end = ends.filter(counts).fold(self.stale_request, SimTime::max) + session;
         let open = journal.output.undecided().filter(|open| counts(&open.began.at.time));

@@ -6,7 +6,7 @@ use world::SimTime;
 
 use super::{Input, Judgement, Results};
 use crate::Checker;
-use crate::mistake::Mistake;
+use crate::mistake::{MORE_TIME, Mistake};
 use crate::program::case::{Case, Explanation, times};
 use crate::program::catch_up::Ending;
 use crate::program::journal::{End, RunId, Stamp};
@@ -15,6 +15,8 @@ use crate::program::journal::{End, RunId, Stamp};
 const LOOP: usize = 2;
 /// A program that made a new result this shortly before the time was over is slow, and not stalled.
 const RECENTLY: Nanos = Nanos::from_millis(5_000);
+/// The longest time between two failed requests of a program that is retrying.
+const RETRY_PAUSE: Nanos = Nanos::from_millis(15_000);
 
 impl Case<'_> {
     /// Judges the inputs that the program has not reached.
@@ -133,7 +135,29 @@ impl Case<'_> {
             return Mistake::Slow
                 .because(format!("It still made new results, the last at {}.", self.time(progress)));
         }
-        self.stall_facts(first, results, progress, Some(until))
+        let mut explanation = self.stall_facts(first, results, progress, Some(until));
+        explanation.facts += &self.retry_facts(until);
+        explanation
+    }
+
+    /// Returns sentences, after a space, about a program that was still trying when its time was over, or nothing.
+    fn retry_facts(&self, until: SimTime) -> String {
+        let is_recent = |at: SimTime| at <= until && at + RETRY_PAUSE >= until;
+        let restarted =
+            self.journal.runs.iter().skip(self.journal.latest.len()).rfind(|run| is_recent(run.started));
+        let fact = match (self.journal.last_errors, restarted) {
+            ([Some((last, error)), Some((before, _))], _)
+                if is_recent(last.at.time) && before.at.time + RETRY_PAUSE >= last.at.time =>
+            {
+                let (who, at) = (self.who(last.run), self.time(last.at));
+                format!("{who} was still retrying, and last received {} at {at}.", error.name())
+            }
+            (_, Some(run)) => {
+                format!("{} was restarted at {}.", run.process, self.cluster.format_time(run.started))
+            }
+            _ => return String::new(),
+        };
+        format!(" {fact} {MORE_TIME}")
     }
 
     /// States what happened to an input and what the instance that should process it did last. `progress` is the time

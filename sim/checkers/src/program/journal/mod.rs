@@ -110,6 +110,7 @@ impl Answer {
 #[derive(Clone, Debug)]
 pub struct Run {
     pub process: Arc<str>,
+    pub started: SimTime,
     pub asked_to_stop: Option<Stamp>,
     pub end: Option<End>,
     pub last_fetch: Option<Stamp>,
@@ -281,6 +282,8 @@ pub struct Journal {
     pub poll_timeouts: Option<(u64, Act)>,
     /// The last time at which an instance started, resumed, received an input or sent a result.
     pub last_activity: SimTime,
+    /// The last two errors in responses to writes and transactions before `stopped_at`, the later one first.
+    pub last_errors: [Option<(Act, ErrorCode)>; 2],
     /// The time at which the end of the run stopped the program.
     pub stopped_at: Option<Stamp>,
     /// The names of the brokers that were kept down until then.
@@ -303,6 +306,7 @@ impl Journal {
             latest: SortedMap::new(),
             poll_timeouts: None,
             last_activity: SimTime::ZERO,
+            last_errors: [None; 2],
             stopped_at: None,
             down_brokers: Vec::new(),
         }
@@ -440,6 +444,9 @@ impl Journal {
             SimEventKind::Program(ProgramEvent::Closed { conn }) => self.on_closed(act, *conn),
             _ => {}
         }
+        if let Some(error) = shared.effects.error.filter(|_| self.stopped_at.is_none()) {
+            self.last_errors = [Some((act, error)), self.last_errors[0]];
+        }
         std::mem::take(&mut shared.effects)
     }
 
@@ -462,6 +469,7 @@ impl Journal {
         self.latest.insert(process.clone(), self.runs.len());
         self.runs.push(Run {
             process: process.clone(),
+            started: now.time,
             asked_to_stop: None,
             end: None,
             last_fetch: None,

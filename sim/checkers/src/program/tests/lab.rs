@@ -74,6 +74,8 @@ pub struct Lab {
     /// The result topic. An entry is `None` if its record is aborted or gone.
     log: Vec<Option<WholeRecord>>,
     transaction: Vec<(usize, WholeRecord)>,
+    /// The acts that `after` has put off, each with its time from the start of the wait.
+    later: Vec<(Nanos, String)>,
 }
 
 fn record(offset: i64, value: &str) -> WholeRecord {
@@ -109,6 +111,7 @@ impl Lab {
             library: None,
             log: Vec::new(),
             transaction: Vec::new(),
+            later: Vec::new(),
         };
         lab.start();
         for act in script.split(';').map(str::trim) {
@@ -139,6 +142,9 @@ impl Lab {
             ["broker", id] => self.broker = number(id) as i32,
             ["library", name] => self.library = Some(name.to_owned()),
             ["wait", seconds] => self.now = self.now + Nanos::from_secs(number(seconds) as u64),
+            ["after", seconds, ref act @ ..] => {
+                self.later.push((Nanos::from_secs(number(seconds) as u64), act.join(" ")))
+            }
             ["start"] => self.start(),
             ["kill"] => self.end(ProcEvent::Killed),
             ["exit", code] => self.end(ProcEvent::Exited { code: number(code) as i32 }),
@@ -488,6 +494,10 @@ impl Lab {
             if let Some(ending) = self.programs.poll(0, &mut wait, &situation) {
                 self.programs.stop_waiting(0, ending, situation);
                 return (ending, self.now.since(healed).0 / 1_000_000_000);
+            }
+            while self.later.first().is_some_and(|(after, _)| healed + *after <= self.now) {
+                let (_, act) = self.later.remove(0);
+                self.act(&act.split_whitespace().collect::<Vec<_>>());
             }
             self.command_runs += u64::from(wait.wants_results());
             self.now = self.now + STEP;

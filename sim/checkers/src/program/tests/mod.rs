@@ -1,5 +1,6 @@
 //! Table tests of the verdict, over hand-built frames in the oldest and the latest versions. `lab` has the scripts' syntax.
 
+mod catch_up;
 mod lab;
 mod places;
 mod requests;

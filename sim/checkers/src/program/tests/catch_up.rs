@@ -1,0 +1,41 @@
+//! What extends the time to catch up, and what does not.
+
+use super::{Dialect, Ending, Lab, delivery};
+
+/// Returns whether a program with two inputs catches up, and the seconds that it is waited for.
+fn wait(script: &str) -> (bool, u64) {
+    let (ending, seconds) = Lab::play(Dialect::Old, delivery(""), 2, script).wait();
+    (ending == Ending::CaughtUp, seconds)
+}
+
+fn report(script: &str) -> String {
+    format!("{:?}", Lab::play(Dialect::Old, delivery(""), 2, script).judge().findings)
+}
+
+#[test]
+fn a_restart_begins_the_time_again_but_a_crash_loop_does_not() {
+    let late = "fetch 0 2; send 0; after 19 exit 1; after 22 start; after 35 fetch 0 2; after 35 send 1";
+    assert_eq!(wait(late), (true, 35));
+    let crashes = (1..9).map(|n| format!("; after {0} exit 1; after {0} start", 15 * n));
+    assert_eq!(wait(&format!("fetch 0 2; send 0{}", String::from_iter(crashes))), (false, 50));
+}
+
+#[test]
+fn more_time_is_suggested_only_for_a_program_that_still_retries() {
+    let refused = |at: u32| format!("; after {at} send 1 NOT_ENOUGH_REPLICAS");
+    let retries = report(&format!("fetch 0 2; send 0{}{}", refused(12), refused(18)));
+    assert!(retries.contains("still retrying") && retries.contains("finally.within"), "{retries}");
+    let given_up = report(&format!("fetch 0 2; send 0{}{}", refused(1), refused(2)));
+    assert!(given_up.contains("had not caught up") && !given_up.contains("finally.within"), "{given_up}");
+}
+
+#[test]
+fn an_undecided_transaction_is_awaited_before_the_logs_show_it() {
+    let seconds = |script: &str| {
+        let lab = Lab::play(Dialect::Old, delivery(""), 2, script);
+        let end = lab.programs.transactions_end(world::SimTime::ZERO).unwrap();
+        end.start.0 / 1_000_000_000
+    };
+    assert_eq!(seconds("set transactional; send 0 written; exit 1"), 12);
+    assert_eq!(seconds("set transactional; send 0; end commit; exit 0"), 0);
+}
