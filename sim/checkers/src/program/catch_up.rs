@@ -28,6 +28,8 @@ const ABORT_DELAY: Nanos = Nanos::from_millis(12_000);
 const MAX_TIMEOUT: Nanos = Nanos::from_millis(900_000);
 /// The time after which the transaction of a simulated client that was killed has ended.
 const FOREIGN_TRANSACTION_TIME: Nanos = Nanos::from_millis(72_000);
+/// The longest default interval at which Kafka's libraries refresh their metadata. Most have half of it.
+const MAX_METADATA_AGE: Nanos = Nanos::from_millis(600_000);
 /// The number of crashes of each instance on a healthy cluster after which more time would not help.
 const MAX_CRASHES: usize = 10;
 /// The number of restarts of each instance without a new result that begin the time again.
@@ -87,6 +89,8 @@ pub struct Wait {
     /// The last time at which a request was still open that is from before the end of the faults, or to a broker that
     /// stays down.
     stale_request: SimTime,
+    /// The last time at which only partitions were left that the program could not know yet.
+    stale_metadata: SimTime,
     /// The input that had no result at the last poll, which usually still has none.
     unresolved: Option<Message>,
     /// The number of results, and the time at which it last grew.
@@ -105,6 +109,7 @@ impl Wait {
             within,
             available_since: None,
             stale_request: healed,
+            stale_metadata: healed,
             unresolved: None,
             progress: (0, healed),
             version: (0, healed),
@@ -156,6 +161,9 @@ impl Wait {
             return Some(Ending::CaughtUp);
         }
         self.schedule_commands(progress, now);
+        if self.awaits_metadata(progress, now) {
+            self.stale_metadata = now;
+        }
         let Some(available) = self.available_since else {
             return (now >= self.healed + self.within + FOREIGN_TRANSACTION_TIME)
                 .then_some(Ending::ClusterUnavailable);
@@ -165,7 +173,9 @@ impl Wait {
             return Some(Ending::TimedOut { since: self.healed, until: now });
         }
         let start =
-            available.max(self.stale_request).max(self.last_progress()).max(self.last_restart(journal));
+            [self.stale_request, self.stale_metadata, self.last_progress(), self.last_restart(journal)]
+                .into_iter()
+                .fold(available, SimTime::max);
         let is_over = now >= start + self.within
             && (!progress.has_backlog() || now >= self.timeouts_end(journal) + self.within);
         is_over.then_some(Ending::TimedOut { since: self.healed, until: now })
@@ -183,6 +193,13 @@ impl Wait {
 
     fn last_progress(&self) -> SimTime {
         self.progress.1.max(self.version.1)
+    }
+
+    /// Returns whether the program has done all that it can until its next refresh of metadata, which is not overdue.
+    fn awaits_metadata(&mut self, progress: &Progress<'_>, now: SimTime) -> bool {
+        let needs_all_results = progress.journal.forbids_loss() && !progress.delivery.accepts_any();
+        progress.awaited_metadata().is_some_and(|last| now < last + MAX_METADATA_AGE)
+            && !(needs_all_results && self.has_unresolved(progress))
     }
 
     /// Returns the time of the last restart that begins the time again. The exit stands in for one that is pending.

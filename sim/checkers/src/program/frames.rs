@@ -87,6 +87,8 @@ pub enum Response {
     EndTxn(ErrorCode),
     /// The member's whole assignment.
     Assignment(Vec<TopicPartition>),
+    /// The number of partitions of each topic that has no error.
+    Metadata(Vec<(Arc<str>, usize)>),
     Other,
 }
 
@@ -326,6 +328,12 @@ impl Decoder {
                         .for_each(|p| add(&topic.name, topic.topic_id, p.partition_index, p.error_code, -1));
                 }
                 Response::Commit(answers.into_iter().map(|(at, error, _)| (at, error)).collect())
+            }
+            AnyResponse::Metadata(response) => {
+                let topics =
+                    response.topics.iter().filter(|it| it.error_code == 0 && !it.partitions.is_empty());
+                let counts = topics.filter_map(|it| Some((it.name.as_deref()?.into(), it.partitions.len())));
+                Response::Metadata(counts.collect())
             }
             AnyResponse::Fetch(response) => Response::Fetch(self.fetched(&response)),
             AnyResponse::OffsetFetch(response) => Response::OffsetFetch(self.committed_offsets(&response)),

@@ -148,6 +148,18 @@ impl<'a> Progress<'a> {
         self.ends.iter().all(|(at, end)| self.journal.input.partition(*at).first_unfetched() >= *end)
     }
 
+    /// Returns the time of the last Metadata response, if all that the program has yet to fetch is in partitions that
+    /// were added after it.
+    pub fn awaited_metadata(&self) -> Option<SimTime> {
+        let journal = self.journal;
+        let unfetched = self.ends.iter().filter(|(at, end)| {
+            journal.input.partition(**at).first_unfetched() < **end && journal.committed(**at) < Some(**end)
+        });
+        let responses: Option<Vec<SimTime>> =
+            unfetched.map(|(at, _)| Some(journal.undiscovered(*at)?.at.time)).collect();
+        responses?.into_iter().max()
+    }
+
     /// Returns whether the verdict can change if an input that has its results is processed again.
     pub fn minds_redelivery(&self) -> bool {
         self.journal.forbids_duplicates() || !self.delivery.state.is_empty()

@@ -27,6 +27,10 @@ impl Case<'_> {
         ending: Ending,
         judgement: &mut Judgement,
     ) {
+        // Inputs that the program could not know of are no part of a stall elsewhere.
+        let known = pending.iter().copied().filter(|input| self.journal.undiscovered(input.index).is_none());
+        let known: Vec<&Input<'_>> = known.collect();
+        let pending = if known.is_empty() { pending } else { &known };
         let Some(first) = pending.iter().min_by_key(|input| input.message) else { return };
         let (name, count) = (&self.journal.name, pending.len());
         let place =
@@ -93,6 +97,15 @@ impl Case<'_> {
 
     fn explain_stall(&self, first: &Input<'_>, results: &Results<'_>, until: SimTime) -> Explanation {
         let name = self.names.format(first.message);
+        if let Some(last) = self.journal.undiscovered(first.index) {
+            return Mistake::Unknown.because(format!(
+                "{} was added after the last Metadata response for its topic, which {} received at {}. Check \
+                 metadata.max.age.ms, or its like in the program's library.",
+                first.partition,
+                self.who(last.run),
+                self.time(last.at)
+            ));
+        }
         let first_results = results
             .counted()
             .flat_map(|place| place.traces.all())

@@ -128,6 +128,8 @@ pub struct Run {
     pub session_timeout: Option<Nanos>,
     pub max_poll_interval: Option<Nanos>,
     pub last_assignment: Option<Stamp>,
+    /// For each input topic: its number of partitions in the last Metadata response that had it, and the time of that.
+    partition_counts: SortedMap<Arc<str>, (usize, Stamp)>,
     /// The time at which the run left its group at least `max_poll_interval` after an assignment, until it joins again.
     left_late: Option<Stamp>,
     open: SortedMap<(ConnId, i32), OpenRequest>,
@@ -358,6 +360,22 @@ impl Journal {
             .any(|request| request.broker == broker)
     }
 
+    /// Returns the last Metadata response of a running instance, if it lacked an input partition that no instance has
+    /// asked for since. The partition was then added later.
+    pub(crate) fn undiscovered(&self, partition: PartitionId) -> Option<Act> {
+        if self.input.partition(partition).last_request.is_some() {
+            return None;
+        }
+        let TopicPartition { topic, partition: index } = self.input.name_of(partition);
+        let responses = self.latest.values().filter_map(|&run| {
+            let &(count, at) = self.runs[run].partition_counts.get(&topic)?;
+            let is_running =
+                self.runs[run].end.is_none_or(|end| self.stopped_at.is_some_and(|stop| stop < end.at));
+            (is_running && index as usize >= count).then_some(Act { run, at })
+        });
+        responses.max_by_key(|act| act.at)
+    }
+
     /// Returns whether a commit has taken effect.
     pub(crate) fn is_effective(&self, commit: &Commit) -> bool {
         let committed = |transaction: usize| self.output.transactions[transaction].took_effect();
@@ -481,6 +499,7 @@ impl Journal {
             session_timeout: None,
             max_poll_interval: None,
             last_assignment: None,
+            partition_counts: SortedMap::new(),
             left_late: None,
             open: SortedMap::new(),
             keep_timestamps: SortedSet::new(),
@@ -663,6 +682,12 @@ impl Journal {
                 for (partition, offset) in &offsets {
                     self.on_committed_offset(shared, act, partition, *offset);
                 }
+            }
+            (_, Response::Metadata(counts)) if self.stopped_at.is_none() => {
+                let inputs = counts.into_iter().filter(|(topic, _)| self.input.topics.contains(topic));
+                self.runs[act.run]
+                    .partition_counts
+                    .extend(inputs.map(|(topic, count)| (topic, (count, act.at))));
             }
             (_, Response::Assignment(partitions)) => {
                 self.runs[act.run].last_assignment = Some(act.at);

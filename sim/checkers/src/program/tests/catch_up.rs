@@ -39,3 +39,16 @@ fn an_undecided_transaction_is_awaited_before_the_logs_show_it() {
     assert_eq!(seconds("set transactional; send 0 written; exit 1"), 12);
     assert_eq!(seconds("set transactional; send 0; end commit; exit 0"), 0);
 }
+
+#[test]
+fn only_the_inputs_of_an_unknown_partition_wait_for_metadata() {
+    for (script, seconds) in [
+        ("fetch 0 2; send 0; send 1; after 300 metadata 2", 320),
+        ("fetch 0 2; send 0; send 1", 619),
+        ("metadata 2; fetch 0 2; send 0; send 1", 20),
+        ("fetch 0 2; send 0", 20),
+        ("fetch 0 1; send 0", 20),
+    ] {
+        assert_eq!(wait(&format!("set added-partition; {script}")), (false, seconds), "{script}");
+    }
+}

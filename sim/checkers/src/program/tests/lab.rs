@@ -145,6 +145,7 @@ impl Lab {
             ["after", seconds, ref act @ ..] => {
                 self.later.push((Nanos::from_secs(number(seconds) as u64), act.join(" ")))
             }
+            ["metadata", partitions] => self.metadata(number(partitions) as usize),
             ["start"] => self.start(),
             ["kill"] => self.end(ProcEvent::Killed),
             ["exit", code] => self.end(ProcEvent::Exited { code: number(code) as i32 }),
@@ -215,8 +216,17 @@ impl Lab {
     fn start(&mut self) {
         self.running.insert(self.process.clone());
         self.emit(SimEventKind::Proc(ProcEvent::Started { incarnation: 1 }));
+        self.metadata(1);
+    }
+
+    fn metadata(&mut self, partitions: usize) {
         let topic = |name: &'static str, id| {
-            with!(metadata_response::MetadataResponseTopic { name: Some(name.into()), topic_id: id })
+            let partitions = vec![Default::default(); partitions];
+            with!(metadata_response::MetadataResponseTopic {
+                name: Some(name.into()),
+                topic_id: id,
+                partitions: partitions
+            })
         };
         let response =
             with!(MetadataResponse { topics: vec![topic("orders", ORDERS), topic("invoices", INVOICES)] });
@@ -488,7 +498,8 @@ impl Lab {
         let (healed, is_running) = (self.now, !self.running.is_empty());
         let mut wait = Wait::new(healed, Nanos::from_secs(20));
         loop {
-            let ends = BTreeMap::from([(TopicPartition::new("orders", 0), self.inputs)]);
+            let mut ends = BTreeMap::from([(TopicPartition::new("orders", 0), self.inputs)]);
+            ends.extend(self.has("added-partition").then(|| (TopicPartition::new("orders", 1), 1)));
             let situation =
                 Situation { now: self.now, ends, has_all_ends: true, is_available: true, is_running };
             if let Some(ending) = self.programs.poll(0, &mut wait, &situation) {
