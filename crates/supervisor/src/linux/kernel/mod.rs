@@ -247,7 +247,7 @@ impl Kernel {
     fn idle_until(&mut self, time: u64) {
         let idle = time.saturating_sub(self.clock.now());
         self.busy_calls = self.busy_calls.saturating_sub(idle / IDLE_NANOS_PER_CALL);
-        self.watchdog.credit(idle);
+        self.watchdog.credit(self.clock.now(), time);
         self.clock.advance(idle);
     }
 

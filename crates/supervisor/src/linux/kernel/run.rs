@@ -3,6 +3,10 @@
 //! A thread may spin without a call until another one, which is stopped, changes a variable; Go's collector does. The
 //! watchdog single-steps such a thread. If its state is periodic, the thread is parked at the least state,
 //! so the real moment of the interruption leaves no trace. Any other long computation is preempted with a notice.
+//!
+//! That may be a busy wait too, whose state never repeats: Go's `select` draws a random number in each turn. Only
+//! virtual time can end it, so each preemption in a series parks the thread for longer. These times depend on the number
+//! of preemptions alone, and not on the speed of the machine.
 
 use xxhash_rust::xxh3::Xxh3;
 
@@ -21,9 +25,16 @@ const MAX_LOCAL_STOPS: u32 = 20_000;
 /// The processor time without a stop after which a thread is examined, and after which it is preempted.
 const PROBE_MS: u64 = 60;
 const PREEMPT_MS: u64 = 1_000;
+/// Replaces [`PREEMPT_MS`] within a series of preemptions.
+const PREEMPT_AGAIN_MS: u64 = 4 * PROBE_MS;
 /// The processor time in spins and preemptions, less the idle virtual time since, at which the program is given up.
 const MAX_STALLED_MS: u64 = 10_000;
-const PREEMPTED_NANOS: u64 = 10_000_000;
+/// A preempted thread is parked for half as long as in its whole series so far, within these bounds. So a computation
+/// of up to five seconds takes less virtual than real time, and a busy wait can last a minute before it is given up.
+const MIN_PREEMPTED_NANOS: u64 = 10_000_000;
+const MAX_PREEMPTED_NANOS: u64 = 4 * SECOND;
+/// The idle time without a preempted thread that ends a series.
+const SERIES_GAP_NANOS: u64 = 50_000_000;
 
 /// The longest loop that counts as a spin, in instructions. It must repeat three times, and for [`MIN_STEPS`].
 const MAX_PERIOD: usize = 1_000;
@@ -35,11 +46,42 @@ const ARITHMETIC_FLAGS: u64 = 0xcd5;
 #[derive(Default)]
 pub struct Watchdog {
     stalled_nanos: u64,
+    series: Option<Series>,
+}
+
+/// Preemptions between which the program has hardly waited of its own accord.
+#[derive(Default)]
+struct Series {
+    parked_nanos: u64,
+    parked_until: u64,
+    /// The idle time since `parked_until`.
+    idle_nanos: u64,
 }
 
 impl Watchdog {
-    pub fn credit(&mut self, idle_nanos: u64) {
+    /// Accounts for virtual time in which no thread runs. It does not count while a preempted thread is parked.
+    pub fn credit(&mut self, from: u64, until: u64) {
+        let parked_until = self.series.as_ref().map_or(0, |series| series.parked_until);
+        let idle_nanos = until.saturating_sub(from.max(parked_until));
         self.stalled_nanos = self.stalled_nanos.saturating_sub(idle_nanos);
+        self.series.take_if(|series| {
+            series.idle_nanos += idle_nanos;
+            series.idle_nanos >= SERIES_GAP_NANOS
+        });
+    }
+
+    fn preempt_ms(&self) -> u64 {
+        if self.series.is_some() { PREEMPT_AGAIN_MS } else { PREEMPT_MS }
+    }
+
+    /// Accounts for a preemption after `used_ms` of processor time, and returns the time for which to park the thread.
+    fn preempt(&mut self, now: u64, used_ms: u64) -> Result<u64> {
+        self.charge(used_ms)?;
+        let series = self.series.get_or_insert_default();
+        let nanos = (series.parked_nanos / 2).clamp(MIN_PREEMPTED_NANOS, MAX_PREEMPTED_NANOS);
+        *series =
+            Series { parked_nanos: series.parked_nanos + nanos, parked_until: now + nanos, idle_nanos: 0 };
+        Ok(nanos)
     }
 
     fn charge(&mut self, ms: u64) -> Result<()> {
@@ -158,10 +200,10 @@ impl Kernel {
                     return self.park_spinning(id, spin).map(|()| None);
                 }
                 Probe::Progressing if used_ms >= MAX_STALLED_MS => self.watchdog.charge(used_ms)?,
-                Probe::Progressing if used_ms >= PREEMPT_MS && !self.runs_alone(id) => {
+                Probe::Progressing if used_ms >= self.watchdog.preempt_ms() && !self.runs_alone(id) => {
                     self.notice(Notice::Preempted);
-                    self.watchdog.charge(used_ms)?;
-                    self.park(id, PREEMPTED_NANOS);
+                    let nanos = self.watchdog.preempt(self.clock.now(), used_ms)?;
+                    self.park(id, nanos);
                     return Ok(None);
                 }
                 Probe::Progressing => {}
@@ -254,5 +296,39 @@ impl Kernel {
         // Leaf functions keep their variables in the 128 bytes below the stack pointer.
         hash.update(&Memory(thread).read(r.rsp.wrapping_sub(128), 128 + STACK_BYTES).unwrap_or_default());
         Ok(Step::State(State { instruction: r.rip, registers, hash: hash.digest() }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Preempts a thread as often as the watchdog allows. Returns the processor time and the virtual time after each.
+    fn series(watchdog: &mut Watchdog) -> impl Iterator<Item = (u64, u64)> {
+        let (mut total_ms, mut now) = (0, 0);
+        std::iter::from_fn(move || {
+            let used_ms = if now == 0 { 2 * PREEMPT_MS } else { watchdog.preempt_ms() };
+            let nanos = watchdog.preempt(now, used_ms).ok()?;
+            watchdog.credit(now, now + nanos);
+            (total_ms, now) = (total_ms + used_ms, now + nanos);
+            Some((total_ms, now))
+        })
+    }
+
+    #[test]
+    fn a_busy_wait_gets_a_minute_and_a_computation_no_more_than_its_real_time() {
+        let times: Vec<(u64, u64)> = series(&mut Watchdog::default()).take(1_000).collect();
+        assert!(times.iter().all(|(ms, nanos)| *ms > 5_000 || *nanos < ms * 1_000_000));
+        let (ms, nanos) = times[times.len() - 1];
+        assert!(ms < MAX_STALLED_MS && nanos > 60 * SECOND, "{ms} ms, {nanos} ns");
+    }
+
+    #[test]
+    fn a_wait_ends_a_series() {
+        let mut watchdog = Watchdog::default();
+        let (_, now) = series(&mut watchdog).nth(10).unwrap();
+        assert_eq!(watchdog.preempt_ms(), PREEMPT_AGAIN_MS);
+        watchdog.credit(now, now + SERIES_GAP_NANOS);
+        assert_eq!(watchdog.preempt_ms(), PREEMPT_MS);
     }
 }

@@ -1,6 +1,7 @@
 static volatile int flag;
 
 static void *set_flag_later(void *unused) { usleep(5000); flag = 1; return unused; }
+static void *set_flag_much_later(void *unused) { usleep(200000); flag = 1; return unused; }
 static void *sleep_long(void *unused) { sleep(1000); return unused; }
 static void *write_to_null(void *null) { *(volatile int *)null = 1; return null; }
 
@@ -45,7 +46,7 @@ static void spin_for_flag(void) { start(set_flag_later, NULL); spin_alone(); }
 static void spin_beside_sleeper(void) { start(sleep_long, NULL); spin_alone(); }
 
 static void count_until_flag(void) {
-    start(set_flag_later, NULL);
+    start(set_flag_much_later, NULL);
     for (volatile long turns = 0; !flag; turns++) {}
 }
 
