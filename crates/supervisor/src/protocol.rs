@@ -55,6 +55,8 @@ pub struct Resume {
     /// The wall clock at the same instant, in nanoseconds since 1970. A fault can set it back.
     pub wall: i64,
     pub inputs: Vec<Input>,
+    /// The real processor time that the program may still use, in nanoseconds. With `None`, it is not measured.
+    pub processor_budget: Option<u64>,
     /// The writes that this slice may make. The next one ends it with [`Output::BeforeWrite`]. With `None`, writes are
     /// not counted.
     pub write_limit: Option<WriteCounts>,
@@ -174,6 +176,9 @@ pub struct Slice {
     pub deadline: Option<u64>,
     /// The writes within [`Resume::write_limit`].
     pub writes: WriteCounts,
+    /// The real processor time of the program and its supervisor that no earlier slice has reported. It is measured only
+    /// now and then, and must not influence a run.
+    pub processor_nanos: u64,
     /// One line for each system call, if [`Launch::trace`] is set.
     pub trace: Vec<String>,
 }
@@ -281,6 +286,9 @@ pub enum Error {
          add --live to run it in real time"
     )]
     Blocked { seconds: u64 },
+    /// `nanos` takes the place of [`Slice::processor_nanos`].
+    #[error("has used up its processor time")]
+    OverBudget { nanos: u64 },
     #[error("the supervisor failed to {action}: {reason}")]
     Internal { action: String, reason: String },
 }

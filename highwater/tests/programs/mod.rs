@@ -199,6 +199,17 @@ fn a_shrunk_scenario_finds_its_program_from_another_folder() {
 }
 
 #[test]
+fn the_limit_of_processor_time_ends_a_run_without_a_finding() {
+    let project = Project::of(json!({ "command": ["./probe", "compute"] }));
+    let report = project.run(" --set /cpu_limit=300ms", 4).to_string();
+    for text in
+        ["was not finished", "limit of 300ms", "app had used 0.", "last ApiVersions", "raise cpu_limit"]
+    {
+        assert!(report.contains(text), "{text}: {report}");
+    }
+}
+
+#[test]
 fn a_program_may_spin_only_for_a_while_after_a_request() {
     let run = |mode: &str, seconds: &str, wait: &str, code: i32| {
         let clients = json!({ "app": { "program": { "command": ["./probe", mode, seconds] } } });

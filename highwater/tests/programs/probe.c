@@ -138,6 +138,8 @@ int main(int argc, char **argv) {
     while (!strcmp(mode, "reconnect")) dial("127.0.0.1", "5432");
     if (!strcmp(mode, "spin")) spin(atol(argv[2]));
     if (!ask_broker("localhost", "9092")) return 1;
+    if (!strcmp(mode, "compute"))
+        for (volatile long turns = 0;; turns++) {}
     if (!strcmp(mode, "spin-later")) spin(atol(argv[2]));
     if (!strcmp(mode, "spin-and-send")) {
         static const char request[] = {0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 7, 0, 0};

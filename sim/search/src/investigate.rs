@@ -40,7 +40,12 @@ pub fn investigate(
     let has_failed = report.verdict != Verdict::Pass;
     let has_finding = has_failed || !report.violations.is_empty();
     let has_symptom = has_finding || !report.outages.is_empty();
-    if !has_symptom || matches!(report.verdict, Verdict::Interrupted | Verdict::Nondeterministic) {
+    // Another run would use as much processor time, and end somewhere else.
+    let is_cut_short = matches!(outcome.failure, Some(runner::RunFailure::CpuLimit(_)));
+    if !has_symptom
+        || is_cut_short
+        || matches!(report.verdict, Verdict::Interrupted | Verdict::Nondeterministic)
+    {
         return Ok(());
     }
     let is_unlimited = effort == Effort::Unlimited;

@@ -313,6 +313,7 @@ pub(crate) fn program_spec(
         code: code.expect("a run begins only if its programs are allowed"),
         brokers: bootstrap(scenario),
         broker_addresses: scenario.broker_addresses(),
+        cpu_limit: scenario.cpu_limit.map(|limit| Nanos(limit.0)),
     }
 }
 

@@ -8,6 +8,7 @@ use std::collections::VecDeque;
 use supervisor::protocol::Notice;
 use wire::sans_io::Nanos;
 use wire::sorted::{SortedMap, SortedSet};
+use wire::{ApiKey, Reader};
 
 use scenario::Scenario;
 use scenario::builtin::Report;
@@ -69,6 +70,8 @@ struct Health {
     /// The ports on which any incarnation has listened.
     ports: SortedSet<u16>,
     sent_request: bool,
+    /// The number of requests of all incarnations, and the last one.
+    requests: (u64, Option<(ApiKey, SimTime)>),
     refused: SortedSet<String>,
     refused_outside_cluster: SortedSet<String>,
     /// The exit code of the last incarnation, if that failed without being asked to stop.
@@ -204,7 +207,7 @@ impl ProgramHealth {
                     .problem()
                     .map(|problem| ProgramProblem::WrongProtocol { name: name.to_owned(), problem })
             }
-            SimEventKind::Program(event) => return health.on_program_event(event),
+            SimEventKind::Program(kind) => return health.on_program_event(event.at, kind),
             _ => None,
         };
         self.fatal = self.fatal.take().or(problem);
@@ -286,6 +289,11 @@ impl ProgramHealth {
         self.processes.get(process).map(|health| health.output.quote()).unwrap_or_default()
     }
 
+    /// Returns the number of a process's requests to brokers, and the API and the time of the last.
+    pub(crate) fn requests(&self, process: &str) -> (u64, Option<(ApiKey, SimTime)>) {
+        self.processes.get(process).map(|health| health.requests).unwrap_or_default()
+    }
+
     /// Forgets what the servers have printed so far.
     pub(crate) fn forget_server_output(&mut self) {
         for health in self.processes.values_mut().filter(|health| health.is_server) {
@@ -322,9 +330,13 @@ impl Health {
             .then(|| ProgramProblem::TooMuchOutput { name: name.to_owned(), output: self.output.quote() })
     }
 
-    fn on_program_event(&mut self, event: &ProgramEvent) {
+    fn on_program_event(&mut self, at: SimTime, event: &ProgramEvent) {
         match event {
-            ProgramEvent::Request { .. } => self.sent_request = true,
+            ProgramEvent::Request { frame, .. } => {
+                let api = Reader::new(frame).i16().ok().and_then(ApiKey::from_i16);
+                self.requests = (self.requests.0 + 1, api.map(|api| (api, at)).or(self.requests.1));
+                self.sent_request = true;
+            }
             ProgramEvent::Response { .. } => self.connected = true,
             ProgramEvent::ConnectedToProgram { .. } if !self.has_delivery => self.connected = true,
             ProgramEvent::ConnectedToProgram { .. } => self.calls_program = true,

@@ -16,6 +16,10 @@ pub enum RunFailure {
     /// The cluster did not reach a required state in time.
     #[error("{0}")]
     Liveness(String),
+    /// The programs have used the scenario's `cpu_limit`. The run is not finished, and says nothing about them. Where it
+    /// ends depends on the machine.
+    #[error("{0}")]
+    CpuLimit(String),
     /// An assertion failed in a process.
     #[error("{0}")]
     Crash(String),
@@ -69,6 +73,9 @@ impl From<WorldError> for RunFailure {
         match error {
             WorldError::Livelock { .. } => RunFailure::Liveness(error.to_string()),
             WorldError::Assertion { .. } => RunFailure::Crash(error.to_string()),
+            WorldError::Program { error: ref cause, .. } if cause.is_cpu_limit() => {
+                RunFailure::CpuLimit(error.to_string())
+            }
             WorldError::Program { .. } => RunFailure::expectation(error),
         }
     }

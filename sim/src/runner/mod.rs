@@ -8,6 +8,7 @@
 //! An environment only provides primitives. The simulated one is in `environment/simulated.rs`; the crate `live` has real nodes.
 
 mod clusters;
+mod cpu_limit;
 pub mod determinism;
 pub mod environment;
 pub mod experiment;

@@ -26,7 +26,9 @@ impl ScenarioRunner {
 
     /// Adds what a program has printed to the failure of a limit that it has exceeded.
     fn with_program_output<E: Environment>(&self, env: &mut E, failure: RunFailure) -> RunFailure {
-        match env.simulator().and_then(|simulation| simulation.world().failure()) {
+        let Some(world) = env.simulator().map(|simulation| simulation.world()) else { return failure };
+        match world.failure() {
+            Some(WorldError::Program { error, .. }) if error.is_cpu_limit() => self.cpu_limit_reached(world),
             Some(error @ WorldError::Program { name, .. }) => {
                 RunFailure::expectation(format!("{error}{}", self.observer.programs.quote(name)))
             }

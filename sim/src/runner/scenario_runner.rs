@@ -263,7 +263,9 @@ impl ScenarioRunner {
         let has_stalled =
             self.observer.findings().iter().any(|(_, f)| f.violation.checker == Checker::NoProgress);
         let problem = problem.filter(|problem| !(has_stalled && problem.is_crash()));
-        match problem.filter(|_| !matches!(finished, Err(RunFailure::Interrupted | RunFailure::Crash(_)))) {
+        match problem.filter(|_| {
+            !matches!(finished, Err(RunFailure::Interrupted | RunFailure::Crash(_) | RunFailure::CpuLimit(_)))
+        }) {
             Some(problem) => Err(RunFailure::expectation(problem)),
             None => self.tolerate(finished),
         }

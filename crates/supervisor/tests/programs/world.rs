@@ -145,7 +145,13 @@ impl World {
     pub fn slice(&mut self) -> Result<Slice, Error> {
         let (wall, inputs) = (WALL_AT_START + self.now as i64, std::mem::take(&mut self.inputs));
         let write_limit = self.write_limit;
-        let slice = self.supervisor.resume(&Resume { monotonic: self.now, wall, inputs, write_limit })?;
+        let slice = self.supervisor.resume(&Resume {
+            monotonic: self.now,
+            wall,
+            inputs,
+            write_limit,
+            processor_budget: None,
+        })?;
         self.now = slice.end;
         if let Some(limit) = &mut self.write_limit {
             limit.output -= slice.writes.output;

@@ -74,6 +74,11 @@ const SCENARIO_OBJECT: Object = Object {
         ),
         opt("limit", Schema::Duration, "Maximum virtual time of a run. Default: 1h."),
         opt(
+            "cpu_limit",
+            Schema::Duration,
+            "Maximum processor time of all programs of a simulated run. Default: none.",
+        ),
+        opt(
             "sometimes",
             NAMES,
             "Domain events that at least one run of a sweep should reach, such as LogTruncated.",

@@ -38,6 +38,8 @@ pub struct Scenario {
     pub sometimes: Vec<String>,
     /// Maximum virtual time of a run.
     pub limit: Duration,
+    /// Maximum real processor time of all programs of a run together.
+    pub cpu_limit: Option<Duration>,
     /// Warnings for the user, such as probable typos.
     pub warnings: Vec<String>,
     /// Values that each seed draws at random.

@@ -58,7 +58,7 @@ impl<'a> Symptom<'a> {
         let is_complete = match &trial.failure {
             None | Some(RunFailure::Expectation(_)) => true,
             Some(RunFailure::Liveness(_)) => report.verdict == original.verdict,
-            Some(RunFailure::Crash(_) | RunFailure::Interrupted) => false,
+            Some(RunFailure::Crash(_) | RunFailure::CpuLimit(_) | RunFailure::Interrupted) => false,
         };
         let (occurs, could_occur) = match self {
             Symptom::Finding(finding) => {

@@ -58,7 +58,9 @@ impl FailureKind {
         let broken = all.iter().position(|finding| Some(finding) == primary);
         let step = report.steps.iter().find(|step| step.held == Some(false));
         Some(match (&outcome.failure, &outcome.mismatch) {
-            (Some(RunFailure::Crash(_) | RunFailure::Interrupted), _) => return None,
+            (Some(RunFailure::Crash(_) | RunFailure::CpuLimit(_) | RunFailure::Interrupted), _) => {
+                return None;
+            }
             (Some(RunFailure::Expectation(failure)), _) => match step {
                 Some(step) => FailureKind::Step { index: step.index, line: step.line },
                 None => FailureKind::Finally { expected: failure.reason.clone() },

@@ -29,6 +29,7 @@ impl ScenarioRunner {
                 Verdict::Liveness,
                 Some(liveness::failure_message(reason, &self.pending_in_all_clusters(probe))),
             ),
+            Err(RunFailure::CpuLimit(reason)) => (Verdict::Liveness, Some(reason.clone())),
             Err(RunFailure::Crash(reason)) => (Verdict::Crash, Some(reason.clone())),
             Err(RunFailure::Interrupted) => (Verdict::Interrupted, None),
         };

@@ -124,6 +124,7 @@ impl Recipe {
             code: ProgramCode::Command(self.host.clone()),
             broker_addresses: Default::default(),
             brokers: Vec::new(),
+            cpu_limit: None,
         }
     }
 }

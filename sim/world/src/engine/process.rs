@@ -403,6 +403,8 @@ pub(super) struct Proc {
     pub exit_code: Option<i32>,
     /// Number of times that the disk was wiped.
     pub wiped: u32,
+    /// The real processor time of all incarnations of a program, if the run limits it.
+    pub processor_nanos: u64,
     /// A program's `HIGHWATER_DIR`. It is declared after `slot`, so the program has ended when it is removed.
     pub state_dir: Option<Arc<StateDir>>,
 }
@@ -432,6 +434,7 @@ impl Proc {
             timer_pending: false,
             exit_code: None,
             wiped: 0,
+            processor_nanos: 0,
             state_dir: None,
         }
     }

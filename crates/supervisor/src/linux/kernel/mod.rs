@@ -4,6 +4,7 @@
 //! random draw, so the number of such calls cannot change a run. Every other call is *shared*: it takes virtual time, and
 //! before and after it the seed may choose another thread.
 
+mod budget;
 mod datagrams;
 mod delays;
 mod descriptors;
@@ -129,6 +130,7 @@ pub struct Kernel {
     /// The virtual time that the program has run for, which it sees as its processor time.
     busy_nanos: u64,
     watchdog: run::Watchdog,
+    budget: budget::Budget,
     printed_bytes: usize,
     cpuid: BTreeMap<(u32, u32), [u32; 4]>,
     notices: Vec<Notice>,
@@ -172,6 +174,7 @@ impl Kernel {
             busy_calls: 0,
             busy_nanos: 0,
             watchdog: run::Watchdog::default(),
+            budget: budget::Budget::default(),
             printed_bytes: 0,
             cpuid: BTreeMap::new(),
             notices: Vec::new(),
@@ -186,6 +189,7 @@ impl Kernel {
 
     pub fn resume(&mut self, resume: Resume) -> std::result::Result<Slice, Error> {
         let start = resume.monotonic.max(self.clock.now());
+        self.budget.left = resume.processor_budget;
         self.idle_until(start);
         self.set_clocks(start, resume.wall.saturating_sub_unsigned(resume.monotonic));
         // An input could interrupt the write with a signal.
@@ -199,6 +203,7 @@ impl Kernel {
         self.write_limit = resume.write_limit;
         let nanos = if stopped_writer.is_some() { 0 } else { SLICE_NANOS };
         self.run_until(start + nanos).map_err(into_error)?;
+        self.check_budget().map_err(into_error)?;
         self.slice.end = self.clock.now().max(start);
         self.slice.deadline = self.deadline().map(|deadline| deadline.max(self.slice.end));
         if self.slice.deadline.is_none() && self.is_deadlocked() {

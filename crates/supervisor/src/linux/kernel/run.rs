@@ -183,6 +183,7 @@ impl Kernel {
         self.threads.get_mut(&id).expect("the thread is alive").resume(&mut self.tracer)?;
         let (mut start_ms, mut probe_ms) = (None, PROBE_MS);
         loop {
+            self.check_budget()?;
             if let Some(stop) = self.tracer.wait_or_tick(real)? {
                 return Ok(Some(stop));
             }

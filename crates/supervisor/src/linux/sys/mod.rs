@@ -110,13 +110,41 @@ pub fn stdin_is_closed() -> bool {
     unsafe { libc::poll(&mut entry, 1, 0) == 1 }
 }
 
+/// Returns the processor time of this process, of the children that it has reaped and of `children`, in nanoseconds.
+pub fn processor_nanos(children: impl Iterator<Item = Pid>) -> u64 {
+    let usage = |who: i32| {
+        // The first four words of a rusage are the seconds and microseconds in user and in system mode.
+        let mut words = [0u64; 18];
+        // SAFETY: The kernel writes a rusage, which has 18 words.
+        unsafe { libc::syscall(libc::SYS_getrusage, who, words.as_mut_ptr()) };
+        (words[0] + words[2]) * 1_000_000_000 + (words[1] + words[3]) * 1_000
+    };
+    let of_child = |child: Pid| {
+        // This is the id that clock_getcpuclockid returns.
+        let (clock, mut time) = ((!child.0 << 3) | 2, [0u64; 2]);
+        // SAFETY: The kernel writes a timespec, which has two words.
+        unsafe { libc::syscall(libc::SYS_clock_gettime, clock, time.as_mut_ptr()) };
+        time[0] * 1_000_000_000 + time[1]
+    };
+    usage(libc::RUSAGE_SELF) + usage(libc::RUSAGE_CHILDREN) + children.map(of_child).sum::<u64>()
+}
+
+static HAS_TICKED: AtomicBool = AtomicBool::new(false);
+
+/// Whether an interval of [`start_ticks`] has ended since the last call.
+pub fn take_tick() -> bool {
+    HAS_TICKED.swap(false, Ordering::Relaxed)
+}
+
 /// Makes blocking system calls of this process fail with `EINTR` at an interval of under a second.
 pub fn start_ticks(interval_ms: u64) -> io::Result<()> {
-    extern "C" fn ignore(_signal: i32) {}
+    extern "C" fn record(_signal: i32) {
+        HAS_TICKED.store(true, Ordering::Relaxed);
+    }
     let interval = libc::timeval { tv_sec: 0, tv_usec: interval_ms as i64 * 1000 };
     let timer = libc::itimerval { it_interval: interval, it_value: interval };
-    // SAFETY: The handler does nothing, and takes the one argument that it gets without SA_SIGINFO.
-    unsafe { set_handler(libc::SIGALRM, ignore as *const () as usize, 0) }?;
+    // SAFETY: The handler only sets an atomic, and takes the one argument that it gets without SA_SIGINFO.
+    unsafe { set_handler(libc::SIGALRM, record as *const () as usize, 0) }?;
     // SAFETY: The kernel reads `timer`; the old value is not requested.
     check(unsafe { libc::syscall(libc::SYS_setitimer, libc::ITIMER_REAL, &timer, 0usize) }).map(drop)
 }

@@ -81,6 +81,7 @@ pub(crate) fn scenario(
         finally,
         sometimes: sometimes(root.field("sometimes"))?,
         limit,
+        cpu_limit: root.optional("cpu_limit", read::duration)?,
         warnings: names.warnings,
         swarm: None,
         drawn: Vec::new(),

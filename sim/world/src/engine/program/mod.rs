@@ -75,6 +75,8 @@ pub struct ProgramSpec {
     /// The endpoints of the brokers, ordered by id.
     pub brokers: Vec<Endpoint>,
     pub broker_addresses: BrokerAddresses,
+    /// The real processor time of all programs together at which this one is stopped.
+    pub cpu_limit: Option<Nanos>,
 }
 
 /// How a process differs from the default, which is a user's program.
@@ -145,6 +147,11 @@ pub enum ProgramError {
 }
 
 impl ProgramError {
+    /// Returns true if the run has reached its [`ProgramSpec::cpu_limit`], which is no fault of this program.
+    pub fn is_cpu_limit(&self) -> bool {
+        matches!(self, Self::Supervisor(protocol::Error::OverBudget { .. }))
+    }
+
     /// Returns true if the cause is this machine or the command, and not what the program did in this run.
     pub fn prevents_start(&self) -> bool {
         use protocol::Error::{Exec, Internal, UnsupportedPlatform};
@@ -321,11 +328,14 @@ impl World {
         let (now, skew) = (self.now, self.clock_skew(self.procs[p as usize].host));
         let wall = (WALL_EPOCH_MS * 1_000_000).saturating_add(now.0 as i64).saturating_add(skew);
         self.counts.events += 1;
+        let limit = self.program(p).and_then(|program| program.spec.cpu_limit);
+        let processor_budget =
+            limit.map(|limit| limit.0.saturating_sub(self.processor_times().map(|(_, used)| used.0).sum()));
         let program = self.program(p).expect("only a running program has a deadline");
         if inputs.contains(&Input::Terminate) {
             program.max_busy = MAX_BUSY_TIME;
         }
-        let resume = Resume { monotonic: now.0, wall, inputs, write_limit };
+        let resume = Resume { monotonic: now.0, wall, inputs, write_limit, processor_budget };
         let slice = match &mut program.executor {
             Executor::Supervisor(supervisor) => supervisor.resume(&resume)?,
             Executor::Function(function) => function.resume(resume)?,
@@ -335,6 +345,7 @@ impl World {
         program.outputs = slice.outputs;
         let result = program.count_busy_time(now);
         self.count_writes(p, slice.writes);
+        self.procs[p as usize].processor_nanos += slice.processor_nanos;
         if let Some(calls) = &mut self.traced_calls {
             let (after_item, room) = (self.digest.items(), MAX_TRACED_CALLS - calls.len());
             let call = |text| TracedCall { after_item, proc: ProcId(p), text };
@@ -449,6 +460,9 @@ impl World {
     }
 
     fn fail_program(&mut self, p: u32, error: ProgramError) {
+        if let ProgramError::Supervisor(protocol::Error::OverBudget { nanos }) = error {
+            self.procs[p as usize].processor_nanos += nanos;
+        }
         let name = self.procs[p as usize].name.to_string();
         self.failure.get_or_insert(WorldError::Program { name, error });
     }
@@ -458,6 +472,13 @@ impl World {
             Slot::Program(program) => Some(program),
             _ => None,
         }
+    }
+
+    /// Returns the real processor time of each program that has used any. It is measured only with a
+    /// [`ProgramSpec::cpu_limit`], and differs between runs.
+    pub fn processor_times(&self) -> impl Iterator<Item = (&str, Nanos)> {
+        let measured = self.procs.iter().filter(|proc| proc.processor_nanos > 0);
+        measured.map(|proc| (&*proc.name, Nanos(proc.processor_nanos)))
     }
 
     /// Takes the system calls of programs since [`World::start_trace`] or the last call.
