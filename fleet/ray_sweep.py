@@ -354,7 +354,7 @@ def main() -> int:
         files = distribute(args, job)
         if job.folder:
             provide(job.entries, pathlib.Path(job.folder))
-            log(f"the parts ran in {pathlib.Path(job.folder, job.cwd)}: run a failure's scenario there to repeat it exactly")
+            log(f"the parts ran in {pathlib.Path(job.folder, job.cwd)}: repeat a failure there, with the workers' PATH")
     except (SweepError, OSError) as reason:
         log(f"error: {reason}")
         return USAGE_ERROR
