@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use checkers::jepsen::{History, Options, SubVia, check};
+use jepsen::{History, Options, SubVia, check};
 use sim::runner::{RunOptions, run};
 
 fn data() -> PathBuf {

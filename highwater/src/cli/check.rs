@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueEnum};
 
 use super::json;
-use checkers::jepsen::{self, Case, FoundAnomaly, History, Key, Options, SubVia, Verdict};
+use jepsen::{Case, FoundAnomaly, History, Key, Options, SubVia, Verdict};
 use scenario::nearest::nearest;
 use scenario::text;
 

@@ -1,6 +1,6 @@
 //! The JSON documents of `check`, `explore` and `shrink`. Users' scripts read them, so keys are only ever added.
 
-use checkers::jepsen::{Case, History, KeyName, Verdict};
+use jepsen::{Case, History, KeyName, Verdict};
 use search::explore::findings::{self, Run};
 use search::shrink::Progress;
 use serde::Serialize;

@@ -9,7 +9,6 @@
 
 // Each module imports only those of earlier groups.
 pub mod authorization;
-mod edn;
 mod exemption_kind;
 pub mod handling;
 pub mod history;
@@ -17,7 +16,6 @@ mod incarnations;
 mod mistake;
 
 pub mod evidence;
-pub mod jepsen;
 pub mod mirror;
 pub mod transactions;
 mod violation;

@@ -2,9 +2,9 @@
 
 use std::fmt::Write;
 
-use checkers::jepsen::{F, Kind};
 use checkers::program::Operations;
 use client::MessageId;
+use jepsen::{F, Kind};
 
 use super::{Entry, Export, Mop, Payload, Process, Role, Value};
 

@@ -1,7 +1,7 @@
 //! Exports the clients' history for Jepsen's Kafka checker (`run --edn`).
 //!
 //! Operations are recorded in the order in which they happened, each as an invocation and a completion, in
-//! the format that [`checkers::jepsen`] describes. A producer has many messages in flight, but a
+//! the format that [`jepsen`] describes. A producer has many messages in flight, but a
 //! Jepsen process performs one operation at a time, so a producer uses as many processes as it needs. A send
 //! is invoked when its batch is first sent; a message that fails before that has no operation. The completion
 //! reflects the result that the producer saw: `:ok` if acknowledged, `:fail` if definitely not appended,
@@ -19,8 +19,8 @@ mod transactions;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use checkers::jepsen::{F, Kind};
 use client::{ClientEvent, FailureOutcome, MessageId, Polled};
+use jepsen::{F, Kind};
 use scenario::{Client, ClientKind, ClusterId, Scenario};
 use wire::sorted::{SortedMap, SortedSet};
 

@@ -5,9 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use checkers::jepsen::{F, Kind};
 use checkers::program::{Operations, Outcome, RecordId, SendOperation};
 use client::MessageId;
+use jepsen::{F, Kind};
 use wire::sorted::{ColdSort, SortedMap};
 
 use super::{Export, Mop, Payload, Process, Value};

@@ -1,9 +1,9 @@
 //! History of transactional copiers. Each transaction is one operation, whose contents are filled in when it
 //! ends.
 
-use checkers::jepsen::{F, Kind};
 use client::event::TransactionEnd;
 use client::{ClientEvent, MessageId, SubmittedMessage, TopicPartition};
+use jepsen::{F, Kind};
 
 use super::{Export, Mop, Payload, Process, Transaction, Value, merge_into_poll};
 
