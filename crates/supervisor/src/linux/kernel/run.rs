@@ -52,6 +52,8 @@ pub struct Watchdog {
 /// Preemptions between which the program has hardly waited of its own accord.
 #[derive(Default)]
 struct Series {
+    /// The processor time that its preemptions have been charged.
+    used_nanos: u64,
     parked_nanos: u64,
     parked_until: u64,
     /// The idle time since `parked_until`.
@@ -64,10 +66,12 @@ impl Watchdog {
         let parked_until = self.series.as_ref().map_or(0, |series| series.parked_until);
         let idle_nanos = until.saturating_sub(from.max(parked_until));
         self.stalled_nanos = self.stalled_nanos.saturating_sub(idle_nanos);
-        self.series.take_if(|series| {
+        let ended = self.series.take_if(|series| {
             series.idle_nanos += idle_nanos;
             series.idle_nanos >= SERIES_GAP_NANOS
         });
+        // The program has waited of its own accord, so that was no endless loop, however many such series follow.
+        self.stalled_nanos = self.stalled_nanos.saturating_sub(ended.map_or(0, |series| series.used_nanos));
     }
 
     fn preempt_ms(&self) -> u64 {
@@ -79,8 +83,13 @@ impl Watchdog {
         self.charge(used_ms)?;
         let series = self.series.get_or_insert_default();
         let nanos = (series.parked_nanos / 2).clamp(MIN_PREEMPTED_NANOS, MAX_PREEMPTED_NANOS);
-        *series =
-            Series { parked_nanos: series.parked_nanos + nanos, parked_until: now + nanos, idle_nanos: 0 };
+        let used_nanos = series.used_nanos + used_ms * 1_000_000;
+        *series = Series {
+            used_nanos,
+            parked_nanos: series.parked_nanos + nanos,
+            parked_until: now + nanos,
+            idle_nanos: 0,
+        };
         Ok(nanos)
     }
 
@@ -331,5 +340,15 @@ mod tests {
         assert_eq!(watchdog.preempt_ms(), PREEMPT_AGAIN_MS);
         watchdog.credit(now, now + SERIES_GAP_NANOS);
         assert_eq!(watchdog.preempt_ms(), PREEMPT_MS);
+    }
+
+    #[test]
+    fn many_short_busy_waits_are_no_endless_loop() {
+        let (mut watchdog, mut now) = (Watchdog::default(), 0);
+        for _ in 0..100 {
+            let Ok(parked) = watchdog.preempt(now, PREEMPT_MS) else { panic!("given up at {now} ns") };
+            watchdog.credit(now, now + parked + SERIES_GAP_NANOS);
+            now += parked + SERIES_GAP_NANOS;
+        }
     }
 }
