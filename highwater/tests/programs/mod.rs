@@ -199,12 +199,40 @@ fn a_shrunk_scenario_finds_its_program_from_another_folder() {
 }
 
 #[test]
+fn a_broker_stays_down_only_if_the_program_can_do_without_it() {
+    let run = |replicas: &[i32], known: &str| {
+        let app = json!({ "command": ["./probe", "client", known, "9092"], "delivery": { "to": "out" } });
+        let scenario = json!({
+            "cluster": { "brokers": 3 },
+            "topics": [{ "name": "out", "assignment": [replicas] }],
+            "clients": { "app": { "program": app } },
+            "steps": [{ "wait": "2s" }, { "kill": ["broker-2", "app"] }, { "start": "app" }],
+            "finally": { "restore": true, "leave_down": true },
+        });
+        let project = Project::new(json!({}), json!([]));
+        std::fs::write(project.path("service/s.json"), scenario.to_string()).unwrap();
+        let output = project.highwater("run service/s.json --seed 1 --allow-programs -v");
+        Vec::from_iter(text(&output).split_whitespace()).join(" ")
+    };
+    let fair = run(&[1, 2, 3], "broker-1");
+    assert!(fair.contains("stays down while") && !fair.contains("progress without"), "{fair}");
+    assert!(
+        run(&[1, 2, 3], "broker-2").contains("broker-2 was not checked, because app tried no other broker")
+    );
+    assert!(run(&[2], "broker-1").contains("broker-2 was not checked, because out-0 has no other replica"));
+}
+
+#[test]
 fn the_limit_of_processor_time_ends_a_run_without_a_finding() {
     let project = Project::of(json!({ "command": ["./probe", "compute"] }));
     let report = project.run(" --set /cpu_limit=300ms", 4).to_string();
-    for text in
-        ["was not finished", "limit of 300ms", "app had used 0.", "last ApiVersions", "raise cpu_limit"]
-    {
+    for text in [
+        "was not finished",
+        "limit of 300ms",
+        "app had used 0.",
+        "request was ApiVersions",
+        "raise cpu_limit",
+    ] {
         assert!(report.contains(text), "{text}: {report}");
     }
 }

@@ -134,7 +134,7 @@ checkers! {
     /// The final state of a program is not the expected one.
     DifferentState = "different-state",
     /// A program with `"crashes": "fail"` has crashed.
-    Crash = "crash",
+    Crash = "program-crash",
 }
 
 impl std::fmt::Display for Checker {

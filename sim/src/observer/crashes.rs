@@ -3,9 +3,10 @@
 use reports::Crash;
 use reports::plain::counted;
 use wire::sans_io::Nanos;
+use wire::sorted::SortedSet;
 use world::SimTime;
 
-use super::program_output::{LineKind, Output, Quote, readable};
+use super::program_output::{LineKind, Output, Quote, message, readable};
 
 /// The number of different crashes that are kept of one program.
 const MAX_DISTINCT: usize = 16;
@@ -50,13 +51,13 @@ impl LastErrors {
     }
 
     /// Returns the line that best explains an exit, or an empty string.
-    fn cause(&self, at: SimTime, exit_code: i32) -> String {
+    fn cause(&self, at: SimTime, exit_code: i32) -> &str {
         let candidates = [(&self.exception, AFTER_EXCEPTION), (&self.other, AFTER_ERROR)];
         let recent = candidates.into_iter().find_map(|(line, limit)| {
             let limit = if fault_signal(exit_code).is_some() { BEFORE_SIGNAL } else { limit };
             line.as_ref().filter(|(printed, _)| at.since(*printed) <= limit)
         });
-        recent.map_or_else(String::new, |(_, line)| readable(line))
+        recent.map_or("", |(_, line)| line)
     }
 }
 
@@ -88,7 +89,7 @@ struct Distinct {
 impl Crashes {
     pub(super) fn add(&mut self, exit: &Exit<'_>, errors: &LastErrors, output: &Output) {
         let error = errors.cause(exit.at, exit.code);
-        let signature = signature(exit.code, &error);
+        let signature = signature(exit.code, &message(error));
         if let Some(known) = self.0.iter_mut().find(|known| known.signature == signature) {
             known.count += 1;
         } else if self.0.len() < MAX_DISTINCT {
@@ -99,7 +100,7 @@ impl Crashes {
                 at: exit.at,
                 exit_code: exit.code,
                 was_asked_to_stop: exit.was_asked_to_stop,
-                error,
+                error: readable(error),
                 quote: output.quote_incarnation(),
             });
         }
@@ -149,7 +150,11 @@ impl Distinct {
 fn signature(exit_code: i32, error: &str) -> String {
     let words = error.split(|c: char| !c.is_alphanumeric() && !"_-".contains(c));
     let words = words.filter(|word| word.contains(char::is_alphabetic) && !word.contains(char::is_numeric));
-    words.fold(exit_code.to_string(), |signature, word| signature + " " + word)
+    // An error may repeat itself for each partition.
+    let mut seen = SortedSet::new();
+    words
+        .filter(|word| seen.insert(*word))
+        .fold(exit_code.to_string(), |signature, word| signature + " " + word)
 }
 
 #[cfg(test)]

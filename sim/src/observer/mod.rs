@@ -6,8 +6,8 @@
 mod clients;
 mod cluster;
 mod coverage;
-pub(crate) mod crashes;
-mod damage;
+mod crashes;
+pub(crate) mod damage;
 pub(crate) mod dependencies;
 mod dispatch;
 pub(crate) mod export;

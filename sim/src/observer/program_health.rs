@@ -41,6 +41,7 @@ const MAX_REFUSED: usize = 4;
 pub struct ProgramHealth {
     processes: SortedMap<String, Health>,
     pub(crate) dependencies: Dependencies,
+    nodes: Vec<String>,
     /// By client.
     crashes: SortedMap<String, Crashes>,
     fatal: Option<ProgramProblem>,
@@ -125,8 +126,9 @@ impl ProgramProblem {
 
 impl ProgramHealth {
     pub(crate) fn new(scenario: &Scenario) -> ProgramHealth {
+        let nodes = scenario.all_nodes().map(|node| node.name.clone()).collect();
         let mut health =
-            ProgramHealth { dependencies: Dependencies::new(scenario), ..ProgramHealth::default() };
+            ProgramHealth { dependencies: Dependencies::new(scenario), nodes, ..ProgramHealth::default() };
         for (client, program) in scenario.programs() {
             let (restarts, has_delivery) = (client.restart.is_some(), program.delivery.is_some());
             let is_function = program.is_function();
@@ -206,6 +208,17 @@ impl ProgramHealth {
                 report
                     .problem()
                     .map(|problem| ProgramProblem::WrongProtocol { name: name.to_owned(), problem })
+            }
+            // It has reached a broker, and only the fault keeps the response from it.
+            SimEventKind::Intercept(hit) if hit.api.kafka().is_some() => {
+                health.connected = true;
+                None
+            }
+            // Only a fault hides the name of a node.
+            SimEventKind::Program(ProgramEvent::Notice(Notice::UnknownHost { name }))
+                if self.nodes.contains(name) =>
+            {
+                None
             }
             SimEventKind::Program(kind) => return health.on_program_event(event.at, kind),
             _ => None,

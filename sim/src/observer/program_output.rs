@@ -262,14 +262,18 @@ pub(super) fn without_styles(line: &str) -> String {
 
 /// Returns a line as it is quoted: short, and without passwords or control characters.
 pub(crate) fn readable(line: &str) -> String {
-    let line = scenario::secrets::hide(line.trim_end());
-    let line = json_message(&line).unwrap_or_else(|| line.into_owned());
-    let mut chars: Vec<char> = line.replace('\t', "  ").chars().collect();
+    let mut chars: Vec<char> = message(line).replace('\t', "  ").chars().collect();
     if chars.len() > MAX_LINE_CHARS {
         // Nested exceptions have their cause at the end.
         chars.splice(MAX_LINE_CHARS / 2..chars.len() - MAX_LINE_CHARS / 2, ['…']);
     }
     reports::plain::sanitize_line(&String::from_iter(chars)).into_owned()
+}
+
+/// Returns what a line says, in full length and without passwords.
+pub(super) fn message(line: &str) -> String {
+    let line = scenario::secrets::hide(line.trim_end());
+    json_message(&line).unwrap_or_else(|| line.into_owned())
 }
 
 /// Returns the level, message and error of a line of a JSON log.

@@ -19,7 +19,7 @@ impl ScenarioRunner {
         let requests = match self.observer.programs.requests(name) {
             (count, Some((api, at))) => {
                 format!(
-                    "It had sent {count} requests, last {api:?} at {:.1} s",
+                    "Its last request was {api:?} at {:.1} s, of {count} in all",
                     self.observer.seconds(at).max(0.0)
                 )
             }

@@ -16,6 +16,8 @@ pub enum Concern {
     /// A transactional id.
     Transaction(Arc<str>),
     Group,
+    /// The committed offsets at which to continue.
+    Offsets,
     /// The search for any coordinator.
     Coordinator,
 }
@@ -52,15 +54,10 @@ impl Decoder {
         use ApiKey::*;
         let only = |concern| Some(Scope { concerns: vec![concern], session: None });
         match header.api {
-            JoinGroup
-            | SyncGroup
-            | Heartbeat
-            | ConsumerGroupHeartbeat
-            | LeaveGroup
-            | OffsetFetch
-            | OffsetCommit => {
+            JoinGroup | SyncGroup | Heartbeat | ConsumerGroupHeartbeat | LeaveGroup | OffsetCommit => {
                 return only(Concern::Group);
             }
+            OffsetFetch => return only(Concern::Offsets),
             FindCoordinator => return only(Concern::Coordinator),
             Produce | Fetch | ListOffsets | OffsetForLeaderEpoch => {}
             InitProducerId | AddPartitionsToTxn | AddOffsetsToTxn | TxnOffsetCommit | EndTxn => {}

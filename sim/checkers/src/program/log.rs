@@ -358,7 +358,8 @@ impl Placement {
             if cluster.was_dropped(&ack) {
                 *self.fate_mut(id) = Some(Fate::Absent);
             } else if let Ok(index) = position(records, ack.offset)
-                && records[index].is(sent)
+                && (records[index].is(sent)
+                    || attempt.may_have_earlier_time() && records[index].fingerprint == sent.fingerprint)
             {
                 *self.fate_mut(id) = Some(Fate::Found(ack.offset));
                 origins[index] = Some(PackedId::new(id));

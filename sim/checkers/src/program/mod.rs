@@ -332,7 +332,8 @@ impl Programs {
     /// Returns an instance that has tried only brokers that stay down, in each of its last `starts` starts.
     pub fn stranded(&self, starts: usize) -> Option<&str> {
         self.down_brokers.first()?;
-        self.journals.iter().find_map(|journal| catch_up::stranded(journal, &self.down_brokers, starts))
+        let mut checked = self.journals.iter().filter(|journal| journal.delivery.is_some());
+        checked.find_map(|journal| catch_up::stranded(journal, &self.down_brokers, starts))
     }
 
     /// Records that the wait for a program is over. Later inputs need no result.

@@ -105,7 +105,7 @@ impl<'a> Case<'a> {
                         who: self.who(attempt.act.run),
                         broker: attempt.broker,
                         fingerprint: sent.fingerprint,
-                        create_time: sent.create_time,
+                        create_time: sent.create_time.filter(|_| !attempt.may_have_earlier_time()),
                         name: None,
                         acks: Some(attempt.acks),
                     };

@@ -472,7 +472,7 @@ const HOSTILE: Schema = Schema::Object(&Object {
 const CRASHES: Field = opt(
     "crashes",
     Schema::Words(&["warn", "fail"]),
-    "With fail, a crash is the violation crash, even if a restart follows. Default: warn.",
+    "With fail, a crash is the violation program-crash, even if a restart follows. Default: warn.",
 );
 
 const PROGRAM: Schema = Schema::Object(&Object {

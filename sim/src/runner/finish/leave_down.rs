@@ -187,7 +187,8 @@ impl ScenarioRunner {
     fn stranded(&self, starts: usize) -> Option<String> {
         let process = self.observer.verdicts.as_ref()?.programs.stranded(starts)?;
         Some(format!(
-            "{process} tried no other broker after its start. Give it the addresses of several brokers"
+            "{process} tried no other broker after its start. Give it the addresses of several brokers; if it has them, \
+             the cause may be its library"
         ))
     }
 }

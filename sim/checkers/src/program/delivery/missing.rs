@@ -136,8 +136,11 @@ impl<'a> Case<'a> {
         // A client drops the records of an aborted transaction that it has not sent yet.
         let candidates =
             transactions.iter().filter(|other| attempt.is_none() && other.began.run == fetch.run);
-        let mut aborts =
-            own.into_iter().chain(candidates).filter_map(|transaction| transaction.abort_requested);
+        let mut aborts = own
+            .into_iter()
+            .chain(candidates)
+            .filter(|it| !it.took_effect())
+            .filter_map(|transaction| transaction.abort_requested);
         if let Some(abort) = aborts.rfind(|abort| fetch.at < *abort && *abort < commit.act.at) {
             let which = if own.is_some() { "the transaction that had it" } else { "a transaction" };
             let (fetched, aborted) = (self.time(fetch.at), self.time(abort));

@@ -149,12 +149,12 @@ impl Case<'_> {
                 .because(format!("It still made new results, the last at {}.", self.time(progress)));
         }
         let mut explanation = self.stall_facts(first, results, progress, Some(until));
-        explanation.facts += &self.retry_facts(until);
+        explanation.facts += &self.still_trying(until);
         explanation
     }
 
     /// Returns sentences, after a space, about a program that was still trying when its time was over, or nothing.
-    fn retry_facts(&self, until: SimTime) -> String {
+    fn still_trying(&self, until: SimTime) -> String {
         let is_recent = |at: SimTime| at <= until && at + RETRY_PAUSE >= until;
         let restarted =
             self.journal.runs.iter().skip(self.journal.latest.len()).rfind(|run| is_recent(run.started));

@@ -1,13 +1,14 @@
 //! States the last requests of an instance that has stalled, and whether they point to its library.
 
 use wire::sans_io::Nanos;
+use wire::{ApiKey, TopicPartition};
 use world::SimTime;
 
 use super::Input;
 use crate::mistake::Mistake;
 use crate::program::case::{Case, Explanation};
 use crate::program::concerns::Concern;
-use crate::program::journal::{LastRequest, RequestEnd, RunId};
+use crate::program::journal::{LastRequest, RequestEnd, RunId, quotation};
 
 /// No library waits this long between two attempts while the cluster is healthy.
 const MAX_BACKOFF: Nanos = Nanos::from_secs(15);
@@ -32,10 +33,30 @@ impl<'a> Case<'a> {
             return Mistake::Unknown.because(facts);
         };
         let library = self.library(run);
+        // Programs have no call for this request, with which a library checks its position after a change of leader.
+        let is_validating = |(_, last): &&Last<'_>| {
+            let (since, count) = last.series;
+            last.api == ApiKey::OffsetForLeaderEpoch
+                && count > 1
+                && since.time + MAX_BACKOFF <= last.sent.time
+                && until <= last.sent.time + MAX_BACKOFF
+        };
+        if let Some((_, LastRequest { series: (since, count), .. })) = requests.iter().find(is_validating) {
+            facts += &format!(
+                " It has checked its position with {count} OffsetForLeaderEpoch requests since {}, without fetching from that partition, so the likely cause is {library}.",
+                self.time(*since)
+            );
+            return Mistake::Unknown.because(facts);
+        }
         let Some((_, dropped)) = requests.iter().find(|last| self.is_dropped(run, input, **last, until))
         else {
-            facts +=
-                &format!(" The requests do not show whether the cause is in the program or in {library}.");
+            // A library leaves an error that is not retriable to the program.
+            let is_final = |(_, last): &Last<'_>| matches!(last.end, RequestEnd::Response(_, error) if error.is_error() && !error.retriable());
+            if !requests.iter().any(is_final) {
+                facts += &format!(
+                    " The requests do not show whether the cause is in the program or in {library}."
+                );
+            }
             return Mistake::Unknown.because(facts);
         };
         let api = dropped.api;
@@ -50,7 +71,7 @@ impl<'a> Case<'a> {
         let is_fetched = self.fetches(input).iter().any(|fetch| fetch.run == run);
         let is_open = |id: &str| self.journal.output.undecided().any(|it| it.began.run == run && it.id == id);
         // A producer that has gone on with other partitions has dealt with a failure, unless it was the input's.
-        let has_input = |partition: &wire::TopicPartition| {
+        let has_input = |partition: &TopicPartition| {
             let mut sends = self.sends().filter(|(_, it, _)| it.act.run == run && it.partition == *partition);
             sends.any(|(_, attempt, record)| {
                 !attempt.answer.is_acked() && record.names.contains(&input.message)
@@ -74,7 +95,7 @@ impl<'a> Case<'a> {
                 !is_fetched
                     && (!last.has_succeeded() || !all.contains_key(&Concern::Read(input.partition.clone())))
             }
-            Concern::Coordinator => !last.has_succeeded(),
+            Concern::Offsets | Concern::Coordinator => !last.has_succeeded(),
         };
         all.iter().filter(is_telling).collect()
     }
@@ -113,6 +134,11 @@ impl<'a> Case<'a> {
                 let lookup = state.last_requests.by_concern.get(&Concern::Coordinator);
                 is_unreported && lookup.is_none_or(|lookup| lookup.has_succeeded() || lookup.sent < failed)
             }
+            // Without its offsets, a consumer cannot begin to fetch.
+            Concern::Offsets => {
+                let read = state.last_requests.by_concern.get(&Concern::Read(input.partition.clone()));
+                is_unreported && read.is_none_or(|read| read.sent < failed)
+            }
             Concern::Group | Concern::Coordinator => false,
         }
     }
@@ -122,9 +148,10 @@ impl<'a> Case<'a> {
         let about = match concern {
             Concern::Read(partition) | Concern::Write(partition) => partition.to_string(),
             Concern::Transaction(id) => {
-                format!("the transactional id {}", crate::program::journal::quotation(id.as_bytes()))
+                format!("the transactional id {}", quotation(id.as_bytes()))
             }
             Concern::Group => "its group".to_owned(),
+            Concern::Offsets => "its committed offsets".to_owned(),
             Concern::Coordinator => "a coordinator".to_owned(),
         };
         let end = match last.end {
@@ -137,8 +164,7 @@ impl<'a> Case<'a> {
         };
         let earlier = match last.earlier_failures {
             0 => String::new(),
-            1 => "; the one before had failed".to_owned(),
-            count => format!("; the {count} before had failed"),
+            count => format!("; at least {count} before it had failed"),
         };
         let (who, sent, LastRequest { api, broker, .. }) = (self.who(run), self.time(last.sent), last);
         format!(" The last request of {who} for {about}, {api} to broker-{broker} at {sent}, {end}{earlier}.")

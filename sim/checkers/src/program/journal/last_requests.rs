@@ -22,8 +22,10 @@ pub struct LastRequest {
     pub broker: i32,
     pub sent: Stamp,
     pub end: RequestEnd,
-    /// The number of requests just before this one that have failed.
+    /// The number of failures since the last known success. Of requests in flight together, only the last is followed.
     pub earlier_failures: u32,
+    /// The time of the first of the consecutive requests with this API, and their number.
+    pub series: (Stamp, u32),
     /// The connection and the correlation id.
     id: (ConnId, i32),
 }
@@ -71,13 +73,18 @@ impl LastRequests {
             concerns = members.iter().cloned().collect();
         }
         for concern in concerns {
-            let failed = self.by_concern.get(&concern).filter(|last| last.has_failed());
+            let before = self.by_concern.get(&concern);
+            let failures =
+                |last: &LastRequest| last.earlier_failures.saturating_add(last.has_failed().into());
+            let (since, count) =
+                before.filter(|last| last.api == header.api).map_or((sent, 0), |last| last.series);
             let request = LastRequest {
                 api: header.api,
                 broker,
                 sent,
                 end: RequestEnd::Open,
-                earlier_failures: failed.map_or(0, |last| last.earlier_failures.saturating_add(1)),
+                earlier_failures: before.filter(|last| !last.has_succeeded()).map_or(0, failures),
+                series: (since, count.saturating_add(1)),
                 id: (conn, header.correlation_id),
             };
             self.by_concern.insert(concern, request);

@@ -3,6 +3,7 @@
 //! A journal keeps a few facts for each message, commit and start. Repetitions, such as the retries of a batch or the
 //! fetches of a record, are kept only up to a fixed number.
 
+mod exchanges;
 mod external;
 mod input;
 mod last_requests;
@@ -20,21 +21,21 @@ use scenario::program::{Delivery, Guarantee, Sink};
 use scenario::secrets::Secrets;
 use wire::sans_io::{ConnId, Nanos};
 use wire::sorted::{SortedMap, SortedSet};
-use wire::{ApiKey, ErrorCode, Rope, TopicPartition};
+use wire::{ErrorCode, TopicPartition};
 use world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
 
 use super::commits::Commits;
 use super::dependencies::Incidents;
-use super::frames::{self, Decoder, Header, Request, Response};
+use super::frames::Decoder;
 use super::http::Http;
 use super::last_values::LastValues;
 use super::names::MessageNames;
 use super::needs::Needs;
 use crate::history::Message;
+use exchanges::OpenRequest;
 use external::External;
 pub use input::{Commit, Fetched, Input, Jump, JumpReason, PartitionId};
 pub use last_requests::{LastRequest, LastRequests, RequestEnd};
-use output::Transaction;
 pub use output::{Attempt, Output, SentRecord, fingerprint, key_hash};
 pub use reads::{Read, ReadRecord, Reads};
 pub use requests::{HttpRequest, Reply, Requests};
@@ -42,12 +43,8 @@ pub use tally::Tally;
 
 /// The number of repetitions of one thing that are kept.
 const MAX_REPEATS: usize = 8;
-/// The number of requests of one process that may wait for a response. Older ones count as unanswered.
-const MAX_OPEN_REQUESTS: usize = 4096;
 /// The length of a quotation from a program's output, in characters.
 const MAX_QUOTED_CHARS: usize = 160;
-/// Kafka's default for `group.consumer.session.timeout.ms`.
-const CONSUMER_SESSION_TIMEOUT: Nanos = Nanos::from_millis(45_000);
 
 /// The time of an event. Unlike times, stamps also order simultaneous events.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -151,36 +148,6 @@ pub struct End {
     pub at: Stamp,
     /// `None` if the process was killed.
     pub exit_code: Option<i32>,
-}
-
-/// A request that waits for its response.
-#[derive(Clone, Debug)]
-struct OpenRequest {
-    header: Header,
-    sent: Stamp,
-    broker: i32,
-    awaits: Awaits,
-}
-
-#[derive(Clone, Debug)]
-enum Awaits {
-    /// Indexes of attempts.
-    Produce(Vec<usize>),
-    Fetch(input::OpenFetch),
-    ListOffsets(Vec<(TopicPartition, i64)>),
-    Commit {
-        /// The index of the commit in each input partition.
-        indexes: Vec<(PartitionId, usize)>,
-        group: Arc<str>,
-        /// Empty in a transaction, where the response does not make them visible.
-        offsets: Vec<(TopicPartition, i64)>,
-    },
-    OffsetFetch(Arc<str>),
-    EndTxn {
-        transaction: usize,
-        commit: bool,
-    },
-    Other,
 }
 
 /// The effects of one event of a program on its statistics and on the other checkers.
@@ -346,20 +313,6 @@ impl Journal {
         self.runs[run].end.is_none()
     }
 
-    /// Returns the API and the time of each request that waits for its response.
-    pub(crate) fn open_requests(&self) -> impl Iterator<Item = (ApiKey, SimTime)> {
-        let open = self.latest.values().flat_map(|run| self.runs[*run].open.values());
-        open.map(|request| (request.header.api, request.sent.time))
-    }
-
-    /// Returns whether a request to this node waits for its response.
-    pub(crate) fn awaits_broker(&self, broker: i32) -> bool {
-        self.latest
-            .values()
-            .flat_map(|run| self.runs[*run].open.values())
-            .any(|request| request.broker == broker)
-    }
-
     /// Returns the last Metadata response of a running instance, if it lacked an input partition that no instance has
     /// asked for since. The partition was then added later.
     pub(crate) fn undiscovered(&self, partition: PartitionId) -> Option<Act> {
@@ -507,20 +460,6 @@ impl Journal {
         });
     }
 
-    fn on_closed(&mut self, act: Act, conn: ConnId) {
-        let run = &mut self.runs[act.run];
-        run.keep_timestamps.remove(&conn);
-        if self.stopped_at.is_none() {
-            run.last_requests.on_closed(act.at, conn);
-        }
-        run.open.retain(|(other, _), request| {
-            if let (true, Awaits::Produce(attempts)) = (*other == conn, &request.awaits) {
-                attempts.iter().for_each(|index| self.output.attempts[*index].abandoned = Some(act.at));
-            }
-            *other != conn
-        });
-    }
-
     fn on_process_event(&mut self, Act { run, at }: Act, event: &ProcEvent) {
         let run = &mut self.runs[run];
         match event {
@@ -539,199 +478,6 @@ impl Journal {
             run.open.clear();
         }
     }
-
-    fn on_request(&mut self, shared: &mut Shared, act: Act, (conn, broker): (ConnId, i32), frame: &Rope) {
-        let Some((header, request)) = shared.decoder.request(frame) else { return };
-        if self.delivery.is_some()
-            && self.stopped_at.is_none()
-            && let Some(scope) = shared.decoder.scope(header, frame)
-        {
-            self.runs[act.run].last_requests.on_request(act.at, (conn, broker), header, scope);
-        }
-        let awaits = match request {
-            Request::Produce { acks, transactional_id, batches } => {
-                let restamps = !self.runs[act.run].keep_timestamps.contains(&conn);
-                let request = output::Produce { act, broker, conn, restamps, acks, transactional_id };
-                let attempts: Vec<usize> =
-                    batches.into_iter().map(|batch| self.output.on_batch(shared, &request, batch)).collect();
-                self.last_activity = act.at.time;
-                if acks == 0 {
-                    return;
-                }
-                Awaits::Produce(attempts)
-            }
-            Request::Fetch { read_committed, offsets } => {
-                self.runs[act.run].last_fetch = Some(act.at);
-                self.reads.on_fetch(&offsets);
-                for (partition, offset) in offsets.iter().filter(|(_, offset)| *offset >= 0) {
-                    shared.effects.reads.extend(self.runs[act.run].group_read(partition, *offset..*offset));
-                }
-                Awaits::Fetch(self.input.on_fetch(act, broker, read_committed, &offsets))
-            }
-            Request::ListOffsets(timestamps) => Awaits::ListOffsets(timestamps),
-            Request::Commit { group, transactional_id, mut offsets } => {
-                let transaction = transactional_id.map(|id| self.output.open_transaction(act, &id));
-                let indexes = self.input.on_commit(act, &group, transaction, &offsets);
-                shared.commits.on_request(&group, &offsets);
-                for (partition, _) in &offsets {
-                    self.runs[act.run].groups.insert(partition.clone(), group.clone());
-                }
-                offsets.retain(|_| transaction.is_none());
-                Awaits::Commit { indexes, group, offsets }
-            }
-            Request::OffsetFetch(group) => Awaits::OffsetFetch(group),
-            Request::Software { name, version } => {
-                let libraries = &mut self.runs[act.run].libraries;
-                if !name.is_empty() && libraries.len() < MAX_REPEATS {
-                    libraries.insert(quotation(format!("{name} {version}").as_bytes()));
-                }
-                // Sarama, and KafkaJS and kafka-go, which give no name, read the clock when they build a request.
-                let keeps_timestamps = !name.is_empty() && !name.contains("sarama");
-                self.runs[act.run].keep_timestamps.extend(keeps_timestamps.then_some(conn));
-                Awaits::Other
-            }
-            Request::InitTransactions { transactional_id, timeout_ms } => {
-                self.output.on_init(act, transactional_id, millis(timeout_ms));
-                Awaits::Other
-            }
-            Request::EndTxn { transactional_id, commit } => {
-                let transaction = self.output.on_end_request(act, &transactional_id, commit);
-                Awaits::EndTxn { transaction, commit }
-            }
-            Request::Join { session_timeout_ms, max_poll_interval_ms } => {
-                self.on_join(act.run, session_timeout_ms.map(millis), millis(max_poll_interval_ms));
-                Awaits::Other
-            }
-            Request::Leave => {
-                self.on_leave(act);
-                Awaits::Other
-            }
-            Request::Other => Awaits::Other,
-        };
-        let open = &mut self.runs[act.run].open;
-        if open.len() >= MAX_OPEN_REQUESTS {
-            let first = *open.keys().next().expect("a full map has a key");
-            open.remove(&first);
-        }
-        open.insert((conn, header.correlation_id), OpenRequest { header, sent: act.at, broker, awaits });
-    }
-
-    fn on_join(&mut self, id: RunId, session_timeout: Option<Nanos>, max_poll_interval: Nanos) {
-        let run = &mut self.runs[id];
-        run.session_timeout = Some(session_timeout.unwrap_or(CONSUMER_SESSION_TIMEOUT));
-        run.max_poll_interval = Some(max_poll_interval).filter(|interval| interval.0 > 0);
-        if let Some(at) = run.left_late.take() {
-            self.poll_timeouts =
-                Some((self.poll_timeouts.map_or(0, |(count, _)| count) + 1, Act { run: id, at }));
-        }
-    }
-
-    fn on_leave(&mut self, act: Act) {
-        let run = &mut self.runs[act.run];
-        let is_late = |(assigned, interval): (Stamp, Nanos)| act.at.time >= assigned.time + interval;
-        if run.last_assignment.take().zip(run.max_poll_interval).is_some_and(is_late) {
-            run.left_late = Some(act.at);
-        }
-    }
-
-    fn on_response(&mut self, shared: &mut Shared, act: Act, conn: ConnId, frame: &Rope) {
-        let open = frames::correlation_id(frame).and_then(|id| self.runs[act.run].open.remove(&(conn, id)));
-        let Some(OpenRequest { header, sent, broker, awaits }) = open else { return };
-        let Some(response) = shared.decoder.response(header, frame) else { return };
-        if self.stopped_at.is_none() {
-            let errors = || shared.decoder.errors(header, frame);
-            self.runs[act.run].last_requests.on_response(act.at, (conn, header.correlation_id), errors);
-        }
-        let exchange = Exchange { sent, answered: act, broker, conn };
-        match (awaits, response) {
-            (Awaits::Produce(attempts), Response::Produce(answers)) => {
-                self.output.on_answers(shared, &attempts, &answers);
-            }
-            (Awaits::Fetch(fetch), Response::Fetch(partitions)) => {
-                for partition in &partitions {
-                    self.input.on_fetched(shared, act, &fetch, partition);
-                    self.reads.on_fetched(&shared.names, exchange, fetch.read_committed, partition);
-                    if let Some(offsets) = partition.offsets() {
-                        shared
-                            .effects
-                            .reads
-                            .extend(self.runs[act.run].group_read(&partition.partition, offsets));
-                    }
-                }
-                if shared.effects.received > 0 {
-                    self.last_activity = act.at.time;
-                }
-            }
-            (Awaits::ListOffsets(timestamps), Response::ListOffsets(offsets)) => {
-                self.input.on_listed(act, &timestamps, &offsets);
-            }
-            (Awaits::Commit { indexes, group, offsets }, Response::Commit(errors)) => {
-                self.input.on_committed(act, &indexes, &errors);
-                shared.commits.on_response(&self.runs[act.run].process, exchange, &group, &offsets, &errors);
-            }
-            (Awaits::EndTxn { transaction, commit }, Response::EndTxn(error)) => {
-                self.output.on_end_answer(shared, transaction, commit, error);
-            }
-            (awaits, Response::OffsetFetch(offsets)) => {
-                if let Awaits::OffsetFetch(group) = awaits {
-                    shared.commits.on_fetched(&self.runs[act.run].process, exchange, &group, &offsets);
-                    for (partition, _) in &offsets {
-                        self.runs[act.run].groups.entry(partition.clone()).or_insert_with(|| group.clone());
-                    }
-                }
-                for (partition, offset) in &offsets {
-                    self.on_committed_offset(shared, act, partition, *offset);
-                }
-            }
-            (_, Response::Metadata(counts)) if self.stopped_at.is_none() => {
-                let inputs = counts.into_iter().filter(|(topic, _)| self.input.topics.contains(topic));
-                self.runs[act.run]
-                    .partition_counts
-                    .extend(inputs.map(|(topic, count)| (topic, (count, act.at))));
-            }
-            (_, Response::Assignment(partitions)) => {
-                self.runs[act.run].last_assignment = Some(act.at);
-                self.input.on_assignment(act, &partitions);
-            }
-            _ => {}
-        }
-    }
-
-    /// Handles an offset from OffsetFetch. It proves that a commit has taken effect whose response was lost.
-    fn on_committed_offset(
-        &mut self,
-        shared: &mut Shared,
-        act: Act,
-        partition: &TopicPartition,
-        offset: i64,
-    ) {
-        let Some(index) = self.input.index_of(partition) else { return };
-        self.input.on_offset_found(act.run, index, offset);
-        let transactions = &self.output.transactions;
-        let is_known =
-            |commit: &Commit| commit.transaction.is_none_or(|index| transactions[index].is_committed());
-        if self.committed(index) == Some(offset)
-            && self.effective_commits(index).next_back().is_some_and(is_known)
-        {
-            return;
-        }
-        let may_be_it = |commit: &&mut Commit| {
-            let may_be_committed = |transaction: &Transaction| {
-                commit.answer.is_acked() && transaction.commit_requested && transaction.outcome != Some(false)
-            };
-            commit.offset == offset
-                && commit.transaction.is_none_or(|index| may_be_committed(&transactions[index]))
-        };
-        let Some(commit) = self.input.commits_mut(index).iter_mut().rfind(may_be_it) else { return };
-        commit.confirmed = true;
-        if let Some(transaction) = commit.transaction {
-            self.output.decide(shared, transaction, true);
-        }
-    }
-}
-
-fn millis(millis: i32) -> Nanos {
-    Nanos::from_millis(u64::try_from(millis).unwrap_or(0))
 }
 
 /// Returns the beginning of a program's bytes as text for a message.

@@ -88,6 +88,8 @@ pub struct Attempt {
     /// The index of the last earlier attempt with this `sequence` and other records. That is correct only if it was
     /// not appended, as when a batch is split.
     pub same_sequence: Option<usize>,
+    /// Whether an earlier attempt had this `sequence` and these records.
+    pub is_resent: bool,
     /// An index into [`Output::transactions`].
     pub transaction: Option<usize>,
     pub records: Vec<SentRecord>,
@@ -99,6 +101,11 @@ pub struct Attempt {
 }
 
 impl Attempt {
+    /// Returns true if the broker may have acknowledged it as a duplicate, and kept the timestamps of an earlier attempt.
+    pub fn may_have_earlier_time(&self) -> bool {
+        self.restamps && self.is_resent
+    }
+
     /// Describes a confirmed attempt for the ledger.
     fn ack(&self) -> Ack {
         let (at, base_offset) = match self.answer {
@@ -271,6 +278,7 @@ impl Output {
             acks,
             sequence,
             same_sequence: None,
+            is_resent: false,
             transaction,
             records,
             batch: shared.names.ids().map(|_| Box::new(batch)),
@@ -308,7 +316,9 @@ impl Output {
         let time = attempt.records.first().and_then(|first| first.create_time).filter(|_| !attempt.restamps);
         let content = xxh3_64_with_seed(&time.unwrap_or(0).to_le_bytes(), content);
         let recent = self.recent.entry((sequence.0, attempt.partition.clone())).or_default();
+        let known = recent.len();
         recent.retain(|other| (other.sequence, other.content) != (sequence, content));
+        attempt.is_resent = recent.len() < known;
         attempt.same_sequence =
             recent.iter().rfind(|other| other.sequence == sequence).map(|other| other.attempt);
         if recent.len() == MAX_RECENT_BATCHES {

@@ -52,3 +52,24 @@ fn only_the_inputs_of_an_unknown_partition_wait_for_metadata() {
         assert_eq!(wait(&format!("set added-partition; {script}")), (false, seconds), "{script}");
     }
 }
+
+#[test]
+fn a_stall_names_the_broker_that_stayed_down() {
+    let text = report("fetch 0 2; send 0; leave-down 2");
+    assert!(text.contains("20 s after the cluster had failed over, with broker-2 still down"), "{text}");
+}
+
+#[test]
+fn a_program_is_stranded_only_if_it_has_tried_no_running_broker() {
+    for (script, starts, is_stranded) in [
+        ("kill; start unconnected; dial 2; dial 2", 1, true),
+        ("kill; start unconnected; dial 2; exit 1; start unconnected", 1, true),
+        ("kill; start unconnected; dial 2", 2, false),
+        ("kill; start unconnected; dial 2; dial 3", 1, false),
+        ("kill; start unconnected; exit 1", 1, false),
+        ("dial 2", 1, false),
+    ] {
+        let lab = Lab::play(Dialect::Old, delivery(""), 2, &format!("leave-down 2; {script}"));
+        assert_eq!(lab.programs.stranded(starts).is_some(), is_stranded, "{script}");
+    }
+}

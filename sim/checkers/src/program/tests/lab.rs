@@ -22,7 +22,9 @@ use crate::ExemptionKind;
 use crate::evidence::Exemption;
 use crate::handling::DependencyFault;
 use crate::history::FinalRead;
-use crate::program::{ClusterEvidence, Ending, GroupRead, ProgramVerdict, Programs, Situation, Wait};
+use crate::program::{
+    ClusterEvidence, DownBroker, Ending, GroupRead, ProgramVerdict, Programs, Situation, Wait,
+};
 
 const STEP: Nanos = Nanos::from_millis(100);
 const ORDERS: Uuid = Uuid([1; 16]);
@@ -146,6 +148,14 @@ impl Lab {
                 self.later.push((Nanos::from_secs(number(seconds) as u64), act.join(" ")))
             }
             ["metadata", partitions] => self.metadata(number(partitions) as usize),
+            ["start", "unconnected"] => self.emit(SimEventKind::Proc(ProcEvent::Started { incarnation: 1 })),
+            ["dial", id] => {
+                self.emit(SimEventKind::Program(ProgramEvent::Connecting { broker: number(id) as i32 }))
+            }
+            ["leave-down", id] => {
+                let broker = DownBroker { id: number(id) as i32, name: format!("broker-{id}") };
+                self.programs.set_down_brokers(vec![broker]);
+            }
             ["start"] => self.start(),
             ["kill"] => self.end(ProcEvent::Killed),
             ["exit", code] => self.end(ProcEvent::Exited { code: number(code) as i32 }),
@@ -160,6 +170,15 @@ impl Lab {
             ["commit", offset, fate] => self.commit(number(offset), fate),
             ["offsets", offset] => self.commit_in_transaction(number(offset)),
             ["end", outcome] => self.end_transaction(outcome),
+            ["resume", "failed", error] => {
+                let error_code = error_code(error);
+                let groups =
+                    vec![with!(offset_fetch_response::OffsetFetchResponseGroup { error_code: error_code })];
+                self.fetch_offsets(match self.dialect {
+                    Dialect::Old => with!(OffsetFetchResponse { error_code: error_code }),
+                    Dialect::New => with!(OffsetFetchResponse { groups: groups }),
+                });
+            }
             ["resume", offset] => self.resume(number(offset)),
             ["latest", offset] => self.latest(number(offset)),
             ["to", topic] => self.topic = topic.to_owned(),
@@ -449,6 +468,10 @@ impl Lab {
                 groups: vec![with!(OffsetFetchResponseGroup { topics: vec![topic] })]
             })
         };
+        self.fetch_offsets(response);
+    }
+
+    fn fetch_offsets(&mut self, response: OffsetFetchResponse<'static>) {
         let request = match self.dialect {
             Dialect::Old => with!(OffsetFetchRequest { group_id: "g".into() }),
             Dialect::New => {

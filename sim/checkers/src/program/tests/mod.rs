@@ -332,13 +332,20 @@ const MISTAKES: &[(&str, &str, &str, Mistake, &str)] = &[
         Mistake::NotRetried,
         "for invoices-0, Produce to broker-1 at 0.4 s, failed with NOT_LEADER_OR_FOLLOWER at 0.4 s. That Produce request could be retried and never was, so the likely cause is its library, kgo 1.2.",
     ),
+    (
+        "",
+        "library kgo; fetch 0 1; send 0; resume failed NOT_COORDINATOR",
+        "no-progress",
+        Mistake::NotRetried,
+        "That OffsetFetch request could be retried and never was, so the likely cause is its library, kgo 1.2.",
+    ),
     // The library may have given up, and told the program.
     (
         "",
         "fetch 0 2; send 0; send 1 NOT_ENOUGH_REPLICAS; send 1 NOT_ENOUGH_REPLICAS",
         "no-progress",
         Mistake::Unknown,
-        "; the one before had failed. The requests do not show whether",
+        "; at least 1 before it had failed. The requests do not show whether",
     ),
     (
         "",
@@ -500,6 +507,16 @@ fn the_frames_are_a_client_history() {
             &[],
         ),
         ("", &format!("{sent}; send x duplicate"), &["lost-write: broken (1)"]),
+        // KafkaJS, which gives no name, and Sarama give a retry new timestamps. The log keeps the first ones.
+        ("", &format!("{sent}; set clock; send x written; send x duplicate"), &[]),
+        ("", &format!("{sent}; set clock; library sarama; send x written; send x duplicate"), &[]),
+        ("", &format!("{sent}; set clock; send x; send x duplicate"), &[]),
+        // This library keeps them, so its second batch is another record.
+        (
+            "",
+            &format!("{sent}; set clock; library librdkafka; send x written; send x duplicate"),
+            &["lost-write: broken (1)"],
+        ),
         ("", &format!("{sent}; fetch 0 1; fetch 1 2; fetch 0 2"), &[]),
         ("", &format!("{sent}; replace-input 1"), &["inconsistent-offsets: broken (1)"]),
         ("", "set unlisted; abort-input 0; fetch 0 2; fetch 0 2; send 1", &["G1a: broken (1)"]),
