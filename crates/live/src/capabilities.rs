@@ -36,6 +36,9 @@ impl Capabilities for NodeKind {
                 "Highwater's HTTP client, HTTP stub and schema registry run only in the simulator"
             }
             HostileClients => "hostile clients run only against simulated nodes",
+            SignalsToReceiver => {
+                "the proxy cannot signal a broker; hold the request, and signal the broker in a step"
+            }
             LinksBetweenPrograms => "programs connect to each other directly, not through Highwater",
             WriteIntercepts => "only the simulator sees a program's writes to its output and its files",
             Dependencies => {
@@ -56,6 +59,7 @@ impl Capabilities for NodeKind {
             SettingChanges => "real nodes keep the settings of their first start",
             Addresses => "real nodes keep the address of their first start",
             LateNodes => "all real nodes start together: stop this one in the first step instead",
+            CpuLimit => "programs run natively, and their processor time is not measured",
             BrokersLeftDown => "real nodes do not show which brokers a program has tried to reach",
             RollWithKill => "a real broker that was killed looks ready until its session ends: use \"stop\"",
             ClockFaults => "real nodes share the clock of this machine",

@@ -7,6 +7,7 @@
 //! [`ScenarioRunner`] defines what each step means, and is the same in every [`Environment`](environment::Environment).
 //! An environment only provides primitives. The simulated one is in `environment/simulated.rs`; the crate `live` has real nodes.
 
+mod census;
 mod clusters;
 mod cpu_limit;
 pub mod determinism;
@@ -41,6 +42,7 @@ use world::{DigestTrail, ProgramError, Runtime, SimTime, World, WorldError};
 
 use crate::build::BuildError;
 use crate::observer::recording::Recording;
+pub use census::CensusEntry;
 pub use failure::{Mismatch, RunFailure, StepFailure};
 pub use finish::report::effective_options;
 use handle::Handle;
@@ -65,6 +67,8 @@ pub struct RunOptions {
     pub film: bool,
     /// Records a film that includes the bytes of all frames, for a packet capture.
     pub frame_bytes: bool,
+    /// Fills [`Outcome::census`].
+    pub census: bool,
     /// Fills [`Outcome::edn`].
     pub history: bool,
     /// Fills [`Outcome::output`].
@@ -107,6 +111,8 @@ pub struct Outcome {
     /// Each line that a program has printed, with its time, process and stream and without passwords, if
     /// [`RunOptions::output`] is set.
     pub output: Option<String>,
+    /// The requests and writes of programs, if [`RunOptions::census`] is set.
+    pub census: Vec<CensusEntry>,
     /// The time at which each send was acknowledged, in seconds, if [`RunOptions::history`] is set.
     pub ack_seconds: Vec<f64>,
     /// The recording of the run, if [`RunOptions::film`] or [`RunOptions::frame_bytes`] is set.
@@ -225,6 +231,7 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
         trail,
         trace,
         traced_calls,
+        census: census::entries(&world, &scenario, runner.observer.origin),
         origin: runner.observer.origin,
         findings: runner.observer.findings().into_iter().map(|(_, finding)| finding.clone()).collect(),
         waits: if is_stuck { runner.pending_in_all_clusters(&world) } else { Vec::new() },

@@ -81,6 +81,7 @@ pub struct ScenarioRunner {
     path: Vec<usize>,
     handle: Option<Arc<Handle>>,
     ignore_failed_expectations: bool,
+    pub(super) takes_census: bool,
     pub(super) seed: u64,
     pub(super) rng: SimRng,
     /// The processes behind each name that `as`, `repeat` or a background command defined.
@@ -145,6 +146,7 @@ impl ScenarioRunner {
             path: Vec::new(),
             handle: None,
             ignore_failed_expectations: false,
+            takes_census: false,
             seed,
             rng: derive(seed, "steps"),
             aliases: SortedMap::new(),
@@ -167,6 +169,7 @@ impl ScenarioRunner {
         let mut runner = ScenarioRunner::new(scenario, options.seed);
         runner.handle.clone_from(&options.handle);
         runner.replay.experiment.clone_from(&options.experiment);
+        runner.takes_census = options.census;
         runner.ignore_failed_expectations = options.ignore_failed_expectations;
         runner.observer.start_recordings(options.recordings.clone());
         if options.history {

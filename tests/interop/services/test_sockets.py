@@ -98,7 +98,6 @@ def test_sql_commit(run: Run, action: object, rows: list[int]) -> None:
         ({"api": "TcpWrite", "group": "g"}, "cannot be selected by group"),
         ({"api": "SqlCommit", "do": {"status": 503}}, "cannot be answered with a status"),
         ({"api": "HttpRequest", "do": {"error": "NOT_COORDINATOR"}}, "cannot be answered with an error"),
-        ({"api": "Produce", "do": {"kill": "receiver"}}, "is a broker"),
         ({"api": "Produce", "do": {"kill": "sender", "when": "answered"}}, "only with requests between programs"),
     ],
 )

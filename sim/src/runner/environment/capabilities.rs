@@ -7,6 +7,7 @@ use scenario::{
     BOOTSTRAP_SERVERS, Client, ClientKind, Expect, ExpectField, LAB, LinkSettings, RollUntil, Scenario, Step,
     Target, Verb,
 };
+use world::intercept::{Action, Victim};
 
 use crate::runner::steps::network_faults::REST;
 
@@ -47,6 +48,8 @@ pub enum Capability {
     Intercepts,
     /// An `intercept` of a program's writes to its output or its files.
     WriteIntercepts,
+    /// An `intercept` that signals the broker that receives a request.
+    SignalsToReceiver,
     PowerLoss,
     /// `covered`, which needs the log end offsets of all replicas.
     CoveredLoss,
@@ -61,6 +64,7 @@ pub enum Capability {
     LateNodes,
     /// `finally.leave_down`, which needs the connection attempts of programs.
     BrokersLeftDown,
+    CpuLimit,
     /// A `roll` that kills nodes and waits for them, which must tell a new process from the session of the old one.
     RollWithKill,
     Chaos,
@@ -180,6 +184,9 @@ pub fn check(scenario: &Scenario, environment: &dyn Capabilities) -> Result<(), 
         }
         check.require(Capability::Programs, Origin::File, &client.name)?;
     }
+    if scenario.cpu_limit.is_some() {
+        check.require(Capability::CpuLimit, Origin::File, "cpu_limit")?;
+    }
     scenario.steps.iter().try_for_each(|step| check.step(step))?;
     if scenario.finally.leave_down {
         check.require(Capability::BrokersLeftDown, Origin::Finally, "leave_down")?;
@@ -247,6 +254,11 @@ impl Check<'_> {
             }
             Verb::Intercept(intercept) if intercept.apis[0].is_write() => {
                 self.require(Capability::WriteIntercepts, origin, intercept.apis[0].name())?;
+            }
+            Verb::Intercept(intercept)
+                if matches!(intercept.action, Action::Process { victim: Victim::Receiver, .. }) =>
+            {
+                self.require(Capability::SignalsToReceiver, origin, "receiver")?;
             }
             Verb::Intercept(_) | Verb::Release(_) => require(Capability::Intercepts)?,
             Verb::PowerOff(..) => require(Capability::PowerLoss)?,

@@ -43,6 +43,9 @@ impl ScenarioRunner {
         if let Some(stage) = env.simulator().filter(|_| super::uses_intercepts(&scenario)) {
             stage.world_mut().enable_intercepts();
         }
+        if let Some(stage) = env.simulator().filter(|_| self.takes_census) {
+            stage.world_mut().start_census();
+        }
         self.changed_at = origin;
         self.for_each_cluster(|runner| {
             runner.update_features(env);

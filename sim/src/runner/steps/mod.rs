@@ -179,10 +179,14 @@ impl ScenarioRunner {
                 step.address.as_ref().map_or("start".to_owned(), |address| format!("start at {address}:"))
             }
         };
+        // A scenario cannot know which broker an intercept has killed.
+        let starts_only_those_down = matches!(targets, [Target::Name(name)] if name == "brokers")
+            && step.setting_changes.is_none()
+            && step.address.is_none();
         for name in self.resolve_step(env.probe(), step, &action, targets, report)? {
             let alive = env.probe().process(&name).is_some_and(|proc| env.probe().is_alive(proc));
             let client = scenario.clients.iter().find(|client| client.processes().contains(&name));
-            if alive && self.replay.has_diverged {
+            if alive && (self.replay.has_diverged || starts_only_those_down) {
                 continue;
             }
             if let Some(placement) = &step.placement {

@@ -18,7 +18,7 @@ use crate::ProcId;
 use crate::SimTime;
 use crate::digest::ItemKind;
 use crate::event::{SimEvent, SimEventKind};
-use crate::intercept::{ConnKey, Control, Input, Interceptor, Output, Signal};
+use crate::intercept::{Census, ConnKey, Control, Input, Interceptor, Output, Signal};
 use crate::net::EndRef;
 use crate::queue::Kind;
 
@@ -63,6 +63,15 @@ impl World {
 
     pub(super) fn interceptor(&self) -> Option<&Interceptor> {
         self.interception.as_ref().map(|state| &state.machine)
+    }
+
+    /// Enables intercepts, and records the calls of clients from now on.
+    pub fn start_census(&mut self) {
+        self.interception.get_or_insert_default().machine.start_census();
+    }
+
+    pub fn census(&self) -> Option<&Census> {
+        self.interception.as_ref()?.machine.census()
     }
 
     /// Changes the rules. Returns false if intercepts are not enabled.

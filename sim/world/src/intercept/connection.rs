@@ -6,11 +6,11 @@ use std::collections::VecDeque;
 use wire::{ApiKey, ErrorCode, Rope};
 
 use super::effect::Effect;
-use super::error_response::{error_frame, fail_applied};
+use super::error_response::{all_errors, can_fail, error_frame, fail_applied};
 use super::possible::{Impossible, stage_of};
 use super::request::{FetchSession, Header, Request};
 use super::rule::{Action, Api, Hit, Receiver, Rule, RuleId, Stage};
-use super::{ConnKey, Context, Expiry, MAX_QUEUED_BYTES, Output, Shared};
+use super::{CallKind, ConnKey, Context, Expiry, MAX_QUEUED_BYTES, Output, Shared};
 use crate::{ProcId, SimTime};
 
 /// The number of responses behind a held one at which no more requests are forwarded.
@@ -253,6 +253,7 @@ impl Connection {
         if let Some(response) = self.evict_unknown_session(&request, cx) {
             return self.owed.push_back(Owed::Ready(response));
         }
+        self.count(&request, cx);
         let (header, has_response) = (request.header, request.header.has_response);
         let (mut claim, error) = self.claim(&request, cx);
         let fate = match claim.take_if(|(_, action)| action.stage() == Stage::Request || !has_response) {
@@ -270,6 +271,18 @@ impl Connection {
         if has_response {
             self.owed.push_back(Owed::Awaited { header, claim });
         }
+    }
+
+    /// Adds a request to the census.
+    fn count(&self, request: &Request<'_>, cx: &mut Context<'_>) {
+        let api = request.header.api;
+        let kind = CallKind { client: self.client, api: Api::Kafka(api), receiver: None };
+        let Some(errors) = cx.shared.count_call(cx.now, kind).filter(|_| can_fail(api)) else { return };
+        let is_new = |code: &ErrorCode| {
+            !errors.contains(code) && stage_of(*code, request, &self.classic_member).is_ok()
+        };
+        let new: Vec<ErrorCode> = all_errors().filter(is_new).collect();
+        errors.extend(new);
     }
 
     /// Returns the response that makes a client repeat all partitions of its fetch session, if a rule needs them.
@@ -351,7 +364,8 @@ impl Connection {
     /// then always passes: the broker applies it.
     fn apply(&self, rule: RuleId, action: Action, header: Header, frame: Rope, cx: &mut Context<'_>) -> Fate {
         let (receiver, api) = (Receiver::Broker(self.broker), Api::Kafka(header.api));
-        match cx.apply(Hit { rule, client: self.client, receiver, api, action }, header.has_response) {
+        let hit = Hit { rule, client: self.client, receiver, api, action };
+        match cx.apply(hit, self.broker_process, header.has_response) {
             Effect::Passes => Fate::Passes(frame),
             Effect::Held { until } => Fate::Held(Held { frame, rule, until }),
             Effect::Silenced if self.client_side == ClientSide::Open => Fate::Lost(Owed::Silence(rule)),

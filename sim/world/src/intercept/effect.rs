@@ -22,7 +22,7 @@ pub(super) enum Effect {
 
 impl Context<'_> {
     /// Reports a hit and sends its signals. Without `has_response`, a signal after the request has no frame to affect.
-    pub fn apply(&mut self, hit: Hit, has_response: bool) -> Effect {
+    pub fn apply(&mut self, hit: Hit, receiver: Option<ProcId>, has_response: bool) -> Effect {
         self.out.push(Output::Hit(hit.clone()));
         match hit.action {
             Action::Drop { close: false, .. } => Effect::Silenced,
@@ -31,7 +31,7 @@ impl Context<'_> {
             Action::Hold(_) => Effect::Held { until: None },
             Action::Delay { by, .. } => self.delay(by),
             Action::Process { stage, fault, ref victim } => {
-                for proc in victim.resolve(hit.client, hit.receiver) {
+                for proc in victim.resolve(hit.client, receiver) {
                     self.signal(hit.rule, proc, fault);
                 }
                 let has_frame = stage == Stage::Request || stage == Stage::Response && has_response;

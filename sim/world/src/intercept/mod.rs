@@ -14,6 +14,7 @@
 //! The simulated world also reports the connections between programs, with [`Input::StreamOpened`], and the writes of
 //! programs, with [`Input::Wrote`].
 
+mod census;
 mod connection;
 mod effect;
 mod error_response;
@@ -30,6 +31,7 @@ use wire::messages::MetadataResponse;
 use wire::sorted::SortedMap;
 
 use crate::{ProcId, SimTime};
+pub use census::{CallKind, Calls, Census};
 use connection::Connection;
 pub use error_response::{all_errors, can_fail};
 pub use possible::{Impossible, can_return};
@@ -163,6 +165,7 @@ struct Shared {
     not_injected: Vec<RuleId>,
     /// Whether connections may have had frames that did not pass.
     has_missed_frames: bool,
+    census: Option<Census>,
 }
 
 /// A process that a rule has paused.
@@ -204,6 +207,15 @@ impl Interceptor {
         if let Some(connection) = self.connections.get_mut(&conn) {
             connection.broker_process = Some(process);
         }
+    }
+
+    /// Starts to record the calls of all clients.
+    pub(crate) fn start_census(&mut self) {
+        self.shared.census = Some(Census::default());
+    }
+
+    pub(crate) fn census(&self) -> Option<&Census> {
+        self.shared.census.as_ref()
     }
 
     /// Handles one input, and appends its effects to `out`.

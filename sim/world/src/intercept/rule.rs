@@ -24,7 +24,7 @@ pub struct Rule {
 }
 
 /// A kind of request: one of Kafka, one [between programs](Api::BETWEEN_PROGRAMS), or a program's [write](Api::WRITES).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Api {
     Kafka(ApiKey),
     /// The request to PostgreSQL that commits a write.
@@ -145,7 +145,7 @@ pub enum ProcessFault {
 pub enum Victim<P = ProcId> {
     /// The process that sent the request.
     Sender,
-    /// The program to which it was sent.
+    /// The program or the broker to which it was sent.
     Receiver,
     Processes(Vec<P>),
 }
@@ -197,22 +197,18 @@ impl Action {
 }
 
 impl Victim {
-    pub(super) fn resolve(&self, sender: ProcId, receiver: Receiver) -> Vec<ProcId> {
-        match (self, receiver) {
-            (Victim::Sender, _) => vec![sender],
-            (Victim::Receiver, Receiver::Host) => unreachable!("only the sender of a write can be killed"),
-            (Victim::Receiver, Receiver::Program(proc)) => vec![proc],
-            (Victim::Receiver, Receiver::Broker(_)) => {
-                unreachable!("a scenario cannot signal a receiving broker")
-            }
-            (Victim::Processes(procs), _) => procs.clone(),
+    /// `receiver` is `None` where the driver does not know the process, and refuses to signal it.
+    pub(super) fn resolve(&self, sender: ProcId, receiver: Option<ProcId>) -> Vec<ProcId> {
+        match self {
+            Victim::Sender => vec![sender],
+            Victim::Receiver => vec![receiver.expect("only a known receiver is signalled")],
+            Victim::Processes(procs) => procs.clone(),
         }
     }
 
     pub(super) fn includes_an_end(&self, sender: ProcId, receiver: Receiver) -> bool {
-        self.resolve(sender, receiver)
-            .iter()
-            .any(|proc| *proc == sender || Receiver::Program(*proc) == receiver)
+        let Victim::Processes(procs) = self else { return true };
+        procs.iter().any(|proc| *proc == sender || Receiver::Program(*proc) == receiver)
     }
 }
 

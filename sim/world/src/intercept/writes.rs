@@ -1,7 +1,7 @@
 //! Rules on a program's writes to its output and its files. Their only action is a kill of that program.
 
 use super::rule::{Api, Hit, Receiver, Rule, Stage};
-use super::{Context, Interceptor};
+use super::{CallKind, Context, Interceptor};
 use crate::ProcId;
 
 /// The next write of a program on which a rule acts, if no other program writes first.
@@ -29,8 +29,9 @@ impl Context<'_> {
     pub(super) fn on_writes(&mut self, client: ProcId, api: Api, count: u64) {
         let matches = |rule: &Rule| selects(rule, client, api);
         for _ in 0..count {
+            self.shared.count_call(self.now, CallKind { client, api, receiver: None });
             if let Some((rule, action)) = self.shared.rules.claim(matches, |rule| Some(rule.action.clone())) {
-                self.apply(Hit { rule, client, receiver: Receiver::Host, api, action }, false);
+                self.apply(Hit { rule, client, receiver: Receiver::Host, api, action }, None, false);
             }
         }
     }

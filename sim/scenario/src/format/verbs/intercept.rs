@@ -126,7 +126,7 @@ const ACTION_OBJECT: Object = Object {
         opt(
             "kill",
             NAMES,
-            "kill -9 of these clients, or of the request's \"sender\", or of the program that is its \"receiver\".",
+            "kill -9 of these clients, or of the request's \"sender\", or of the program or broker that is its \"receiver\".",
         ),
         opt("stop", NAMES, "SIGTERM, likewise."),
         opt("pause", NAMES, "SIGSTOP, likewise."),
@@ -397,10 +397,9 @@ fn victim(tree: &Tree, apis: &[Api], names: &Names<'_>) -> Result<Victim<Target>
     // A client may itself be called "sender" or "receiver".
     match tree.text().filter(|word| !names.clients.iter().any(|client| client == word)) {
         Some("sender") => Ok(Victim::Sender),
-        Some("receiver") if are_between_programs(apis) => Ok(Victim::Receiver),
-        Some("receiver") if !names.aliases.contains("receiver") => Err(tree
-            .error(format!("the receiver of {} is a broker, which an intercept cannot signal", apis[0]))
-            .help("hold the request or its response, and signal the broker in a step")),
+        Some("receiver") if are_between_programs(apis) || !names.aliases.contains("receiver") => {
+            Ok(Victim::Receiver)
+        }
         _ => clients(tree, names).map(Victim::Processes),
     }
 }

@@ -75,7 +75,7 @@ pub(super) static START: VerbSpec = VerbSpec {
     key: opt(
         "start",
         TARGETS,
-        "Start a new process with the same configuration, unless \"config\" changes it.",
+        "Start a new process with the same configuration, unless \"config\" changes it. \"brokers\" starts those that are down.",
     ),
     extra_keys: &["cluster", "topics", "config", "unset", "address"],
     parse: |verb, names| Ok(Verb::Start(targets(verb.value, names)?)),

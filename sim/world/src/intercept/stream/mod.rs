@@ -17,7 +17,7 @@ use wire::Rope;
 
 use super::effect::Effect;
 use super::rule::{Action, Api, Hit, Receiver, Rule, Stage};
-use super::{ConnKey, Context, Expiry, MAX_QUEUED_BYTES, Output, RuleId};
+use super::{CallKind, ConnKey, Context, Expiry, MAX_QUEUED_BYTES, Output, RuleId};
 use crate::{ProcId, SimTime};
 use protocol::{Meaning, Part, Protocol, Side};
 
@@ -189,6 +189,9 @@ impl Stream {
         }
         let apis = [api, next.begins_write.then_some(Api::TcpWrite)];
         (next.part.meaning, next.begins_write) = (Meaning::None, false);
+        for api in apis.into_iter().flatten() {
+            cx.shared.count_call(cx.now, CallKind { client: self.client, api, receiver: Some(self.server) });
+        }
         match self.find_rule(apis, cx) {
             Some(hit) if hit.action.stage() == Stage::Request => self.apply(hit, exchange, cx),
             Some(hit) => self.claim = Some((hit, exchange)),
@@ -286,7 +289,7 @@ impl Stream {
             Action::Status(status) => State::Rejecting { status, exchange, is_sent: false },
             _ => State::Ended,
         };
-        match cx.apply(hit, true) {
+        match cx.apply(hit, Some(self.server), true) {
             Effect::Passes => {}
             Effect::Held { until } if stage == Stage::Request => self.requests.hold = Some((rule, until)),
             Effect::Held { until } => self.responses.hold = Some((rule, until)),

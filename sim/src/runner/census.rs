@@ -1,0 +1,43 @@
+//! The requests and writes of a run's programs, for a search that aims faults at them.
+
+use scenario::Scenario;
+use wire::ErrorCode;
+use world::intercept::Api;
+use world::{ProcId, SimTime, World};
+
+/// The calls of one kind that one instance of a program has made.
+#[derive(Clone, Debug, PartialEq)]
+pub struct CensusEntry {
+    /// The name of the program, without the number of the instance.
+    pub client: String,
+    pub api: Api,
+    /// The program that has received them.
+    pub receiver: Option<String>,
+    /// The times of the report, in ascending order. Not empty.
+    pub seconds: Vec<f64>,
+    /// The errors that Kafka could have returned to at least one of them.
+    pub errors: Vec<ErrorCode>,
+}
+
+pub(super) fn entries(world: &World, scenario: &Scenario, origin: SimTime) -> Vec<CensusEntry> {
+    let program_of = |proc: ProcId| {
+        let mut programs = scenario.programs().map(|(client, _)| client);
+        let program =
+            programs.find(|client| client.processes().iter().any(|name| **name == **world.name(proc)));
+        program.map(|client| client.name.clone())
+    };
+    let mut entries = Vec::new();
+    for (kind, calls) in world.census().into_iter().flat_map(|census| census.iter()) {
+        let receiver = kind.receiver.map(program_of);
+        // A results command is a process of no program.
+        let Some(client) = program_of(kind.client).filter(|_| receiver != Some(None)) else { continue };
+        entries.push(CensusEntry {
+            client,
+            api: kind.api,
+            receiver: receiver.flatten(),
+            seconds: calls.times.iter().map(|at| at.since(origin).0 as f64 / 1e9).collect(),
+            errors: calls.errors.clone(),
+        });
+    }
+    entries
+}
