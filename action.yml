@@ -12,11 +12,13 @@ inputs:
       With neither, the options and the command are those of highwater.args in the repository's root.
     default: ""
   seeds:
-    description: First and last seed. The default is 1..200 for a scenario, and 1..50 for a command.
+    description: First and last seed. The default is 1..200 for a scenario, and 1..100 for a command.
     default: ""
   budget:
-    description: Time limit for starting runs of each scenario (30s, 10m, 2h). The step fails if seeds remain.
-    default: 5m
+    description: >-
+      Time limit for starting runs of each scenario (30s, 10m, 2h; default 5m). The step fails if seeds remain.
+      A command without seeds has no default: with a budget, it is searched until the time is used.
+    default: ""
   args:
     description: Additional options for `highwater sweep` or `highwater test`
     default: ""

@@ -180,7 +180,8 @@ def walk(path: pathlib.Path, out: pathlib.Path) -> Iterator[pathlib.Path]:
     yield path
     if path.is_dir() and not path.is_symlink():
         for child in sorted(path.iterdir()):
-            is_result = child == out or child.match("*-seed-*.json") or (child.is_dir() and any(child.glob(RECORD.format("*"))))
+            is_saved_run = child.match("*-seed-*.json") or child.match("*-seed-*.log")
+            is_result = child == out or is_saved_run or (child.is_dir() and any(child.glob(RECORD.format("*"))))
             if child.name != ".git" and not is_result:
                 yield from walk(child, out)
 

@@ -3,6 +3,10 @@
 
 use crate::{ProgramWarning, RunReport, StepReport, Verdict, ViolationReport};
 
+/// The rules of the warnings about a program's crashes.
+pub const CRASH_WARNING: &str = "recovered-crash";
+pub const RETRIABLE_CRASH_WARNING: &str = "crash-under-retriable-faults";
+
 /// A scenario as a test suite.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Suite {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use crate::Verdict;
-use crate::ci::{Failure, Outcome, Suite};
+use crate::ci::{CRASH_WARNING, Failure, Outcome, RETRIABLE_CRASH_WARNING, Suite};
 use crate::plain::sanitize;
 
 /// Builds the document: one tool run, with a rule for each kind of failure and a result for each failure
@@ -36,6 +36,10 @@ const REPRODUCE: &str = "Run the command after \"Reproduce with\" to see the tim
 /// Builds a rule. GitHub shows its description as the title of an alert, and its help below the message.
 fn rule(id: &str, outcome: &Outcome) -> Value {
     let (title, help) = match (outcome, describe(id)) {
+        (Outcome::Warned(_), _) if [CRASH_WARNING, RETRIABLE_CRASH_WARNING].contains(&id) => (
+            "A program has crashed, and recovered".to_owned(),
+            "The run passed. With --fail-on-crash, a crash under retriable faults fails a test.",
+        ),
         (Outcome::Warned(_), _) => (
             format!("A program has the risky habit {id}"),
             "The run passed, but another fault can break the guarantee. docs/programs.md lists the warnings.",
@@ -62,6 +66,7 @@ fn describe(rule: &str) -> Option<(&'static str, &'static str)> {
                 "A sweep ended before all of its runs were complete",
                 "Raise --budget, choose fewer seeds, or merge the files of all shards.",
             )),
+            "untested" => Some(("No fault of a test has fired", "Choose other --faults, or more --seeds.")),
             "sweep" => {
                 Some(("Some runs of a sweep did not pass", "--jsonl lists every run with its verdict."))
             }

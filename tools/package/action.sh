@@ -95,9 +95,11 @@ sweep() {
     # shellcheck disable=SC2153 # PAGES is an input.
     [[ " ${args[*]:-} " == *" --live "* ]] || args+=(--html "$PAGES")
     [ -z "${SEEDS:-}" ] || args+=(--seeds "$SEEDS")
-    "$program" test --budget "$BUDGET" --github --sarif "$reports/1.sarif" --junit "$reports/1.xml" \
+    # Without seeds, the default budget would not limit the test but prolong it.
+    [ -z "${BUDGET:-}${SEEDS:-}" ] || args+=(--budget "${BUDGET:-5m}")
+    "$program" test --github --sarif "$reports/1.sarif" --junit "$reports/1.xml" \
       --jsonl "$reports/runs" "${args[@]}" -- ${command[@]+"${command[@]}"} || code=$?
-    keep_failed_scenario "$reports/runs"
+    keep_saved_runs "$reports/runs"
   fi
   # Before bash 4.4, an empty array counts as unset.
   for scenario in ${scenarios[@]+"${scenarios[@]}"}; do
@@ -109,7 +111,7 @@ sweep() {
     pages=$PAGES
     [[ "$names" != *"/$(basename "$scenario")/"* ]] || pages=$PAGES/$count
     names+="$(basename "$scenario")/"
-    "$program" sweep --seeds "${SEEDS:-1..200}" --budget "$BUDGET" --github --sarif "$reports/$count.sarif" \
+    "$program" sweep --seeds "${SEEDS:-1..200}" --budget "${BUDGET:-5m}" --github --sarif "$reports/$count.sarif" \
       --junit "$reports/$count.xml" --html "$pages" ${args[@]+"${args[@]}"} -- "$scenario" || this=$?
     # The next sweep would replace this overview.
     if [ ${#scenarios[@]} -gt 1 ] && grep -qsx -e '<!--highwater:overview-->' -- "$pages/index.html"; then
@@ -139,11 +141,14 @@ report_name() {
   fi
 }
 
-# Copies the scenario that `highwater test` wrote for a failed run to the pages, which are uploaded.
-keep_failed_scenario() {
-  local file
-  file=$(sed -n 's/.*"reproduce":"highwater run \([A-Za-z0-9_-]*\.json\) .*/\1/p' "$1" 2>/dev/null || true)
-  if [ -f "$file" ]; then mkdir -p "$PAGES" && cp "$file" "$PAGES/"; fi
+# Copies the scenarios and the output that `highwater test` saved to the pages, which are uploaded.
+keep_saved_runs() {
+  local name file
+  while IFS= read -r name; do
+    for file in "$name.json" "$name.log"; do
+      if [ -f "$file" ]; then mkdir -p "$PAGES" && cp "$file" "$PAGES/"; fi
+    done
+  done < <(sed -n 's/.*"reproduce":"highwater run \([A-Za-z0-9_-]*\)\.json .*/\1/p' "$1" 2>/dev/null)
 }
 
 # Copies or merges reports into the requested file. An invalid scenario may have no report.

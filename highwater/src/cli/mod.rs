@@ -79,10 +79,10 @@ enum Command {
     /// Test your own Kafka program under faults, without a scenario file
     ///
     /// Starts three brokers and topics with three replicas. A run without faults shows which results each input
-    /// has; then each seed injects one to three faults.
+    /// has, and where the program can fail. The first seeds try one named fault each, and later ones search.
     /// So that runs are short, a broker's session lasts 5 s, its heartbeat interval is 1 s, and the
-    /// first rebalance of a group waits 0.5 s. The test stops at the first seed that fails, shrinks it for at most
-    /// a minute, and saves its scenario in the current directory.
+    /// first rebalance of a group waits 0.5 s. The first seed that fails ends the test, and is shrunk and saved in
+    /// the current directory.
     Test(test::LazyTestArgs),
     /// Replay a recorded run and compare it with the record
     Replay(replay::ReplayArgs),

@@ -27,6 +27,8 @@ use search::sweep::totals::SweepTotals;
 use sim::runner;
 
 pub const DEFAULT_SEEDS: &str = "1..100";
+/// The key of what only the merge of a test needs. It can have secrets, so the JSON document omits it.
+pub const MERGE_KEY: &str = "test";
 
 /// Options of `highwater sweep`.
 #[derive(Args, Debug)]
@@ -98,7 +100,7 @@ pub fn parse_seeds(text: &str) -> Result<Seeds, String> {
     if a > b { Err(format!("the first seed {a} is greater than the last, {b}")) } else { Ok(Seeds(a, b)) }
 }
 
-fn parse_shard(text: &str) -> Result<(u64, u64), String> {
+pub fn parse_shard(text: &str) -> Result<(u64, u64), String> {
     let expected = "expected a shard number and the number of shards, such as 2/5";
     let (i, n) = text.split_once('/').ok_or(expected)?;
     let (i, n): (u64, u64) = (i.parse().map_err(|_| expected)?, n.parse().map_err(|_| expected)?);
@@ -186,7 +188,7 @@ fn run(args: &SweepArgs, scenario_file: &ScenarioFile, plan: &Arc<Plan>, file: S
         |line| {
             bar.inc(1);
             totals.add(plan, &line);
-            if let Err(why) = lines.write(plan, &line) {
+            if let Err(why) = lines.write(plan, &line, serde_json::Map::new()) {
                 failed = Some(why);
                 return ControlFlow::Break(());
             }
@@ -240,12 +242,7 @@ fn merge(args: &SweepArgs, scenario_file: &ScenarioFile, plan: &Plan, file: Stri
     }
     report(args, plan, &totals, &info, &pages, file)?;
     page_error.map_or(Ok(()), Err)?;
-    if builds.len() > 1 {
-        out::eprintln(&format!(
-            "warning: the shards were run by different builds:\n  {}",
-            builds.join("\n  ")
-        ));
-    }
+    warn_of_builds(&builds);
     if repeated > 0 {
         out::eprintln(&format!("{repeated} runs appear in more than one file and are counted once"));
     }
@@ -255,6 +252,15 @@ fn merge(args: &SweepArgs, scenario_file: &ScenarioFile, plan: &Plan, file: Stri
             plan.total_runs()
         )),
         _ => Ok(totals.worst().exit_code()),
+    }
+}
+
+pub(super) fn warn_of_builds(builds: &[String]) {
+    if builds.len() > 1 {
+        out::eprintln(&format!(
+            "warning: the shards were run by different builds:\n  {}",
+            builds.join("\n  ")
+        ));
     }
 }
 
@@ -383,12 +389,19 @@ impl RunWriter {
         Ok(RunWriter { file, to_stdout, document: json, has_runs: false })
     }
 
-    pub(super) fn write(&mut self, plan: &Plan, line: &RunSummary) -> Result<(), String> {
+    /// Writes a line, with further keys or other values for its own.
+    pub(super) fn write(
+        &mut self,
+        plan: &Plan,
+        line: &RunSummary,
+        more: serde_json::Map<String, Value>,
+    ) -> Result<(), String> {
         if self.file.is_none() && !self.to_stdout && !self.document {
             return Ok(());
         }
         let mut value = line.to_json(plan);
         value["build"] = super::record::build().into();
+        more.into_iter().for_each(|(key, own)| value[key] = own);
         if self.to_stdout {
             out::json(&format!("{value}\n"));
         }
@@ -399,6 +412,9 @@ impl RunWriter {
             written.map_err(|e| cannot_write(path, &e))?;
         }
         if self.document {
+            if let Some(line) = value.as_object_mut() {
+                line.shift_remove(MERGE_KEY);
+            }
             out::json(&format!("{}{value}", if self.has_runs { "," } else { "" }));
             self.has_runs = true;
         }

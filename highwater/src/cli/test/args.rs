@@ -10,10 +10,11 @@ use super::dependencies::DependencyArgs;
 use super::faults::FaultKind;
 use super::http::HttpArgs;
 use super::input::InputArgs;
+use super::point::Exclusion;
 use super::schemas::SchemaArgs;
 use crate::cli::ci::CiArgs;
 use crate::cli::spelling;
-use crate::cli::sweep::{Seeds, parse_budget, parse_seeds};
+use crate::cli::sweep::{Seeds, parse_budget, parse_seeds, parse_shard};
 use crate::cli::verbosity::VerbosityArgs;
 
 /// Options of `highwater test`.
@@ -40,9 +41,9 @@ pub struct TestArgs {
     /// Other topics are created when a client asks for that, as in Kafka.
     #[arg(long, value_name = "TOPIC")]
     pub topic: Vec<String>,
-    /// Partitions of each topic, from 1 to 12
-    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=12))]
-    pub partitions: u32,
+    /// Partitions of each topic, from 1 to 12 [default: 3, and varied by later seeds]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=12))]
+    pub partitions: Option<u32>,
     /// Require the final state of a run without faults, in place of results for each input
     ///
     /// The state is the lines of --results in any order, and the last value for each key of the topics of --to. This
@@ -67,10 +68,10 @@ pub struct TestArgs {
     /// HIGHWATER_INSTANCE.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=10))]
     pub instances: u32,
-    /// Range of seeds, inclusive [default: 1..50; with --live, one seed for each kind of fault]
+    /// Range of seeds, inclusive [default: 1..100; 1..50 with only named --faults; with --budget, as many as fit; with --live, one for each kind of fault]
     #[arg(long, value_name = "A..B", value_parser = parse_seeds)]
     pub seeds: Option<Seeds>,
-    /// Inputs per second for each source, from 0.1 to 10000 [default: 20]
+    /// Inputs per second for each source, from 0.1 to 10000 [default: 20, and varied by later seeds]
     #[arg(long, value_name = "N", requires = "source", value_parser = parse_rate)]
     pub rate: Option<f64>,
     /// Start the input only when the program reads, and the faults only when it has committed
@@ -89,7 +90,7 @@ pub struct TestArgs {
     /// Inject only these kinds of faults [default: all that apply]
     #[arg(long, alias = "fault", value_name = "KIND,…", value_delimiter = ',', value_parser = spelling::one_of::<FaultKind>())]
     pub faults: Vec<FaultKind>,
-    /// Do not inject these kinds of faults
+    /// Do not inject these kinds of faults, nor other kinds that can have the same effect
     #[arg(
         long,
         value_name = "KIND,…",
@@ -100,6 +101,20 @@ pub struct TestArgs {
         hide_possible_values = true
     )]
     pub skip: Vec<FaultKind>,
+    /// Do not let the search aim at these APIs, or only not with these errors, such as OffsetFetch:NOT_COORDINATOR
+    ///
+    /// This gets past a known bug of a library. Named faults are not affected.
+    #[arg(long, value_name = "API[:ERROR],…", value_delimiter = ',', value_parser = Exclusion::parse, conflicts_with = "live")]
+    pub skip_at: Vec<Exclusion>,
+    /// Fail if the program crashes in a run whose faults are all retriable
+    #[arg(long)]
+    pub fail_on_crash: bool,
+    /// The program's time to catch up after the last fault, in virtual time
+    #[arg(long, value_name = "TIME", value_parser = parse_budget, default_value = "60s")]
+    pub within: f64,
+    /// Give up a seed whose programs have used this much processor time (exits with 7 unless a seed fails)
+    #[arg(long, value_name = "TIME", value_parser = parse_budget, default_value = "2m", conflicts_with = "live")]
+    pub cpu_limit: f64,
     /// Read options, and after `--` the command, from this file [default: highwater.args, unless the command line has
     /// a command and --from, --to or --request]
     ///
@@ -107,11 +122,11 @@ pub struct TestArgs {
     /// directory. An option or a command on the command line replaces the file's; --env adds to it.
     #[arg(long, value_name = "FILE")]
     pub options: Option<PathBuf>,
-    /// Run nothing; print the scenario of this seed, without what a run without faults would add to it
+    /// Run nothing; print the scenario of this seed with named faults, without what earlier runs would add to it
     #[arg(
         long,
         value_name = "SEED",
-        conflicts_with_all = ["seeds", "jobs", "budget", "live", "html", "json", "jsonl", "junit", "sarif", "github", "verbose", "quiet"]
+        conflicts_with_all = ["seeds", "jobs", "budget", "keep_going", "shard", "merge", "live", "html", "json", "jsonl", "junit", "sarif", "github", "verbose", "quiet"]
     )]
     pub print: Option<u64>,
     /// Run on real nodes on this machine, in real time
@@ -119,13 +134,28 @@ pub struct TestArgs {
     /// A failure is not shrunk, and a seed repeats the faults but not their timing.
     #[arg(long, conflicts_with = "html")]
     pub live: bool,
-    /// Number of parallel runs [default: the number of cores; with --live, 1]
+    /// Number of parallel runs, of which at most 16 are used [default: the number of cores; with --live, 1]
     #[arg(long, value_name = "N")]
     pub jobs: Option<usize>,
-    /// Start no new run after this much real time, such as 30s, 10m or 2h (exits with 7 if runs remain)
+    /// Search for this much real time, such as 30s, 10m or 2h
+    ///
+    /// The exit code is 7 if it ends before the last of --seeds, or before each named fault was tried.
     #[arg(long, value_name = "TIME", value_parser = parse_budget)]
     pub budget: Option<f64>,
-    /// Write an overview, index.html, and a page of the failed run to this directory
+    /// Go on after a failure, and show each kind of failure once
+    #[arg(long)]
+    pub keep_going: bool,
+    /// Search with every Nth seed: 2/5 is the second of five shards
+    ///
+    /// The lines of --jsonl then have all that --merge needs, including the saved scenarios with the values of --env.
+    #[arg(long, value_name = "I/N", value_parser = parse_shard)]
+    pub shard: Option<(u64, u64)>,
+    /// Run nothing; merge the --jsonl files of all shards of this test, and save their scenarios
+    ///
+    /// --html then writes only the overview.
+    #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["shard", "jsonl"])]
+    pub merge: Vec<PathBuf>,
+    /// Write an overview, index.html, and a page of each saved failure to this directory
     #[arg(long, value_name = "DIR")]
     pub html: Option<PathBuf>,
     /// Write one line of JSON per run to this file, in seed order; `-` is standard output

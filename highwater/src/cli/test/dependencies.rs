@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 use world::net::is_localhost;
 
 use super::args::TestArgs;
-use super::faults::{Fault, FaultKind};
+use super::episode::Episode;
+use super::faults::FaultKind;
 use super::part::{Draft, Part, Sink};
 use super::server_url::ServerUrl;
 use super::setup::is_reserved_name;
@@ -125,10 +126,10 @@ impl Dependencies {
     }
 
     /// Returns a caveat for a failed run that has killed a command, whose durability Highwater does not configure.
-    pub fn advice(&self, faults: &[Fault]) -> Option<String> {
+    pub fn advice(&self, episodes: &[Episode]) -> Option<String> {
         let commands = self.all.iter().filter(|dependency| dependency.kind == Kind::Command);
         let names: Vec<&str> = commands.map(|command| command.name.as_str()).collect();
-        let has = |kind: FaultKind| faults.iter().any(|fault| fault.kind == kind);
+        let has = |kind: FaultKind| episodes.iter().any(|episode| episode.has(kind));
         let was_killed =
             has(FaultKind::DependencyKill) || has(FaultKind::DbKillInCommit) && names.len() == self.all.len();
         (was_killed && !names.is_empty()).then(|| {

@@ -4,6 +4,7 @@
 //! all that they have acknowledged.
 
 use serde_json::{Value, json};
+use world::intercept::Api;
 
 use super::dependencies::{DOWN_SECONDS, Dependency, Kind};
 use super::faults::{COMMIT_WAIT, FaultWriter};
@@ -64,16 +65,16 @@ impl<'a> FaultWriter<'a> {
         // An input may take several commits, and a commit several requests.
         let round = self.form / pairs.len() as u64;
         let (api, skip) = match to.kind {
-            Kind::Postgres => ("SqlCommit", round % 3),
-            Kind::Redis => ("TcpWrite", round % 3),
-            Kind::Command => ("TcpWrite", self.rng.below(6)),
+            Kind::Postgres => (Api::SqlCommit, round % 3),
+            Kind::Redis => (Api::TcpWrite, round % 3),
+            Kind::Command => (Api::TcpWrite, self.rng.below(6)),
         };
         self.await_first_write();
         self.intercept(
             "db-commit",
-            json!({ "api": api, "from": from, "to": to.name, "skip": skip, "do": action }),
+            json!({ "api": api.name(), "from": from, "to": to.name, "skip": skip, "do": action }),
         );
-        self.await_hit("db-commit", COMMIT_WAIT);
+        self.await_hit("db-commit", self.patience(&[api], COMMIT_WAIT));
         self.release("db-commit");
     }
 
@@ -83,7 +84,7 @@ impl<'a> FaultWriter<'a> {
     }
 
     /// Waits until a killed dependency has been restarted, so that the next fault finds it running.
-    fn await_dependency(&mut self) {
+    pub fn await_dependency(&mut self) {
         self.wait(&format!("{}s", DOWN_SECONDS + 1));
     }
 

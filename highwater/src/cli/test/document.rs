@@ -5,11 +5,14 @@ use std::sync::Arc;
 
 use reports::FinalState;
 use serde_json::{Value, json};
+use world::intercept::Api;
 use world::rng::derive;
 
-use super::faults::{COMMIT_WAIT, Fault, FaultKind, FaultWriter, START_WAIT};
+use super::episode::Episode;
+use super::faults::{FaultKind, FaultWriter, START_WAIT};
 use super::part::{Draft, Feed, Sink, Source};
 use super::reference::model::Model;
+use super::rhythm::MAX_INTERVAL;
 use super::setup::{BROKERS, STDOUT, Setup};
 
 /// The producer of the steady input, and that of [`FaultKind::Backlog`].
@@ -41,12 +44,14 @@ pub struct ReferenceRun {
     pub has_backlog: bool,
     /// True if the inputs arrive in other batches, and in another order between partitions.
     pub is_reordered: bool,
+    /// If not empty, the run goes on until the program has called one of these APIs.
+    pub awaits: &'static [Api],
 }
 
 impl Setup {
-    /// Returns the scenario with these faults.
-    pub fn document(&self, faults: &[Fault]) -> Value {
-        let has = |kind: FaultKind| faults.iter().any(|fault| fault.kind == kind);
+    /// Returns the scenario with these episodes.
+    pub fn document(&self, episodes: &[Episode]) -> Value {
+        let has = |kind: FaultKind| episodes.iter().any(|episode| episode.has(kind));
         let feeds = self.feeds(self.reference.map_or(has(FaultKind::Backlog), |run| run.has_backlog));
         let mut topics = self.topics.clone();
         let mut clients = json!({});
@@ -62,8 +67,8 @@ impl Setup {
             }
         }
         clients[&self.name] = self.program(&feeds);
-        let mut steps = self.warm_up_steps();
-        steps.extend(faults.iter().flat_map(|fault| fault.steps.clone()));
+        let mut steps = self.opening_steps();
+        steps.extend(episodes.iter().flat_map(|episode| episode.script(self).steps));
         match self.reference {
             Some(run) => steps.extend(self.reference_steps(run, &feeds)),
             None if self.same_state => steps.extend(feeds.iter().filter_map(|feed| self.await_input(feed))),
@@ -71,19 +76,28 @@ impl Setup {
         }
         // The program must also cope with the input after the last fault. One without input needs time to finish.
         steps.push(json!({ "wait": if self.has_input() { "3s" } else { "15s" } }));
-        let assignment: Vec<[u32; 3]> = (0..self.partitions)
-            .map(|partition| [0, 1, 2].map(|replica| 1 + (partition + replica) % 3))
-            .collect();
+        let partitions = self.setting.partitions.unwrap_or(self.partitions);
+        let assignment: Vec<[u32; 3]> =
+            (0..partitions).map(|partition| [0, 1, 2].map(|replica| 1 + (partition + replica) % 3)).collect();
         let topics: Vec<Value> =
             topics.iter().map(|name| json!({ "name": name, "assignment": assignment })).collect();
         let mut document = json!({
             "title": format!("{}: {}", self.name, self.promise()),
-            "cluster": { "brokers": BROKERS.len(), "config": cluster_config(self.partitions) },
+            "cluster": { "brokers": BROKERS.len(), "config": cluster_config(partitions) },
             "topics": topics,
             "clients": clients,
             "steps": steps,
-            "finally": { "restore": true, "within": "60s" },
+            "finally": { "restore": true, "within": seconds(self.within) },
         });
+        if !self.is_live {
+            document["cpu_limit"] = seconds(self.cpu_limit).into();
+        }
+        if has(FaultKind::BrokerDown) {
+            document["finally"]["leave_down"] = true.into();
+        }
+        if self.fails_on_crash && episodes.iter().all(Episode::is_retriable) {
+            document["clients"][&self.name]["program"]["crashes"] = "fail".into();
+        }
         if self.rate < 1.0 {
             // A program that needs such a rate takes hours for a backlog.
             document["limit"] = "12h".into();
@@ -94,18 +108,20 @@ impl Setup {
     }
 
     /// Returns the steps before the first fault.
-    pub fn warm_up_steps(&self) -> Vec<Value> {
-        if !self.warms_up {
-            return Vec::new();
-        }
+    pub fn opening_steps(&self) -> Vec<Value> {
         let mut writer = FaultWriter::new(self, derive(0, "test/warm-up"), 0);
+        writer.steps.extend(self.setting.step(&self.name));
+        if !self.warms_up {
+            return writer.steps;
+        }
         writer.await_reading();
         // Other instances and consumers may still be joining.
         writer.wait("5s");
         writer.steps.extend(self.feeds(false).iter().map(|feed| json!({ "start": feed.name })));
         if self.reference.is_none() {
-            writer.wait(&seconds(1.0 + FEW_INPUTS / self.rate));
-            writer.once("commit", json!(["OffsetCommit", "EndTxn"]), json!({ "delay": "1ms" }), COMMIT_WAIT);
+            writer.wait(&seconds(1.0 + FEW_INPUTS / self.input_rate()));
+            let wait = writer.commit_wait();
+            writer.once("commit", json!(["OffsetCommit", "EndTxn"]), json!({ "delay": "1ms" }), wait);
             // An automatic commit of every instance falls into this time.
             writer.wait("6s");
         }
@@ -129,12 +145,16 @@ impl Setup {
         }
         if self.consumes() {
             let reads = json!({ "client": self.name, "received": { "at_least": 1 } });
-            writer.steps.push(json!({ "expect": reads, "within": START_WAIT, "optional": true }));
+            writer.steps.push(json!({ "expect": reads, "within": seconds(START_WAIT), "optional": true }));
         } else {
             writer.await_reading();
         }
         if self.count.is_none() {
             writer.wait(&seconds(REFERENCE_SECONDS.max(FEW_INPUTS / self.rate)));
+        }
+        if !run.awaits.is_empty() {
+            let apis = run.awaits.iter().map(|api| api.name()).collect();
+            writer.once("awaited", apis, json!({ "delay": "1ms" }), MAX_INTERVAL);
         }
         writer.steps.extend(steady.iter().filter_map(|feed| self.await_input(feed)));
         writer.steps.append(&mut start_backlogs);
@@ -173,7 +193,7 @@ impl Setup {
                 source: source.clone(),
                 source_index,
                 index: 2 * source_index,
-                rate: format!("{}/s", self.rate),
+                rate: format!("{}/s", self.input_rate()),
                 count: self.count,
                 starts_later: self.warms_up,
             };
@@ -265,8 +285,8 @@ impl Setup {
     }
 }
 
-fn seconds(seconds: f64) -> String {
-    format!("{}ms", (seconds * 1000.0).ceil())
+pub fn seconds(seconds: f64) -> String {
+    if seconds.fract() == 0.0 { format!("{seconds}s") } else { format!("{}ms", (seconds * 1000.0).ceil()) }
 }
 
 /// Returns the name of a client or topic that exists once for each source: `shop`, `shop2` and so on.

@@ -10,13 +10,15 @@
 
 use clap::ValueEnum;
 use serde_json::{Value, json};
+use wire::ApiKey;
+use world::intercept::Api;
 use world::rng::SimRng;
 
-use super::dependencies::Kind;
-use super::document::{BACKLOG, numbered, one_or_list};
+use super::document::{BACKLOG, numbered, one_or_list, seconds};
 use super::setup::{BROKERS, Setup};
 
-/// A kind of fault. Seeds take the kinds in this order, so those that find the most bugs come first.
+/// A kind of fault. The first seeds take the named kinds in this order, so those that find the most bugs come first.
+/// The search aims the others, from [`FaultKind::KillAtWrite`] on, at the points of the program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub enum FaultKind {
     /// Each dependency is killed, and stays down for 6 s
@@ -79,43 +81,132 @@ pub enum FaultKind {
     BrokerKill,
     /// All brokers are restarted, one after the other
     RollingRestart,
+    /// The leader of a partition is restarted
+    LeaderChange,
+    /// A broker's name does not resolve for 7 s
+    UnknownHost,
+    /// No input arrives for up to 20 s, and then all of it
+    IdleInput,
+    /// Search: the program is killed just before or after a write to a file or to its output
+    KillAtWrite,
+    /// Search: the program is killed just before or after a request
+    KillAtRequest,
+    /// Search: the program gets SIGTERM at a request
+    StopAtRequest,
+    /// Search: the program is paused for 50 s at a request
+    PauseAtRequest,
+    /// Search: a request is lost, and perhaps its retries
+    LostRequest,
+    /// Search: a response is lost, and perhaps those to the retries
+    LostResponse,
+    /// Search: a request is late, or its response outlasts a timeout
+    SlowRequest,
+    /// Search: a request gets a retriable error, and perhaps its retries too
+    RequestError,
+    /// Search: a request gets an error that is not retriable
+    RejectedRequest,
+    /// Search: the broker that gets a request is killed
+    BrokerKillAtRequest,
+    /// Search: likewise, and the program must catch up while it stays down
+    BrokerDown,
 }
 
-/// A fault of one run.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Fault {
-    pub kind: FaultKind,
-    pub steps: Vec<Value>,
-}
+// All waits are in seconds. A program with a slower rhythm gets longer ones.
 
 /// The longest wait for a commit. Kafka Streams commits every 30 s, and Kafka Connect every 60 s.
-pub const COMMIT_WAIT: &str = "65s";
+pub const COMMIT_WAIT: f64 = 65.0;
 /// The longest wait for the program to read. A restarted member waits until the session of its predecessor, 45 s by
 /// default, and its transaction, 60 s by default, have timed out.
-pub const START_WAIT: &str = "90s";
+pub const START_WAIT: f64 = 90.0;
 /// The longest wait for a request that a working program sends all the time.
-pub const REQUEST_WAIT: &str = "10s";
+pub const REQUEST_WAIT: f64 = 10.0;
 /// The time for which a killed broker stays down: longer than its session, so that its partitions get new leaders.
-const FAILOVER: &str = "7s";
+pub const FAILOVER: &str = "7s";
+pub const MAX_IDLE_SECONDS: u64 = 20;
+pub const COMMITS: [Api; 2] = [Api::Kafka(ApiKey::OffsetCommit), Api::Kafka(ApiKey::EndTxn)];
+pub const WRITES: [Api; 1] = [Api::Kafka(ApiKey::Produce)];
 /// The time from SIGTERM to SIGKILL, as in `docker stop`.
-const GRACE: &str = "10s";
+pub const GRACE: &str = "10s";
 
 /// The intercepts that only wait for the program to work.
 pub const READING: &str = "reading";
 const WORKING: &str = "working";
 
-impl Fault {
-    /// Returns the positions of the steps that aim the fault at a request.
-    pub fn triggers(&self) -> impl Iterator<Item = usize> {
-        let is_trigger =
-            |step: &Value| step.get("intercept").is_some() && step["as"] != READING && step["as"] != WORKING;
-        (0..self.steps.len()).filter(move |index| is_trigger(&self.steps[*index]))
-    }
-}
-
 impl FaultKind {
     pub fn name(self) -> String {
         self.to_possible_value().map_or_else(String::new, |value| value.get_name().to_owned())
+    }
+
+    pub fn about(self) -> String {
+        self.to_possible_value()
+            .and_then(|value| value.get_help().map(ToString::to_string))
+            .unwrap_or_default()
+    }
+
+    /// Returns true if the kind has steps of its own, and false if the search aims it.
+    pub fn is_named(self) -> bool {
+        self < FaultKind::KillAtWrite
+    }
+
+    /// Returns true if the program can retry every request that fails within the usual timeouts, so that it has no reason
+    /// to exit.
+    pub fn is_retriable(self) -> bool {
+        use FaultKind::*;
+        let is_rejection = matches!(self, RejectedWrite | RejectedRequest | FailedCommit);
+        // Unlike Kafka, a database cannot tell the retry of a commit from a new one.
+        let is_in_doubt = matches!(self, LostDbAck | DbKillInCommit);
+        let is_long = matches!(
+            self,
+            Disconnect | DependencyDisconnect | DependencyPause | SlowStub | Pause | PauseAtRequest
+        );
+        !(is_rejection || is_in_doubt || is_long)
+    }
+
+    /// Returns true if the program is killed, after which its group waits until its session has timed out.
+    pub fn kills_program(self) -> bool {
+        use FaultKind::*;
+        let in_kafka =
+            matches!(self, KillInOutage | KillAfterCommit | KillBeforeCommit | KillAtStart | KillAtRequest);
+        in_kafka || matches!(self, KillAfterDbCommit | KillBeforeDbCommit | KillInDbOutage | KillAtWrite)
+    }
+
+    pub fn stops_broker(self) -> bool {
+        use FaultKind::*;
+        matches!(
+            self,
+            LeaderLoss | BrokerKill | RollingRestart | LeaderChange | BrokerKillAtRequest | BrokerDown
+        )
+    }
+
+    /// Returns true if this form does not wait until the program works.
+    pub fn begins_at_start(self, setup: &Setup, form: u64) -> bool {
+        self == FaultKind::KillAtStart || self == FaultKind::Rebalance && joins_late(setup, form)
+    }
+
+    /// Returns the kinds that this one can repeat. A user who skips one of those does not want this one either.
+    pub fn overlaps(self) -> &'static [FaultKind] {
+        use FaultKind::*;
+        match self {
+            KillAtWrite | KillAtRequest => &[
+                KillInOutage,
+                KillAfterCommit,
+                KillBeforeCommit,
+                KillAtStart,
+                KillAfterDbCommit,
+                KillBeforeDbCommit,
+            ],
+            StopAtRequest => &[StopInOutage, Restart],
+            PauseAtRequest => &[Pause],
+            LostRequest => &[Disconnect, DependencyDisconnect],
+            LostResponse => &[LostAck, LostDbAck, LostStubResponse, FailedCommit],
+            SlowRequest => &[Disconnect, SlowRetry, SlowStub, DependencyPause],
+            RequestError => &[SlowRetry, FailedCommit, Rebalance, StubError],
+            RejectedRequest => &[RejectedWrite, FailedCommit],
+            LeaderChange => &[RollingRestart],
+            UnknownHost => &[Disconnect],
+            BrokerKillAtRequest | BrokerDown => &[BrokerKill, LeaderLoss],
+            _ => &[],
+        }
     }
 
     /// Returns the option without which this kind cannot be injected.
@@ -123,6 +214,7 @@ impl FaultKind {
         use FaultKind::*;
         let lacks_writes = setup.has_input() && setup.result_topics().next().is_none();
         match self {
+            _ if setup.is_live && self > RollingRestart => Some("the simulator, which --live rules out"),
             AbortedInput | Backlog if setup.same_state => Some("other inputs, which --same-state rules out"),
             KillAtStart if setup.warms_up => Some("a start without --warm-up"),
             KillAfterDbCommit | KillBeforeDbCommit | KillInDbOutage if !setup.has_input() => {
@@ -136,13 +228,21 @@ impl FaultKind {
             StubError | SlowStub | LostStubResponse => {
                 setup.http.stubs.is_empty().then_some("--stub HOST:PORT")
             }
-            KillInOutage | Restart | Pause if !setup.has_input() => Some("--from TOPIC"),
+            KillInOutage | Restart | Pause | KillAtWrite | KillAtRequest | StopAtRequest | PauseAtRequest
+                if !setup.has_input() =>
+            {
+                Some("--from TOPIC")
+            }
+            BrokerDown if !setup.has_delivery() => Some("--from TOPIC or --to TOPIC"),
+            LeaderChange => setup.topics.is_empty().then_some("--from TOPIC or --to TOPIC"),
             KillAfterCommit | KillBeforeCommit | Rebalance | FailedCommit | KillAtStart | AbortedInput
-            | Backlog => (!setup.consumes()).then_some("--from TOPIC"),
+            | Backlog | IdleInput => (!setup.consumes()).then_some("--from TOPIC"),
             KillInOutage | RejectedWrite | StopInOutage | LeaderLoss | LostAck | SlowRetry => {
                 lacks_writes.then_some("--to TOPIC")
             }
-            Restart | Pause | Disconnect | BrokerKill | RollingRestart => None,
+            Restart | Pause | Disconnect | BrokerKill | RollingRestart | UnknownHost => None,
+            KillAtWrite | KillAtRequest | StopAtRequest | PauseAtRequest | LostRequest | LostResponse
+            | SlowRequest | RequestError | RejectedRequest | BrokerKillAtRequest | BrokerDown => None,
         }
     }
 
@@ -150,7 +250,11 @@ impl FaultKind {
     pub fn is_default(self, setup: &Setup) -> bool {
         match self {
             // A write that fails for good leaves a gap, which only a program with one record in flight can avoid.
-            FaultKind::RejectedWrite if setup.ordered && !setup.is_exactly_once() => false,
+            FaultKind::RejectedWrite | FaultKind::RejectedRequest
+                if setup.ordered && !setup.is_exactly_once() =>
+            {
+                false
+            }
             // Most libraries read aborted records by default, which is correct for topics without transactions.
             FaultKind::AbortedInput if !setup.is_exactly_once() || setup.result_topics().next().is_none() => {
                 false
@@ -174,13 +278,17 @@ impl<'a> FaultWriter<'a> {
         FaultWriter { setup, rng, form, steps: Vec::new() }
     }
 
-    pub fn write(mut self, kind: FaultKind) -> Fault {
-        let joins_late =
-            kind == FaultKind::Rebalance && self.setup.instances > 1 && self.form.is_multiple_of(2);
-        // A program without input may do all its work at once, so its fault must be ready when it starts.
-        if self.setup.has_input() && kind != FaultKind::KillAtStart && !joins_late {
-            self.await_reading();
-        }
+    /// Writes the steps of a named fault. Returns the positions of those that aim it at a request.
+    pub fn inject(&mut self, kind: FaultKind, form: u64) -> Vec<usize> {
+        let first = self.steps.len();
+        self.form = form;
+        self.write(kind);
+        let is_trigger =
+            |step: &Value| step.get("intercept").is_some() && step["as"] != READING && step["as"] != WORKING;
+        (first..self.steps.len()).filter(|index| is_trigger(&self.steps[*index])).collect()
+    }
+
+    fn write(&mut self, kind: FaultKind) {
         match kind {
             FaultKind::DependencyKill => self.kill_dependencies(),
             FaultKind::KillAfterDbCommit => {
@@ -201,18 +309,18 @@ impl<'a> FaultWriter<'a> {
             FaultKind::KillAfterCommit => {
                 let apis = self
                     .choose([json!(["OffsetCommit", "EndTxn"]), json!(["OffsetCommit", "TxnOffsetCommit"])]);
-                self.once("commit", apis, json!({ "kill": "sender", "when": "after" }), COMMIT_WAIT);
+                self.once("commit", apis, json!({ "kill": "sender", "when": "after" }), self.commit_wait());
             }
             FaultKind::KillBeforeCommit => {
                 let apis = self
                     .choose([json!(["OffsetCommit", "TxnOffsetCommit"]), json!(["OffsetCommit", "EndTxn"])]);
-                self.once("commit", apis, json!({ "kill": "sender" }), COMMIT_WAIT);
+                self.once("commit", apis, json!({ "kill": "sender" }), self.commit_wait());
             }
             FaultKind::StopInOutage => self.stop_in_outage(),
             FaultKind::LeaderLoss => self.leader_loss(),
             FaultKind::LostAck => self.fail_write(json!("drop_response"), 1 + self.form % 2),
             FaultKind::SlowRetry => self.slow_retry(),
-            FaultKind::Rebalance if joins_late => self.late_join(),
+            FaultKind::Rebalance if joins_late(self.setup, self.form) => self.late_join(),
             FaultKind::Rebalance => self.rebalance(),
             FaultKind::FailedCommit => self.failed_commit(),
             FaultKind::Restart => self.restart(),
@@ -222,7 +330,7 @@ impl<'a> FaultWriter<'a> {
                     "commit",
                     json!(["OffsetCommit", "EndTxn"]),
                     json!({ "kill": "sender" }),
-                    COMMIT_WAIT,
+                    self.commit_wait(),
                 );
             }
             // The setup adds a transactional client for this kind.
@@ -231,10 +339,11 @@ impl<'a> FaultWriter<'a> {
             FaultKind::Disconnect => self.disconnect(),
             FaultKind::BrokerKill => self.broker_kill(),
             FaultKind::RollingRestart => self.rolling_restart(),
+            FaultKind::LeaderChange => self.leader_change(),
+            FaultKind::UnknownHost => self.unknown_host(),
+            FaultKind::IdleInput => self.idle_input(),
+            aimed => unreachable!("{aimed:?} has no steps of its own"),
         }
-        let about = kind.to_possible_value().and_then(|value| value.get_help().map(ToString::to_string));
-        self.steps[0]["section"] = format!("{}: {}", kind.name(), about.unwrap_or_default()).into();
-        Fault { kind, steps: self.steps }
     }
 
     // --- faults
@@ -283,7 +392,7 @@ impl<'a> FaultWriter<'a> {
         let error = json!({ "times": 1 + self.form % 3, "do": { "error": "NOT_LEADER_OR_FOLLOWER" } });
         self.intercept("write", self.writes(error));
         self.release("slow");
-        self.await_hit("write", REQUEST_WAIT);
+        self.await_hit("write", self.patience(&WRITES, REQUEST_WAIT));
         self.wait("1s");
         self.release("write");
     }
@@ -314,7 +423,7 @@ impl<'a> FaultWriter<'a> {
             (json!(["OffsetCommit", "TxnOffsetCommit"]), json!({ "error": outdated })),
             (json!(["OffsetCommit", "TxnOffsetCommit", "EndTxn"]), json!({ "error": "NOT_COORDINATOR" })),
         ]);
-        self.once("commit", apis, action, COMMIT_WAIT);
+        self.once("commit", apis, action, self.commit_wait());
     }
 
     fn restart(&mut self) {
@@ -333,7 +442,7 @@ impl<'a> FaultWriter<'a> {
             false => self.requests(json!({ "pause": "receiver", "when": "answered", "for": "50s" })),
         };
         self.intercept("pause", intercept);
-        self.await_hit("pause", COMMIT_WAIT);
+        self.await_hit("pause", self.commit_wait());
         self.wait("50s");
         self.release("pause");
     }
@@ -366,6 +475,37 @@ impl<'a> FaultWriter<'a> {
         }
     }
 
+    /// The same form always takes the same partition, so that its leader can change twice in a row.
+    fn leader_change(&mut self) {
+        self.await_first_write();
+        let topics = &self.setup.topics;
+        let topic = &topics[(self.form % topics.len() as u64) as usize];
+        self.steps.push(json!({ "stop": { "leader_of": format!("{topic}-0") } }));
+        self.wait_between(200, 1500);
+        self.start_broker("brokers");
+    }
+
+    /// Only a new connection needs a name.
+    fn unknown_host(&mut self) {
+        self.await_first_write();
+        let (program, broker) = (&self.setup.name, self.broker());
+        self.steps.push(json!({ "names": { "fault": "unknown", "of": [broker], "at": [program] } }));
+        self.steps.push(json!({ "reset": { "between": [program, broker] } }));
+        self.wait("7s");
+        self.steps.push(json!({ "names": { "fault": "none", "of": [broker], "at": [program] } }));
+    }
+
+    /// Ends before the producers' requests time out.
+    fn idle_input(&mut self) {
+        let producers: Vec<String> = self.setup.feeds(false).into_iter().map(|feed| feed.name).collect();
+        self.intercept(
+            "idle",
+            json!({ "api": "Produce", "from": producers, "times": "always", "do": "hold" }),
+        );
+        self.wait_between(2000, MAX_IDLE_SECONDS * 1000);
+        self.release("idle");
+    }
+
     // --- parts of faults
 
     /// Waits until the program fetches, and then for a random time.
@@ -396,13 +536,12 @@ impl<'a> FaultWriter<'a> {
 
     fn fail_write(&mut self, action: Value, times: u64) {
         self.intercept("write", self.writes(json!({ "times": times, "do": action })));
-        let hits = json!({ "intercept": "write", "hits": { "at_least": times } });
-        self.steps.push(json!({ "expect": hits, "within": self.write_wait(), "optional": true }));
+        self.await_hits("write", times, self.write_wait());
         self.release("write");
     }
 
     /// Applies an action to the next request of these APIs, if one comes in time.
-    pub fn once(&mut self, name: &str, apis: Value, action: Value, within: &str) {
+    pub fn once(&mut self, name: &str, apis: Value, action: Value, within: f64) {
         self.intercept(name, json!({ "api": apis, "do": action }));
         self.await_hit(name, within);
         self.release(name);
@@ -414,7 +553,7 @@ impl<'a> FaultWriter<'a> {
     }
 
     /// Starts a broker and waits until it is in sync, so that no two brokers are missing at once.
-    fn start_broker(&mut self, broker: &str) {
+    pub fn start_broker(&mut self, broker: &str) {
         self.steps.push(json!({ "start": broker }));
         match self.setup.written_topics.iter().chain(&self.setup.topics).next() {
             Some(topic) => {
@@ -443,8 +582,17 @@ impl<'a> FaultWriter<'a> {
     }
 
     /// Returns the longest wait for a write, which may include a producer's start or the interval of a relay.
-    fn write_wait(&self) -> &'static str {
-        if self.setup.consumes() { REQUEST_WAIT } else { COMMIT_WAIT }
+    fn write_wait(&self) -> f64 {
+        self.patience(&WRITES, if self.setup.consumes() { REQUEST_WAIT } else { COMMIT_WAIT })
+    }
+
+    pub fn commit_wait(&self) -> f64 {
+        self.patience(&COMMITS, COMMIT_WAIT)
+    }
+
+    /// Returns the longest wait for the next call of these APIs.
+    pub fn patience(&self, apis: &[Api], at_least: f64) -> f64 {
+        self.setup.rhythm.wait(apis, self.setup.rate / self.setup.input_rate()).max(at_least)
     }
 
     pub fn intercept(&mut self, name: &str, mut intercept: Value) {
@@ -455,9 +603,13 @@ impl<'a> FaultWriter<'a> {
         self.steps.push(json!({ "intercept": intercept, "as": name }));
     }
 
-    pub fn await_hit(&mut self, name: &str, within: &str) {
-        let hit = json!({ "intercept": name, "hits": { "at_least": 1 } });
-        self.steps.push(json!({ "expect": hit, "within": within, "optional": true }));
+    pub fn await_hit(&mut self, name: &str, within: f64) {
+        self.await_hits(name, 1, within);
+    }
+
+    pub fn await_hits(&mut self, name: &str, count: u64, within: f64) {
+        let hits = json!({ "intercept": name, "hits": { "at_least": count } });
+        self.steps.push(json!({ "expect": hits, "within": seconds(within.ceil()), "optional": true }));
     }
 
     pub fn release(&mut self, name: &str) {
@@ -475,11 +627,8 @@ impl<'a> FaultWriter<'a> {
 
     // --- choices
 
-    /// Returns the program, and the commands of `--with`, which may make results for it as the relay of an outbox does.
     pub fn workers(&self) -> Value {
-        let commands =
-            self.setup.dependencies.all.iter().filter(|it| it.kind == Kind::Command).map(|it| &it.name);
-        one_or_list([&self.setup.name].into_iter().chain(commands).map(|name| json!(name)))
+        one_or_list(self.setup.workers().map(|name| json!(name)))
     }
 
     pub fn choose<T: Clone, const N: usize>(&self, forms: [T; N]) -> T {
@@ -498,7 +647,11 @@ impl<'a> FaultWriter<'a> {
     }
 }
 
-fn extend(object: &mut Value, more: Value) {
+fn joins_late(setup: &Setup, form: u64) -> bool {
+    setup.instances > 1 && form.is_multiple_of(2)
+}
+
+pub fn extend(object: &mut Value, more: Value) {
     if let (Value::Object(object), Value::Object(more)) = (object, more) {
         object.extend(more);
     }

@@ -8,6 +8,7 @@ use world::net::is_localhost;
 
 use super::args::TestArgs;
 use super::dependencies::DependencyError;
+use super::document::seconds;
 use super::faults::{COMMIT_WAIT, FaultWriter, READING, START_WAIT};
 use super::input::parse_id;
 use super::part::{Draft, Part, Sink, Source};
@@ -260,7 +261,7 @@ impl FaultWriter<'_> {
         // A service may listen long before it works. If it never does, the first run must say so soon.
         if self.setup.reference.is_none() {
             let accepts = json!({ "client": CALLER, "acked": { "at_least": 1 } });
-            self.steps.push(json!({ "expect": accepts, "within": START_WAIT, "optional": true }));
+            self.steps.push(json!({ "expect": accepts, "within": seconds(START_WAIT), "optional": true }));
         }
         self.wait_between(500, 3000);
     }
@@ -318,7 +319,7 @@ impl FaultWriter<'_> {
             "calls",
             json!({ "api": "HttpRequest", "from": from, "to": stub, "times": times, "do": action }),
         );
-        self.await_hit("calls", COMMIT_WAIT);
+        self.await_hit("calls", self.patience(&[world::intercept::Api::HttpRequest], COMMIT_WAIT));
     }
 
     /// A program without input would start its work again.

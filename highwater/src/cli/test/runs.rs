@@ -1,26 +1,46 @@
-//! Runs the scenarios of `highwater test`, in the simulator or on real nodes, and shrinks one that has failed.
+//! Runs the scenarios of `highwater test`, in the simulator or on real nodes.
 
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 use std::path::Path;
 use std::sync::{Arc, LazyLock, PoisonError, RwLock};
 
 use reports::scope::Unapplied;
-use reports::{Outcomes, ProgramReport, VerbKind, Verdict};
+use reports::{Crash, Outcomes, ProgramReport, StepReport, VerbKind, Verdict};
 use scenario::program::ProgramHost;
 use scenario::{LoadError, Scenario, ScenarioFile};
-use search::shrink::{CandidateRun, Goal};
+use search::shrink::CandidateRun;
+use search::sweep::failures::FailureKind;
 use search::sweep::pool::{self, PoolError, StopReason};
 use serde_json::Value;
 use sim::runner::handle::Handle;
-use sim::runner::{self, RunError, RunOptions};
+use sim::runner::{self, CensusEntry, RunError, RunFailure, RunOptions};
 
-use super::faults::{Fault, FaultKind};
-use super::reference::Reference;
+use super::episode::Episode;
+use super::faults::FaultKind;
+use super::setting::Setting;
 use super::setup::Setup;
 use crate::cli::programs;
 
-/// The real time after which shrinking starts no more runs, in seconds.
-const SHRINK_BUDGET: f64 = 60.0;
+/// The number of runs that can be in progress at once. A run's plan depends only on those that are this far before it, and
+/// so not on `--jobs`.
+pub const WINDOW: u64 = 16;
+/// The time after `--budget` in which the last failure is still shrunk, in seconds. No later seed depends on the result.
+const SHRINKING_GRACE: f64 = 20.0;
+
+/// The plan of a run.
+#[derive(Clone, Debug, Default)]
+pub struct Trial {
+    pub episodes: Vec<Episode>,
+    pub setting: Setting,
+}
+
+/// What became of an episode.
+pub struct EpisodeOutcome {
+    /// For each fault, false if the call at which it aims did not come.
+    pub fired: Vec<bool>,
+    /// The time from its first fault until the program worked again.
+    pub seconds: Range<f64>,
+}
 
 /// Runs scenarios. Several threads may share it.
 pub struct Executor {
@@ -28,15 +48,21 @@ pub struct Executor {
     /// The options that all runs on real nodes share; `None` for the simulator.
     live: Option<live::Options>,
     handle: Arc<Handle>,
+    /// Returns true once there is no time left for shrinking.
+    is_overdue: Arc<dyn Fn() -> bool + Send + Sync>,
     /// Each run holds a read lock, so that [`Executor::cancel`] can wait for it. True once cancelled.
     cancelled: RwLock<bool>,
 }
 
 /// A finished run.
+#[derive(Clone)]
 pub struct Run {
     pub setup: Setup,
-    pub faults: Vec<Fault>,
+    pub episodes: Vec<Episode>,
     pub result: CandidateRun,
+    /// Empty on real nodes.
+    census: Vec<CensusEntry>,
+    pub failure_kind: Option<FailureKind>,
     /// Advice to show if it has failed.
     pub help: Option<String>,
     /// True if its scenario passes, but it cannot serve as the reference.
@@ -59,7 +85,46 @@ impl Stop {
 
 impl Run {
     pub fn has(&self, kind: FaultKind) -> bool {
-        self.faults.iter().any(|fault| fault.kind == kind)
+        self.kinds().any(|own| own == kind)
+    }
+
+    pub fn kinds(&self) -> impl Iterator<Item = FaultKind> {
+        self.episodes.iter().flat_map(Episode::kinds)
+    }
+
+    pub fn seed(&self) -> u64 {
+        self.result.report.seed
+    }
+
+    pub fn has_passed(&self) -> bool {
+        self.result.report.verdict == Verdict::Pass
+    }
+
+    /// Returns true if the run has reached the limit of processor time.
+    pub fn is_unfinished(&self) -> bool {
+        matches!(self.result.failure, Some(RunFailure::CpuLimit(_)))
+    }
+
+    /// Returns the calls of the program, and of the commands that work for it.
+    pub fn own_calls(&self) -> impl Iterator<Item = &CensusEntry> {
+        self.census.iter().filter(|calls| self.setup.workers().any(|name| *name == calls.client))
+    }
+
+    pub fn crashes(&self) -> impl Iterator<Item = &Crash> {
+        self.result.report.programs.values().flat_map(|program| &program.crashes)
+    }
+
+    pub fn warning_names(&self) -> impl Iterator<Item = &'static str> {
+        self.program().into_iter().flat_map(|program| &program.warnings).map(|warning| warning.name)
+    }
+
+    /// Returns the time of a run without faults from when the program has input until the last step.
+    pub fn work(&self) -> Range<f64> {
+        let steps = &self.result.report.steps;
+        let first_wait =
+            steps.iter().skip(self.setup.opening_steps().len()).find(|step| step.verb == VerbKind::Expect);
+        let end_of = |step: Option<&StepReport>| step.map_or(0.0, |step| step.at_seconds);
+        end_of(first_wait)..end_of(steps.last())
     }
 
     /// Returns the report of the program under test, unless the run ended early.
@@ -96,31 +161,47 @@ impl Run {
         self
     }
 
-    /// Returns each fault's kind, and false if no request came at which it aims.
-    pub fn fired(&self) -> Vec<(FaultKind, bool)> {
-        let report = &self.result.report;
-        let has_hit = |position: usize| {
-            let Some(step) = report.steps.get(position).filter(|step| step.held.is_some()) else {
-                return false;
+    pub fn episode_outcomes(&self) -> Vec<EpisodeOutcome> {
+        let steps = &self.result.report.steps;
+        let start_of =
+            |position: usize| steps[..position.min(steps.len())].last().map_or(0.0, |step| step.at_seconds);
+        // The calls with which a program closes are not a part of its last recovery.
+        let busiest = self.own_calls().max_by_key(|calls| calls.seconds.len());
+        let end = busiest.and_then(|calls| calls.seconds.last().copied()).unwrap_or(0.0);
+        let mut outcomes: Vec<EpisodeOutcome> = Vec::new();
+        let mut first = self.setup.opening_steps().len();
+        for script in self.episodes.iter().map(|episode| episode.script(&self.setup)) {
+            let start = start_of(first + script.preamble);
+            if let Some(previous) = outcomes.last_mut() {
+                previous.seconds.end = start;
+            }
+            let is_reached = steps.get(first + script.preamble).is_some_and(|step| step.held.is_some());
+            let has_fired = |triggers: &Vec<usize>| {
+                is_reached && triggers.is_empty()
+                    || triggers.iter().any(|position| self.has_hit(first + position))
             };
-            let mut missed =
-                report.scope.unapplied_faults.iter().filter(|it| it.reason == Unapplied::NeverFired);
-            !missed.any(|fault| fault.step == step.index.to_string())
-        };
-        let mut first = self.setup.warm_up_steps().len();
-        let mut fired = Vec::new();
-        for fault in &self.faults {
-            let hits: Vec<bool> = fault.triggers().map(|index| has_hit(first + index)).collect();
-            fired.push((fault.kind, hits.is_empty() || hits.contains(&true)));
-            first += fault.steps.len();
+            outcomes.push(EpisodeOutcome {
+                fired: script.triggers.iter().map(has_fired).collect(),
+                seconds: start..end,
+            });
+            first += script.steps.len();
         }
-        fired
+        outcomes
+    }
+
+    /// Returns true if the step at this position has started an intercept that has fired.
+    fn has_hit(&self, position: usize) -> bool {
+        let report = &self.result.report;
+        let Some(step) = report.steps.get(position).filter(|step| step.held.is_some()) else { return false };
+        let mut missed = report.scope.unapplied_faults.iter().filter(|it| it.reason == Unapplied::NeverFired);
+        !missed.any(|fault| fault.step == step.index.to_string())
     }
 
     /// Returns the time until which the last fault has waited for the program or the cluster.
     pub fn last_fault_seconds(&self) -> f64 {
-        let fault_steps: usize = self.faults.iter().map(|fault| fault.steps.len()).sum();
-        let steps = self.result.report.steps.iter().take(self.setup.warm_up_steps().len() + fault_steps);
+        let fault_steps: usize =
+            self.episodes.iter().map(|episode| episode.script(&self.setup).steps.len()).sum();
+        let steps = self.result.report.steps.iter().take(self.setup.opening_steps().len() + fault_steps);
         steps.filter(|step| step.verb == VerbKind::Expect).map(|step| step.at_seconds).fold(0.0, f64::max)
     }
 }
@@ -150,66 +231,101 @@ fn invalid_options(error: &LoadError) -> String {
 }
 
 impl Executor {
-    pub fn new(live: Option<live::Options>) -> Executor {
-        Executor::with_host(programs::host(Path::new(".")), live)
+    pub fn new(live: Option<live::Options>, budget: Option<f64>) -> Executor {
+        let elapsed = runner::stopwatch();
+        Executor {
+            host: programs::host(Path::new(".")),
+            live,
+            handle: Arc::default(),
+            is_overdue: Arc::new(move || budget.is_some_and(|budget| elapsed() >= budget + SHRINKING_GRACE)),
+            cancelled: RwLock::new(false),
+        }
     }
 
     /// Returns an executor whose runs can be cancelled separately.
     pub fn fork(&self) -> Executor {
-        Executor::with_host(self.host.clone(), self.live.clone())
+        let (host, live, is_overdue) = (self.host.clone(), self.live.clone(), self.is_overdue.clone());
+        Executor { host, live, handle: Arc::default(), is_overdue, cancelled: RwLock::new(false) }
     }
 
-    fn with_host(host: Arc<ProgramHost>, live: Option<live::Options>) -> Executor {
-        Executor { host, live, handle: Arc::default(), cancelled: RwLock::new(false) }
+    pub fn is_overdue(&self) -> bool {
+        (self.is_overdue)()
     }
 
     /// Parses a scenario as if it were the file `path` in the current directory.
     pub fn load(&self, path: &Path, document: &Value) -> Result<(ScenarioFile, Scenario), ExecuteError> {
-        let mut file = scenario::parse_generated(path, search::shrink::write::text(document))?;
+        self.parse(path, search::shrink::write::text(document))
+    }
+
+    pub fn parse(&self, path: &Path, text: String) -> Result<(ScenarioFile, Scenario), ExecuteError> {
+        let mut file = scenario::parse_generated(path, text)?;
         file.program_host = Some(self.host.clone());
         let scenario = file.variant(None)?;
         Ok((file, scenario))
     }
 
-    fn run(&self, setup: &Setup, faults: Vec<Fault>, seed: u64) -> Result<Run, ExecuteError> {
+    pub fn run(&self, setup: Setup, episodes: Vec<Episode>, seed: u64) -> Result<Run, ExecuteError> {
         let cancelled = self.cancelled.read().unwrap_or_else(PoisonError::into_inner);
         if *cancelled {
             return Err(ExecuteError::Cancelled);
         }
-        let (_, scenario) = self.load(&setup.file_name(seed), &setup.document(&faults))?;
+        let (_, scenario) = self.load(&setup.file_name(seed), &setup.document(&episodes))?;
         let handle = Some(self.handle.clone());
-        let result = match &self.live {
-            None => runner::run(&scenario, &RunOptions { handle, ..RunOptions::of_seed(seed) })?.into(),
+        let (result, census, failure_kind) = match &self.live {
+            None => {
+                let mut outcome = runner::run(
+                    &scenario,
+                    &RunOptions { handle, census: true, ..RunOptions::of_seed(seed) },
+                )?;
+                let (census, failure_kind) = (std::mem::take(&mut outcome.census), FailureKind::of(&outcome));
+                (outcome.into(), census, failure_kind)
+            }
             Some(shared) => {
                 let report = live::run(&scenario, &live::Options { seed, handle, ..shared.clone() })?.report;
-                CandidateRun { report, waits: Vec::new(), failure: None }
+                (CandidateRun { report, waits: Vec::new(), failure: None }, Vec::new(), None)
             }
         };
-        Ok(Run { setup: setup.clone(), faults, result, help: None, is_rejected: false })
+        Ok(Run { setup, episodes, result, census, failure_kind, help: None, is_rejected: false })
     }
 
-    /// Runs `count` seeds from `first`, and hands their runs to `on_run` in order. No run outlives the call.
-    pub fn run_seeds(
+    /// Repeats a simulated run, and returns all that its programs have printed.
+    pub fn output(&self, run: &Run) -> String {
+        if self.live.is_some() || run.is_unfinished() || pool::interrupted() {
+            return String::new();
+        }
+        let loaded = self.load(&run.setup.file_name(run.seed()), &run.setup.document(&run.episodes));
+        let options = RunOptions { output: true, ..RunOptions::of_seed(run.seed()) };
+        let outcome = loaded.ok().and_then(|(_, scenario)| runner::run(&scenario, &options).ok());
+        outcome.and_then(|outcome| outcome.output).unwrap_or_default()
+    }
+
+    /// Makes `count` runs, and hands them to `on_run` in order. `plan` returns the seed and the trial for a number, and is
+    /// called only after `on_run` has had the run that is [`WINDOW`] before it. No run outlives the call.
+    pub fn run_trials(
         self,
         setup: Setup,
-        (first, count): (u64, u64),
-        jobs: usize,
-        budget: Option<f64>,
+        count: u64,
+        plan: impl Fn(u64) -> (u64, Trial) + Send + Sync + 'static,
+        (jobs, budget): (usize, Option<f64>),
         on_run: impl FnMut(Run) -> ControlFlow<()>,
     ) -> Result<StopReason, Stop> {
         let executor = Arc::new(self);
         let shared = executor.clone();
         let execute = move |number: u64| {
-            let seed = first + number;
-            let faults = if setup.reference.is_some() { Vec::new() } else { setup.faults(seed) };
-            shared.run(&setup, faults, seed).map_err(|error| match error {
-                ExecuteError::Simulator(RunError::Crash(_)) => format!(
-                    "error: seed {seed}: {error}\n  = help: this is a bug in Highwater; --print {seed} shows the scenario"
-                ),
+            let (seed, Trial { episodes, setting }) = plan(number);
+            let setup = setup.with_setting(setting);
+            shared.run(setup.clone(), episodes.clone(), seed).map_err(|error| match error {
+                ExecuteError::Simulator(RunError::Crash(_)) => {
+                    let text = search::shrink::write::text(&setup.document(&episodes));
+                    let saved = std::fs::write(setup.file_name(seed), text).map(|()| setup.file_name(seed));
+                    let file =
+                        saved.map_or(String::new(), |path| format!("; {} has the scenario", path.display()));
+                    format!("error: seed {seed}: {error}\n  = help: this is a bug in Highwater{file}")
+                }
                 _ => format!("error: {error}"),
             })
         };
-        let ended = pool::run(count, execute, jobs, budget, on_run);
+        let ended = pool::run_in_window(WINDOW, count, execute, jobs, budget, on_run);
         executor.cancel();
         match ended {
             // A program on real nodes may have received the ^C too, so its failure means nothing.
@@ -221,12 +337,19 @@ impl Executor {
     }
 
     /// Runs one seed, unless ^C ends it.
-    pub fn run_alone(&self, setup: Setup, seed: u64) -> Result<Run, Stop> {
+    pub fn run_alone(&self, setup: Setup, episodes: Vec<Episode>, seed: u64) -> Result<Run, Stop> {
         let mut finished = None;
-        let ended = self.fork().run_seeds(setup, (seed, 1), 1, None, |run| {
-            finished = Some(run);
-            ControlFlow::Break(())
-        })?;
+        let trial = Trial { episodes, setting: setup.setting };
+        let ended = self.fork().run_trials(
+            setup,
+            1,
+            move |_| (seed, trial.clone()),
+            (1, None),
+            |run| {
+                finished = Some(run);
+                ControlFlow::Break(())
+            },
+        )?;
         finished.ok_or(Stop::Early(ended))
     }
 
@@ -235,37 +358,4 @@ impl Executor {
         self.handle.stop();
         *self.cancelled.write().unwrap_or_else(PoisonError::into_inner) = true;
     }
-}
-
-/// Returns a run with as few faults and instances as possible that fails in the same way.
-///
-/// Only whole faults are removed. Removing single steps or settings, as `highwater shrink` does, can leave a scenario
-/// that no program passes, such as one whose outage never ends.
-pub fn shrink(mut best: Run, executor: &Executor, reference: Option<&Reference>) -> Run {
-    let Some(goal) = Goal::from_run(&best.result, None) else { return best };
-    let (seed, elapsed) = (best.result.report.seed, runner::stopwatch());
-    let attempt = |setup: &Setup, faults: Vec<Fault>| {
-        let has_time = elapsed() < SHRINK_BUDGET && !pool::interrupted();
-        let run = has_time.then(|| executor.run(setup, faults, seed).ok())??;
-        let fails = run.result.report.verdict != Verdict::Pass && goal.is_reproduced_by(&run.result);
-        (fails && reference.is_none_or(|reference| reference.supports(&run))).then_some(run)
-    };
-    // With a reference, the program is known to pass without faults.
-    if reference.is_none()
-        && let Some(run) = attempt(&best.setup, Vec::new())
-    {
-        best = run;
-    }
-    for index in (0..best.faults.len()).rev() {
-        let mut fewer = best.faults.clone();
-        fewer.remove(index);
-        if !fewer.is_empty() {
-            best = attempt(&best.setup, fewer).unwrap_or(best);
-        }
-    }
-    // A fault that names an instance makes the scenario invalid, which counts as not failing.
-    if best.setup.instances > 1 {
-        best = attempt(&best.setup.with_one_instance(), best.faults.clone()).unwrap_or(best);
-    }
-    best
 }

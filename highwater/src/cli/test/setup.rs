@@ -1,4 +1,4 @@
-//! The checked options of `highwater test`, and the choice of faults for each seed.
+//! The checked options of `highwater test`, and the named faults of each seed.
 
 use std::error::Error;
 use std::path::{Path, PathBuf};
@@ -11,14 +11,18 @@ use world::rng::derive;
 
 use super::args::TestArgs;
 use super::connection::Connection;
-use super::dependencies::Dependencies;
+use super::dependencies::{Dependencies, Kind};
 use super::document::{BACKLOG, Expected, ReferenceRun, SHOP, UPSTREAM};
-use super::faults::{Fault, FaultKind, FaultWriter};
+use super::episode::Episode;
+use super::faults::FaultKind;
 use super::http::{CALLER, Http};
 use super::input::Input;
 use super::jvm::Jvm;
 use super::part::{Part, Sink, Source};
+use super::point::{Exclusion, Outcome, Point};
+use super::rhythm::Rhythm;
 use super::schemas::Schemas;
+use super::setting::Setting;
 
 pub const BROKERS: [&str; 3] = ["broker-1", "broker-2", "broker-3"];
 pub const STDOUT: &str = "stdout";
@@ -55,7 +59,23 @@ pub struct Setup {
     pub only: Option<String>,
     pub command: Vec<String>,
     pub env: Map<String, Value>,
+    /// The inputs per second of the runs without faults.
     pub rate: f64,
+    /// What the user has chosen does not vary with the seed.
+    pub is_rate_given: bool,
+    pub varies_partitions: bool,
+    /// A number of partitions with which the program has failed without faults.
+    pub unsupported_partitions: Option<u32>,
+    pub skipped: Vec<FaultKind>,
+    pub exclusions: Vec<Exclusion>,
+    pub setting: Setting,
+    pub rhythm: Rhythm,
+    pub is_live: bool,
+    pub fails_on_crash: bool,
+    /// The program's time to catch up, in seconds.
+    pub within: f64,
+    /// The processor time of one run, in seconds.
+    pub cpu_limit: f64,
     pub input: Input,
     pub schemas: Schemas,
     pub dependencies: Dependencies,
@@ -117,7 +137,7 @@ impl Setup {
             finds_places: args.to.is_empty(),
             written_topics: Vec::new(),
             dead_letters: without_repeats(args.dead_letters.iter().cloned()),
-            partitions: args.partitions,
+            partitions: args.partitions.unwrap_or(3),
             same_state: args.same_state,
             warms_up: args.warm_up,
             expected: if args.same_state { Expected::Any } else { Expected::OneResult },
@@ -132,6 +152,17 @@ impl Setup {
             command: args.command.clone(),
             env: args.env.iter().map(|(name, value)| (name.clone(), value.as_str().into())).collect(),
             rate: args.rate.unwrap_or(20.0),
+            is_rate_given: args.rate.is_some(),
+            varies_partitions: args.partitions.is_none(),
+            unsupported_partitions: None,
+            skipped: args.skip.clone(),
+            exclusions: args.skip_at.clone(),
+            setting: Setting::default(),
+            rhythm: Rhythm::default(),
+            is_live: args.live,
+            fails_on_crash: args.fail_on_crash,
+            within: args.within,
+            cpu_limit: args.cpu_limit,
         };
         setup.set_places(args)?;
         let mut widest = setup.clone();
@@ -149,8 +180,9 @@ impl Setup {
             kind.missing_option(self)
                 .map_or(Ok(()), |option| Err(SetupError::FaultNeeds { kind, option }))?;
         }
+        let is_skipped = |kind: &FaultKind| args.skip.contains(kind);
         let is_chosen = |kind: &FaultKind| match args.faults.is_empty() {
-            true => kind.is_default(self) && !args.skip.contains(kind),
+            true => kind.is_default(self) && !is_skipped(kind) && !kind.overlaps().iter().any(is_skipped),
             false => args.faults.contains(kind),
         };
         let kinds: Vec<FaultKind> = FaultKind::value_variants().iter().copied().filter(is_chosen).collect();
@@ -221,14 +253,30 @@ impl Setup {
         (self.rate * seconds).ceil() as u32
     }
 
+    pub fn with_setting(&self, setting: Setting) -> Setup {
+        Setup { setting: setting.within(self), ..self.clone() }
+    }
+
+    /// Returns the inputs per second in the current setting.
+    pub fn input_rate(&self) -> f64 {
+        self.setting.rate.unwrap_or(self.rate)
+    }
+
     pub fn forbids_duplicates(&self) -> bool {
         self.guarantee != "at_least_once"
     }
 
     /// Returns the groups of options in the order in which they edit a scenario.
     pub fn parts(&self) -> impl Iterator<Item = &dyn Part> {
-        let parts: [&dyn Part; 6] =
-            [&self.input, &self.schemas, &self.dependencies, &self.http, &self.jvm, &self.connection];
+        let parts: [&dyn Part; 7] = [
+            &self.setting,
+            &self.input,
+            &self.schemas,
+            &self.dependencies,
+            &self.http,
+            &self.jvm,
+            &self.connection,
+        ];
         parts.into_iter()
     }
 
@@ -239,7 +287,20 @@ impl Setup {
     pub fn notes(&self) -> Vec<String> {
         let warm_up =
             "With --warm-up, input before the first fetch and faults before the first commit were not tried.";
-        self.parts().flat_map(Part::notes).chain(self.warms_up.then(|| warm_up.to_owned())).collect()
+        let mut notes: Vec<String> = self.parts().flat_map(Part::notes).collect();
+        notes.extend(self.warms_up.then(|| warm_up.to_owned()));
+        let excluded: Vec<String> = self.exclusions.iter().map(Exclusion::to_string).collect();
+        notes.extend(
+            (!excluded.is_empty())
+                .then(|| format!("The search left out {} (--skip-at).", excluded.join(", "))),
+        );
+        notes
+    }
+
+    /// Returns the program, and the commands of `--with`, which may make results for it as the relay of an outbox does.
+    pub fn workers(&self) -> impl Iterator<Item = &String> {
+        let commands = self.dependencies.all.iter().filter(|it| it.kind == Kind::Command).map(|it| &it.name);
+        [&self.name].into_iter().chain(commands)
     }
 
     pub fn has_input(&self) -> bool {
@@ -291,15 +352,34 @@ impl Setup {
         }
     }
 
-    /// Returns the faults of a seed. Seeds from 1 go through the kinds in rounds, so that a few seeds try all of them. The
-    /// first round has one fault in each run. Later ones add a random fault, and every second one starts with a backlog.
-    pub fn faults(&self, seed: u64) -> Vec<Fault> {
-        let (index, count) = (seed.wrapping_sub(1), self.kinds.len() as u64);
-        let (round, first) = (index / count, self.kinds[(index % count) as usize]);
+    pub fn named_kinds(&self) -> Vec<FaultKind> {
+        self.kinds.iter().copied().filter(|kind| kind.is_named()).collect()
+    }
+
+    /// Returns true if the options let the search try an outcome at a point.
+    pub fn tries(&self, point: &Point, outcome: Outcome) -> bool {
+        self.kinds.contains(&outcome.kind(point))
+            && !self.exclusions.iter().any(|it| it.covers(point, outcome))
+    }
+
+    /// Returns true if the test aims faults at the program's points.
+    pub fn searches(&self) -> bool {
+        self.kinds.iter().any(|kind| !kind.is_named())
+    }
+
+    /// Returns the named faults of a seed. Seeds from 1 go through the kinds in rounds, so that a few seeds try all of them.
+    /// The first round has one fault in each run. Later ones add a random fault, and every second one starts with a backlog.
+    pub fn named_episodes(&self, seed: u64) -> Vec<Episode> {
+        let named = self.named_kinds();
+        if named.is_empty() {
+            return Vec::new();
+        }
+        let (index, count) = (seed.wrapping_sub(1), named.len() as u64);
+        let (round, first) = (index / count, named[(index % count) as usize]);
         let mut rng = derive(seed, "test/kinds");
         let mut kinds = vec![(first, round)];
         if round > 0 && self.has_input() {
-            let second = self.kinds[rng.below(count) as usize];
+            let second = named[rng.below(count) as usize];
             let is_once_only =
                 matches!(second, FaultKind::KillAtStart | FaultKind::AbortedInput | FaultKind::Backlog);
             if !is_once_only || second != first {
@@ -311,10 +391,11 @@ impl Setup {
                 kinds.insert(0, (FaultKind::Backlog, 0));
             }
         }
-        let write = |(position, (kind, form)): (usize, (FaultKind, u64))| {
-            FaultWriter::new(self, derive(seed, &format!("test/fault/{position}")), form).write(kind)
-        };
-        kinds.into_iter().enumerate().map(write).collect()
+        kinds
+            .into_iter()
+            .zip(0..)
+            .map(|((kind, form), position)| Episode::named(kind, form, (seed, position)))
+            .collect()
     }
 }
 
@@ -362,7 +443,7 @@ pub fn is_reserved_name(name: &str) -> bool {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use clap::Parser;
 
     use super::*;
@@ -373,7 +454,7 @@ mod tests {
         args: TestArgs,
     }
 
-    fn setup(options: &str) -> Result<Setup, SetupError> {
+    pub fn setup(options: &str) -> Result<Setup, SetupError> {
         Setup::new(&Cli::parse_from(format!("test {options} -- ./billing").split_whitespace()).args)
     }
 
@@ -389,16 +470,25 @@ mod tests {
             "--from a --to b --guarantee exactly_once --instances 3",
         ];
         for options in all {
-            let setup = setup(options).unwrap();
-            let first: Vec<FaultKind> =
-                (1..=setup.kinds.len() as u64).map(|seed| setup.faults(seed)[0].kind).collect();
-            assert_eq!(first, setup.kinds);
-            for seed in (0..60).chain([u64::MAX]) {
-                let text = setup.document(&setup.faults(seed)).to_string();
-                let file =
-                    scenario::parse(Path::new("t.json"), text).unwrap_or_else(|e| panic!("{options}: {e}"));
-                let scenario = file.variant(None).unwrap();
-                assert_eq!(scenario.warnings, Vec::<String>::new(), "{options}");
+            [options.to_owned(), format!("{options} --live")]
+                .iter()
+                .for_each(|options| check_named_faults(options));
+        }
+    }
+
+    fn check_named_faults(options: &str) {
+        let setup = setup(options).unwrap();
+        let first: Vec<FaultKind> = (1..=setup.named_kinds().len() as u64)
+            .map(|seed| setup.named_episodes(seed)[0].faults[0].kind())
+            .collect();
+        assert_eq!(first, setup.named_kinds());
+        for seed in (0..60).chain([u64::MAX]) {
+            let text = setup.document(&setup.named_episodes(seed)).to_string();
+            let file =
+                scenario::parse(Path::new("t.json"), text).unwrap_or_else(|e| panic!("{options}: {e}"));
+            let scenario = file.variant(None).unwrap();
+            assert_eq!(scenario.warnings, Vec::<String>::new(), "{options}");
+            if setup.is_live {
                 live::check(&scenario, live::NodeKind::Highwater, &file.text)
                     .unwrap_or_else(|e| panic!("{e:?}"));
             }

@@ -1,358 +1,358 @@
-//! The output of `highwater test`: the failure or the pass, and the warnings of all runs.
+//! The text and the JSON of a test's result: its warnings, crashes and failures, and what the verdict covers.
 
-use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use reports::{PlaceRole, Verdict};
+use reports::plain::counted;
+use search::sweep::failures::FailureGroup;
+use search::sweep::plan::Plan;
 use search::sweep::pool::StopReason;
-use search::sweep::show::{Status, SweepInfo};
-use search::sweep::summary::failure_reason;
-use search::sweep::totals::SweepTotals;
+use search::sweep::show::{MAX_SEED_RANGES, Status, SweepInfo};
 use serde_json::{Value, json};
 
-use super::document::Expected;
-use super::faults::FaultKind;
-use super::reference::Reference;
-use super::runs::Run;
+use super::advice::MAX_QUOTED_LINES;
+use super::record::RUN_WARNING;
+use super::results::{CrashGroup, FaultCount, Results};
+use super::saved::SavedRun;
 use super::setup::Setup;
 use crate::cli::out;
 
-/// The number of different warnings that are kept.
-const MAX_WARNINGS: usize = 20;
 const UNCHECKED: &str = "No results were checked: name the topics with --from and --to.";
-const MAX_QUOTED_LINES: usize = 5;
-/// The name for warnings about the run itself, which have none in a report.
-const RUN_WARNING: &str = "run";
-
-/// The program's results, summed over all runs.
-#[derive(Debug, Default)]
-pub struct Observations {
-    /// The name and text of each kind of warning, and the first seed that had it.
-    warnings: Vec<(String, String, u64)>,
-    inputs: u64,
-    missing: u64,
-    duplicates: u64,
-    filtered: u64,
-    /// The inputs with a dead letter by topic, and those with a result by place.
-    dead_letters: BTreeMap<String, u64>,
-    results: BTreeMap<String, u64>,
-    same_states: u64,
-    faults: BTreeMap<FaultKind, FaultCount>,
-    /// For each client that achieved nothing, the text that says so and the number of such runs.
-    idle: BTreeMap<String, u64>,
-    runs: u64,
-    has_failure: bool,
-}
-
-#[derive(Clone, Copy, Debug, Default)]
-struct FaultCount {
-    tried: u64,
-    fired: u64,
-}
+pub const UNTESTED: &str = "No fault fired, so nothing was tested. Choose other --faults, or more --seeds.";
+/// The most combinations that a note names.
+const MAX_LISTED: usize = 3;
 
 /// What a test has tried and shown.
 pub struct Summary<'a> {
     pub setup: &'a Setup,
-    pub reference: Option<&'a Reference>,
-    pub seen: &'a Observations,
-}
-
-impl Observations {
-    pub fn add(&mut self, run: &Run) {
-        self.count(run);
-        let report = &run.result.report;
-        let mut warnings: Vec<(&str, &str)> =
-            report.warnings.iter().map(|text| (RUN_WARNING, text.as_str())).collect();
-        for program in report.programs.values() {
-            warnings.extend(program.warnings.iter().map(|warning| (warning.name, &*warning.text)));
-        }
-        for (name, text) in warnings {
-            let is_known = |(known, known_text, _): &(String, String, u64)| {
-                known == name && (name != RUN_WARNING || wording(known_text).eq(wording(text)))
-            };
-            if self.warnings.len() < MAX_WARNINGS && !self.warnings.iter().any(is_known) {
-                self.warnings.push((name.to_owned(), text.to_owned(), report.seed));
-            }
-        }
-    }
-
-    fn count(&mut self, run: &Run) {
-        self.runs += 1;
-        self.has_failure |= run.result.report.verdict != Verdict::Pass;
-        for (kind, has_fired) in run.fired() {
-            let count = self.faults.entry(kind).or_default();
-            count.tried += 1;
-            count.fired += u64::from(has_fired);
-        }
-        for client in &run.result.report.scope.idle {
-            *self.idle.entry(client.summary()).or_default() += 1;
-        }
-        // A run that expects nothing cannot say what is missing.
-        let is_judged = !matches!(run.setup.expected, Expected::Any);
-        let Some(delivery) = run.program().filter(|_| is_judged).and_then(|it| it.delivery.as_ref()) else {
-            return;
-        };
-        self.inputs += delivery.inputs;
-        self.missing += delivery.missing();
-        self.duplicates += delivery.duplicates;
-        self.filtered += if run.setup.same_state { 0 } else { delivery.without_result };
-        self.same_states += u64::from(delivery.same_state == Some(true));
-        for (topic, count) in &delivery.dead_letters {
-            *self.dead_letters.entry(topic.clone()).or_default() += count;
-        }
-        for place in run.setup.places() {
-            let count =
-                delivery.outcomes.inputs.iter().filter(|input| input.results.contains_key(&place)).count();
-            *self.results.entry(place).or_default() += count as u64;
-        }
-    }
-
-    pub fn warnings_json(&self) -> Value {
-        self.warnings
-            .iter()
-            .map(|(name, text, seed)| json!({ "name": name, "text": text, "seed": seed }))
-            .collect()
-    }
-
-    /// Renders the warnings, each followed by an empty line.
-    pub fn warnings_text(&self) -> String {
-        let paragraph =
-            |(_, text, seed): &(String, String, u64)| hanging(&format!("warning, seed {seed}: "), text);
-        self.warnings.iter().map(|warning| paragraph(warning) + "\n").collect()
-    }
-}
-
-/// Renders a failed run with the command that repeats it, followed by an empty line.
-pub fn failure(run: &Run, reproduce: Option<&str>) -> String {
-    let report = &run.result.report;
-    let deciding = report.violations.iter().find(|violation| violation.guaranteed);
-    let about_program = deciding.filter(|violation| report.programs.contains_key(&violation.subject));
-    let reason = match about_program.filter(|_| report.verdict != Verdict::Expectation) {
-        Some(violation) => violation.explanation.clone(),
-        None => failure_reason(report),
-    };
-    let label = if run.setup.reference.is_some() {
-        "without faults: ".to_owned()
-    } else {
-        format!("seed {}: ", report.seed)
-    };
-    let mut text = hanging(&label, &reason);
-    text.extend(advice(run).iter().map(|advice| hanging("  ", advice)));
-    if run.setup.reference.is_none() {
-        let _ = writeln!(text, "  faults: {}", faults(run));
-    }
-    if let Some(reproduce) = reproduce {
-        let _ = writeln!(text, "  {}{reproduce}", if run.is_rejected { "to see the run: " } else { "" });
-    }
-    text + "\n"
-}
-
-/// Returns what may help with a failed run: the errors that programs printed without faults, and options to try.
-pub fn advice(run: &Run) -> Vec<String> {
-    let (report, mut advice) = (&run.result.report, Vec::new());
-    if report.verdict == Verdict::Pass {
-        return advice;
-    }
-    let reason = failure_reason(report);
-    for (name, program) in report.programs.iter().filter(|_| run.setup.reference.is_some()) {
-        // The reason may have a line in a shortened form.
-        let is_new = |line: &&String| !reason.contains(&line.trim().chars().take(100).collect::<String>());
-        let errors = program.errors.iter().filter(is_new);
-        let quoted: String = errors.take(MAX_QUOTED_LINES).map(|line| format!("\n  | {line}")).collect();
-        advice.extend((!quoted.is_empty()).then(|| format!("{name} printed:{quoted}")));
-    }
-    advice.extend(run.help.clone());
-    advice.extend(run.setup.dependencies.advice(&run.faults));
-    let mut warnings = run.program().into_iter().flat_map(|program| &program.warnings);
-    if !run.setup.warms_up && warnings.any(|warning| warning.name == "starts-at-latest") {
-        advice.push(
-            "To accept that it skips the input before its first commit, and test the rest, add --warm-up."
-                .to_owned(),
-        );
-    }
-    let inputs = &run.outcomes().inputs;
-    let reads_nothing =
-        run.setup.consumes() && !inputs.is_empty() && !inputs.iter().any(|input| input.is_fetched);
-    if run.setup.reference.is_some() && reads_nothing {
-        let text = "--from must name a topic that it reads. If it waits for further topics, create them with --topic.";
-        advice.push(text.to_owned());
-    }
-    if run.setup.reference.is_some() && may_have_results_elsewhere(run) {
-        advice.push(
-            "--to and --results say where the results are, --value what an input looks like, and --result-id how a \
-             result names it. --same-state tests results that name no input."
-                .to_owned(),
-        );
-    }
-    advice
-}
-
-/// Returns true if a program has fetched input, and nothing but perhaps its log shows what became of it.
-fn may_have_results_elsewhere(run: &Run) -> bool {
-    let outcomes = run.outcomes();
-    let is_outcome = |place: &String| match outcomes.places.get(place) {
-        Some(PlaceRole::Results) => !run.setup.assumes_stdout(),
-        role => role == Some(&PlaceRole::DeadLetters),
-    };
-    !run.setup.same_state
-        && outcomes.inputs.iter().any(|input| input.is_fetched)
-        && !outcomes.inputs.iter().flat_map(|input| input.results.keys()).any(is_outcome)
-}
-
-/// Says how the scenario of `--print` differs from the one that a test would run.
-pub fn print_note(setup: &Setup) -> &'static str {
-    if setup.same_state {
-        "note: this scenario accepts any state. A test adds the number of inputs and the state of a run without faults."
-    } else if setup.finds_places {
-        "note: a test adds the topics and the numbers of results that a run without faults shows, and may then choose \
-         other faults for this seed. Name the topics with --to."
-    } else {
-        "note: this scenario requires one result for each input. A test adds the fan-out, routes and filters that a run \
-         without faults shows."
-    }
-}
-
-fn faults(run: &Run) -> String {
-    let kinds: Vec<String> = run.faults.iter().map(|fault| fault.kind.name()).collect();
-    if kinds.is_empty() { "none".to_owned() } else { kinds.join(", ") }
-}
-
-/// Names a failure, and the faults that remain after shrinking.
-pub fn title(run: &Run) -> String {
-    let report = &run.result.report;
-    let finding = report.violations.iter().find(|violation| violation.guaranteed);
-    let name = finding.map_or_else(|| report.verdict.label().to_lowercase(), |finding| finding.name.clone());
-    format!("{name} (faults: {})", faults(run))
+    pub plan: &'a Plan,
+    pub results: &'a Results,
+    pub info: SweepInfo,
+    /// The seeds whose scenarios could not be written.
+    pub unwritten: &'a [u64],
 }
 
 impl Summary<'_> {
-    fn counts(&self) -> Option<String> {
-        let Observations { inputs, missing, duplicates, filtered, same_states, runs, .. } = self.seen;
-        let mut text = match self.setup.same_state {
-            true => format!("{inputs} messages, the same state in {same_states} of {runs} runs"),
-            false => format!("{inputs} messages, {missing} missing, {duplicates} repeated"),
+    pub fn status(&self) -> Status {
+        match self.info.status(&self.results.totals) {
+            Status::Pass if self.results.is_untested() => Status::Fail,
+            Status::Pass if !self.results.unfinished.is_empty() => Status::Unfinished,
+            status => status,
+        }
+    }
+
+    /// Returns the plan of a sweep over the saved scenario of a seed, if there is one.
+    pub fn plan_of(&self, seed: u64) -> Option<Plan> {
+        let is_written = self.results.saved.contains_key(&seed) && !self.unwritten.contains(&seed);
+        is_written
+            .then(|| Plan { scenario: self.setup.file_name(seed).display().to_string(), ..self.plan.clone() })
+    }
+
+    pub fn reproduce(&self, seed: u64) -> Option<String> {
+        self.plan_of(seed).map(|plan| plan.reproduce(seed, 0))
+    }
+
+    /// Returns each kind of failure with its saved runs.
+    pub fn failures(&self) -> Vec<(&FailureGroup, Vec<&SavedRun>)> {
+        let saved_of = |group: &FailureGroup| {
+            self.results.saved.values().filter(|saved| group.contains(saved.seed, 0)).collect()
         };
-        text.extend((*filtered > 0).then(|| format!(", {filtered} filtered")));
+        self.results.totals.failures.groups().into_iter().map(|group| (group, saved_of(group))).collect()
+    }
+
+    // --- paragraphs, each followed by an empty line
+
+    /// Renders the warnings, and then the crashes. Those under retriable faults come last, next to the verdict.
+    pub fn warnings(&self, is_verbose: bool) -> String {
+        let mut text = String::new();
+        for warning in &self.results.warnings {
+            text += &(hanging(&format!("warning, seed {}: ", warning.seed), &warning.text) + "\n");
+        }
+        for CrashGroup { first, seed, .. } in self.results.crashes.iter().filter(|it| !it.first.is_retriable)
+        {
+            // To exit is a correct reaction to these faults, so the error says enough.
+            let short =
+                format!("{} crashed with exit code {}:\n  | {}", first.program, first.exit_code, first.error);
+            let crash = if is_verbose || first.error.is_empty() { &first.text } else { &short };
+            text += &(hanging(&format!("warning, seed {seed}: "), crash) + "\n");
+        }
+        text.extend(self.results.retriable_crashes().map(|group| self.crash(group) + "\n"));
+        for (seed, reason) in self.results.unfinished.iter().take(MAX_LISTED) {
+            text += &hanging(&format!("seed {seed} has no verdict: "), reason);
+            text += &(self.results.saved.get(seed).map_or(String::new(), |saved| self.origin(saved)) + "\n");
+        }
+        text
+    }
+
+    fn crash(&self, group: &CrashGroup) -> String {
+        let label = format!("CRASH under retriable faults, seed {}: ", group.seed);
+        let saved = self
+            .results
+            .saved
+            .get(&group.seed)
+            .filter(|saved| saved.crashes.contains(&group.first.signature));
+        // The lines of a crash are already chosen, and the first may be the library's reason.
+        let quoted: String = group.first.text.lines().skip(1).flat_map(|line| [line, "\n"]).collect();
+        hanging(&label, first_line(&group.first.text))
+            + &quoted
+            + &saved.map_or(String::new(), |saved| self.origin(saved))
+    }
+
+    pub fn failure(&self, group: &FailureGroup, saved: &[&SavedRun]) -> String {
+        let mut text = String::new();
+        if group.runs() > 1 {
+            let seeds = group.seed_lines(self.plan, MAX_SEED_RANGES).join("");
+            text += &hanging("", &format!("{}, {seeds}", group.title()));
+        }
+        for saved in saved {
+            let label = saved
+                .faults
+                .as_ref()
+                .map_or("without faults: ".to_owned(), |_| format!("seed {}: ", saved.seed));
+            text += &hanging(&label, &saved.reason);
+            text.extend(saved.advice.iter().map(|advice| hanging("  ", advice)));
+            text += &(self.origin(saved) + "\n");
+        }
+        text
+    }
+
+    /// Renders the faults and the setting of a saved run, and the command that repeats it.
+    fn origin(&self, saved: &SavedRun) -> String {
+        let mut text: String = saved.faults.iter().map(|faults| hanging("  faults: ", faults)).collect();
+        text.extend((!saved.setting.is_empty()).then(|| hanging("  setting: ", &saved.setting)));
+        if let Some(reproduce) = self.reproduce(saved.seed) {
+            if !saved.output.is_empty() {
+                let _ = writeln!(
+                    text,
+                    "  output: {}",
+                    self.setup.file_name(saved.seed).with_extension("log").display()
+                );
+            }
+            let _ =
+                writeln!(text, "  {}{reproduce}", if saved.is_rejected { "to see the run: " } else { "" });
+        }
+        text
+    }
+
+    // --- what stands beside the verdict
+
+    fn counts(&self) -> Option<String> {
+        let (counts, runs) = (&self.results.counts, self.results.totals.runs);
+        let mut text = match self.setup.same_state {
+            true => {
+                format!("{} messages, the same state in {} of {runs} runs", counts.inputs, counts.same_states)
+            }
+            false => format!(
+                "{} messages, {} missing, {} repeated",
+                counts.inputs, counts.missing, counts.repeated
+            ),
+        };
+        text.extend((counts.filtered > 0).then(|| format!(", {} filtered", counts.filtered)));
         text.extend(
-            self.seen.dead_letters.iter().map(|(topic, count)| format!(", {count} dead-lettered in {topic}")),
+            counts.dead_letters.iter().map(|(topic, count)| format!(", {count} dead-lettered in {topic}")),
         );
-        if self.seen.results.len() > 1 && !self.setup.same_state {
-            let places = self
-                .seen
-                .results
-                .iter()
-                .map(|(place, count)| format!("{count} in {}", self.setup.label(place)));
+        if counts.results.len() > 1 && !self.setup.same_state {
+            let label = |place| self.results.basis.labels.get(place).unwrap_or(place);
+            let places = counts.results.iter().map(|(place, count)| format!("{count} in {}", label(place)));
             let _ = write!(text, "; results for {}", places.collect::<Vec<_>>().join(", "));
         }
-        (*inputs > 0).then_some(text)
+        (counts.inputs > 0).then_some(text)
+    }
+
+    /// Returns the number of combinations of a point and an outcome: those that have fired, and all.
+    fn combinations(&self) -> (u64, u64) {
+        let fired = self.results.combinations.values().filter(|count| count.fired > 0).count() as u64;
+        let all =
+            self.results.basis.points.values().fold(0, |sum: u64, point| sum.saturating_add(point.outcomes));
+        (fired, all)
+    }
+
+    fn never_fired(&self) -> Vec<&String> {
+        self.results
+            .combinations
+            .iter()
+            .filter(|(_, count)| count.fired == 0)
+            .map(|(label, _)| label)
+            .collect()
+    }
+
+    /// Returns a sentence on how hard the search has tried.
+    fn effort(&self) -> Option<String> {
+        let points = &self.results.basis.points;
+        let mut text = format!("The search found {} of failure", counted(points.len() as u64, "point"));
+        let in_recovery = points.values().filter(|point| point.only_in_recovery).count();
+        text.extend((in_recovery > 0).then(|| format!(", {in_recovery} of them only after a fault")));
+        let (fired, all) = self.combinations();
+        let _ = write!(text, ", and tried {fired} of their {all} outcomes.");
+        text.extend((fired < all).then_some(" More --seeds or a --budget try more."));
+        (!points.is_empty() && !self.results.has_failure()).then_some(text)
     }
 
     /// Returns a sentence for each thing that limits the verdict.
     fn notes(&self) -> Vec<String> {
-        let mut notes = self.setup.notes();
-        let idle = self.seen.idle.iter().filter(|(_, runs)| **runs == self.seen.runs);
+        let (results, mut notes) = (self.results, self.setup.notes());
+        let idle = results.idle.iter().filter(|(_, runs)| **runs == results.runs());
         notes.extend(idle.map(|(text, _)| format!("In every run, {text}.")));
-        if self.seen.has_failure {
+        if !results.unfinished.is_empty() {
+            let seeds = counted(results.unfinished.len() as u64, "seed");
+            notes.push(format!("{seeds} reached the limit of processor time; --cpu-limit raises it."));
+        }
+        if results.has_failure() {
             return notes;
         }
-        notes.extend(self.reference.into_iter().flat_map(Reference::limits));
-        let kinds = |is_listed: fn(FaultCount) -> bool| {
-            let kinds = self.setup.kinds.iter().filter(|kind| is_listed(self.fault_count(kind)));
-            Some(kinds.map(|kind| kind.name()).collect::<Vec<_>>()).filter(|names| !names.is_empty())
-        };
-        if let Some(names) = kinds(|count| count.tried > 0 && count.fired == 0) {
-            notes.push(format!(
-                "Faults that never fired, since their request did not come: {}.",
-                names.join(", ")
-            ));
-        }
-        if let Some(names) = kinds(|count| count.tried == 0) {
-            let all = self.setup.kinds.len();
-            notes.push(format!("These seeds tried {} of {all} kinds of faults.", all - names.len()));
-        }
+        notes.extend(results.basis.limits.iter().cloned());
+        notes.extend(results.basis.unsupported_partitions.map(|count| {
+            let name = &self.setup.name;
+            format!("With --partitions {count}, {name} fails even without faults, so the number was not varied further.")
+        }));
+        notes.extend(self.notes_on_faults());
         notes.extend((!self.setup.has_delivery()).then(|| UNCHECKED.to_owned()));
         notes
     }
 
-    fn fault_count(&self, kind: &FaultKind) -> FaultCount {
-        self.seen.faults.get(kind).copied().unwrap_or_default()
+    fn notes_on_faults(&self) -> Vec<String> {
+        let (all, mut notes) = (&self.results.basis.kinds, Vec::new());
+        let kinds = |is_listed: fn(FaultCount) -> bool| {
+            all.iter().filter(move |kind| is_listed(self.fault_count(kind)))
+        };
+        let mut missed: Vec<String> = kinds(|count| count.tried > 0 && count.fired == 0).cloned().collect();
+        let combinations = self.never_fired();
+        missed.extend(combinations.iter().take(MAX_LISTED).map(|label| format!("\"{label}\"")));
+        missed.extend(
+            (combinations.len() > MAX_LISTED)
+                .then(|| format!("and {} more", combinations.len() - MAX_LISTED)),
+        );
+        if !missed.is_empty() {
+            notes.push(format!(
+                "Faults that never fired, since their request did not come: {}.",
+                missed.join(", ")
+            ));
+        }
+        let tried = kinds(|count| count.tried > 0).count();
+        if tried < all.len() {
+            notes.push(format!("These seeds tried {tried} of {} kinds of faults.", all.len()));
+        }
+        notes.extend(self.results.is_untested().then(|| UNTESTED.to_owned()));
+        notes
     }
 
-    /// Returns the lines that stand beside the verdict.
+    fn fault_count(&self, kind: &String) -> FaultCount {
+        self.results.kinds.get(kind).copied().unwrap_or_default()
+    }
+
     pub fn lines(&self) -> Vec<String> {
-        let findings = self.reference.into_iter().flat_map(Reference::findings);
-        self.counts().into_iter().chain(findings).chain(self.notes()).collect()
+        let findings = self.results.basis.findings.iter().cloned();
+        self.counts().into_iter().chain(findings).chain(self.effort()).chain(self.notes()).collect()
     }
 
     /// Returns what the verdict covers besides the scope of a sweep, which has the warnings about the runs themselves.
     pub fn scope(&self) -> Vec<String> {
-        let habits = self.seen.warnings.iter().filter(|(name, ..)| name != RUN_WARNING);
-        let habits = habits.map(|(_, text, seed)| format!("warning, seed {seed}: {text}"));
-        self.lines().into_iter().chain(habits).collect()
+        let habits = self.results.warnings.iter().filter(|warning| warning.name != RUN_WARNING);
+        let habits = habits.map(|warning| format!("warning, seed {}: {}", warning.seed, warning.text));
+        let crashes = self.results.retriable_crashes();
+        let crashes = crashes
+            .map(|group| format!("crash under retriable faults, seed {}: {}", group.seed, group.first.text));
+        self.lines().into_iter().chain(crashes).chain(habits).collect()
     }
 
-    pub fn to_json(&self) -> Value {
-        let faults = self.setup.kinds.iter().map(|kind| {
-            let FaultCount { tried, fired } = self.fault_count(kind);
-            (kind.name(), json!({ "tried": tried, "fired": fired }))
-        });
-        json!({
-            "from": self.setup.sources().collect::<Vec<_>>(),
-            "to": self.setup.places(),
-            "stdout_assumed": self.setup.assumes_stdout(),
-            "reference": self.reference.map(Reference::to_json),
-            "inputs": self.seen.inputs,
-            "missing": self.seen.missing,
-            "repeated": self.seen.duplicates,
-            "filtered": self.seen.filtered,
-            "dead_letters": self.seen.dead_letters,
-            "with_result": self.seen.results,
-            "same_state": self.setup.same_state.then_some(self.seen.same_states),
-            "faults": faults.collect::<Value>(),
-            "notes": self.notes(),
-        })
+    fn qualification(&self) -> Option<String> {
+        let Results { basis, counts, .. } = self.results;
+        let dead_letters = counts.dead_letters.values().fold(0, |sum: u64, count| sum.saturating_add(*count));
+        let limit = if basis.assumes_stdout {
+            Some("only its printed lines were checked".to_owned())
+        } else if counts.filtered > 0 {
+            Some(format!("{} of {} inputs filtered", counts.filtered, counts.inputs))
+        } else if !counts.dead_letters.is_empty() {
+            Some(format!("{dead_letters} of {} inputs dead-lettered", counts.inputs))
+        } else {
+            basis.count_varies.then(|| "the number of results varies".to_owned())
+        };
+        let crashes =
+            self.results.retriable_crashes().next().map(|_| "it crashes under retriable faults".to_owned());
+        let partitions =
+            basis.unsupported_partitions.map(|_| format!("only with {} partitions", self.setup.partitions));
+        let all: Vec<String> = limit.into_iter().chain(partitions).chain(crashes).collect();
+        match self.status() {
+            Status::Fail if self.results.is_untested() => Some("no fault fired".to_owned()),
+            Status::Pass if !all.is_empty() => Some(all.join("; ")),
+            _ => None,
+        }
     }
 
     /// Renders the last lines.
-    pub fn footer(&self, totals: &SweepTotals, info: &SweepInfo) -> String {
-        let status = info.status(totals);
-        let qualification = match status {
-            Status::Pass if self.setup.assumes_stdout() => {
-                " (only its printed lines were checked)".to_owned()
-            }
-            Status::Pass if self.seen.filtered > 0 => {
-                format!(" ({} of {} inputs filtered)", self.seen.filtered, self.seen.inputs)
-            }
-            Status::Pass if !self.seen.dead_letters.is_empty() => {
-                let count: u64 = self.seen.dead_letters.values().sum();
-                format!(" ({count} of {} inputs dead-lettered)", self.seen.inputs)
-            }
-            Status::Pass if self.reference.is_some_and(Reference::count_varies) => {
-                " (the number of results varies)".to_owned()
-            }
-            _ => String::new(),
-        };
-        let mut text =
-            format!("{}  {}: {}{qualification}\n", status.word(), self.setup.name, self.setup.promise());
+    pub fn footer(&self) -> String {
+        let (status, totals) = (self.status(), &self.results.totals);
+        let qualification = self.qualification().map_or(String::new(), |text| format!(" ({text})"));
+        let promise = &self.results.basis.promise;
+        let mut text = format!("{}  {}: {promise}{qualification}\n", status.word(), self.setup.name);
         text.extend(self.lines().iter().map(|line| hanging("", line)));
         text += &hanging("", &totals.counts.summary(&[]));
         let seeds = match totals.runs {
-            runs if runs < info.planned => format!("{runs} of {} seeds", info.planned),
+            runs if runs < self.info.planned => format!("{runs} of {} seeds", self.info.planned),
             1 => "1 seed".to_owned(),
             runs => format!("{runs} seeds"),
         };
         let seconds = totals.virtual_ms / 1000;
-        let _ = writeln!(text, "{seeds}, {seconds} s of cluster time in {:.1} s", info.wall_seconds);
-        if matches!(status, Status::Unfinished) && info.ended == StopReason::OutOfTime {
+        let _ = writeln!(text, "{seeds}, {seconds} s of cluster time in {:.1} s", self.info.wall_seconds);
+        if self.info.lacks_runs(totals)
+            && self.info.ended == StopReason::OutOfTime
+            && status == Status::Unfinished
+        {
             text += "The time budget (--budget) ran out.\n";
         }
         text
     }
+
+    // --- JSON
+
+    pub fn warnings_json(&self) -> Value {
+        let warnings = self.results.warnings.iter().map(|it| (it.name.as_str(), &it.text, it.seed));
+        let crashes = self.results.crashes.iter().map(|it| (RUN_WARNING, &it.first.text, it.seed));
+        warnings
+            .chain(crashes)
+            .map(|(name, text, seed)| json!({ "name": name, "text": text, "seed": seed }))
+            .collect()
+    }
+
+    pub fn to_json(&self) -> Value {
+        let Results { basis, counts, .. } = self.results;
+        let faults = basis.kinds.iter().map(|kind| {
+            let FaultCount { tried, fired } = self.fault_count(kind);
+            (kind.clone(), json!({ "tried": tried, "fired": fired }))
+        });
+        let crashes = self.results.crashes.iter().map(|CrashGroup { first, seed, runs }| {
+            json!({ "error": first.error, "seed": seed, "runs": runs, "under_retriable_faults": first.is_retriable })
+        });
+        let saved = self.results.saved.values().map(|saved| {
+            let (faults, reproduce) = (&saved.faults, self.reproduce(saved.seed));
+            json!({ "seed": saved.seed, "faults": faults, "setting": saved.setting, "reproduce": reproduce })
+        });
+        let (fired, all) = self.combinations();
+        let mut document = basis.json.clone();
+        let rest = json!({
+            "inputs": counts.inputs,
+            "missing": counts.missing,
+            "repeated": counts.repeated,
+            "filtered": counts.filtered,
+            "dead_letters": counts.dead_letters,
+            "with_result": counts.results,
+            "same_state": self.setup.same_state.then_some(counts.same_states),
+            "faults": faults.collect::<Value>(),
+            "notes": self.notes(),
+            "status": self.status().word().to_lowercase(),
+            "libraries": self.results.libraries,
+            "points": basis.points,
+            "combinations": { "found": all, "tried": fired, "never_fired": self.never_fired() },
+            "crashes": crashes.collect::<Value>(),
+            "unfinished": self.results.unfinished.keys().collect::<Vec<_>>(),
+            "saved": saved.collect::<Value>(),
+        });
+        super::faults::extend(&mut document, rest);
+        document
+    }
 }
 
-/// Returns the first line of a text without its digits, which differ between runs.
-fn wording(text: &str) -> impl Iterator<Item = char> {
-    text.chars().take_while(|c| *c != '\n').filter(|c| !c.is_ascii_digit())
+fn first_line(text: &str) -> &str {
+    text.lines().next().unwrap_or_default()
 }
 
 /// Wraps the first line of a text behind a label. Further lines quote the program, and only the last few are kept.

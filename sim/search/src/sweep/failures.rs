@@ -51,7 +51,7 @@ pub enum FailureKind {
 
 impl FailureKind {
     /// Returns `None` if the run passed, or if only its message identifies the failure.
-    pub(super) fn of(outcome: &Outcome) -> Option<FailureKind> {
+    pub fn of(outcome: &Outcome) -> Option<FailureKind> {
         let report = &outcome.report;
         let all = &report.violations;
         let primary = all.iter().find(|finding| finding.guaranteed).map(|finding| finding.primary(all));
@@ -115,13 +115,18 @@ pub struct SeedList {
 }
 
 impl Failures {
-    pub(super) fn add(&mut self, run: &RunSummary) {
-        assert_ne!(run.verdict, Verdict::Pass, "only failed runs are grouped");
+    /// Returns what the runs of one group share.
+    pub fn key(run: &RunSummary) -> (Verdict, FailureKind) {
         let kind = run.failure.clone().unwrap_or_else(|| FailureKind::Message {
             template: reports::fold::template(run.reason.lines().next().unwrap_or_default()),
         });
+        (run.verdict, kind)
+    }
+
+    pub(super) fn add(&mut self, run: &RunSummary) {
+        assert_ne!(run.verdict, Verdict::Pass, "only failed runs are grouped");
         let new = || FailureGroup { first: run.clone(), seeds: BTreeMap::new(), faults: BTreeSet::new() };
-        let group = self.0.entry((run.verdict, kind)).or_insert_with(new);
+        let group = self.0.entry(Failures::key(run)).or_insert_with(new);
         if (run.seed, run.case) < (group.first.seed, group.first.case) {
             group.first = run.clone();
         }

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use reports::Verdict;
 use scenario::text::{self, ReadError};
+use serde_json::Value;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::plan::Plan;
@@ -89,7 +90,7 @@ pub fn merge(plan: &Plan, files: &[PathBuf]) -> Result<Merged, MergeError> {
     }
     let mut seen = vec![0_u64; size as usize];
     for path in files {
-        read(plan, path, |summary, build| add(plan, &mut merged, &mut seen, summary, build))?;
+        read(plan, path, |summary, line| add(plan, &mut merged, &mut seen, summary, build_of(line)))?;
     }
     let missing = seen.iter().filter(|seen| **seen == 0).count() as u64;
     let first = seen.iter().position(|seen| *seen == 0);
@@ -133,10 +134,16 @@ fn add(
     Ok(())
 }
 
-fn read(
+/// Returns the build that has written a line.
+pub fn build_of(line: &Value) -> &str {
+    line["build"].as_str().unwrap_or(UNNAMED_BUILD)
+}
+
+/// Passes each run of a file to `on_run`, with its whole line.
+pub fn read(
     plan: &Plan,
     path: &Path,
-    mut on_run: impl FnMut(RunSummary, &str) -> Result<(), BadLine>,
+    mut on_run: impl FnMut(RunSummary, &Value) -> Result<(), BadLine>,
 ) -> Result<(), MergeError> {
     let mut reader = text::open(path).map_err(|source| MergeError::Open { path: path.to_owned(), source })?;
     let mut bytes = Vec::new();
@@ -155,8 +162,8 @@ fn read(
             let is_cut_off = !text.ends_with('\n') && !matches!(error, LineError::OtherScenario);
             located(if is_cut_off { BadLine::Truncated } else { BadLine::Invalid(error) })
         })?;
-        let value: serde_json::Value = serde_json::from_str(text).unwrap_or_default();
-        on_run(summary, value["build"].as_str().unwrap_or(UNNAMED_BUILD)).map_err(located)?;
+        let value: Value = serde_json::from_str(text).unwrap_or_default();
+        on_run(summary, &value).map_err(located)?;
     }
     Ok(())
 }

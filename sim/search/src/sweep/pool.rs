@@ -67,11 +67,11 @@ struct Shared {
 
 impl Shared {
     /// Returns the number of the next run, and blocks while it is too far ahead.
-    fn next_run(&self, count: u64) -> Option<u64> {
+    fn next_run(&self, count: u64, window: u64) -> Option<u64> {
         let number = self.next.fetch_add(1, Ordering::SeqCst);
         let mut delivered =
             self.delivered.lock().expect("no thread panics while holding the delivery counter");
-        while number >= *delivered + MAX_AHEAD && !self.stopped.load(Ordering::SeqCst) {
+        while number >= *delivered + window && !self.stopped.load(Ordering::SeqCst) {
             delivered =
                 self.progress.wait(delivered).expect("no thread panics while holding the delivery counter");
         }
@@ -115,6 +115,18 @@ pub fn run<T: Send + 'static, E: Send + 'static>(
     execute: impl Fn(u64) -> Result<T, E> + Send + Sync + 'static,
     jobs: usize,
     budget: Option<f64>,
+    on_result: impl FnMut(T) -> ControlFlow<()>,
+) -> Result<StopReason, PoolError<E>> {
+    run_in_window(MAX_AHEAD, count, execute, jobs, budget, on_result)
+}
+
+/// Like [`run`], but run N starts only after `on_result` has returned for run N - `window`, so that it can depend on it.
+pub fn run_in_window<T: Send + 'static, E: Send + 'static>(
+    window: u64,
+    count: u64,
+    execute: impl Fn(u64) -> Result<T, E> + Send + Sync + 'static,
+    jobs: usize,
+    budget: Option<f64>,
     mut on_result: impl FnMut(T) -> ControlFlow<()>,
 ) -> Result<StopReason, PoolError<E>> {
     install_interrupt_handler();
@@ -123,7 +135,7 @@ pub fn run<T: Send + 'static, E: Send + 'static>(
     let worker_shared = shared.clone();
     // After Ctrl-C the threads are abandoned: their current runs are not awaited.
     pool.spawn_broadcast(move |_| {
-        while let Some(number) = worker_shared.next_run(count) {
+        while let Some(number) = worker_shared.next_run(count, window) {
             if send.send((number, execute(number))).is_err() {
                 return;
             }

@@ -387,7 +387,8 @@ fn unfinished(totals: &SweepTotals, info: &SweepInfo) -> CiCase {
     CiCase { name: "all runs were made".to_owned(), seconds: 0.0, line: 1, outcome }
 }
 
-fn failure(plan: &Plan, summary: &RunSummary) -> Failure {
+/// Returns the entry of a failed run in a suite.
+pub fn failure(plan: &Plan, summary: &RunSummary) -> Failure {
     let promised = summary.violations.iter().find(|v| v.promised).or(summary.violations.first());
     let rule = match (summary.verdict, promised) {
         (Verdict::Violation, Some(found)) => found.name.clone(),

@@ -4,6 +4,7 @@
 //! 2. Fan-out, filters and a final state count only if a second run, with the inputs in another order, agrees.
 //! 3. A seed usually has more inputs than the reference. A rule that held for all inputs is tried on those too. If the
 //!    seed then fails, or if there is no such rule, the reference is made again with all of the seed's inputs.
+//! 4. If the first run is too short to show a commit or a write, a longer one finds out how long faults must wait.
 //!
 //! So no seed fails for an input that was not also run without faults.
 
@@ -13,9 +14,11 @@ pub mod model;
 use std::sync::Arc;
 
 use reports::{Outcomes, PlaceRole, Verdict};
+use wire::ApiKey;
+use world::intercept::Api;
 
 use super::document::{Expected, ReferenceRun};
-use super::faults::FaultKind;
+use super::faults::{COMMITS, FaultKind, WRITES};
 use super::runs::{Executor, Run, Stop};
 use super::setup::Setup;
 use model::{Fate, Model, Sample};
@@ -46,7 +49,8 @@ pub struct Reference {
 }
 
 impl Reference {
-    pub fn establish(setup: &Setup, executor: &Executor, seed: u64) -> Result<Reference, Stop> {
+    /// Also returns the runs that show the points of the program.
+    pub fn establish(setup: &Setup, executor: &Executor, seed: u64) -> Result<(Reference, Vec<Run>), Stop> {
         let mut reference = Reference {
             setup: setup.clone(),
             seed,
@@ -65,14 +69,35 @@ impl Reference {
             reference.learn_state(executor)?;
             reference.is_state_constant = first.outcomes().state == reference.outcomes.state;
         } else {
-            reference.learn_results(executor, first)?;
+            reference.learn_results(executor, first.clone())?;
             let is_written = |topic: &&String| reference.inputs_in(topic) > 0;
             let written: Vec<String> = reference.setup.result_topics().filter(is_written).cloned().collect();
             if !written.is_empty() {
                 reference.setup.written_topics = written;
             }
         }
-        Ok(reference)
+        let runs = reference.learn_rhythm(executor, first)?;
+        Ok((reference, runs))
+    }
+
+    fn learn_rhythm(&mut self, executor: &Executor, first: Run) -> Result<Vec<Run>, Stop> {
+        let has_called = |apis: &[Api]| first.own_calls().any(|calls| apis.contains(&calls.api));
+        // A consumer that has a group reads its offsets, even if it has yet to commit any.
+        let commits = self.setup.consumes() && has_called(&[Api::Kafka(ApiKey::OffsetFetch)]);
+        let expected: [(&'static [Api], bool); 2] = [(&COMMITS, commits), (&WRITES, has_called(&WRITES))];
+        self.setup.rhythm.learn(&first);
+        let mut runs = vec![first];
+        for (awaits, is_expected) in expected {
+            if is_expected && !self.setup.rhythm.has_any(awaits) {
+                let reference = Some(ReferenceRun { has_backlog: false, is_reordered: false, awaits });
+                let setup = Setup { reference, count: None, expected: Expected::Any, ..self.setup.clone() };
+                self.runs += 1;
+                let run = executor.run_alone(setup, Vec::new(), self.seed)?.passed()?;
+                self.setup.rhythm.learn(&run);
+                runs.push(run);
+            }
+        }
+        Ok(runs)
     }
 
     /// Returns true if the verdict of a seed stands without a longer reference.
@@ -111,13 +136,13 @@ impl Reference {
 
     /// Runs the program without faults and without expectations.
     fn observe(&mut self, executor: &Executor, count: Option<u32>, is_reordered: bool) -> Result<Run, Stop> {
-        let reference = Some(ReferenceRun { has_backlog: self.has_backlog, is_reordered });
+        let reference = Some(ReferenceRun { has_backlog: self.has_backlog, is_reordered, awaits: &[] });
         // A single instance shows whether several results are fan-out, or the same work done by each instance.
         let instances =
             if is_reordered && self.may_repeat_in_each_instance() { 1 } else { self.setup.instances };
         let setup = Setup { reference, count, instances, expected: Expected::Any, ..self.setup.clone() };
         self.runs += 1;
-        executor.run_alone(setup, self.seed.wrapping_add(is_reordered.into()))
+        executor.run_alone(setup, Vec::new(), self.seed.wrapping_add(is_reordered.into()))
     }
 
     /// Returns true if all instances fetch the same inputs, and the guarantee forbids that each makes their results.
@@ -223,7 +248,7 @@ impl Reference {
     fn judge(&mut self, executor: &Executor, run: &Run) -> Result<(), Stop> {
         let setup = Setup { reference: run.setup.reference, count: run.setup.count, ..self.setup.clone() };
         self.runs += 1;
-        let mut judged = executor.run_alone(setup, run.result.report.seed)?;
+        let mut judged = executor.run_alone(setup, Vec::new(), run.result.report.seed)?;
         judged.help = self.advice_on_skipped();
         judged.passed().map(drop)
     }

@@ -1,0 +1,66 @@
+//! `highwater test --merge`: adds up the lines of shards, each of which has been a search of its own.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+use search::sweep::merge::{self, BadLine};
+use search::sweep::plan::Plan;
+use search::sweep::summary::{LineError, RunSummary};
+
+use super::record::RunRecord;
+use crate::cli::sweep::{MERGE_KEY, warn_of_builds};
+
+/// Returns the runs of all files in the order of their seeds. An error is a complete message.
+pub fn read(plan: &Plan, files: &[PathBuf]) -> Result<Vec<(RunSummary, RunRecord)>, String> {
+    let mut runs: BTreeMap<u64, (RunSummary, RunRecord)> = BTreeMap::new();
+    let (mut shards, mut builds, mut conflict) = (BTreeSet::new(), BTreeSet::new(), None);
+    for path in files {
+        let result = merge::read(plan, path, |line, json| {
+            let record: RunRecord = serde_json::from_value(json[MERGE_KEY].clone())
+                .map_err(|_| BadLine::Invalid(LineError::MissingKey(MERGE_KEY)))?;
+            shards.insert(record.shard);
+            builds.insert(merge::build_of(json).to_owned());
+            // A run without faults has a line only if it has failed, and its seed may be that of another shard.
+            let is_reference =
+                |record: &RunRecord| record.saved.as_ref().is_some_and(|it| it.faults.is_none());
+            match runs.get(&line.seed) {
+                Some((_, first)) if is_reference(first) => {}
+                Some((known, _)) if !is_reference(&record) => {
+                    conflict = conflict.or((known.digest != line.digest).then_some(line.seed));
+                }
+                _ => drop(runs.insert(line.seed, (line, record))),
+            }
+            Ok(())
+        });
+        result.map_err(|error| error.to_string())?;
+    }
+    check_shards(&shards, plan)?;
+    warn_of_builds(&Vec::from_iter(builds));
+    match conflict {
+        Some(seed) => Err(format!(
+            "error: seed {seed} has different digests in two files\n  = help: run all shards with the same build, \
+             program and folder, and merge one file for each"
+        )),
+        None => Ok(runs.into_values().collect()),
+    }
+}
+
+fn check_shards(shards: &BTreeSet<(u64, u64)>, plan: &Plan) -> Result<(), String> {
+    let Some(&(_, count)) = shards.first() else {
+        return Err(
+            "error: these files have no runs\n  = help: write them with --shard I/N --jsonl FILE".to_owned()
+        );
+    };
+    if let Some((index, other)) = shards.iter().find(|(_, other)| *other != count) {
+        return Err(format!(
+            "error: these files have shard {index}/{other} and one of {count} shards\n  = help: merge the shards of one test"
+        ));
+    }
+    // With fewer seeds than shards, the last ones have nothing to run.
+    match (1..=count.min(plan.total_runs())).find(|index| !shards.contains(&(*index, count))) {
+        Some(index) => Err(format!(
+            "error: shard {index}/{count} is missing from these files\n  = help: run it (--shard {index}/{count}) and merge again"
+        )),
+        None => Ok(()),
+    }
+}

@@ -1,0 +1,189 @@
+//! Writes the result of a test to the terminal, as JSON, as pages and for CI systems.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use reports::ci::{CRASH_WARNING, Case, Failure, Outcome, RETRIABLE_CRASH_WARNING, Suite};
+use reports::terminal::Verbosity;
+use scenario::Scenario;
+use search::sweep::show::{self, Status};
+use search::sweep::summary::RunSummary;
+use search::sweep::totals::SweepTotals;
+use serde_json::{Map, Value};
+
+use super::args::TestArgs;
+use super::runs::Executor;
+use super::summary::{Summary, UNTESTED};
+use crate::cli::pages::{self, Page};
+use crate::cli::sweep::{RunWriter, exit_code};
+use crate::cli::{UNFINISHED, out, overview};
+
+/// The most failures that get a page, each of which repeats its run several times.
+const MAX_PAGES: usize = 10;
+
+/// Writes all reports, and returns the exit code.
+pub fn write(
+    args: &TestArgs,
+    summary: &Summary<'_>,
+    executor: &Executor,
+    mut lines: RunWriter,
+) -> Result<u8, String> {
+    // A page repeats its run, and the scenarios of a merge could name any command.
+    let dir = args.html.as_ref().filter(|_| args.merge.is_empty());
+    let pages = dir.map_or(Ok(Vec::new()), |dir| write_pages(dir, summary, executor));
+    let (pages, page_error) = pages.map_or_else(|error| (Vec::new(), Err(error)), |pages| (pages, Ok(())));
+    lines.end(json_tail(args, summary, &pages));
+
+    let index = args.html.as_ref().map(|dir| save_overview(dir, summary, &pages)).transpose();
+    let mut text = text(args.verbosity.level(), summary);
+    if !args.verbosity.quiet {
+        text += &pages::list(&pages, index.as_ref().ok().and_then(Option::as_deref));
+    }
+    if !args.json_on_stdout() {
+        out::plain(&text);
+    } else if !args.json {
+        out::eprintln(&reports::plain::sanitize(&text));
+    }
+    if args.ci.any() {
+        let mut suite = suite(summary);
+        pages::link_from_failures(&pages, &mut suite);
+        args.ci.write(&suite, args.json_on_stdout())?;
+    }
+    page_error.and(index.map(drop))?;
+    Ok(match (exit_code(&summary.results.totals, &summary.info), summary.status()) {
+        (0, Status::Fail) => reports::Verdict::Expectation.exit_code(),
+        (0, Status::Unfinished) => UNFINISHED,
+        (code, _) => code,
+    })
+}
+
+/// Returns the seeds of the saved failures.
+fn failed_seeds(summary: &Summary<'_>) -> Vec<u64> {
+    summary.failures().iter().flat_map(|(_, saved)| saved.iter().map(|saved| saved.seed)).collect()
+}
+
+/// Returns the scenario file of the first failure.
+fn first_file(summary: &Summary<'_>) -> Option<String> {
+    failed_seeds(summary).into_iter().find_map(|seed| summary.plan_of(seed)).map(|plan| plan.scenario)
+}
+
+fn write_pages(dir: &Path, summary: &Summary<'_>, executor: &Executor) -> Result<Vec<Page>, String> {
+    let mut pages = Vec::new();
+    for seed in failed_seeds(summary).into_iter().take(MAX_PAGES) {
+        let Some(mut plan) = summary.plan_of(seed) else { continue };
+        let text = summary.results.saved[&seed].scenario.clone();
+        let (file, scenario) =
+            executor.parse(plan.scenario.as_ref(), text).map_err(|error| format!("error: {error}"))?;
+        // Pages add the seed to this name.
+        plan.cases[0].scenario = Arc::new(Scenario { name: summary.setup.name.clone(), ..scenario });
+        let mut totals = SweepTotals::default();
+        totals.add(&plan, &RunSummary::failed(0, seed, reports::Verdict::Violation, String::new()));
+        pages.extend(pages::write(dir, 1, (&file, &[], &[]), &plan, &totals)?);
+    }
+    Ok(pages)
+}
+
+fn json_tail(args: &TestArgs, summary: &Summary<'_>, pages: &[Page]) -> Map<String, Value> {
+    let mut tail = search::sweep::json::tail(summary.plan, &summary.results.totals, &summary.info);
+    for violation in tail["violations"].as_array_mut().into_iter().flatten() {
+        let first = &mut violation["first"];
+        first["reproduce"] = first["seed"].as_u64().and_then(|seed| summary.reproduce(seed)).into();
+    }
+    if args.html.is_some() {
+        tail.insert("pages".to_owned(), pages.iter().map(|page| page.to_json(summary.plan)).collect());
+    }
+    tail.insert("file".to_owned(), first_file(summary).into());
+    tail.insert("warnings".to_owned(), summary.warnings_json());
+    tail.insert("options_file".to_owned(), args.options.as_ref().map(|path| path.to_string_lossy()).into());
+    tail.insert("test".to_owned(), summary.to_json());
+    tail
+}
+
+fn text(verbosity: Verbosity, summary: &Summary<'_>) -> String {
+    let mut text = summary.warnings(verbosity == Verbosity::Verbose);
+    for (group, saved) in summary.failures() {
+        if verbosity == Verbosity::Verbose {
+            text.extend(saved.iter().map(|saved| saved.report.as_str()));
+        }
+        match verbosity {
+            Verbosity::Quiet => {
+                text.extend(
+                    saved
+                        .iter()
+                        .filter_map(|saved| summary.reproduce(saved.seed))
+                        .map(|command| command + "\n"),
+                );
+            }
+            _ => text += &summary.failure(group, &saved),
+        }
+    }
+    text + &summary.footer()
+}
+
+fn save_overview(dir: &Path, summary: &Summary<'_>, pages: &[Page]) -> Result<PathBuf, String> {
+    let mut overview = overview::sweep::overview(summary.plan, &summary.results.totals, &summary.info, pages);
+    overview.title = format!("Test of {}: {}", summary.setup.name, summary.results.basis.promise);
+    overview.status = summary.status();
+    overview.scope.extend(summary.scope());
+    for (group, (_, saved)) in overview.groups.iter_mut().zip(summary.failures()) {
+        if let Some(first) = saved.first() {
+            group.title = first.title();
+        }
+        let run = |seed: u64| {
+            let page = pages.iter().find(|page| page.seed == seed).and_then(|page| page.file.clone().ok());
+            Some(overview::Run { name: format!("seed {seed}"), page, command: summary.reproduce(seed)? })
+        };
+        group.runs = saved.iter().filter_map(|saved| run(saved.seed)).collect();
+    }
+    overview.save(dir)
+}
+
+fn suite(summary: &Summary<'_>) -> Suite {
+    let (results, name) = (summary.results, &summary.setup.name);
+    let file = first_file(summary).unwrap_or_else(|| name.clone());
+    let mut suite = show::suite(summary.plan, &results.totals, &summary.info, file);
+    suite.name.clone_from(name);
+    suite.cases[0].name.clone_from(&results.basis.promise);
+    let lines: Vec<String> = suite.summary.take().into_iter().chain(summary.lines()).collect();
+    suite.summary = Some(lines.join("\n"));
+
+    let remark = |rule: &str, seed: u64, detail: &str| Failure {
+        rule: rule.to_owned(),
+        error: false,
+        line: 1,
+        message: format!("seed {seed}: {rule}"),
+        detail: detail.to_owned(),
+        reproduce: summary.reproduce(seed).unwrap_or_default(),
+    };
+    let mut failures = Vec::new();
+    for (group, saved) in summary.failures() {
+        let of_group = show::failure(summary.plan, &group.first);
+        failures.extend(saved.iter().map(|saved| {
+            let is_first = saved.seed == group.first.seed;
+            let detail = if is_first { &group.first.reason } else { &saved.reason };
+            // The suite has one file, which is that of the first failure.
+            let line =
+                if Some(saved.seed) == failed_seeds(summary).first().copied() { of_group.line } else { 1 };
+            Failure { error: of_group.error, line, ..remark(&of_group.rule, saved.seed, detail) }
+        }));
+    }
+    if results.is_untested() {
+        failures.push(Failure { message: "no fault fired".to_owned(), ..remark("untested", 0, UNTESTED) });
+    }
+    failures.extend(results.unfinished.iter().map(|(seed, reason)| remark("unfinished", *seed, reason)));
+    if !failures.is_empty() {
+        suite.cases[0].outcome = Outcome::Failed(failures);
+    }
+    let warnings = results.warnings.iter().map(|warning| remark(&warning.name, warning.seed, &warning.text));
+    let crashes = results.crashes.iter().map(|group| {
+        let rule = if group.first.is_retriable { RETRIABLE_CRASH_WARNING } else { CRASH_WARNING };
+        remark(rule, group.seed, &group.first.text)
+    });
+    suite.cases.extend(warnings.chain(crashes).zip(1..).map(|(warning, number)| Case {
+        name: format!("warning {number} about {name}: {}", warning.rule),
+        seconds: 0.0,
+        line: 1,
+        outcome: Outcome::Warned(warning),
+    }));
+    suite
+}

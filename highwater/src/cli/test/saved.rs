@@ -1,0 +1,79 @@
+//! A run that failed or crashed, as a scenario file that stands alone, with all that its programs have printed.
+
+use std::path::Path;
+
+use reports::Verdict;
+use search::sweep::summary::failure_reason;
+use serde::{Deserialize, Serialize};
+
+use super::advice::advice;
+use super::episode::Episode;
+use super::runs::{Executor, Run};
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct SavedRun {
+    pub seed: u64,
+    /// The signatures of its crashes.
+    pub crashes: Vec<String>,
+    /// The checker or the verdict.
+    pub name: String,
+    pub reason: String,
+    pub advice: Vec<String>,
+    /// `None` for a run of the reference.
+    pub faults: Option<String>,
+    /// Empty for the default setting.
+    pub setting: String,
+    /// True if its scenario passes, but cannot serve as the reference.
+    pub is_rejected: bool,
+    pub scenario: String,
+    pub output: String,
+    /// The whole report of `highwater run`.
+    #[serde(skip)]
+    pub report: String,
+}
+
+impl SavedRun {
+    pub fn new(run: &Run, executor: &Executor) -> SavedRun {
+        let report = &run.result.report;
+        let deciding = report.violations.iter().find(|violation| violation.guaranteed);
+        let about_program = deciding.filter(|violation| report.programs.contains_key(&violation.subject));
+        let reason = match about_program.filter(|_| report.verdict != Verdict::Expectation) {
+            Some(violation) => violation.explanation.clone(),
+            None => failure_reason(report),
+        };
+        let faults: Vec<String> = run.episodes.iter().map(Episode::describe).collect();
+        let faults = if faults.is_empty() { "none".to_owned() } else { faults.join(", ") };
+        let styled = reports::terminal::render_with_width(report, crate::cli::out::width());
+        SavedRun {
+            seed: run.seed(),
+            crashes: run.crashes().map(|crash| crash.signature.clone()).collect(),
+            name: deciding
+                .map_or_else(|| report.verdict.label().to_lowercase(), |finding| finding.name.clone()),
+            reason,
+            advice: advice(run),
+            faults: run.setup.reference.is_none().then_some(faults),
+            setting: run.setup.setting.describe().join(", "),
+            is_rejected: run.is_rejected,
+            scenario: search::shrink::write::text(&run.setup.document(&run.episodes)),
+            output: executor.output(run),
+            report: anstream::adapter::strip_str(&styled).to_string(),
+        }
+    }
+
+    /// Names a failure, and the faults that remain after shrinking.
+    pub fn title(&self) -> String {
+        format!("{} (faults: {})", self.name, self.faults.as_deref().unwrap_or("none"))
+    }
+
+    /// Writes the scenario to `path`, and the output beside it.
+    pub fn write(&self, path: &Path) -> Result<(), String> {
+        let write = |path: &Path, text: &str| {
+            std::fs::write(path, text).map_err(|error| {
+                let help = "run the test in a directory that you can write to";
+                format!("error: {} cannot be written: {error}\n  = help: {help}", path.display())
+            })
+        };
+        write(path, &self.scenario)?;
+        if self.output.is_empty() { Ok(()) } else { write(&path.with_extension("log"), &self.output) }
+    }
+}

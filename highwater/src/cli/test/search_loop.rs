@@ -1,0 +1,298 @@
+//! Runs the seeds of a test: plans each, confirms its verdict, and shrinks and saves what has failed or crashed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use indicatif::ProgressBar;
+use reports::{Crash, Verdict};
+use search::shrink::Goal;
+use search::sweep::failures::{FailureKind, Failures};
+use search::sweep::pool::StopReason;
+use search::sweep::summary::RunSummary;
+use sim::runner::{self, RunFailure};
+
+use super::Test;
+use super::advice::advice;
+use super::episode::{Episode, Fault};
+use super::faults::FaultKind;
+use super::planner::Planner;
+use super::record::{Basis, RunRecord};
+use super::reference::Reference;
+use super::runs::{Run, Stop, Trial, WINDOW};
+use super::saved::SavedRun;
+use super::shrink::{isolate, shrink};
+use crate::cli::out;
+
+/// The most runs that are saved for one kind of failure. Different bugs can have the same symptom.
+const MAX_SAVED_FAILURES: usize = 3;
+/// The most crashes that are shrunk and saved.
+const MAX_SAVED_CRASHES: usize = 10;
+
+/// The state of a test while it runs seeds. Its errors are complete messages for the user.
+pub struct SearchLoop<'a, 'b> {
+    test: &'b mut Test<'a>,
+    bar: &'b ProgressBar,
+    /// `None` for a program without input, and until the runs without faults have passed.
+    reference: Option<Reference>,
+    planner: Planner,
+    /// The plans of the next runs, by their number.
+    trials: Arc<Mutex<BTreeMap<u64, Trial>>>,
+    planned: u64,
+    /// The faults of the saved runs of each kind of failure.
+    saved_failures: BTreeMap<(Verdict, FailureKind), Vec<BTreeSet<String>>>,
+    saved_crashes: BTreeSet<String>,
+    last_basis: Option<Basis>,
+}
+
+impl<'a, 'b> SearchLoop<'a, 'b> {
+    /// Runs the test to its end, and returns the reason for that.
+    pub fn run(test: &'b mut Test<'a>, bar: &'b ProgressBar) -> Result<StopReason, String> {
+        let planner = Planner::new(test.setup.clone(), test.plan.shard);
+        let (reference, trials, planned, saved_failures, saved_crashes, last_basis) = Default::default();
+        let mut search = SearchLoop {
+            test,
+            bar,
+            reference,
+            planner,
+            trials,
+            planned,
+            saved_failures,
+            saved_crashes,
+            last_basis,
+        };
+        let ended = match search.run_seeds() {
+            Ok(()) => Ok(StopReason::Done),
+            Err(Stop::Failed(run)) => {
+                search.test.setup.to.clone_from(&run.setup.to);
+                let saved = SavedRun::new(&run, &search.test.executor);
+                search.record(&run, Some(saved)).map(|()| StopReason::Stopped)
+            }
+            Err(Stop::Early(reason)) => Ok(reason),
+            Err(Stop::Error(message)) => Err(message),
+        };
+        let basis = search.basis();
+        search.test.results.set_basis(basis);
+        ended
+    }
+
+    /// The reference changes only between two seeds, and later seeds then start again, so that `--jobs` has no effect
+    /// on the results.
+    fn run_seeds(&mut self) -> Result<(), Stop> {
+        let elapsed = runner::stopwatch();
+        self.run_without_faults()?;
+        self.plan_ahead();
+        while self.test.results.runs() < self.test.plan.len() {
+            let budget = self.test.args.budget.map(|budget| budget - elapsed());
+            if self.test.results.runs() > 0 && budget.is_some_and(|left| left <= 0.0) {
+                return Err(Stop::Early(StopReason::OutOfTime));
+            }
+            let Some(run) = self.run_routine_seeds(budget)? else { break };
+            let run = self.confirm(run)?;
+            if !run.has_passed() && !run.is_unfinished() && !self.test.args.keep_going {
+                return Err(Stop::failed(run));
+            }
+            self.add(&run)?;
+        }
+        Ok(())
+    }
+
+    fn run_without_faults(&mut self) -> Result<(), Stop> {
+        let (Test { args, setup, executor, plan, .. }, mut runs) = (&mut *self.test, Vec::new());
+        if setup.has_input() {
+            let mut reference;
+            (reference, runs) = Reference::establish(setup, executor, plan.seeds.0)?;
+            let kinds = reference.setup.chosen_kinds(args);
+            reference.setup.kinds = kinds.map_err(|error| Stop::Error(format!("error: {error}")))?;
+            *setup = reference.setup.clone();
+            self.reference = Some(reference);
+            plan.seeds = super::seeds(args, setup);
+            self.bar.set_length(plan.len());
+        } else if setup.searches() && plan.seeds.1 > setup.named_kinds().len() as u64 {
+            runs.push(executor.run_alone(setup.clone(), Vec::new(), plan.seeds.0)?.passed()?);
+        }
+        self.planner = Planner::new(setup.clone(), plan.shard);
+        runs.iter().for_each(|run| self.planner.observe_reference(run));
+        Ok(())
+    }
+
+    /// Plans the runs that may start before the next one has ended.
+    fn plan_ahead(&mut self) {
+        let (plan, done) = (&self.test.plan, self.test.results.runs());
+        let mut trials = self.trials.lock().unwrap_or_else(PoisonError::into_inner);
+        // The runs of a test that is ending can arrive with gaps, so the oldest plan may still be needed.
+        trials.retain(|number, _| number + WINDOW >= done);
+        while self.planned < plan.len().min(done + WINDOW) {
+            trials.insert(self.planned, self.planner.plan(plan.seed_and_case(self.planned).0));
+            self.planned += 1;
+        }
+    }
+
+    /// Runs the remaining seeds, and returns the first run that must be shrunk or that needs a longer reference.
+    fn run_routine_seeds(&mut self, budget: Option<f64>) -> Result<Option<Run>, Stop> {
+        let (args, first) = (self.test.args, self.test.results.runs());
+        let (plan, trials) = (self.test.plan.clone(), self.trials.clone());
+        let count = plan.len() - first;
+        let trial = move |number: u64| {
+            let trials = trials.lock().unwrap_or_else(PoisonError::into_inner);
+            (plan.seed_and_case(first + number).0, trials[&(first + number)].clone())
+        };
+        let limits = (args.jobs.unwrap_or(usize::from(args.live)), budget);
+        let mut outcome = Ok(None);
+        let ended =
+            self.test.executor.fork().run_trials(self.test.setup.clone(), count, trial, limits, |run| {
+                if matches!(outcome, Ok(None)) {
+                    outcome =
+                        if self.is_routine(&run) { self.add(&run).map(|()| None) } else { Ok(Some(run)) };
+                }
+                if matches!(outcome, Ok(None)) { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+            })?;
+        match outcome {
+            Ok(None) if ended != StopReason::Done => Err(Stop::Early(ended)),
+            outcome => outcome,
+        }
+    }
+
+    fn is_routine(&self, run: &Run) -> bool {
+        if run.has_passed() {
+            self.is_supported(run)
+        } else {
+            run.is_unfinished() || self.is_known_failure(run)
+        }
+    }
+
+    fn is_supported(&self, run: &Run) -> bool {
+        self.reference.as_ref().is_none_or(|reference| reference.supports(run))
+    }
+
+    /// Returns true if a saved run has failed in the same way, and with faults that this one has too.
+    fn is_known_failure(&self, run: &Run) -> bool {
+        let labels = labels(run);
+        let saved = self.saved_failures.get(&Failures::key(&line(run)));
+        saved.is_some_and(|all| {
+            all.len() >= MAX_SAVED_FAILURES || all.iter().any(|saved| saved.is_subset(&labels))
+        })
+    }
+
+    /// Learns from runs without faults until they support a run's verdict, and repeats the seed if that changes its
+    /// scenario. Returns a failed run in its shrunk form, which has fewer inputs for the reference to cover.
+    fn confirm(&mut self, mut run: Run) -> Result<Run, Stop> {
+        loop {
+            let has_failed = !run.has_passed() && !run.is_unfinished();
+            let smallest = if has_failed { self.shrink_failure(run.clone()) } else { run.clone() };
+            let partitions = smallest.setup.setting.partitions;
+            let needs_only_partitions =
+                smallest.episodes.is_empty() && smallest.setup.setting.describe().len() == 1;
+            if let Some(count) = partitions.filter(|_| has_failed && needs_only_partitions) {
+                // A program may be written for its topics, as one is that assigns their partitions itself.
+                (self.test.setup.varies_partitions, self.test.setup.unsupported_partitions) =
+                    (false, Some(count));
+            }
+            while !self.has_outdated_scenario(&run) && !self.is_supported(&smallest) {
+                self.extend_reference(&smallest)?;
+            }
+            if !self.has_outdated_scenario(&run) {
+                return Ok(smallest);
+            }
+            let setup = self.test.setup.with_setting(run.setup.setting);
+            run = self.test.executor.run_alone(setup, run.episodes.clone(), run.seed())?;
+        }
+    }
+
+    fn extend_reference(&mut self, run: &Run) -> Result<(), Stop> {
+        let reference = self.reference.as_mut().expect("only a reference can fail to support a run");
+        reference.setup = self.test.setup.clone();
+        reference.extend(&self.test.executor, run)?;
+        self.test.setup = reference.setup.clone();
+        Ok(())
+    }
+
+    fn has_outdated_scenario(&self, run: &Run) -> bool {
+        self.test.setup.with_setting(run.setup.setting).document(&run.episodes)
+            != run.setup.document(&run.episodes)
+    }
+
+    fn shrink_failure(&self, run: Run) -> Run {
+        let Some(goal) = Goal::from_run(&run.result, None).filter(|_| !self.test.args.live) else {
+            return run;
+        };
+        // The shrunk run stands for its group.
+        let group = self.test.args.keep_going.then(|| Failures::key(&line(&run)));
+        let fails_alike = |smaller: &Run| {
+            let is_in_group = group.as_ref().is_none_or(|group| *group == Failures::key(&line(smaller)));
+            !smaller.has_passed() && goal.is_reproduced_by(&smaller.result) && is_in_group
+        };
+        // A program that ends a run early has often used up a limit, which each attempt would have to reach again.
+        match run.result.failure {
+            Some(RunFailure::Expectation(_)) if !run.episodes.is_empty() => {
+                // A failure that needs no fault is worth the further attempts, since its setting may be the cause.
+                let without_faults = self.test.executor.run(run.setup.clone(), Vec::new(), run.seed());
+                match without_faults.ok().filter(fails_alike) {
+                    Some(simple) => shrink(simple, &self.test.executor, &fails_alike),
+                    None => isolate(run, f64::INFINITY, &self.test.executor, &fails_alike),
+                }
+            }
+            _ => shrink(run, &self.test.executor, &fails_alike),
+        }
+    }
+
+    /// Adds a run whose verdict stands, and plans a further one.
+    fn add(&mut self, run: &Run) -> Result<(), Stop> {
+        self.bar.inc(1);
+        self.planner.observe(run);
+        let saved = if run.has_passed() {
+            self.save_crash(run)
+        } else if run.is_unfinished() {
+            self.test.results.unfinished.is_empty().then(|| SavedRun::new(run, &self.test.executor))
+        } else if self.is_known_failure(run) {
+            None
+        } else {
+            self.saved_failures.entry(Failures::key(&line(run))).or_default().push(labels(run));
+            Some(SavedRun::new(run, &self.test.executor))
+        };
+        self.record(run, saved).map_err(Stop::Error)?;
+        self.plan_ahead();
+        if out::closed() { Err(Stop::Early(StopReason::OutputClosed)) } else { Ok(()) }
+    }
+
+    /// Shrinks a run that has passed, if it is the first in which the program has some crash under retriable faults.
+    fn save_crash(&mut self, run: &Run) -> Option<SavedRun> {
+        if !run.episodes.iter().all(Episode::is_retriable) || self.saved_crashes.len() >= MAX_SAVED_CRASHES {
+            return None;
+        }
+        let new: Vec<&Crash> =
+            run.crashes().filter(|it| !self.saved_crashes.contains(&it.signature)).collect();
+        let seconds = new.first()?.first_at_seconds;
+        self.saved_crashes.extend(new.iter().map(|crash| crash.signature.clone()));
+        let has_crashes = |run: &Run| {
+            run.has_passed()
+                && new.iter().all(|crash| run.crashes().any(|it| it.signature == crash.signature))
+        };
+        let executor = &self.test.executor;
+        let smaller = (!self.test.args.live).then(|| isolate(run.clone(), seconds, executor, &has_crashes));
+        Some(SavedRun::new(smaller.as_ref().unwrap_or(run), executor))
+    }
+
+    fn basis(&self) -> Basis {
+        Basis::new(&self.test.setup, self.reference.as_ref(), &self.planner)
+    }
+
+    fn record(&mut self, run: &Run, saved: Option<SavedRun>) -> Result<(), String> {
+        let basis = Some(self.basis()).filter(|basis| self.last_basis.as_ref() != Some(basis));
+        if basis.is_some() {
+            self.last_basis.clone_from(&basis);
+        }
+        let mut line = line(run);
+        line.reason.extend(advice(run).iter().map(|advice| format!("\n{advice}")));
+        self.test.add(&line, RunRecord { saved, basis, ..RunRecord::new(run, self.test.plan.shard) })
+    }
+}
+
+fn line(run: &Run) -> RunSummary {
+    let faults = run.kinds().map(FaultKind::name).collect();
+    RunSummary { faults, failure: run.failure_kind.clone(), ..RunSummary::from_report(0, &run.result.report) }
+}
+
+fn labels(run: &Run) -> BTreeSet<String> {
+    run.episodes.iter().flat_map(|episode| &episode.faults).map(Fault::label).collect()
+}
