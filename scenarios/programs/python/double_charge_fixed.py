@@ -1,6 +1,6 @@
-"""Keeps the ids of the orders that it has charged, and skips them when they are delivered again.
+"""Keeps a ledger of its charges, and skips an order that is delivered again.
 
-highwater test --from orders --to stdout --guarantee exactly_once -- python3 double_charge_fixed.py
+highwater test --from orders --results 'cat $HIGHWATER_DIR/* || :' --guarantee exactly_once -- python3 double_charge_fixed.py
 """
 
 import contextlib
@@ -12,18 +12,19 @@ from confluent_kafka import Consumer, Message
 
 KAFKA = {"bootstrap.servers": os.environ.get("KAFKA_BOOTSTRAP_SERVERS", "localhost:9092")}
 consumer = Consumer({**KAFKA, "group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False})
-ledger = pathlib.Path(os.environ["HIGHWATER_DIR"], "charged")
-ledger.mkdir(exist_ok=True)
+ledger = pathlib.Path(os.environ["HIGHWATER_DIR"], "ledger")
+ledger.touch()
+charged = {json.loads(line)["order"] for line in ledger.read_text().splitlines()}
 
 
 def charge(message: Message) -> None:
     order = json.loads(message.value())
-    # The file stands for a row with a unique key, which a real service writes in the transaction of the charge.
-    entry = ledger / order["id"]
-    if entry.exists():
+    if order["id"] in charged:
         return
-    entry.touch()
-    print(f"charged {order['amount']} for {order['id']}", flush=True)
+    # One write is both the charge and the note of it, as one transaction would be. A kill could come between two.
+    with ledger.open("a") as file:
+        file.write(json.dumps({"order": order["id"], "amount": order["amount"]}) + "\n")
+    charged.add(order["id"])
 
 
 consumer.subscribe(["orders"])
