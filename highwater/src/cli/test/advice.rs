@@ -1,4 +1,4 @@
-//! What may help with a failed run of `highwater test`, besides its explanation.
+//! Builds the advice that follows the explanation of a failed run of `highwater test`.
 
 use reports::{PlaceRole, Verdict};
 use search::sweep::summary::failure_reason;

@@ -153,7 +153,7 @@ impl FaultKind {
     pub fn is_retriable(self) -> bool {
         use FaultKind::*;
         let is_rejection = matches!(self, RejectedWrite | RejectedRequest | FailedCommit);
-        // Unlike Kafka, a database cannot tell the retry of a commit from a new one.
+        // Unlike Kafka, a database does not deduplicate a retried commit.
         let is_in_doubt = matches!(self, LostDbAck | DbKillInCommit);
         let is_long = matches!(
             self,

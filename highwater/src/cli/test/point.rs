@@ -20,7 +20,7 @@ pub struct Point {
     pub topic: Option<String>,
 }
 
-/// What happens at a point.
+/// A fault that can be injected at a point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Outcome {
     LostRequest,

@@ -1,4 +1,4 @@
-//! What the report of a test needs from each run. A shard writes it to its lines, so that a merge gives the same report.
+//! The data of one run for a test's report. A shard writes it to its lines, so that a merge gives the same report.
 
 use std::collections::BTreeMap;
 

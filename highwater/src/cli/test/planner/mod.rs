@@ -44,11 +44,11 @@ pub struct Planner {
     setup: Setup,
     shard: (u64, u64),
     sites: Sites,
-    /// How often each combination was planned.
+    /// The number of times that each combination was planned.
     tries: BTreeMap<Combination, u64>,
     /// The same for each point and kind of fault, since the errors of one API are often handled alike.
     tries_of_kind: BTreeMap<(Point, FaultKind, bool), u64>,
-    /// What the program has done so far: orders of requests, warnings and crashes.
+    /// The coverage so far: orders of requests, warnings and crashes.
     features: BTreeSet<String>,
     /// The episodes that have shown a new feature.
     corpus: Vec<Discovery>,
@@ -109,7 +109,7 @@ impl Planner {
 
     /// Learns from the run of a seed.
     pub fn observe(&mut self, run: &Run) {
-        // What follows a failure is a symptom of it.
+        // The requests after a failure are its symptoms, and add no useful coverage.
         if run.result.report.verdict != Verdict::Pass {
             return;
         }

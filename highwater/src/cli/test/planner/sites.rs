@@ -1,4 +1,4 @@
-//! What the runs have shown of a program: its points, and the episodes after which it reaches each.
+//! The known points of a program, and the episodes after which it reaches each.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -35,7 +35,7 @@ pub struct Site {
     /// The faults after which the program reaches it.
     pub cause: Vec<Fault>,
     pub is_at_start: bool,
-    /// How often the program has reached it then.
+    /// The number of calls that were seen after `cause`.
     pub calls: u64,
     /// The longest wait for the first call, in seconds.
     pub wait: f64,
