@@ -1,5 +1,7 @@
 //! The mistakes that a program's frames can prove, and the way to avoid each.
 
+use crate::Checker;
+
 pub(crate) const MORE_TIME: &str =
     "If it needs more time, raise finally.within, or --within of `highwater test`.";
 
@@ -60,9 +62,12 @@ pub enum Mistake {
 
 impl Mistake {
     /// Returns the condition under which the library may be at fault, if the frames look the same in both cases.
-    pub fn library_is_suspect_if(self) -> Option<&'static str> {
+    pub fn library_is_suspect_if(self, checker: Checker) -> Option<&'static str> {
         use Mistake::*;
         match self {
+            RetryWithoutIdempotence if checker == Checker::ReorderedResult => {
+                Some("the program allows only one request in flight, which also keeps the order")
+            }
             CommitBeyondFetched | CommitWentBack => {
                 Some("the program does that already, or leaves the offsets to its library")
             }

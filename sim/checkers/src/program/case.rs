@@ -143,7 +143,7 @@ impl<'a> Case<'a> {
 
     /// Adds to the advice of a finding that the library may be at fault, if the frames cannot tell.
     pub(super) fn allow_for_library(&self, finding: &mut ProgramFinding) {
-        if let Some(condition) = finding.mistake().library_is_suspect_if() {
+        if let Some(condition) = finding.mistake().library_is_suspect_if(finding.violation.checker) {
             let library = library_phrase(self.journal.libraries().into_iter());
             finding.violation.text += &format!(" If {condition}, the cause may be {library}.");
         }

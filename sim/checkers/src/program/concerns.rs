@@ -3,10 +3,13 @@
 use std::sync::Arc;
 
 use wire::frame::{RequestHeader, ResponseHeader};
-use wire::messages::{AnyRequest, AnyResponse};
+use wire::messages::{AnyRequest, AnyResponse, MetadataRequest};
 use wire::{ApiKey, ErrorCode, Reader, Rope, TopicPartition, Uuid};
 
 use super::frames::{Decoder, Header};
+
+/// Stands for the index of a partition where a whole topic is meant.
+const WHOLE_TOPIC: i32 = -1;
 
 /// Something on which a client makes progress through a series of requests.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,6 +23,8 @@ pub enum Concern {
     Offsets,
     /// The search for any coordinator.
     Coordinator,
+    /// The partitions and leaders of a topic.
+    Metadata(Arc<str>),
 }
 
 #[derive(Clone, Debug, Default)]
@@ -27,6 +32,8 @@ pub struct Scope {
     pub concerns: Vec<Concern>,
     /// For an incremental Fetch: the id of its session, and the partitions that leave it.
     pub session: Option<(i32, Vec<Concern>)>,
+    /// True for a Metadata request that is about all topics, and names none.
+    pub has_all_topics: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -41,6 +48,7 @@ impl Errors {
     pub fn of(&self, concern: &Concern) -> ErrorCode {
         let applies = |(at, _): &&(TopicPartition, ErrorCode)| match concern {
             Concern::Read(partition) | Concern::Write(partition) => partition == at,
+            Concern::Metadata(topic) => *topic == at.topic,
             _ => true,
         };
         let of_partition = self.partitions.iter().find(applies).filter(|_| self.overall.is_none());
@@ -52,14 +60,14 @@ impl Decoder {
     /// Returns `None` if a request has no concern, gets no response, or is malformed.
     pub fn scope(&self, header: Header, frame: &Rope) -> Option<Scope> {
         use ApiKey::*;
-        let only = |concern| Some(Scope { concerns: vec![concern], session: None });
+        let only = |concern| Some(Scope { concerns: vec![concern], ..Scope::default() });
         match header.api {
             JoinGroup | SyncGroup | Heartbeat | ConsumerGroupHeartbeat | LeaveGroup | OffsetCommit => {
                 return only(Concern::Group);
             }
             OffsetFetch => return only(Concern::Offsets),
             FindCoordinator => return only(Concern::Coordinator),
-            Produce | Fetch | ListOffsets | OffsetForLeaderEpoch => {}
+            Produce | Fetch | ListOffsets | OffsetForLeaderEpoch | Metadata => {}
             InitProducerId | AddPartitionsToTxn | AddOffsetsToTxn | TxnOffsetCommit | EndTxn => {}
             _ => return None,
         }
@@ -72,8 +80,17 @@ impl Decoder {
             AnyRequest::AddOffsetsToTxn(request) => transaction(&request.transactional_id),
             AnyRequest::TxnOffsetCommit(request) => transaction(&request.transactional_id),
             AnyRequest::EndTxn(request) => transaction(&request.transactional_id),
+            AnyRequest::Metadata(request) => Some(self.metadata_scope(&request)),
             request => self.partition_scope(&request),
         }
+    }
+
+    fn metadata_scope(&self, request: &MetadataRequest<'_>) -> Scope {
+        let topics = request.topics.iter().flatten();
+        let named = topics
+            .filter_map(|it| self.partition(it.name.as_deref().unwrap_or(""), it.topic_id, WHOLE_TOPIC));
+        let concerns = named.map(|at| Concern::Metadata(at.topic)).collect();
+        Scope { concerns, session: None, has_all_topics: request.topics.is_none() }
     }
 
     fn partition_scope(&self, request: &AnyRequest<'_>) -> Option<Scope> {
@@ -121,7 +138,7 @@ impl Decoder {
             }
             _ => return None,
         }
-        Some(Scope { concerns, session })
+        Some(Scope { concerns, session, has_all_topics: false })
     }
 
     /// Decodes the response to a request that has a [`Scope`]. Returns `None` if it is malformed.
@@ -151,6 +168,7 @@ fn overall_error(response: &AnyResponse<'_>) -> i16 {
         AnyResponse::Heartbeat(it) => it.error_code,
         AnyResponse::ConsumerGroupHeartbeat(it) => it.error_code,
         AnyResponse::LeaveGroup(it) => it.error_code,
+        AnyResponse::Metadata(it) => it.error_code,
         // Later versions of these two have lists.
         AnyResponse::OffsetFetch(it) => it.groups.first().map_or(it.error_code, |group| group.error_code),
         AnyResponse::FindCoordinator(it) => {
@@ -192,6 +210,18 @@ fn for_each_partition(response: &AnyResponse<'_>, visit: &mut dyn FnMut(&str, Uu
             each!(&it.topics, partitions, |t, p| &t.name, Uuid::ZERO, p.partition_index, p.error_code);
             let topics = it.groups.iter().flat_map(|group| &group.topics);
             each!(topics, partitions, |t, p| &t.name, t.topic_id, p.partition_index, p.error_code);
+        }
+        AnyResponse::Metadata(it) => {
+            for topic in &it.topics {
+                let name = topic.name.as_deref().unwrap_or("");
+                visit(name, topic.topic_id, WHOLE_TOPIC, topic.error_code);
+                // This error is about a follower, and keeps no client from the leader.
+                let failed = topic
+                    .partitions
+                    .iter()
+                    .filter(|p| ErrorCode::from(p.error_code) != ErrorCode::REPLICA_NOT_AVAILABLE);
+                failed.for_each(|p| visit(name, topic.topic_id, p.partition_index, p.error_code));
+            }
         }
         AnyResponse::AddPartitionsToTxn(it) => {
             let topics = &it.results_by_topic_v3_and_below;

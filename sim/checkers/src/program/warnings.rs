@@ -10,8 +10,11 @@ use wire::sans_io::Nanos;
 use super::STOP_GRACE;
 use super::case::{Case, times};
 use super::delivery::Medium;
-use super::journal::{Answer, Commit, JumpReason, PartitionId};
+use super::journal::{Answer, Commit, JumpReason, PartitionId, Stamp};
 use super::log::Fate;
+
+/// The number of occurrences from which something is no coincidence.
+const HABIT: usize = 3;
 
 impl Case<'_> {
     pub fn warnings(&self, abandoned: u64) -> Vec<ProgramWarning> {
@@ -95,14 +98,33 @@ impl Case<'_> {
         })
     }
 
+    /// Returns the first commit of the offset of the program's last record, if that is a habit and it never commits that
+    /// of the next.
+    pub(super) fn first_commit_one_short(&self) -> Option<(PartitionId, &Commit)> {
+        let commits = self.journal.all_effective_commits();
+        if commits.clone().any(|(_, commit)| commit.last_fetched.is_some_and(|last| commit.offset > last)) {
+            return None;
+        }
+        let mut short: Vec<_> =
+            commits.filter(|(_, commit)| commit.last_fetched == Some(commit.offset)).collect();
+        if short.len() < HABIT {
+            return None;
+        }
+        // Such a commit is right while the last record is still being processed.
+        let results = self.results();
+        let secured = self.journal.input.fetched.keys().filter_map(|&(message, partition, offset)| {
+            Some(((partition, offset), results.secured_at(message)?.0))
+        });
+        let secured: BTreeMap<(PartitionId, i64), Stamp> = secured.collect();
+        short.retain(|(partition, commit)| {
+            let is_early = secured.get(&(*partition, commit.offset)).is_some_and(|at| commit.act.at < *at);
+            commit.transaction.is_some() || !is_early
+        });
+        short.first().copied().filter(|_| short.len() >= HABIT)
+    }
+
     fn commit_one_short(&self) -> Option<String> {
-        let is_last_record =
-            |(_, commit): &(PartitionId, &Commit)| commit.last_fetched == Some(commit.offset);
-        let (partition, commit) = self
-            .journal
-            .all_effective_commits()
-            .find(is_last_record)
-            .filter(|_| self.journal.commits_one_short())?;
+        let (partition, commit) = self.first_commit_one_short()?;
         Some(format!(
             "{}, the offset of the last record that it had fetched, and never one beyond its last record. Each restart then repeats a record, and the lag never reaches 0.",
             self.commit_clause(partition, commit)
@@ -142,7 +164,7 @@ impl Case<'_> {
     fn starts_at_latest(&self) -> Option<String> {
         self.journal.input.partitions.iter().find_map(|(index, partition)| {
             let jump = partition.jumps.iter().find(|jump| jump.reason != JumpReason::Unknown)?;
-let partition = self.journal.input.name_of(*index);
+            let partition = self.journal.input.name_of(*index);
             Some(format!(
                 "{} had no valid offset for {partition} at {}, and began at the end of the partition. That skips all records that are there already; auto.offset.reset=earliest does not.",
                 self.who(jump.act.run),

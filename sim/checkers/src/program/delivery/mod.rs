@@ -145,7 +145,7 @@ impl<'a> Case<'a> {
             self.check_repeated(rest, results, &mut judgement);
         }
         self.check_backlog(&pending, results, ending, &mut judgement);
-        if let Some(problem) = self.wrong_setup(delivery, inputs, results, &judgement) {
+        if let Some(problem) = self.wrong_setup(delivery, inputs, results, ending, &judgement) {
             (judgement.problem, judgement.findings) = (Some(problem), Vec::new());
         }
         judgement

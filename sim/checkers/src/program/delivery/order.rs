@@ -91,14 +91,15 @@ impl Case<'_> {
             return mistake.because(self.retry_facts(failed, again, &noun));
         }
         let verb = if late.place.is_some() { "sent" } else { "printed" };
-        let failure = before.first().map(|id| self.attempt(*id)).and_then(|attempt| {
+        let mut attempts = before.iter().map(|id| self.attempt(*id));
+        let failure = attempts.find(|attempt| attempt.act.run == late_act.run).and_then(|attempt| {
             let outcome = match attempt.answer {
                 Answer::Error { error, .. } => error.name(),
                 Answer::None => "no response",
                 Answer::Acked { .. } => return None,
             };
             Some(format!(
-                " The first attempt for {name}, at {}, had received {outcome}.",
+                " An earlier attempt for {name}, at {}, had received {outcome}.",
                 self.time(attempt.act.at)
             ))
         });

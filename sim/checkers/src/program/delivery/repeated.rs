@@ -96,7 +96,7 @@ impl<'a> Case<'a> {
         results: &Results<'_>,
         judgement: &mut Judgement,
     ) {
-        let is_one_short = self.journal.commits_one_short();
+        let is_one_short = self.first_commit_one_short().is_some();
         for input in inputs {
             let assessment = results.assess(input.message, input.copies as u64);
             let name = || self.names.format(input.message);
@@ -345,7 +345,7 @@ impl<'a> Case<'a> {
             return Mistake::Unknown.because(String::new());
         };
         if fetch == again {
-            return self.explain_without_refetch(input, fetch, medium);
+            return self.explain_without_refetch(input, fetch, (one, other), medium);
         }
         let (who, index) = (self.who(one.run), input.index);
         let refetched = format!("{} fetched the input again at {}", self.who(again.run), self.time(again.at));
@@ -353,7 +353,7 @@ impl<'a> Case<'a> {
             self.journal.effective_commits(index).filter(|commit| self.journal.time_of(commit) < again.at);
         let last = earlier.next_back();
         if let Some(beyond) = last.filter(|last| last.offset > input.offset) {
-            let facts = format!("{}, and yet {refetched}.", self.commit_and_responses(input, beyond));
+            let mut facts = format!("{}, and yet {refetched}.", self.commit_and_responses(input, beyond));
             let loss = self.cluster.offsets_loss(&beyond.group, beyond.act.at.time);
             let transaction = beyond.transaction.map(|index| &self.journal.output.transactions[index]);
             let is_unaware = transaction.is_some_and(|it| it.unanswered_ends > 0 && !it.is_committed());
@@ -362,6 +362,10 @@ impl<'a> Case<'a> {
                 None if is_unaware && beyond.act.run == again.run => Mistake::AssumedAbort,
                 None => Mistake::Unknown,
             };
+            if mistake == Mistake::Unknown {
+                let library = self.library(again.run);
+                facts += &format!(" Unless the program chose that position, the cause may be {library}.");
+            }
             return mistake.because(facts).allowed_by(loss);
         }
         if let Some((back, beyond)) = last.zip(earlier.rfind(|commit| commit.offset > input.offset)) {
@@ -399,10 +403,24 @@ impl<'a> Case<'a> {
     }
 
     /// Explains two results of one run between which the run did not fetch their input.
-    fn explain_without_refetch(&self, input: &Input<'_>, fetch: Act, medium: Medium) -> Explanation {
+    fn explain_without_refetch(
+        &self,
+        input: &Input<'_>,
+        fetch: Act,
+        (one, other): (Act, Act),
+        medium: Medium,
+    ) -> Explanation {
         let (who, fetched) = (self.who(fetch.run), self.time(fetch.at));
         let Some(before) = self.fetch_before(input, fetch) else {
-            return Mistake::Unknown.because(format!("{who} had fetched it once, at {fetched}."));
+            let mut facts = format!("{who} had fetched it once, at {fetched}.");
+            if medium == Medium::Record && one != other {
+                let (first, second, library) =
+                    (self.time(one.at), self.time(other.at), self.library(other.run));
+                facts += &format!(
+                    " It sent them at {first} and {second}. Unless the program made both, the cause may be {library}."
+                );
+            }
+            return Mistake::Unknown.because(facts);
         };
         let owners = &self.journal.input.partition(input.index).owners;
         let facts = format!(

@@ -8,6 +8,7 @@ use super::{Input, Judgement, Medium, Results, Traces};
 use crate::history::Message;
 use crate::mistake::Mistake;
 use crate::program::case::Case;
+use crate::program::catch_up::Ending;
 
 impl Case<'_> {
     /// Describes a place of inputs or results that was not read to its end.
@@ -31,6 +32,7 @@ impl Case<'_> {
         delivery: &Delivery,
         inputs: &[Input<'_>],
         results: &Results<'_>,
+        ending: Ending,
         judgement: &Judgement,
     ) -> Option<String> {
         let (name, from) = (&self.journal.name, self.journal.input.topics.join(" or "));
@@ -55,7 +57,7 @@ impl Case<'_> {
         let is_named =
             |input: &Input<'_>| results.counted().any(|place| place.traces.contains(&input.message));
         let has_results = inputs.iter().any(is_named);
-        if let Some(problem) = self.unfetched_topic(inputs, results) {
+        if let Some(problem) = self.unfetched_topic(inputs, results, ending) {
             return Some(problem);
         }
         if judgement.dead_letters.values().sum::<u64>() == judgement.inputs {
@@ -83,7 +85,7 @@ impl Case<'_> {
     }
 
     /// Describes a topic whose inputs have no results because the program does not read it.
-    fn unfetched_topic(&self, inputs: &[Input<'_>], results: &Results<'_>) -> Option<String> {
+    fn unfetched_topic(&self, inputs: &[Input<'_>], results: &Results<'_>, ending: Ending) -> Option<String> {
         let is_named =
             |input: &Input<'_>| results.counted().any(|place| place.traces.contains(&input.message));
         let fetched = &self.journal.reads.topics;
@@ -94,8 +96,11 @@ impl Case<'_> {
             true => String::new(),
             false => format!(", but from {}. Correct \"from\"", condense::list(fetched.iter(), ", ")),
         };
+        let until = if let Ending::TimedOut { until, .. } = ending { Some(until) } else { None };
+        let cause = self.explain_failed_start(&ignored[0], until).filter(|_| fetched.is_empty());
+        let cause = cause.map_or_else(String::new, |facts| format!(".{}", facts.trim_end_matches('.')));
         Some(format!(
-            "{} never fetched from {}{others}{}",
+            "{} never fetched from {}{others}{}{cause}",
             self.journal.name,
             ignored[0].partition.topic,
             self.last_words()

@@ -173,6 +173,11 @@ impl Case<'_> {
         format!(" {fact} {MORE_TIME}")
     }
 
+    /// Returns the end of a run, unless it was still running when the end of the scenario stopped the program.
+    fn end_before_stop(&self, run: RunId) -> Option<End> {
+        self.journal.runs[run].end.filter(|end| self.journal.stopped_at.is_none_or(|stop| end.at < stop))
+    }
+
     /// States what happened to an input and what the instance that should process it did last. `progress` is the time
     /// of the last new result, and `until` the end of the wait.
     fn stall_facts(
@@ -198,9 +203,20 @@ impl Case<'_> {
             facts += &self.incident_facts("Then", &self.incidents(Some(fetch.run), fetch.at, None));
         }
         facts.extend(self.refusal(first.message, &gap));
-        if let Some(send) = gap.trace.sends.last() {
+        // A process that has ended could not repeat its failed send, so that is not what holds up the input.
+        if let Some((run, end)) =
+            last_fetch.and_then(|(_, fetch)| Some((fetch.run, self.end_before_stop(fetch.run)?)))
+        {
+            facts += &format!(" {} {}, and the input was not fetched again.", self.who(run), self.ended(end));
+        } else if let Some(send) = gap.trace.sends.last() {
             let failed = self.explain_failed_send(self.attempt(*send), None).facts;
             facts = format!("{facts} As for its result, {failed}");
+            let transaction = self
+                .attempt(*send)
+                .transaction
+                .map(|index| &self.journals[send.journal].output.transactions[index]);
+            let abort = transaction.and_then(|transaction| transaction.abort_requested);
+            facts.extend(abort.map(|at| format!(" It aborted that transaction at {}.", self.time(at))));
         }
         let owner = partition.owners.last().copied().or(partition.last_request).map(|act| act.run);
         // The instance may have been restarted without getting the partition back.

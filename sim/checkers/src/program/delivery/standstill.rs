@@ -8,7 +8,7 @@ use super::Input;
 use crate::mistake::Mistake;
 use crate::program::case::{Case, Explanation};
 use crate::program::concerns::Concern;
-use crate::program::journal::{LastRequest, RequestEnd, RunId, quotation};
+use crate::program::journal::{Act, LastRequest, RequestEnd, RunId, quotation};
 
 /// No library waits this long between two attempts while the cluster is healthy.
 const MAX_BACKOFF: Nanos = Nanos::from_secs(15);
@@ -27,6 +27,7 @@ impl<'a> Case<'a> {
     ) -> Explanation {
         let requests = self.telling_requests(run, input);
         let mut facts: String = requests.iter().map(|last| self.last_request_facts(run, *last)).collect();
+        facts.extend(self.lacking_assignment(run, input));
         let Some(until) =
             until.filter(|until| self.journal.runs[run].end.is_none_or(|end| end.at.time >= *until))
         else {
@@ -65,6 +66,30 @@ impl<'a> Case<'a> {
         Mistake::NotRetried.because(facts)
     }
 
+    /// Explains why a program has fetched nothing at all, if one of its requests has failed.
+    pub(super) fn explain_failed_start(&self, input: &Input<'_>, until: Option<SimTime>) -> Option<String> {
+        let has_failed =
+            |run: &RunId| self.telling_requests(*run, input).iter().any(|(_, last)| last.has_failed());
+        let run = self.journal.latest.values().copied().find(has_failed)?;
+        Some(self.explain_standstill(run, input, until).facts)
+    }
+
+    /// Returns a sentence, after a space, if the partition of an input is in the last assignment of no instance.
+    fn lacking_assignment(&self, run: RunId, input: &Input<'_>) -> Option<String> {
+        let at = self.journal.runs[run].last_assignment?;
+        let is_current = |owner: &Act| {
+            self.journal.latest.get(self.who(owner.run)) == Some(&owner.run)
+                && self.journal.runs[owner.run].last_assignment == Some(owner.at)
+        };
+        let partition = self.journal.input.partition(input.index);
+        // The process may have a further consumer, to which the last assignment went.
+        let has_owner =
+            partition.owners.iter().any(is_current) || partition.last_request.is_some_and(|it| it.at > at);
+        let (who, at) = (self.who(run), self.time(at));
+        (!has_owner)
+            .then(|| format!(" The last assignment of {who}, at {at}, did not have {}.", input.partition))
+    }
+
     /// Returns the last requests for an input's partition and for open transactions, and others that have not succeeded.
     fn telling_requests(&self, run: RunId, input: &Input<'_>) -> Vec<Last<'a>> {
         let all = &self.journal.runs[run].last_requests.by_concern;
@@ -79,11 +104,14 @@ impl<'a> Case<'a> {
         };
         let writes = all.iter().filter(|(concern, _)| matches!(concern, Concern::Write(_)));
         let last_sent = writes.clone().map(|(_, last)| last.sent).max();
-        let failed_write = writes.filter(|(_, last)| !last.has_succeeded()).find(|(concern, last)| {
-            let ended = last.retriable_failure().unwrap_or(last.sent);
-            last_sent.is_some_and(|sent| sent.time <= ended.time + LOG_DELAY)
-                || matches!(concern, Concern::Write(partition) if has_input(partition))
-        });
+        let failed_writes = writes.filter(|(_, last)| !last.has_succeeded());
+        let failed_write = failed_writes.filter(|(concern, _)| !self.is_aborted_write(run, concern)).find(
+            |(concern, last)| {
+                let ended = last.retriable_failure().unwrap_or(last.sent);
+                last_sent.is_some_and(|sent| sent.time <= ended.time + LOG_DELAY)
+                    || matches!(concern, Concern::Write(partition) if has_input(partition))
+            },
+        );
         let is_telling = |(concern, last): &Last<'a>| match concern {
             // An input that has arrived may be waiting behind a failed write.
             Concern::Read(partition) => {
@@ -96,8 +124,23 @@ impl<'a> Case<'a> {
                     && (!last.has_succeeded() || !all.contains_key(&Concern::Read(input.partition.clone())))
             }
             Concern::Offsets | Concern::Coordinator => !last.has_succeeded(),
+            Concern::Metadata(topic) => {
+                let read = all.get(&Concern::Read(input.partition.clone()));
+                let blocks_reads =
+                    *topic == input.partition.topic && read.is_none_or(|read| read.sent < last.sent);
+                last.has_failed() && (blocks_reads || is_fetched && self.journal.is_result_topic(topic))
+            }
         };
         all.iter().filter(is_telling).collect()
+    }
+
+    /// Returns whether the last write of a run to a partition is in a transaction that the run has aborted, after which
+    /// it must not be retried.
+    fn is_aborted_write(&self, run: RunId, concern: &Concern) -> bool {
+        let (Concern::Write(partition), output) = (concern, &self.journal.output) else { return false };
+        let attempt = output.attempts.iter().rfind(|it| it.act.run == run && it.partition == *partition);
+        let transaction = attempt.and_then(|attempt| attempt.transaction);
+        transaction.is_some_and(|index| output.transactions[index].abort_requested.is_some())
     }
 
     /// Returns whether a request that the input depends on has failed, and its library has not repeated it.
@@ -107,8 +150,8 @@ impl<'a> Case<'a> {
         };
         let state = &self.journal.runs[run];
         // A library that has tried several times, or until a timeout, may have left the failure to the program.
-        let is_unreported = last.earlier_failures == 0
-            && failed.time < last.sent.time + MAX_BACKOFF
+        let is_only_attempt = last.earlier_failures == 0 && failed.time < last.sent.time + MAX_BACKOFF;
+        let is_unreported = is_only_attempt
             && state.last_error_line.as_ref().is_none_or(|(at, _)| at.time <= failed.time + LOG_DELAY);
         match concern {
             // Some libraries fetch only while the program polls.
@@ -134,12 +177,12 @@ impl<'a> Case<'a> {
                 let lookup = state.last_requests.by_concern.get(&Concern::Coordinator);
                 is_unreported && lookup.is_none_or(|lookup| lookup.has_succeeded() || lookup.sent < failed)
             }
-            // Without its offsets, a consumer cannot begin to fetch.
+            // Without its offsets, a consumer cannot begin to fetch. Its library logs much else while it waits.
             Concern::Offsets => {
                 let read = state.last_requests.by_concern.get(&Concern::Read(input.partition.clone()));
-                is_unreported && read.is_none_or(|read| read.sent < failed)
+                is_only_attempt && read.is_none_or(|read| read.sent < failed)
             }
-            Concern::Group | Concern::Coordinator => false,
+            Concern::Group | Concern::Coordinator | Concern::Metadata(_) => false,
         }
     }
 
@@ -150,14 +193,16 @@ impl<'a> Case<'a> {
             Concern::Transaction(id) => {
                 format!("the transactional id {}", quotation(id.as_bytes()))
             }
+            Concern::Metadata(topic) => format!("the metadata of {topic}"),
             Concern::Group => "its group".to_owned(),
             Concern::Offsets => "its committed offsets".to_owned(),
             Concern::Coordinator => "a coordinator".to_owned(),
         };
         let end = match last.end {
-            RequestEnd::Open => "had no response yet".to_owned(),
+            RequestEnd::Open => "was still open".to_owned(),
+            // The broker may have responded, for example to a process that was paused.
             RequestEnd::Disconnected(at) => {
-                format!("had no response when its connection ended at {}", self.time(at))
+                format!("ended with its connection at {}, before a response was read", self.time(at))
             }
             RequestEnd::Response(at, error) if error.is_none() => format!("succeeded at {}", self.time(at)),
             RequestEnd::Response(at, error) => format!("failed with {} at {}", error.name(), self.time(at)),

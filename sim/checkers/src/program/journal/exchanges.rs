@@ -8,7 +8,7 @@ use world::SimTime;
 
 use super::input::{self, Commit, PartitionId};
 use super::output::{self, Transaction};
-use super::{Act, Exchange, Journal, MAX_REPEATS, RunId, Shared, Stamp, quotation};
+use super::{Act, Exchange, Journal, MAX_REPEATS, Shared, Stamp, quotation};
 use crate::program::frames::{self, Header, Request, Response};
 
 /// The number of requests of one process that may wait for a response. Older ones count as unanswered.
@@ -140,14 +140,14 @@ impl Journal {
                 Awaits::EndTxn { transaction, commit }
             }
             Request::Join { session_timeout_ms, max_poll_interval_ms } => {
-                self.on_join(act.run, session_timeout_ms.map(millis), millis(max_poll_interval_ms));
+                self.on_join(act, session_timeout_ms.map(millis), millis(max_poll_interval_ms));
                 Awaits::Other
             }
-            Request::Leave => {
+            Request::Leave if self.stopped_at.is_none() => {
                 self.on_leave(act);
                 Awaits::Other
             }
-            Request::Other => Awaits::Other,
+            Request::Leave | Request::Other => Awaits::Other,
         };
         let open = &mut self.runs[act.run].open;
         if open.len() >= MAX_OPEN_REQUESTS {
@@ -157,20 +157,23 @@ impl Journal {
         open.insert((conn, header.correlation_id), OpenRequest { header, sent: act.at, broker, awaits });
     }
 
-    fn on_join(&mut self, id: RunId, session_timeout: Option<Nanos>, max_poll_interval: Nanos) {
-        let run = &mut self.runs[id];
+    fn on_join(&mut self, act: Act, session_timeout: Option<Nanos>, max_poll_interval: Nanos) {
+        let run = &mut self.runs[act.run];
+        run.last_join = Some(act.at);
         run.session_timeout = Some(session_timeout.unwrap_or(CONSUMER_SESSION_TIMEOUT));
         run.max_poll_interval = Some(max_poll_interval).filter(|interval| interval.0 > 0);
         if let Some(at) = run.left_late.take() {
             self.poll_timeouts =
-                Some((self.poll_timeouts.map_or(0, |(count, _)| count) + 1, Act { run: id, at }));
+                Some((self.poll_timeouts.map_or(0, |(count, _)| count) + 1, Act { at, ..act }));
         }
     }
 
     fn on_leave(&mut self, act: Act) {
         let run = &mut self.runs[act.run];
         let is_late = |(assigned, interval): (Stamp, Nanos)| act.at.time >= assigned.time + interval;
-        if run.last_assignment.take().zip(run.max_poll_interval).is_some_and(is_late) {
+        // A member that leaves while it joins again has given up on the rebalance, and not on a slow program.
+        let assigned = run.last_assignment.take().filter(|assigned| run.last_join < Some(*assigned));
+        if assigned.zip(run.max_poll_interval).is_some_and(is_late) {
             run.left_late = Some(act.at);
         }
     }
@@ -231,7 +234,9 @@ impl Journal {
                     .extend(inputs.map(|(topic, count)| (topic, (count, act.at))));
             }
             (_, Response::Assignment(partitions)) => {
-                self.runs[act.run].last_assignment = Some(act.at);
+                if self.stopped_at.is_none() {
+                    self.runs[act.run].last_assignment = Some(act.at);
+                }
                 self.input.on_assignment(act, &partitions);
             }
             _ => {}

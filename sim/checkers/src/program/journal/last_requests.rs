@@ -42,7 +42,7 @@ impl LastRequest {
         matches!(self.end, RequestEnd::Response(_, error) if error.is_none())
     }
 
-    fn has_failed(&self) -> bool {
+    pub fn has_failed(&self) -> bool {
         self.end != RequestEnd::Open && !self.has_succeeded()
     }
 
@@ -64,7 +64,10 @@ impl LastRequests {
         header: Header,
         scope: Scope,
     ) {
-        let Scope { mut concerns, session } = scope;
+        let Scope { mut concerns, session, has_all_topics } = scope;
+        if has_all_topics {
+            concerns.extend(self.by_concern.keys().filter(|it| matches!(it, Concern::Metadata(_))).cloned());
+        }
         if let Some((id, forgotten)) = session
             && let Some(members) = self.sessions.get_mut(&(broker, id))
         {

@@ -124,7 +124,9 @@ pub struct Run {
     /// `None` unless the run has joined a group.
     pub session_timeout: Option<Nanos>,
     pub max_poll_interval: Option<Nanos>,
+    /// Up to the time at which the end of the run stopped the program. `None` after it has left its group.
     pub last_assignment: Option<Stamp>,
+    last_join: Option<Stamp>,
     /// For each input topic: its number of partitions in the last Metadata response that had it, and the time of that.
     partition_counts: SortedMap<Arc<str>, (usize, Stamp)>,
     /// The time at which the run left its group at least `max_poll_interval` after an assignment, until it joins again.
@@ -365,13 +367,6 @@ impl Journal {
         self.input.partitions.keys().copied().flat_map(of)
     }
 
-    /// Returns whether the program habitually commits the offset of its last record, and never that of the next.
-    pub(crate) fn commits_one_short(&self) -> bool {
-        let mut commits =
-            self.all_effective_commits().filter_map(|(_, c)| Some(c.offset.cmp(&c.last_fetched?)));
-        commits.clone().filter(|order| order.is_eq()).count() >= 3 && !commits.any(std::cmp::Ordering::is_gt)
-    }
-
     /// Records an event of the instance `process`.
     pub fn on_event(&mut self, shared: &mut Shared, process: &Arc<str>, event: &SimEventKind) -> Effects {
         if let SimEventKind::Proc(ProcEvent::Started { .. }) = event {
@@ -452,6 +447,7 @@ impl Journal {
             session_timeout: None,
             max_poll_interval: None,
             last_assignment: None,
+            last_join: None,
             partition_counts: SortedMap::new(),
             left_late: None,
             open: SortedMap::new(),

@@ -147,6 +147,7 @@ impl Lab {
             ["after", seconds, ref act @ ..] => {
                 self.later.push((Nanos::from_secs(number(seconds) as u64), act.join(" ")))
             }
+            ["metadata", "failed", error] => self.failed_metadata(error_code(error)),
             ["metadata", partitions] => self.metadata(number(partitions) as usize),
             ["start", "unconnected"] => self.emit(SimEventKind::Proc(ProcEvent::Started { incarnation: 1 })),
             ["dial", id] => {
@@ -216,6 +217,14 @@ impl Lab {
                 DependencyFault::CommitResponseLost,
             ),
             ["join"] => self.join(),
+            ["assign-nothing"] => self.exchange(
+                AnyRequest::SyncGroup(SyncGroupRequest::default()),
+                Some(AnyResponse::SyncGroup(SyncGroupResponse::default())),
+            ),
+            ["join", "failed"] => self.exchange(
+                AnyRequest::JoinGroup(with!(JoinGroupRequest { rebalance_timeout_ms: 5_000 })),
+                None,
+            ),
             ["leave"] => self.exchange(AnyRequest::LeaveGroup(LeaveGroupRequest::default()), None),
             _ => panic!("unknown act {words:?}"),
         }
@@ -252,6 +261,18 @@ impl Lab {
         self.exchange(
             AnyRequest::Metadata(MetadataRequest::default()),
             Some(AnyResponse::Metadata(response)),
+        );
+    }
+
+    fn failed_metadata(&mut self, error_code: i16) {
+        let asked = with!(metadata_request::MetadataRequestTopic { name: Some("orders".into()) });
+        let failed = with!(metadata_response::MetadataResponseTopic {
+            name: Some("orders".into()),
+            error_code: error_code
+        });
+        self.exchange(
+            AnyRequest::Metadata(with!(MetadataRequest { topics: Some(vec![asked]) })),
+            Some(AnyResponse::Metadata(with!(MetadataResponse { topics: vec![failed] }))),
         );
     }
 

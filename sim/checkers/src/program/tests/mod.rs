@@ -43,6 +43,10 @@ fn correct_programs_are_not_accused() {
         ("", "fetch 0 1; commit 0; send 0; fetch 1 2; commit 1; send 1"),
         ("", "fetch 0 2; send 0; kill; start; resume -1; fetch 0 2; send 0; send 1; commit 2"),
         ("", "fetch 0 2; send 0 NOT_ENOUGH_REPLICAS; send 0; send 1 written; commit 2"),
+        // A member that leaves after a failed join has not been slow.
+        ("", "join; fetch 0 2; send 0; send 1; commit 2; wait 5; join failed; leave; join"),
+        // Each automatic commit comes while the last record is being processed.
+        ("", "fetch 0 1; commit 0; send 0; fetch 1 2; commit 1; kill; start; fetch 1 2; commit 1; send 1"),
         ("ordered", "fetch 0 2; send 0; send 1; kill; start; fetch 0 2; send 0; send 1"),
         ("exactly", "fetch 0 2; send shop-0+shop-1+shop-11; commit 2"),
         (
@@ -339,6 +343,28 @@ const MISTAKES: &[(&str, &str, &str, Mistake, &str)] = &[
         Mistake::NotRetried,
         "That OffsetFetch request could be retried and never was, so the likely cause is its library, kgo 1.2.",
     ),
+    (
+        "",
+        "fetch 0 2; send 0; send 1 NOT_ENOUGH_REPLICAS; kill; start; resume failed NOT_COORDINATOR",
+        "no-progress",
+        Mistake::NotRetried,
+        "at 0.1 s. billing was killed at 0.4 s, and the input was not fetched again. The last request",
+    ),
+    (
+        "",
+        "join; fetch 0 1; send 0; assign-nothing",
+        "no-progress",
+        Mistake::Unknown,
+        "The last assignment of billing, at 0.4 s, did not have orders-0.",
+    ),
+    // An aborted write must not be retried.
+    (
+        "",
+        "set transactional; fetch 0 2; send 0; end commit; send 1 NOT_LEADER_OR_FOLLOWER; end abort",
+        "no-progress",
+        Mistake::Unknown,
+        "It aborted that transaction at 0.6 s. The last request of billing for orders-0",
+    ),
     // The library may have given up, and told the program.
     (
         "",
@@ -564,6 +590,16 @@ fn a_wrong_setup_is_a_problem_and_no_finding() {
         ("stdout", "fetch 0 2; send 0; commit 2", "It wrote to invoices"),
         ("most", "fetch 0 2; commit 2", "nothing in invoices contains the name of an input"),
         ("", "print hello", "billing never fetched from orders"),
+        (
+            "",
+            "resume failed NOT_COORDINATOR",
+            "from orders. The last request of billing for its committed offsets",
+        ),
+        (
+            "",
+            "metadata failed TOPIC_AUTHORIZATION_FAILED",
+            "for the metadata of orders, Metadata to broker-1 at 0.1 s, failed with TOPIC_AUTHORIZATION_FAILED",
+        ),
         ("", "set unreadable; fetch 0 2; send 0", "orders-0 could not be read to its end"),
         ("only=refund", "fetch 0 2; send 0; commit 2", "\"only\" matches no value in orders"),
         ("producer", "print hello", "billing sent no record to invoices"),
