@@ -279,7 +279,9 @@ pub enum Error {
     TooMuchUnread { mebibytes: usize },
     #[error("spins in a loop without a system call, and no other thread can end that loop")]
     EndlessLoop,
-    #[error("has computed for {seconds} s of processor time without waiting; look for an endless loop")]
+    #[error(
+        "has computed for {seconds} s of processor time without waiting; look for an endless loop in it or in a library"
+    )]
     EndlessComputation { seconds: u64 },
     #[error(
         "was blocked for {seconds} s by something outside the simulator, such as a named pipe or a device; \

@@ -52,8 +52,9 @@ impl Intercepts {
     /// Returns a warning for each different error that was not injected.
     pub fn warnings(&self) -> impl Iterator<Item = String> + use<> {
         let all = self.0.iter().filter_map(|entry| entry.not_injected.as_ref());
-        let texts =
-            all.map(|(client, reason)| format!("an intercept has let a request of {client} pass: {reason}"));
+        let texts = all.map(|(client, reason)| {
+            format!("an error was not injected into a request of {client}: {reason}")
+        });
         texts.collect::<wire::sorted::SortedSet<_>>().into_iter()
     }
 

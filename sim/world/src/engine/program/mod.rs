@@ -128,7 +128,7 @@ pub enum ProgramError {
     #[error("cannot create HIGHWATER_DIR in the directory for temporary files: {0}")]
     StateDir(String),
     #[error(
-        "has run for {seconds} s of virtual time without waiting for anything; look for a loop that neither sleeps nor polls"
+        "has run for {seconds} s of virtual time without waiting for anything; look for a loop that neither sleeps nor polls, in it or in a library"
     )]
     NeverWaits { seconds: u64 },
     #[error(
@@ -333,7 +333,8 @@ impl World {
             limit.map(|limit| limit.0.saturating_sub(self.processor_times().map(|(_, used)| used.0).sum()));
         let program = self.program(p).expect("only a running program has a deadline");
         if inputs.contains(&Input::Terminate) {
-            program.max_busy = MAX_BUSY_TIME;
+            // The time before the signal was under another limit.
+            (program.busy, program.max_busy) = (Nanos::ZERO, MAX_BUSY_TIME);
         }
         let resume = Resume { monotonic: now.0, wall, inputs, write_limit, processor_budget };
         let slice = match &mut program.executor {
