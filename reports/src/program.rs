@@ -25,6 +25,8 @@ pub struct ProgramReport {
 pub struct Crash {
     /// Signal N is 128 + N.
     pub exit_code: i32,
+    /// True for a signal such as SIGSEGV or SIGABRT, unless it is how the runtime ends after an exception.
+    pub has_fault_signal: bool,
     /// The most telling of its last lines, such as an exception or a panic. It is empty if there is none.
     pub error: String,
     /// The exit code and the error without numbers, ids and addresses. It is equal for the same crash in other runs.

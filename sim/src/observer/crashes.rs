@@ -35,15 +35,33 @@ pub(super) fn fault_signal(exit_code: i32) -> Option<&'static str> {
 pub(super) struct LastErrors {
     exception: Option<(SimTime, String)>,
     other: Option<(SimTime, String)>,
+    /// The type of the exception that `exception` wraps. Python prints it first, and Java last.
+    root_cause: Option<String>,
+    /// True while the exception that wraps `root_cause` is still to come.
+    awaits_wrapper: bool,
 }
 
 impl LastErrors {
     pub(super) fn record(&mut self, at: SimTime, kind: LineKind, line: &str) {
         match (kind, &mut self.exception) {
-            (LineKind::Exception, _) => self.exception = Some((at, line.to_owned())),
+            (_, Some((_, cause))) if line.starts_with("The above exception was the direct cause") => {
+                let kind = cause.split_once(':').map_or(cause.as_str(), |(kind, _)| kind);
+                self.root_cause.get_or_insert_with(|| kind.to_owned());
+                self.awaits_wrapper = true;
+            }
+            (LineKind::Exception, _) => {
+                if !std::mem::take(&mut self.awaits_wrapper) {
+                    self.root_cause = None;
+                }
+                self.exception = Some((at, line.to_owned()));
+            }
             // Rust prints the message of a panic below its place.
             (_, Some((_, panic))) if panic.starts_with("thread '") && panic.ends_with(':') => {
                 *panic = format!("{panic} {line}.");
+            }
+            // An exception without a message says less than the error that is printed as its cause.
+            (_, Some((_, name))) if !name.contains(' ') && line.trim_start().starts_with("Caused by: ") => {
+                *name = format!("{name}: {}", line.trim_start());
             }
             (LineKind::Problem | LineKind::Message, _) => self.other = Some((at, line.to_owned())),
             (LineKind::Routine, _) => {}
@@ -52,12 +70,21 @@ impl LastErrors {
 
     /// Returns the line that best explains an exit, or an empty string.
     fn cause(&self, at: SimTime, exit_code: i32) -> &str {
-        let candidates = [(&self.exception, AFTER_EXCEPTION), (&self.other, AFTER_ERROR)];
+        // A process announces its abort, but a line before a bad memory access is there by chance.
+        let is_unannounced = fault_signal(exit_code).is_some_and(|signal| signal != "SIGABRT");
+        let other = if is_unannounced { &None } else { &self.other };
+        let candidates = [(&self.exception, AFTER_EXCEPTION), (other, AFTER_ERROR)];
         let recent = candidates.into_iter().find_map(|(line, limit)| {
             let limit = if fault_signal(exit_code).is_some() { BEFORE_SIGNAL } else { limit };
             line.as_ref().filter(|(printed, _)| at.since(*printed) <= limit)
         });
         recent.map_or("", |(_, line)| line)
+    }
+
+    /// Returns the type of the exception that the line `error` wraps, or an empty string.
+    fn root_cause_of(&self, error: &str) -> &str {
+        let is_exception = self.exception.as_ref().is_some_and(|(_, line)| line == error);
+        self.root_cause.as_deref().filter(|_| is_exception).unwrap_or("")
     }
 }
 
@@ -89,7 +116,7 @@ struct Distinct {
 impl Crashes {
     pub(super) fn add(&mut self, exit: &Exit<'_>, errors: &LastErrors, output: &Output) {
         let error = errors.cause(exit.at, exit.code);
-        let signature = signature(exit.code, &message(error));
+        let signature = signature(exit.code, &format!("{} {}", message(error), errors.root_cause_of(error)));
         if let Some(known) = self.0.iter_mut().find(|known| known.signature == signature) {
             known.count += 1;
         } else if self.0.len() < MAX_DISTINCT {
@@ -113,6 +140,9 @@ impl Crashes {
             let headline = crash.headline(program, first_at_seconds);
             let report = Crash {
                 exit_code: crash.exit_code,
+                // .NET aborts where other runtimes exit with an error.
+                has_fault_signal: fault_signal(crash.exit_code).is_some()
+                    && !crash.error.starts_with("Unhandled exception"),
                 error: crash.error.clone(),
                 signature: crash.signature.clone(),
                 count: crash.count,
@@ -200,6 +230,7 @@ mod tests {
                 1,
                 "Caused by: d.E: f",
             ),
+            ("AError\n  Caused by: BError: gone\n    at f (a.js:1)".to_owned(), 1, "BError: gone"),
             ("KafkaJSError: gone\n    at f (a.js:1)\n}\nNode.js v20.1.0".to_owned(), 1, "KafkaJSError: gone"),
             ("thread 'main' panicked at a.rs:1:\nno price\nnote: run".to_owned(), 101, "no price"),
             (
@@ -209,6 +240,7 @@ mod tests {
             ),
             ("a.c:7: f: Assertion `p' failed.".to_owned(), 134, "Assertion `p' failed."),
             ("OSError: handled\n...".to_owned(), 139, ""),
+            ("%3|1.2|FAIL| Failed to resolve".to_owned(), 139, ""),
         ];
         for (text, code, error) in cases {
             let crash = &crashes(&[(&text, code)])[0];
@@ -222,6 +254,15 @@ mod tests {
         let errors = |letters: &str| String::from_iter(letters.chars().map(|it| format!("ERROR {it}\n")));
         let text = errors("abcde") + "%0|1.2|FATAL| desynchronized\n" + &errors("fghijklmnopqrstuvwxyz");
         assert!(crashes(&[(&text, 1)])[0].text.contains("desynchronized"));
+    }
+
+    #[test]
+    fn crashes_differ_in_the_exception_that_they_wrap() {
+        let link = "The above exception was the direct cause of the following exception:";
+        let wrapped = |cause: &str| format!("{TRACEBACK}{cause}\n{link}\n{TRACEBACK}a.SendError: failed");
+        let texts = ["KeyError: a", "OSError: b", "KeyError: c"].map(wrapped);
+        let found = crashes(&texts.each_ref().map(|text| (text.as_str(), 1)));
+        assert_eq!(Vec::from_iter(found.iter().map(|crash| crash.count)), [2, 1]);
     }
 
     #[test]

@@ -104,6 +104,13 @@ def test_a_crash_under_retriable_faults_is_reported_and_can_fail(search: Search,
     search(3, f"{options} --fail-on-crash")
 
 
+def test_a_crash_with_a_signal_is_saved_under_any_fault(search: Search) -> None:
+    handler = "producer.produce('invoices', json.dumps(order), on_delivery=lambda error, _: error and os.abort())"
+    test = search(0, "--to invoices --faults rejected-write --seeds 1..1", handler)["test"]
+    assert not test["crashes"][0]["under_retriable_faults"]
+    assert test["saved"][0]["faults"] == "rejected-write"
+
+
 def test_a_seed_that_uses_too_much_processor_time_has_no_verdict(search: Search) -> None:
     test = search(7, "--to invoices --cpu-limit 1s --seeds 1..1", "sum(range(10_000_000)); send()")["test"]
     assert test["unfinished"] == [1]

@@ -2,8 +2,9 @@
 
 use reports::{PlaceRole, Verdict};
 use search::sweep::summary::failure_reason;
+use wire::ErrorCode;
+use world::intercept::Api;
 
-use super::episode::Fault;
 use super::point::Outcome;
 use super::runs::Run;
 use super::setup::Setup;
@@ -37,12 +38,15 @@ pub fn advice(run: &Run) -> Vec<String> {
         let text = "It fails at this rate even without faults. To keep that of the first seeds, add --rate";
         advice.push(format!("{text} {}.", run.setup.rate));
     }
-    let last = run.episodes.last().and_then(|episode| episode.faults.last()).and_then(Fault::aim);
-    // Programs rarely handle the errors of these requests themselves.
-    if let Some(aim) = last.filter(|aim| matches!(aim.outcome, Outcome::Error(_)) && !aim.point.has_effect())
-    {
-        advice.push(format!("To get past a known bug of a library, add --skip-at {}.", aim.point.api));
+    if run.setup.setting.spreads_results {
+        let text = "If it needs as many partitions for results as for inputs, add --partitions";
+        advice.push(format!("{text} {}.", run.setup.partitions));
     }
+    advice.extend(last_unusual_error(run).map(|(api, error)| {
+        format!(
+            "To test the rest without this error, add --skip-at {api}:{error}, or {api} for all its faults."
+        )
+    }));
     let inputs = &run.outcomes().inputs;
     let reads_nothing =
         run.setup.consumes() && !inputs.is_empty() && !inputs.iter().any(|input| input.is_fetched);
@@ -58,6 +62,18 @@ pub fn advice(run: &Run) -> Vec<String> {
         );
     }
     advice
+}
+
+/// Returns the last injected error of a request whose errors programs leave to their library.
+fn last_unusual_error(run: &Run) -> Option<(Api, ErrorCode)> {
+    let faults = run.episodes.iter().flat_map(|episode| &episode.faults);
+    let fired = run.episode_outcomes().into_iter().flat_map(|outcome| outcome.fired);
+    let aims = faults.zip(fired).filter(|(_, has_fired)| *has_fired).filter_map(|(fault, _)| fault.aim());
+    let errors = aims.filter(|aim| !aim.point.has_effect()).filter_map(|aim| match aim.outcome {
+        Outcome::Error(code) => Some((aim.point.api, code)),
+        _ => None,
+    });
+    errors.last()
 }
 
 /// Returns true if a program has fetched input, and nothing but perhaps its log shows what became of it.

@@ -77,10 +77,12 @@ impl Setup {
         // The program must also cope with the input after the last fault. One without input needs time to finish.
         steps.push(json!({ "wait": if self.has_input() { "3s" } else { "15s" } }));
         let partitions = self.setting.partitions.unwrap_or(self.partitions);
-        let assignment: Vec<[u32; 3]> =
-            (0..partitions).map(|partition| [0, 1, 2].map(|replica| 1 + (partition + replica) % 3)).collect();
+        let assignment = |topic: &str| -> Vec<[u32; 3]> {
+            let replicas = |partition| [0, 1, 2].map(|replica| 1 + (partition + replica) % 3);
+            (0..self.partitions_of(topic)).map(replicas).collect()
+        };
         let topics: Vec<Value> =
-            topics.iter().map(|name| json!({ "name": name, "assignment": assignment })).collect();
+            topics.iter().map(|name| json!({ "name": name, "assignment": assignment(name) })).collect();
         let mut document = json!({
             "title": format!("{}: {}", self.name, self.promise()),
             "cluster": { "brokers": BROKERS.len(), "config": cluster_config(partitions) },

@@ -45,7 +45,7 @@ pub enum Outcome {
 }
 
 /// The errors that report a passing state of the cluster, after which the same request can succeed.
-const RETRIABLE: [ErrorCode; 21] = [
+const RETRIABLE: [ErrorCode; 20] = [
     ErrorCode::NOT_LEADER_OR_FOLLOWER,
     ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
     ErrorCode::UNKNOWN_TOPIC_ID,
@@ -61,7 +61,6 @@ const RETRIABLE: [ErrorCode; 21] = [
     ErrorCode::OFFSET_NOT_AVAILABLE,
     ErrorCode::LEADER_NOT_AVAILABLE,
     ErrorCode::LISTENER_NOT_FOUND,
-    ErrorCode::REBOOTSTRAP_REQUIRED,
     ErrorCode::NOT_COORDINATOR,
     ErrorCode::COORDINATOR_NOT_AVAILABLE,
     ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,

@@ -64,6 +64,16 @@ pub struct CrashRecord {
     pub text: String,
     /// True if the run had only retriable faults.
     pub is_retriable: bool,
+    pub has_fault_signal: bool,
+    /// The faults of the run, in words.
+    pub faults: String,
+}
+
+impl CrashRecord {
+    /// Returns true unless the exit may be a correct reaction to the faults.
+    pub fn is_serious(&self) -> bool {
+        self.is_retriable || self.has_fault_signal
+    }
 }
 
 /// What the options, the reference and the search say about the whole test.
@@ -79,6 +89,8 @@ pub struct Basis {
     pub limits: Vec<String>,
     /// A number of partitions with which the program has failed without faults.
     pub unsupported_partitions: Option<u32>,
+    /// True if it has failed without faults when its results had more partitions than its inputs.
+    pub needs_equal_partitions: bool,
     /// The kinds of faults that apply to the program.
     pub kinds: Vec<String>,
     pub named_kinds: u64,
@@ -113,6 +125,8 @@ impl RunRecord {
             error: crash.error.clone(),
             text: crash.text.clone(),
             is_retriable,
+            has_fault_signal: crash.has_fault_signal,
+            faults: run.describe_faults(),
         });
         RunRecord {
             shard,
@@ -197,6 +211,7 @@ impl Basis {
             labels: setup.places().into_iter().map(|place| (place.clone(), setup.label(&place))).collect(),
             findings: reference.map(Reference::findings).unwrap_or_default(),
             limits: reference.map(Reference::limits).unwrap_or_default(),
+            needs_equal_partitions: setup.needs_equal_partitions,
             unsupported_partitions: setup.unsupported_partitions,
             kinds: kinds.map(|kind| kind.name()).collect(),
             named_kinds,

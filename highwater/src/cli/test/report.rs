@@ -177,7 +177,7 @@ fn suite(summary: &Summary<'_>) -> Suite {
     let warnings = results.warnings.iter().map(|warning| remark(&warning.name, warning.seed, &warning.text));
     let crashes = results.crashes.iter().map(|group| {
         let rule = if group.first.is_retriable { RETRIABLE_CRASH_WARNING } else { CRASH_WARNING };
-        remark(rule, group.seed, &group.first.text)
+        remark(rule, group.seed, results.text_of(group))
     });
     suite.cases.extend(warnings.chain(crashes).zip(1..).map(|(warning, number)| Case {
         name: format!("warning {number} about {name}: {}", warning.rule),

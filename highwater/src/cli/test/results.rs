@@ -93,6 +93,7 @@ impl Results {
     pub fn set_basis(&mut self, basis: Basis) {
         let old = std::mem::replace(&mut self.basis, basis);
         self.basis.unsupported_partitions = self.basis.unsupported_partitions.or(old.unsupported_partitions);
+        self.basis.needs_equal_partitions |= old.needs_equal_partitions;
         for (name, point) in old.points {
             let known = self.basis.points.entry(name).or_insert(point);
             known.outcomes = known.outcomes.max(point.outcomes);
@@ -137,8 +138,14 @@ impl Results {
         self.totals.runs > 0 && !self.has_failure() && self.kinds.values().all(|count| count.fired == 0)
     }
 
-    pub fn retriable_crashes(&self) -> impl Iterator<Item = &CrashGroup> {
-        self.crashes.iter().filter(|group| group.first.is_retriable)
+    /// Returns the text of a crash. A run is shrunk before it is saved, and then crashes at other times.
+    pub fn text_of<'a>(&'a self, group: &'a CrashGroup) -> &'a str {
+        let saved = self.saved.get(&group.seed).and_then(|saved| saved.crashes.get(&group.first.signature));
+        saved.unwrap_or(&group.first.text)
+    }
+
+    pub fn serious_crashes(&self) -> impl Iterator<Item = &CrashGroup> {
+        self.crashes.iter().filter(|group| group.first.is_serious())
     }
 }
 

@@ -161,6 +161,11 @@ impl Run {
         self
     }
 
+    pub fn describe_faults(&self) -> String {
+        let faults: Vec<String> = self.episodes.iter().map(Episode::describe).collect();
+        if faults.is_empty() { "none".to_owned() } else { faults.join(", ") }
+    }
+
     pub fn episode_outcomes(&self) -> Vec<EpisodeOutcome> {
         let steps = &self.result.report.steps;
         let start_of =

@@ -1,5 +1,6 @@
 //! A run that failed or crashed, as a scenario file that stands alone, with all that its programs have printed.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use reports::Verdict;
@@ -7,14 +8,13 @@ use search::sweep::summary::failure_reason;
 use serde::{Deserialize, Serialize};
 
 use super::advice::advice;
-use super::episode::Episode;
 use super::runs::{Executor, Run};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SavedRun {
     pub seed: u64,
-    /// The signatures of its crashes.
-    pub crashes: Vec<String>,
+    /// The texts of its crashes, by their signatures.
+    pub crashes: BTreeMap<String, String>,
     /// The checker or the verdict.
     pub name: String,
     pub reason: String,
@@ -41,17 +41,15 @@ impl SavedRun {
             Some(violation) => violation.explanation.clone(),
             None => failure_reason(report),
         };
-        let faults: Vec<String> = run.episodes.iter().map(Episode::describe).collect();
-        let faults = if faults.is_empty() { "none".to_owned() } else { faults.join(", ") };
         let styled = reports::terminal::render_with_width(report, crate::cli::out::width());
         SavedRun {
             seed: run.seed(),
-            crashes: run.crashes().map(|crash| crash.signature.clone()).collect(),
+            crashes: run.crashes().map(|crash| (crash.signature.clone(), crash.text.clone())).collect(),
             name: deciding
                 .map_or_else(|| report.verdict.label().to_lowercase(), |finding| finding.name.clone()),
             reason,
             advice: advice(run),
-            faults: run.setup.reference.is_none().then_some(faults),
+            faults: run.setup.reference.is_none().then(|| run.describe_faults()),
             setting: run.setup.setting.describe().join(", "),
             is_rejected: run.is_rejected,
             scenario: search::shrink::write::text(&run.setup.document(&run.episodes)),

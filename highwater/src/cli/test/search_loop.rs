@@ -24,10 +24,13 @@ use super::saved::SavedRun;
 use super::shrink::{isolate, shrink};
 use crate::cli::out;
 
-/// The most runs that are saved for one kind of failure. Different bugs can have the same symptom.
-const MAX_SAVED_FAILURES: usize = 3;
-/// The most crashes that are shrunk and saved.
-const MAX_SAVED_CRASHES: usize = 10;
+/// The most runs that are saved for one kind of failure, and the most of them that are fully shrunk. Different bugs can
+/// have the same symptom.
+pub const MAX_SAVED_FAILURES: usize = 10;
+const MAX_SHRUNK_FAILURES: usize = 3;
+/// The most crashes that are saved, and the most of them that are shrunk first.
+const MAX_SAVED_CRASHES: usize = 50;
+const MAX_SHRUNK_CRASHES: usize = 10;
 
 /// The state of a test while it runs seeds. Its errors are complete messages for the user.
 pub struct SearchLoop<'a, 'b> {
@@ -41,7 +44,7 @@ pub struct SearchLoop<'a, 'b> {
     planned: u64,
     /// The faults of the saved runs of each kind of failure.
     saved_failures: BTreeMap<(Verdict, FailureKind), Vec<BTreeSet<String>>>,
-    saved_crashes: BTreeSet<String>,
+    saved_crashes: BTreeSet<(String, bool)>,
     last_basis: Option<Basis>,
 }
 
@@ -180,13 +183,8 @@ impl<'a, 'b> SearchLoop<'a, 'b> {
         loop {
             let has_failed = !run.has_passed() && !run.is_unfinished();
             let smallest = if has_failed { self.shrink_failure(run.clone()) } else { run.clone() };
-            let partitions = smallest.setup.setting.partitions;
-            let needs_only_partitions =
-                smallest.episodes.is_empty() && smallest.setup.setting.describe().len() == 1;
-            if let Some(count) = partitions.filter(|_| has_failed && needs_only_partitions) {
-                // A program may be written for its topics, as one is that assigns their partitions itself.
-                (self.test.setup.varies_partitions, self.test.setup.unsupported_partitions) =
-                    (false, Some(count));
+            if has_failed && smallest.episodes.is_empty() {
+                self.test.setup.avoid_partitions_of(smallest.setup.setting);
             }
             while !self.has_outdated_scenario(&run) && !self.is_supported(&smallest) {
                 self.extend_reference(&smallest)?;
@@ -216,6 +214,8 @@ impl<'a, 'b> SearchLoop<'a, 'b> {
         let Some(goal) = Goal::from_run(&run.result, None).filter(|_| !self.test.args.live) else {
             return run;
         };
+        let saved = self.saved_failures.get(&Failures::key(&line(&run)));
+        let is_frequent = saved.is_some_and(|saved| saved.len() >= MAX_SHRUNK_FAILURES);
         // The shrunk run stands for its group.
         let group = self.test.args.keep_going.then(|| Failures::key(&line(&run)));
         let fails_alike = |smaller: &Run| {
@@ -224,7 +224,8 @@ impl<'a, 'b> SearchLoop<'a, 'b> {
         };
         // A program that ends a run early has often used up a limit, which each attempt would have to reach again.
         match run.result.failure {
-            Some(RunFailure::Expectation(_)) if !run.episodes.is_empty() => {
+            _ if run.episodes.is_empty() => shrink(run, &self.test.executor, &fails_alike),
+            ref failure if is_frequent || matches!(failure, Some(RunFailure::Expectation(_))) => {
                 // A failure that needs no fault is worth the further attempts, since its setting may be the cause.
                 let without_faults = self.test.executor.run(run.setup.clone(), Vec::new(), run.seed());
                 match without_faults.ok().filter(fails_alike) {
@@ -245,8 +246,9 @@ impl<'a, 'b> SearchLoop<'a, 'b> {
         } else if run.is_unfinished() {
             self.test.results.unfinished.is_empty().then(|| SavedRun::new(run, &self.test.executor))
         } else if self.is_known_failure(run) {
-            None
+            self.save_crash(run)
         } else {
+            self.saved_crashes.extend(self.new_crashes(run).iter().map(|crash| crash_key(run, crash)));
             self.saved_failures.entry(Failures::key(&line(run))).or_default().push(labels(run));
             Some(SavedRun::new(run, &self.test.executor))
         };
@@ -255,21 +257,29 @@ impl<'a, 'b> SearchLoop<'a, 'b> {
         if out::closed() { Err(Stop::Early(StopReason::OutputClosed)) } else { Ok(()) }
     }
 
-    /// Shrinks a run that has passed, if it is the first in which the program has some crash under retriable faults.
-    fn save_crash(&mut self, run: &Run) -> Option<SavedRun> {
-        if !run.episodes.iter().all(Episode::is_retriable) || self.saved_crashes.len() >= MAX_SAVED_CRASHES {
-            return None;
+    /// Returns the serious crashes of a run that no saved run has.
+    fn new_crashes<'r>(&self, run: &'r Run) -> Vec<&'r Crash> {
+        if self.saved_crashes.len() >= MAX_SAVED_CRASHES {
+            return Vec::new();
         }
-        let new: Vec<&Crash> =
-            run.crashes().filter(|it| !self.saved_crashes.contains(&it.signature)).collect();
+        let is_retriable = run.episodes.iter().all(Episode::is_retriable);
+        let serious = run.crashes().filter(|crash| is_retriable || crash.has_fault_signal);
+        serious.filter(|crash| !self.saved_crashes.contains(&crash_key(run, crash))).collect()
+    }
+
+    /// Saves a run if it is the first in which the program has some serious crash.
+    fn save_crash(&mut self, run: &Run) -> Option<SavedRun> {
+        let new = self.new_crashes(run);
+        let shrinks =
+            run.has_passed() && !self.test.args.live && self.saved_crashes.len() < MAX_SHRUNK_CRASHES;
         let seconds = new.first()?.first_at_seconds;
-        self.saved_crashes.extend(new.iter().map(|crash| crash.signature.clone()));
+        self.saved_crashes.extend(new.iter().map(|crash| crash_key(run, crash)));
         let has_crashes = |run: &Run| {
             run.has_passed()
                 && new.iter().all(|crash| run.crashes().any(|it| it.signature == crash.signature))
         };
         let executor = &self.test.executor;
-        let smaller = (!self.test.args.live).then(|| isolate(run.clone(), seconds, executor, &has_crashes));
+        let smaller = shrinks.then(|| isolate(run.clone(), seconds, executor, &has_crashes));
         Some(SavedRun::new(smaller.as_ref().unwrap_or(run), executor))
     }
 
@@ -291,6 +301,11 @@ impl<'a, 'b> SearchLoop<'a, 'b> {
 fn line(run: &Run) -> RunSummary {
     let faults = run.kinds().map(FaultKind::name).collect();
     RunSummary { faults, failure: run.failure_kind.clone(), ..RunSummary::from_report(0, &run.result.report) }
+}
+
+/// A crash with a signal is saved again when it first happens under retriable faults, since the report names that run.
+fn crash_key(run: &Run, crash: &Crash) -> (String, bool) {
+    (crash.signature.clone(), run.episodes.iter().all(Episode::is_retriable))
 }
 
 fn labels(run: &Run) -> BTreeSet<String> {

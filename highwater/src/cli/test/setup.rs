@@ -66,6 +66,8 @@ pub struct Setup {
     pub varies_partitions: bool,
     /// A number of partitions with which the program has failed without faults.
     pub unsupported_partitions: Option<u32>,
+    /// True if it has failed without faults when its results had more partitions than its inputs.
+    pub needs_equal_partitions: bool,
     pub skipped: Vec<FaultKind>,
     pub exclusions: Vec<Exclusion>,
     pub setting: Setting,
@@ -155,6 +157,7 @@ impl Setup {
             is_rate_given: args.rate.is_some(),
             varies_partitions: args.partitions.is_none(),
             unsupported_partitions: None,
+            needs_equal_partitions: false,
             skipped: args.skip.clone(),
             exclusions: args.skip_at.clone(),
             setting: Setting::default(),

@@ -10,9 +10,10 @@ use search::sweep::show::{MAX_SEED_RANGES, Status, SweepInfo};
 use serde_json::{Value, json};
 
 use super::advice::MAX_QUOTED_LINES;
-use super::record::RUN_WARNING;
+use super::record::{CrashRecord, RUN_WARNING};
 use super::results::{CrashGroup, FaultCount, Results};
 use super::saved::SavedRun;
+use super::search_loop::MAX_SAVED_FAILURES;
 use super::setup::Setup;
 use crate::cli::out;
 
@@ -61,21 +62,22 @@ impl Summary<'_> {
 
     // --- paragraphs, each followed by an empty line
 
-    /// Renders the warnings, and then the crashes. Those under retriable faults come last, next to the verdict.
+    /// Renders the warnings, and then the crashes. The serious ones come last, next to the verdict.
     pub fn warnings(&self, is_verbose: bool) -> String {
         let mut text = String::new();
         for warning in &self.results.warnings {
             text += &(hanging(&format!("warning, seed {}: ", warning.seed), &warning.text) + "\n");
         }
-        for CrashGroup { first, seed, .. } in self.results.crashes.iter().filter(|it| !it.first.is_retriable)
+        for CrashGroup { first, seed, .. } in self.results.crashes.iter().filter(|it| !it.first.is_serious())
         {
             // To exit is a correct reaction to these faults, so the error says enough.
             let short =
                 format!("{} crashed with exit code {}:\n  | {}", first.program, first.exit_code, first.error);
             let crash = if is_verbose || first.error.is_empty() { &first.text } else { &short };
-            text += &(hanging(&format!("warning, seed {seed}: "), crash) + "\n");
+            text += &hanging(&format!("warning, seed {seed}: "), crash);
+            text += &(hanging("  faults: ", &first.faults) + "\n");
         }
-        text.extend(self.results.retriable_crashes().map(|group| self.crash(group) + "\n"));
+        text.extend(self.results.serious_crashes().map(|group| self.crash(group) + "\n"));
         for (seed, reason) in self.results.unfinished.iter().take(MAX_LISTED) {
             text += &hanging(&format!("seed {seed} has no verdict: "), reason);
             text += &(self.results.saved.get(seed).map_or(String::new(), |saved| self.origin(saved)) + "\n");
@@ -84,17 +86,13 @@ impl Summary<'_> {
     }
 
     fn crash(&self, group: &CrashGroup) -> String {
-        let label = format!("CRASH under retriable faults, seed {}: ", group.seed);
-        let saved = self
-            .results
-            .saved
-            .get(&group.seed)
-            .filter(|saved| saved.crashes.contains(&group.first.signature));
+        let (CrashGroup { first, seed, .. }, text) = (group, self.results.text_of(group));
+        let label = format!("CRASH{}, seed {seed}: ", circumstances(first));
+        let saved = self.results.saved.get(seed).filter(|saved| saved.crashes.contains_key(&first.signature));
+        let origin = saved.map_or_else(|| hanging("  faults: ", &first.faults), |saved| self.origin(saved));
         // The lines of a crash are already chosen, and the first may be the library's reason.
-        let quoted: String = group.first.text.lines().skip(1).flat_map(|line| [line, "\n"]).collect();
-        hanging(&label, first_line(&group.first.text))
-            + &quoted
-            + &saved.map_or(String::new(), |saved| self.origin(saved))
+        let quoted: String = text.lines().skip(1).flat_map(|line| [line, "\n"]).collect();
+        hanging(&label, first_line(text)) + &quoted + &origin
     }
 
     pub fn failure(&self, group: &FailureGroup, saved: &[&SavedRun]) -> String {
@@ -102,6 +100,14 @@ impl Summary<'_> {
         if group.runs() > 1 {
             let seeds = group.seed_lines(self.plan, MAX_SEED_RANGES).join("");
             text += &hanging("", &format!("{}, {seeds}", group.title()));
+            if (1..group.runs()).contains(&(saved.len() as u64)) {
+                text += &hanging(
+                    "",
+                    &format!(
+                        "Those that are not shown have all faults of one that is, or came after {MAX_SAVED_FAILURES} were saved."
+                    ),
+                );
+            }
         }
         for saved in saved {
             let label = saved
@@ -204,6 +210,10 @@ impl Summary<'_> {
             let name = &self.setup.name;
             format!("With --partitions {count}, {name} fails even without faults, so the number was not varied further.")
         }));
+        notes.extend(results.basis.needs_equal_partitions.then(|| {
+            let name = &self.setup.name;
+            format!("With more partitions for results than for inputs, {name} fails even without faults, so they were kept equal.")
+        }));
         notes.extend(self.notes_on_faults());
         notes.extend((!self.setup.has_delivery()).then(|| UNCHECKED.to_owned()));
         notes
@@ -222,10 +232,7 @@ impl Summary<'_> {
                 .then(|| format!("and {} more", combinations.len() - MAX_LISTED)),
         );
         if !missed.is_empty() {
-            notes.push(format!(
-                "Faults that never fired, since their request did not come: {}.",
-                missed.join(", ")
-            ));
+            notes.push(format!("Faults that never fired: {}.", missed.join(", ")));
         }
         let tried = kinds(|count| count.tried > 0).count();
         if tried < all.len() {
@@ -248,9 +255,15 @@ impl Summary<'_> {
     pub fn scope(&self) -> Vec<String> {
         let habits = self.results.warnings.iter().filter(|warning| warning.name != RUN_WARNING);
         let habits = habits.map(|warning| format!("warning, seed {}: {}", warning.seed, warning.text));
-        let crashes = self.results.retriable_crashes();
-        let crashes = crashes
-            .map(|group| format!("crash under retriable faults, seed {}: {}", group.seed, group.first.text));
+        let crashes = self.results.serious_crashes();
+        let crashes = crashes.map(|group| {
+            format!(
+                "crash{}, seed {}: {}",
+                circumstances(&group.first),
+                group.seed,
+                self.results.text_of(group)
+            )
+        });
         self.lines().into_iter().chain(crashes).chain(habits).collect()
     }
 
@@ -266,10 +279,12 @@ impl Summary<'_> {
         } else {
             basis.count_varies.then(|| "the number of results varies".to_owned())
         };
-        let crashes =
-            self.results.retriable_crashes().next().map(|_| "it crashes under retriable faults".to_owned());
+        let worst = self.results.serious_crashes().max_by_key(|group| group.first.is_retriable);
+        let crashes = worst.map(|group| format!("it crashes{}", circumstances(&group.first)));
         let partitions =
             basis.unsupported_partitions.map(|_| format!("only with {} partitions", self.setup.partitions));
+        let partitions = partitions
+            .or(basis.needs_equal_partitions.then(|| "only with equally many partitions".to_owned()));
         let all: Vec<String> = limit.into_iter().chain(partitions).chain(crashes).collect();
         match self.status() {
             Status::Fail if self.results.is_untested() => Some("no fault fired".to_owned()),
@@ -305,8 +320,8 @@ impl Summary<'_> {
     // --- JSON
 
     pub fn warnings_json(&self) -> Value {
-        let warnings = self.results.warnings.iter().map(|it| (it.name.as_str(), &it.text, it.seed));
-        let crashes = self.results.crashes.iter().map(|it| (RUN_WARNING, &it.first.text, it.seed));
+        let warnings = self.results.warnings.iter().map(|it| (it.name.as_str(), it.text.as_str(), it.seed));
+        let crashes = self.results.crashes.iter().map(|it| (RUN_WARNING, self.results.text_of(it), it.seed));
         warnings
             .chain(crashes)
             .map(|(name, text, seed)| json!({ "name": name, "text": text, "seed": seed }))
@@ -351,6 +366,11 @@ impl Summary<'_> {
     }
 }
 
+/// Returns what makes a crash serious, after a space.
+fn circumstances(crash: &CrashRecord) -> &'static str {
+    if crash.is_retriable { " under retriable faults" } else { " with a signal" }
+}
+
 fn first_line(text: &str) -> &str {
     text.lines().next().unwrap_or_default()
 }
@@ -363,6 +383,9 @@ fn hanging(label: &str, text: &str) -> String {
         .subsequent_indent(&indent)
         .word_splitter(textwrap::WordSplitter::NoHyphenation);
     let (first, rest) = text.split_once('\n').unwrap_or((text, ""));
-    let quoted = rest.lines().skip(rest.lines().count().saturating_sub(MAX_QUOTED_LINES));
-    quoted.fold(textwrap::fill(first, options) + "\n", |all, line| all + line + "\n")
+    let lines: Vec<&str> = rest.lines().collect();
+    let (dropped, kept) = lines.split_at(lines.len().saturating_sub(MAX_QUOTED_LINES));
+    // Without its heading, the last part of a quote would seem to belong to the first.
+    let heading = dropped.iter().rfind(|line| !line.starts_with("  |"));
+    heading.into_iter().chain(kept).fold(textwrap::fill(first, options) + "\n", |all, line| all + line + "\n")
 }

@@ -263,13 +263,17 @@ impl Planner {
     /// Returns a number that is low for what should be tried soon.
     fn cost(&self, combination: &Combination) -> u64 {
         let Combination { point, outcome, repeats } = combination;
+        let similar_tries = self.tries_of_kind.get(&combination.of_kind()).copied().unwrap_or(0);
+        let is_rejection = outcome.kind(point) == FaultKind::RejectedRequest;
         let weight = match outcome {
             // A handler makes several writes, and the kill must land after the right one.
             Outcome::KillBefore | Outcome::KillAfter if point.is_local() => 1,
             Outcome::LostResponse => 4,
             Outcome::LostRequest | Outcome::BrokerDown => 6,
             Outcome::BrokerKillBefore | Outcome::BrokerKillAfter => 8,
-            Outcome::Error(_) if outcome.kind(point) == FaultKind::RejectedRequest => 12,
+            // Libraries have one path for all errors that they do not expect, so the first try tells the most.
+            Outcome::Error(_) if is_rejection && similar_tries == 0 => 6,
+            Outcome::Error(_) if is_rejection => 12,
             Outcome::Error(_) | Outcome::Unavailable => 4,
             // A process that dies at a request without an effect is in the same state as at any other time.
             Outcome::KillBefore | Outcome::KillAfter | Outcome::Pause if !point.has_effect() => 40,
@@ -284,7 +288,6 @@ impl Planner {
         let (index, shards) = self.shard;
         let is_elsewhere = xxh3_64(outcome.describe(point).as_bytes()) % shards != index - 1;
         let tries = self.tries.get(combination).copied().unwrap_or(0) + u64::from(is_elsewhere);
-        let similar_tries = self.tries_of_kind.get(&combination.of_kind()).copied().unwrap_or(0);
         let interest = if point.has_effect() { 2 } else { 3 } * if is_routine { 3 } else { 1 };
         weight * interest * (2 + 3 * tries + similar_tries)
     }
