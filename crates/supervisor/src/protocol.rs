@@ -280,7 +280,7 @@ pub enum Error {
     #[error("spins in a loop without a system call, and no other thread can end that loop")]
     EndlessLoop,
     #[error(
-        "has computed for {seconds} s of processor time without waiting; look for an endless loop in it or in a library"
+        "has computed for {seconds} s of processor time without waiting; look for an endless loop or a busy wait, in it or in a library"
     )]
     EndlessComputation { seconds: u64 },
     #[error(

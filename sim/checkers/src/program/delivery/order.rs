@@ -103,13 +103,20 @@ impl Case<'_> {
                 self.time(attempt.act.at)
             ))
         });
+        let suspicion = (late.place.is_some() && late_act.run == early_act.run).then(|| {
+            format!(
+                " Unless the program made them in that order, the cause may be {}.",
+                self.library(late_act.run)
+            )
+        });
         Mistake::Unknown.because(format!(
-            "{} {verb} {noun} at {}, and {} {verb} the other at {}.{}",
+            "{} {verb} {noun} at {}, and {} {verb} the other at {}.{}{}",
             self.who(late_act.run),
             self.time(late_act.at),
             self.who(early_act.run),
             self.time(early_act.at),
-            failure.unwrap_or_default()
+            failure.unwrap_or_default(),
+            suspicion.unwrap_or_default()
         ))
     }
 }

@@ -474,7 +474,11 @@ impl<'a> Case<'a> {
                 self.time(owner.at),
                 input.offset
             ),
-            _ => format!("Nothing beyond offset {} was committed", input.offset),
+            (Some(commit), ..) if self.journal.is_effective(commit) => {
+                let at = self.time(self.journal.time_of(commit));
+                format!("Its commit of offset {} took effect only at {at}", commit.offset)
+            }
+            _ => format!("Nothing beyond offset {} was committed by then", input.offset),
         }
     }
 }

@@ -122,6 +122,7 @@ impl Case<'_> {
             self.own_exits().filter(|crash| has_fetched(crash) || Some(crash.1.at) > progress).collect();
         if let [.., (run, end)] = crashes[..]
             && crashes.len() >= LOOP
+            && !self.has_steady_successor(run, first, until)
         {
             let count = self.fetched(first).map_or(0, |fetched| u64::from(fetched.count));
             let fetched =
@@ -171,6 +172,14 @@ impl Case<'_> {
             _ => return String::new(),
         };
         format!(" {fact} {MORE_TIME}")
+    }
+
+    /// Returns whether the instance of a run has joined its group again, and then stayed up without fetching an input.
+    fn has_steady_successor(&self, run: RunId, input: &Input<'_>, until: SimTime) -> bool {
+        let Some(&next) = self.journal.latest.get(self.who(run)) else { return false };
+        self.end_before_stop(next).is_none()
+            && self.journal.runs[next].last_assignment.is_some_and(|at| at.time + RETRY_PAUSE < until)
+            && self.fetches(input).iter().all(|fetch| fetch.run != next)
     }
 
     /// Returns the end of a run, unless it was still running when the end of the scenario stopped the program.

@@ -124,6 +124,8 @@ impl Journal {
             Request::Software { name, version } => {
                 let libraries = &mut self.runs[act.run].libraries;
                 if !name.is_empty() && libraries.len() < MAX_REPEATS {
+                    // A library that does not know its version gives a word such as "dev".
+                    let version = if version.contains(char::is_numeric) { &*version } else { "" };
                     libraries.insert(quotation(format!("{name} {version}").as_bytes()));
                 }
                 // Sarama, and KafkaJS and kafka-go, which give no name, read the clock when they build a request.

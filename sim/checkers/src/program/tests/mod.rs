@@ -357,6 +357,14 @@ const MISTAKES: &[(&str, &str, &str, Mistake, &str)] = &[
         Mistake::Unknown,
         "The last assignment of billing, at 0.4 s, did not have orders-0.",
     ),
+    // The crashes are over, and something else holds up the last instance.
+    (
+        "",
+        "fetch 0 2; send 0; exit 1; start; fetch 0 2; exit 1; start; join; resume failed NOT_COORDINATOR",
+        "no-progress",
+        Mistake::NotRetried,
+        "billing exited with code 1 at 0.6 s, and the input was not fetched again.",
+    ),
     // An aborted write must not be retried.
     (
         "",
