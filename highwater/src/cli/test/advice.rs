@@ -38,7 +38,7 @@ pub fn advice(run: &Run) -> Vec<String> {
         let text = "It fails at this rate even without faults. To keep that of the first seeds, add --rate";
         advice.push(format!("{text} {}.", run.setup.rate));
     }
-    if run.setup.setting.spreads_results {
+    if run.is_minimal && run.setup.setting.spreads_results {
         let text = "If it needs as many partitions for results as for inputs, add --partitions";
         advice.push(format!("{text} {}.", run.setup.partitions));
     }
@@ -64,9 +64,12 @@ pub fn advice(run: &Run) -> Vec<String> {
     advice
 }
 
-/// Returns the last injected error of a request whose errors programs leave to their library.
+/// Returns the last injected error that the failure needs, of a request whose errors programs leave to their library.
 fn last_unusual_error(run: &Run) -> Option<(Api, ErrorCode)> {
     let faults = run.episodes.iter().flat_map(|episode| &episode.faults);
+    if !run.is_minimal && faults.clone().count() > 1 {
+        return None;
+    }
     let fired = run.episode_outcomes().into_iter().flat_map(|outcome| outcome.fired);
     let aims = faults.zip(fired).filter(|(_, has_fired)| *has_fired).filter_map(|(fault, _)| fault.aim());
     let errors = aims.filter(|aim| !aim.point.has_effect()).filter_map(|aim| match aim.outcome {

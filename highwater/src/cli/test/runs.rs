@@ -67,6 +67,8 @@ pub struct Run {
     pub help: Option<String>,
     /// True if its scenario passes, but it cannot serve as the reference.
     pub is_rejected: bool,
+    /// True if it fails only with each of its faults, and with each part of its setting.
+    pub is_minimal: bool,
 }
 
 /// The reason why a test ends before its last seed.
@@ -290,7 +292,16 @@ impl Executor {
                 (CandidateRun { report, waits: Vec::new(), failure: None }, Vec::new(), None)
             }
         };
-        Ok(Run { setup, episodes, result, census, failure_kind, help: None, is_rejected: false })
+        Ok(Run {
+            setup,
+            episodes,
+            result,
+            census,
+            failure_kind,
+            help: None,
+            is_rejected: false,
+            is_minimal: false,
+        })
     }
 
     /// Repeats a simulated run, and returns all that its programs have printed.

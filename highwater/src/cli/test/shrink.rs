@@ -30,6 +30,7 @@ pub fn shrink(run: Run, executor: &Executor, is_wanted: &dyn Fn(&Run) -> bool) -
     if shrinker.best.setup.instances > 1 {
         shrinker.attempt(shrinker.best.setup.with_one_instance(), shrinker.best.episodes.clone());
     }
+    shrinker.best.is_minimal = !shrinker.must_stop();
     shrinker.best
 }
 
@@ -55,13 +56,16 @@ impl Shrinker<'_> {
     fn attempt(&mut self, setup: Setup, episodes: Vec<Episode>) -> bool {
         // With input, the program is known to pass without faults in the default setting.
         let is_reference = episodes.is_empty() && setup.has_input() && setup.setting == Setting::default();
-        if is_reference || self.attempts == MAX_ATTEMPTS || self.executor.is_overdue() || pool::interrupted()
-        {
+        if is_reference || self.must_stop() {
             return false;
         }
         self.attempts += 1;
         let run = self.executor.run(setup, episodes, self.best.seed());
         run.ok().filter(self.is_wanted).map(|run| self.best = run).is_some()
+    }
+
+    fn must_stop(&self) -> bool {
+        self.attempts == MAX_ATTEMPTS || self.executor.is_overdue() || pool::interrupted()
     }
 
     fn attempt_episodes(&mut self, episodes: Vec<Episode>) -> bool {

@@ -323,9 +323,8 @@ impl Planner {
             return false;
         }
         // The cause of a recovery often does harm when it strikes again during that recovery.
-        let cause =
-            episode.faults.iter().find(|fault| all.contains(&fault.kind())).filter(|_| rng.below(3) > 0);
-        let fault = cause.cloned().unwrap_or_else(|| match pick(rng, &all) {
+        let cause = episode.faults.iter().filter_map(repetition).find(|fault| all.contains(&fault.kind()));
+        let fault = cause.filter(|_| rng.below(3) > 0).unwrap_or_else(|| match pick(rng, &all) {
             // Its even forms need the start of a run.
             FaultKind::Rebalance => Fault::Named(FaultKind::Rebalance, 1),
             kind => Fault::Named(kind, rng.below(6)),
@@ -351,6 +350,16 @@ impl Slot {
     }
 }
 
+/// Returns a fault that can overlap another, and that brings about the same recovery as this one.
+fn repetition(fault: &Fault) -> Option<Fault> {
+    match fault.kind() {
+        kind if OVERLAPPING.contains(&kind) => Some(fault.clone()),
+        kind if kind.stops_broker() => Some(Fault::Named(FaultKind::LeaderChange, 0)),
+        kind if kind.kills_program() => Some(Fault::Named(FaultKind::Restart, 0)),
+        _ => None,
+    }
+}
+
 /// Prefers sites that are simple, quick and reliable, and more strictly so for the first try.
 fn choose_site<'a>(sites: &[&'a Site], is_tried: bool, rng: &mut SimRng) -> &'a Site {
     let noise = if is_tried { 100 } else { 20 };
@@ -365,4 +374,28 @@ fn choose_site<'a>(sites: &[&'a Site], is_tried: bool, rng: &mut SimRng) -> &'a 
 /// Returns the names of a run's warnings, and the signatures of its crashes.
 fn habits(run: &Run) -> impl Iterator<Item = String> {
     run.warning_names().map(str::to_owned).chain(run.crashes().map(|crash| crash.signature.clone()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cli::test::setup::tests::setup;
+
+    #[test]
+    fn the_cause_of_a_recovery_is_the_most_frequent_overlap() {
+        let planner = Planner::new(setup("--from a --to b").unwrap(), (1, 1));
+        let cases = [
+            (FaultKind::RollingRestart, FaultKind::LeaderChange),
+            (FaultKind::KillAfterCommit, FaultKind::Restart),
+            (FaultKind::UnknownHost, FaultKind::UnknownHost),
+        ];
+        for (cause, expected) in cases {
+            let is_expected = |seed: &u64| {
+                let mut episode = Episode::named(cause, 0, (*seed, 0));
+                assert!(planner.overlap(&mut episode, &mut derive(*seed, "test")));
+                episode.faults[1].kind() == expected
+            };
+            assert!((51..100).contains(&(0..100).filter(is_expected).count()), "{cause:?}");
+        }
+    }
 }
