@@ -250,6 +250,9 @@ fn a_program_may_spin_only_for_a_while_after_a_request() {
     );
     assert!(run("spin-and-send", "", "10s", 1).contains(" s of virtual time without waiting"));
     assert!(run("spin-later", "1000", "10s", 1).contains(" s of virtual time without waiting"));
+    // A step may stop it in the middle of the fault that makes it spin.
+    let clients = json!({ "app": { "program": { "command": ["./probe", "spin-later", "40"] } } });
+    Project::new(clients, json!([{ "wait": "10s" }, { "stop": "app" }])).run("", 0);
 }
 
 #[test]

@@ -85,6 +85,9 @@ pub trait Environment: Capabilities {
         }
     }
 
+    /// Notes that a program is about to be stopped because the run is over, and not as a fault.
+    fn finish_program(&mut self, _proc: ProcId) {}
+
     fn write_stdin(&mut self, proc: ProcId, bytes: Bytes) -> Result<(), EnvironmentError>;
 
     fn close_stdin(&mut self, proc: ProcId) -> Result<(), EnvironmentError>;

@@ -87,6 +87,10 @@ impl Environment for Simulation {
         Ok(self.restart(proc)?)
     }
 
+    fn finish_program(&mut self, proc: ProcId) {
+        self.world_mut().finish_program(proc);
+    }
+
     fn write_stdin(&mut self, proc: ProcId, bytes: Bytes) -> Result<(), EnvironmentError> {
         Ok(self.world_mut().stdin(proc, bytes)?)
     }

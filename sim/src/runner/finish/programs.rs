@@ -214,6 +214,7 @@ impl ScenarioRunner {
         env.deliver_events(self);
         clients.iter().for_each(|client| self.cancel_restarts(client));
         let procs = processes(env.probe(), clients.iter().copied());
+        procs.iter().for_each(|proc| env.finish_program(*proc));
         for action in [ProcessAction::Stop, ProcessAction::Kill] {
             for proc in &procs {
                 if env.probe().is_alive(*proc) {

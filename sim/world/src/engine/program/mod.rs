@@ -48,8 +48,8 @@ use sockets::Sockets;
 /// The longest virtual time that a program may run without waiting. A system call takes a microsecond, so this is
 /// very many calls; the start of a JVM takes a few tenths of a second.
 const MAX_BUSY_TIME: Nanos = Nanos::from_secs(3);
-/// Replaces [`MAX_BUSY_TIME`] from a program's first use of the network until SIGTERM. Libraries such as kafka-python
-/// spin while a response is overdue, up to their request timeout.
+/// Replaces [`MAX_BUSY_TIME`] from a program's first use of the network until the end of the run. Libraries such as
+/// kafka-python spin while a response is overdue, up to their request timeout.
 const MAX_BUSY_TIME_AFTER_REQUEST: Nanos = Nanos::from_secs(60);
 
 /// The most system calls that a trace keeps, which bounds its memory.
@@ -197,6 +197,8 @@ pub(super) struct ProgramSlot {
     /// The virtual time that the program has run since all its threads last waited.
     busy: Nanos,
     max_busy: Nanos,
+    /// True once the run is over, so that no fault can be the reason for spinning any more.
+    is_finishing: bool,
     /// The generation of the host names that the program knows.
     names_generation: Option<u64>,
     sockets: Sockets,
@@ -253,6 +255,7 @@ impl World {
             awaits_kill: false,
             busy: Nanos::ZERO,
             max_busy,
+            is_finishing: false,
             names_generation: None,
             sockets: Sockets::default(),
             stdout,
@@ -332,9 +335,8 @@ impl World {
         let processor_budget =
             limit.map(|limit| limit.0.saturating_sub(self.processor_times().map(|(_, used)| used.0).sum()));
         let program = self.program(p).expect("only a running program has a deadline");
-        if inputs.contains(&Input::Terminate) {
-            // The time before the signal was under another limit.
-            (program.busy, program.max_busy) = (Nanos::ZERO, MAX_BUSY_TIME);
+        if program.is_finishing && inputs.contains(&Input::Terminate) {
+            program.max_busy = MAX_BUSY_TIME;
         }
         let resume = Resume { monotonic: now.0, wall, inputs, write_limit, processor_budget };
         let slice = match &mut program.executor {
@@ -472,6 +474,13 @@ impl World {
         match &mut self.procs[p as usize].slot {
             Slot::Program(program) => Some(program),
             _ => None,
+        }
+    }
+
+    /// Notes that the next SIGTERM of a program ends the run. It must not be spinning then.
+    pub fn finish_program(&mut self, proc: ProcId) {
+        if let Some(program) = self.program(proc.0) {
+            program.is_finishing = true;
         }
     }
 
