@@ -183,7 +183,7 @@ impl FaultKind {
         self == FaultKind::KillAtStart || self == FaultKind::Rebalance && joins_late(setup, form)
     }
 
-    /// Returns the kinds that this one can repeat. A user who skips one of those does not want this one either.
+    /// Returns the kinds whose effect this one can also have. `--skip` of any of them also disables this one.
     pub fn overlaps(self) -> &'static [FaultKind] {
         use FaultKind::*;
         match self {
@@ -475,7 +475,7 @@ impl<'a> FaultWriter<'a> {
         }
     }
 
-    /// The same form always takes the same partition, so that its leader can change twice in a row.
+    /// `form` selects the partition, so that two such faults can move the same partition's leader twice.
     fn leader_change(&mut self) {
         self.await_first_write();
         let topics = &self.setup.topics;

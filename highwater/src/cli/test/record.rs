@@ -34,7 +34,7 @@ pub struct RunRecord {
     pub basis: Option<Basis>,
 }
 
-/// What became of the inputs.
+/// The numbers of inputs, by outcome.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Counts {
     pub inputs: u64,
@@ -76,7 +76,7 @@ impl CrashRecord {
     }
 }
 
-/// What the options, the reference and the search say about the whole test.
+/// The data of the whole test for its report, from the options, the reference and the planner.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Basis {
     pub promise: String,

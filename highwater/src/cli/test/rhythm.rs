@@ -1,4 +1,4 @@
-//! How long a program takes from one request of a kind to the next, which is how long a fault must wait for one.
+//! The intervals between a program's requests to each API. They set the timeouts of faults.
 
 use std::collections::BTreeMap;
 

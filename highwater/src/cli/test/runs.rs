@@ -34,7 +34,7 @@ pub struct Trial {
     pub setting: Setting,
 }
 
-/// What became of an episode.
+/// The faults of an episode that fired, and its time range.
 pub struct EpisodeOutcome {
     /// For each fault, false if the call at which it aims did not come.
     pub fired: Vec<bool>,

@@ -1,4 +1,4 @@
-//! A run that failed or crashed, as a scenario file that stands alone, with all that its programs have printed.
+//! Saves a failed or crashed run as a self-contained scenario file, with its programs' output.
 
 use std::collections::BTreeMap;
 use std::path::Path;

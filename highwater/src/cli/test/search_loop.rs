@@ -216,7 +216,7 @@ impl<'a, 'b> SearchLoop<'a, 'b> {
         };
         let saved = self.saved_failures.get(&Failures::key(&line(&run)));
         let is_frequent = saved.is_some_and(|saved| saved.len() >= MAX_SHRUNK_FAILURES);
-        // The shrunk run stands for its group.
+        // The shrunk run is reported for its group of failures, so it must stay in that group.
         let group = self.test.args.keep_going.then(|| Failures::key(&line(&run)));
         let fails_alike = |smaller: &Run| {
             let is_in_group = group.as_ref().is_none_or(|group| *group == Failures::key(&line(smaller)));
@@ -237,7 +237,7 @@ impl<'a, 'b> SearchLoop<'a, 'b> {
         }
     }
 
-    /// Adds a run whose verdict stands, and plans a further one.
+    /// Records a run with a confirmed verdict, and plans the next one.
     fn add(&mut self, run: &Run) -> Result<(), Stop> {
         self.bar.inc(1);
         self.planner.observe(run);

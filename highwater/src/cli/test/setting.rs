@@ -1,4 +1,4 @@
-//! What varies with the seed besides the faults: the rate of the input, the partitions, the network and the scheduler.
+//! The parameters that are drawn for each seed: input rate, partition counts, network latency and thread delays.
 
 use serde_json::{Value, json};
 use world::rng::SimRng;

@@ -46,7 +46,7 @@ pub struct Planner {
     sites: Sites,
     /// The number of times that each combination was planned.
     tries: BTreeMap<Combination, u64>,
-    /// The same for each point and kind of fault, since the errors of one API are often handled alike.
+    /// The number of tries by point and kind of fault. Libraries often handle the errors of one API alike.
     tries_of_kind: BTreeMap<(Point, FaultKind, bool), u64>,
     /// The coverage so far: orders of requests, warnings and crashes.
     features: BTreeSet<String>,
@@ -271,7 +271,7 @@ impl Planner {
             Outcome::LostResponse => 4,
             Outcome::LostRequest | Outcome::BrokerDown => 6,
             Outcome::BrokerKillBefore | Outcome::BrokerKillAfter => 8,
-            // Libraries have one path for all errors that they do not expect, so the first try tells the most.
+            // Libraries usually handle all unexpected errors in one branch, so later tries add little coverage.
             Outcome::Error(_) if is_rejection && similar_tries == 0 => 6,
             Outcome::Error(_) if is_rejection => 12,
             Outcome::Error(_) | Outcome::Unavailable => 4,
