@@ -17,6 +17,10 @@ pub struct Scope {
     pub applied_verbs: BTreeSet<&'static str>,
     pub unapplied_faults: Vec<UnappliedFault>,
     pub idle: Vec<IdleClient>,
+    /// The release of Apache Kafka that the simulated nodes ran, unless they were Highwater's.
+    pub kafka_version: Option<String>,
+    /// The checkers that cannot judge such nodes.
+    pub skipped_checkers: Vec<&'static str>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -187,7 +191,11 @@ impl RunReport {
 
     /// Returns the text beside the verdict.
     pub fn summary(&self) -> String {
-        self.counts().summary(&self.scope.idle)
+        let counts = self.counts().summary(&self.scope.idle);
+        match (&self.scope.kafka_version, self.scope.skipped_checkers.len()) {
+            (Some(version), skipped) => format!("{counts}; on Apache Kafka {version}, without {skipped} checkers"),
+            (None, _) => counts,
+        }
     }
 }
 

@@ -43,7 +43,7 @@ fn node(id: i32, role: &str) -> ProcSpec {
     .into();
     let config = Arc::new(NodeConfig::parse(&given).expect("the configuration is valid"));
     let cluster = NewCluster { id: "4L6g3nShT-eMCtK--X86sw".into(), voters: None };
-    ProcSpec::node(&name, NodeSetup { config, cluster })
+    ProcSpec::node(&name, NodeSetup { config, cluster, distribution: None })
 }
 
 /// Creates the topic `purchases` once, then idles.

@@ -49,6 +49,7 @@ use wire::{ApiKey, ErrorCode, Rope};
 
 pub use self::cluster_control::PRODUCER_ID_BLOCK_SIZE;
 pub use self::metadata_log::MetadataLog;
+pub use self::transitions::{partition_changed, record_event};
 use self::state::{Env, State};
 use crate::api::fail;
 use crate::config::{Dynamic, NodeConfig};

@@ -6,11 +6,11 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use wire::records::{BrokerRegistrationChangeRecord, ConfigRecord, MetadataRecord};
 
-use super::state::{PartitionTransition, State};
+use super::state::PartitionTransition;
 use super::{Active, ControllerResult};
 use crate::config::no_effect_reason;
 use crate::event::{ChangeReason, ConfigResource, Event, FenceReason, TopicPartition};
-use crate::metadata::{LeaderRecoveryState, NO_LEADER, ResourceType};
+use crate::metadata::{LeaderRecoveryState, MetadataImage, NO_LEADER, PartitionRegistration, ResourceType};
 
 impl Active {
     /// Applies the batch at `base_offset`. Its events are emitted once it is committed.
@@ -24,42 +24,44 @@ impl Active {
         for (offset, record) in (base_offset..).zip(batch) {
             let mut changed: Vec<PartitionTransition> = Vec::new();
             if events_wanted {
-                let new_event = record_event(&self.state, record, batch, outcome);
+                let new_event = record_event(&self.state.image, record, batch, outcome.clean_shutdown, outcome.fence);
                 let warning = no_effect_warning(record).map(|text| Event::Warning { text });
                 self.events.extend(new_event.into_iter().chain(warning).map(|event| (offset, event)));
                 self.state.apply(record, offset, &mut |transition| changed.push(transition));
             } else {
                 self.state.apply(record, offset, &mut |_| {});
             }
-            let reason = outcome.reason;
-            self.events.extend(
-                changed.into_iter().map(|transition| (offset, partition_changed(transition, reason))),
-            );
+            for PartitionTransition { id, topic, before, after } in changed {
+                let partition = TopicPartition { topic, partition: id.partition };
+                self.events.push_back((offset, partition_changed(partition, before.as_ref(), &after, outcome.reason)));
+            }
         }
     }
 }
 
-/// Returns the event for a record, other than partition changes. `state` is the state before the record.
-fn record_event(
-    state: &State,
+/// Returns the event for a record, other than partition changes. `image` is the state before the record.
+/// `clean` applies to a registration, and `fence` to a fencing.
+pub fn record_event(
+    image: &MetadataImage,
     record: &MetadataRecord,
     batch: &[MetadataRecord],
-    outcome: &ControllerResult,
+    clean: bool,
+    fence: FenceReason,
 ) -> Option<Event> {
     match record {
         MetadataRecord::RegisterBroker(new) => {
-            let before = state.image.broker(new.broker_id);
+            let before = image.broker(new.broker_id);
             if before.is_some_and(|b| b.incarnation_id == new.incarnation_id) {
                 return None;
             }
             let (broker, broker_epoch) = (new.broker_id, new.broker_epoch);
-            Some(Event::BrokerRegistered { broker, broker_epoch, clean: outcome.clean_shutdown })
+            Some(Event::BrokerRegistered { broker, broker_epoch, clean })
         }
         MetadataRecord::BrokerRegistrationChange(change) => {
-            registration_change_event(state, change, outcome.fence)
+            registration_change_event(image, change, fence)
         }
         MetadataRecord::UnregisterBroker(removed) => {
-            let unfenced = state.image.broker(removed.broker_id).is_some_and(|b| !b.fenced);
+            let unfenced = image.broker(removed.broker_id).is_some_and(|b| !b.fenced);
             unfenced.then_some(Event::BrokerFenced {
                 broker: removed.broker_id,
                 reason: FenceReason::Unregistered,
@@ -71,7 +73,7 @@ fn record_event(
             Some(Event::TopicCreated { topic: (*topic.name).into(), topic_id: topic.topic_id, partitions })
         }
         MetadataRecord::RemoveTopic(removed) => {
-            let topic = state.image.topics.topic(removed.topic_id)?;
+            let topic = image.topics.topic(removed.topic_id)?;
             Some(Event::TopicDeleted { topic: topic.name.clone(), topic_id: removed.topic_id })
         }
         MetadataRecord::Config(config) => Some(Event::ConfigChanged {
@@ -103,12 +105,12 @@ fn no_effect_warning(record: &MetadataRecord) -> Option<String> {
 /// Returns the event for a registration change. A broker is fenced a second time when its session expires
 /// after a clean shutdown; that yields no second event.
 fn registration_change_event(
-    state: &State,
+    image: &MetadataImage,
     change: &BrokerRegistrationChangeRecord,
     reason: FenceReason,
 ) -> Option<Event> {
     let broker = change.broker_id;
-    let before = state.image.broker(broker)?;
+    let before = image.broker(broker)?;
     match change.fenced {
         1 if !before.fenced => Some(Event::BrokerFenced { broker, reason }),
         -1 if before.fenced => Some(Event::BrokerUnfenced { broker }),
@@ -119,17 +121,22 @@ fn registration_change_event(
     }
 }
 
-fn partition_changed(transition: PartitionTransition, reason: ChangeReason) -> Event {
-    let PartitionTransition { id, topic, before, after } = transition;
+/// Returns the event for a change of a partition. An unclean election replaces `reason`.
+pub fn partition_changed(
+    partition: TopicPartition,
+    before: Option<&PartitionRegistration>,
+    after: &PartitionRegistration,
+    reason: ChangeReason,
+) -> Event {
     // A leader can also change cleanly while the partition is recovering. The election is unclean only if the
     // new leader was in neither the ISR nor the ELR.
     let became_unclean = after.leader_recovery_state == LeaderRecoveryState::Recovering
         && after.leader != NO_LEADER
-        && before.as_ref().is_some_and(|b| {
+        && before.is_some_and(|b| {
             b.leader != after.leader && !b.isr.contains(&after.leader) && !b.elr.contains(&after.leader)
         });
     Event::PartitionChanged {
-        partition: TopicPartition { topic, partition: id.partition },
+        partition,
         before: before.map(|b| Box::new(b.state())),
         after: Box::new(after.state()),
         reason: if became_unclean { ChangeReason::UncleanElection } else { reason },

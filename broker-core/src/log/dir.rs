@@ -66,7 +66,7 @@ pub struct LogDir {
 }
 
 /// Parses the topic, partition and kind from a directory name.
-fn parse_name(name: &str) -> Option<(&str, i32, PartitionDirKind)> {
+pub fn parse_dir_name(name: &str) -> Option<(&str, i32, PartitionDirKind)> {
     let suffixes = [
         ("-delete", PartitionDirKind::Deleted),
         ("-future", PartitionDirKind::Future),
@@ -172,7 +172,7 @@ impl LogDir {
     /// Returns the sorted names of partition directories, excluding `__cluster_metadata-0`.
     pub fn names(&self, disk: &mut dyn Disk) -> Result<Vec<String>, LogError> {
         let mut names = disk.list(&self.path).map_err(disk_error_at(&self.path))?;
-        names.retain(|name| parse_name(name).is_some_and(|(topic, ..)| topic != "__cluster_metadata"));
+        names.retain(|name| parse_dir_name(name).is_some_and(|(topic, ..)| topic != "__cluster_metadata"));
         Ok(names)
     }
 
@@ -181,7 +181,7 @@ impl LogDir {
     pub fn partitions(&self, names: &[String], disk: &mut dyn Disk) -> Result<Vec<PartitionDir>, LogError> {
         let mut found = Vec::new();
         for name in names {
-            let Some((topic, partition, kind)) = parse_name(name) else { continue };
+            let Some((topic, partition, kind)) = parse_dir_name(name) else { continue };
             let path = alloc::format!("{}/{name}", self.path);
             match disk.list(&path) {
                 Ok(_) => {}
@@ -340,19 +340,19 @@ mod tests {
         let unique = Uuid([0xab; 16]);
         let deleted = delete_name("a.b-c-7", unique);
         assert_eq!(deleted, alloc::format!("a.b-c-7.{}-delete", "ab".repeat(16)));
-        assert_eq!(parse_name(&deleted), Some(("a.b-c", 7, PartitionDirKind::Deleted)));
+        assert_eq!(parse_dir_name(&deleted), Some(("a.b-c", 7, PartitionDirKind::Deleted)));
         let long = delete_name(&alloc::format!("{}-12", "t".repeat(249)), unique);
         assert_eq!(long.len(), 255);
-        assert_eq!(parse_name(&long).unwrap().1, 12);
+        assert_eq!(parse_dir_name(&long).unwrap().1, 12);
         for topic in ["t".repeat(249), "ü".repeat(124), alloc::format!("t{}", "ü".repeat(124))] {
             let stray = stray_name(&topic, 12, unique);
             assert!((254..=255).contains(&stray.len()), "{stray}");
-            assert!(matches!(parse_name(&stray), Some((_, 12, PartitionDirKind::Stray))));
+            assert!(matches!(parse_dir_name(&stray), Some((_, 12, PartitionDirKind::Stray))));
         }
         assert_eq!(stray_name("t", 0, unique), alloc::format!("t-0.{}-stray", "ab".repeat(16)));
-        assert_eq!(parse_name("purchases-0"), Some(("purchases", 0, PartitionDirKind::Current)));
+        assert_eq!(parse_dir_name("purchases-0"), Some(("purchases", 0, PartitionDirKind::Current)));
         for other in ["meta.properties", "-0", "x", "x-"] {
-            assert_eq!(parse_name(other), None, "{other}");
+            assert_eq!(parse_dir_name(other), None, "{other}");
         }
     }
 

@@ -58,7 +58,7 @@ use tail::Tail;
 pub use append::LeaderAppendParams;
 pub use cleaner::{CleanableRange, CleanerLimits, CleanerStats, CleaningStep};
 pub use config::{LogConfig, TargetCompression, TimestampType};
-pub use dir::{LogDir, PartitionDir, PartitionDirKind};
+pub use dir::{LogDir, PartitionDir, PartitionDirKind, parse_dir_name};
 pub(crate) use dir::{future_name, stray_name};
 pub use error::{AppendError, LogError, ReadError, RecordError};
 pub(crate) use future::CopyError;

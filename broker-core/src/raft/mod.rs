@@ -74,6 +74,7 @@ use crate::net::{CallOutcome, RaftApi as Api, RaftCall, RequestToken};
 pub use self::config::RaftConfig;
 pub use self::leader::ReplicaProgress;
 pub use self::log::PARTITION_DIR;
+pub use self::records::decode_record;
 pub use self::rpc::METADATA_TOPIC;
 pub use self::state::OffsetAndEpoch;
 pub use self::voters::{ReplicaKey, VoterNode, VoterSet};

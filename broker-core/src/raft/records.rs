@@ -57,7 +57,8 @@ pub(super) fn encode_record(record: &MetadataRecord, metadata_version: i16) -> V
     w.into_bytes().expect("the record was encoded without error above")
 }
 
-pub(super) fn decode_record(offset: i64, value: Option<&[u8]>) -> Result<MetadataRecord, RecordsError> {
+/// Decodes the value of a record in the metadata log.
+pub fn decode_record(offset: i64, value: Option<&[u8]>) -> Result<MetadataRecord, RecordsError> {
     let mut r = Reader::from_slice(value.ok_or(RecordsError::Null(offset))?);
     let frame = r.uvarint()?;
     if frame != FRAME_VERSION {

@@ -16,7 +16,7 @@ impl Capabilities for NodeKind {
         use Capability::*;
         let reason = match capability {
             Cut | FixedLatency | Programs | Intercepts => return Ok(()),
-            Mutants | DynamicQuorum | LinksBetweenNodes | PowerLoss | NodeEvents | DeletionCauses
+            Mutants | DynamicQuorum | LinksBetweenNodes | PowerLoss | NodeEvents | InnerNodeEvents | DeletionCauses
             | Security | LogEndOffsets | RebalanceCounts
                 if *self == NodeKind::Highwater =>
             {
@@ -26,7 +26,7 @@ impl Capabilities for NodeKind {
             DynamicQuorum => "Apache Kafka's nodes are formatted only with controller.quorum.voters",
             LinksBetweenNodes => "faults cannot be injected into the links between Apache Kafka's nodes",
             PowerLoss => "it is not known which writes Apache Kafka's nodes have synced",
-            NodeEvents => "Apache Kafka's nodes emit no events",
+            NodeEvents | InnerNodeEvents => "Apache Kafka's nodes emit no events",
             DeletionCauses => {
                 "Apache Kafka's nodes do not report whether retention or kafka-delete-records deleted a record"
             }
@@ -55,7 +55,7 @@ impl Capabilities for NodeKind {
             CoveredLoss => {
                 "\"covered\" needs the log end offsets of all replicas at one instant, which real nodes do not have"
             }
-            DiskFaults => "faults cannot be injected into the disks of real nodes",
+            DiskFaults | DiskReplacement => "faults cannot be injected into the disks of real nodes",
             SettingChanges => "real nodes keep the settings of their first start",
             Addresses => "real nodes keep the address of their first start",
             LateNodes => "all real nodes start together: stop this one in the first step instead",

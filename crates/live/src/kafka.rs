@@ -20,7 +20,7 @@ use sim::runner::environment::capabilities::{Capabilities, Capability};
 use sim::runner::environment::{ConditionInputs, EnvironmentError};
 use tempfile::TempDir;
 use wire::sans_io::Endpoint;
-use wire::sorted::SortedSet;
+use wire::sorted::{SortedMap, SortedSet};
 
 use crate::nodes::{NodeState, Nodes};
 use crate::process_group::ProcessGroup;
@@ -116,15 +116,8 @@ impl KafkaNodes {
         let mut hosts = format!("127.0.0.1 localhost {hostname}\n");
         for (node, address) in scenario.cluster.nodes.iter().zip(addresses) {
             hosts += &format!("{address} {}\n", node.name);
-            let mut properties = String::new();
-            for (name, mut value) in node_config(scenario, node) {
-                if PATH_SETTINGS.contains(&name.as_str()) {
-                    let real = |dir| self.disk_path(&node.name, dir).display().to_string();
-                    let dirs: Vec<String> = value.split(',').map(real).collect();
-                    value = dirs.join(",");
-                }
-                properties += &format!("{name}={}\n", value.replace('\\', "\\\\"));
-            }
+            let real = |dir: &str| self.disk_path(&node.name, dir).display().to_string();
+            let properties = kafka_properties(&node_config(scenario, node), real);
             fs::create_dir_all(self.path(&node.name))?;
             fs::write(self.properties_path(&node.name), properties)?;
         }
@@ -139,8 +132,7 @@ impl KafkaNodes {
         class: &str,
         arguments: &[&str],
     ) -> Result<ProcessGroup, KafkaError> {
-        let java = std::env::var_os("JAVA_HOME").map(|home| PathBuf::from(home).join("bin/java"));
-        let java = java.filter(|java| java.exists()).unwrap_or_else(|| "java".into());
+        let java = java_executable();
         let log_error = |error| KafkaError::Io { path: self.path(log_file), error };
         let log = File::options().create(true).append(true).open(self.path(log_file)).map_err(log_error)?;
         let mut command = Command::new(&java);
@@ -311,12 +303,36 @@ impl Nodes for KafkaNodes {
     }
 }
 
+/// Returns the text of a `server.properties`. `place` gives the path of a directory that is relative to the node's disk.
+pub fn kafka_properties(settings: &SortedMap<String, String>, place: impl Fn(&str) -> String) -> String {
+    let mut text = String::new();
+    for (name, value) in settings {
+        let value = match PATH_SETTINGS.contains(&name.as_str()) {
+            true => Vec::from_iter(value.split(',').map(|dir| place(dir.trim().trim_matches('/')))).join(","),
+            false => value.clone(),
+        };
+        // Kafka reads the file as ISO-8859-1.
+        let escape = |unit: u16| match char::from_u32(unit.into()) {
+            Some(plain @ ' '..='~') if plain != '\\' => plain.to_string(),
+            _ => format!("\\u{unit:04x}"),
+        };
+        text += &format!("{name}={}\n", String::from_iter(value.encode_utf16().map(escape)));
+    }
+    text
+}
+
+/// Returns the `java` of `JAVA_HOME`, or else its name for a search of `PATH`.
+pub fn java_executable() -> PathBuf {
+    let java = std::env::var_os("JAVA_HOME").map(|home| PathBuf::from(home).join("bin/java"));
+    java.filter(|java| java.exists()).unwrap_or_else(|| "java".into())
+}
+
 /// Returns the version of the Kafka that is installed in `home`.
-fn installed_version(home: &Path) -> Option<String> {
+pub fn installed_version(home: &Path) -> Option<String> {
     let files = fs::read_dir(home.join("libs")).ok()?;
     let names = files.filter_map(|file| file.ok()?.file_name().into_string().ok());
     let version = |name: String| {
-        let version = name.strip_prefix("kafka_2.13-")?.strip_suffix(".jar")?;
+        let version = name.strip_prefix("kafka_2.")?.split_once('-')?.1.strip_suffix(".jar")?;
         version.starts_with(|c: char| c.is_ascii_digit()).then(|| version.to_owned())
     };
     names.filter_map(version).min()

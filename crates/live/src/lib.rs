@@ -58,6 +58,8 @@ use highwater::HighwaterNodes;
 use inbox::Inbox;
 use kafka::KafkaNodes;
 use nodes::Nodes;
+pub use kafka::{installed_version, java_executable, kafka_properties};
+pub use process_group::ProcessGroup;
 pub use program::{DefaultPorts, PortWarning};
 use traffic::Traffic;
 

@@ -18,7 +18,7 @@ const WATCHER: &str =
 /// The group's leader is a shell that watches this process, so the child is never without it. A child that starts a
 /// group of its own, as `timeout` does, is signalled too.
 #[derive(Debug)]
-pub(crate) struct ProcessGroup {
+pub struct ProcessGroup {
     child: Child,
     watcher: Child,
     /// Set once the child is reaped. Its id may then belong to another process, so no signal is sent any more.
@@ -38,7 +38,7 @@ impl ExitWaiter {
 }
 
 impl ProcessGroup {
-    pub(crate) fn spawn(command: &mut Command) -> io::Result<ProcessGroup> {
+    pub fn spawn(command: &mut Command) -> io::Result<ProcessGroup> {
         let mut watcher = Command::new("/bin/sh")
             .args(["-c", WATCHER, "highwater-watcher"])
             .env_clear()
@@ -71,7 +71,7 @@ impl ProcessGroup {
     }
 
     /// Returns whether the child has ended.
-    pub(crate) fn has_ended(&self) -> bool {
+    pub fn has_ended(&self) -> bool {
         let options = WaitIdOptions::EXITED | WaitIdOptions::NOWAIT | WaitIdOptions::NOHANG;
         self.status.is_some()
             || !matches!(waitid(WaitId::Pid(Pid::from_child(&self.child)), options), Ok(None))
@@ -101,7 +101,7 @@ impl ProcessGroup {
     }
 
     /// Kills what is left of the group, and returns the child's exit status.
-    pub(crate) fn end(&mut self) -> io::Result<ExitStatus> {
+    pub fn end(&mut self) -> io::Result<ExitStatus> {
         if let Some(status) = self.status {
             return Ok(status);
         }

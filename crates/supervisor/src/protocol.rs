@@ -15,6 +15,12 @@ pub const STATE_DIR_PREFIX: &str = "highwater-program-";
 /// The value of `HIGHWATER_DIR`. It has one component, because `realpath` examines each.
 pub const STATE_DIR: &str = "/highwater-dir";
 
+/// The directory in [`Launch::state_dir`] that is the root of [`NodeFiles::data_dirs`].
+pub const DISK_DIR: &str = "disk";
+
+/// The path at which a node sees its working directory.
+pub const INSTALLATION_DIR: &str = "/highwater-kafka";
+
 /// The parameters of one incarnation of a program.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Launch {
@@ -38,6 +44,30 @@ pub struct Launch {
     pub thread_delays: Option<ThreadDelays>,
     /// Fills [`Slice::trace`].
     pub trace: bool,
+    /// Set if the program is a node of the cluster. It then sees `working_dir` as [`INSTALLATION_DIR`], and what it
+    /// prints does not end a slice.
+    pub node: Option<NodeFiles>,
+}
+
+/// The files of a node, which the world copies to a simulated disk.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct NodeFiles {
+    /// Absolute paths as the node sees them. They are stored below [`DISK_DIR`], and each change in them is an
+    /// [`Output::Disk`].
+    pub data_dirs: Vec<PathBuf>,
+}
+
+/// A change below [`DISK_DIR`], to which the paths are relative. Writes to mapped memory are not seen.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum DiskChange {
+    FileCreated(String),
+    DirCreated(String),
+    Written { path: String, offset: u64, bytes: Vec<u8> },
+    Resized { path: String, len: u64 },
+    Renamed { from: String, to: String },
+    Removed(String),
+    /// A thread waits in `fsync` until [`Input::Synced`].
+    Sync { path: String, thread: i32 },
 }
 
 /// The inclusive range of the time for which a thread that could run is now and then held back.
@@ -131,6 +161,10 @@ pub enum Input {
         socket: SocketId,
         error: Option<SocketError>,
     },
+    /// Ends a [`DiskChange::Sync`].
+    Synced {
+        thread: i32,
+    },
     /// SIGTERM. For SIGKILL, drop the [`Supervisor`](crate::Supervisor).
     Terminate,
     /// SIGINT.
@@ -220,6 +254,8 @@ pub enum Output {
     },
     Stdout(Vec<u8>),
     Stderr(Vec<u8>),
+    /// Only a sync ends the slice.
+    Disk(DiskChange),
     /// A thread is about to exceed [`Resume::write_limit`]. Always the last output. The next slice consists of that
     /// write alone, so the program can be killed just before or just after it.
     BeforeWrite(WriteKind),

@@ -1,46 +1,31 @@
 //! `highwater run --live`: runs a scenario on real nodes.
 
-use std::io::IsTerminal;
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use live::NodeKind;
 use reports::RunReport;
-use scenario::fragment::Place;
 use scenario::{Scenario, ScenarioFile};
 use sim::runner::handle::Handle;
 
 use super::run::RunArgs;
 use super::wait;
-use crate::{Error, ErrorKind};
+use crate::Error;
 
 /// Options of `highwater run` for real nodes.
 #[derive(clap::Args, Debug)]
 pub struct LiveArgs {
-    /// Run on real Highwater nodes on this machine, in real time
+    /// Run on real nodes on this machine, in real time
     #[arg(
         long,
-        conflicts_with_all = ["record", "keep_disks", "film", "html", "svg", "pcap", "trace", "verify_remedy", "check_determinism"]
+        conflicts_with_all = ["record", "keep_disks", "film", "html", "svg", "pcap", "trace", "verify_remedy", "check_determinism", "kafka", "kafka_logs"]
     )]
     pub live: bool,
-    /// With --live: run on Apache Kafka nodes, using the installation in DIR
-    #[arg(long, value_name = "DIR", requires = "live")]
-    pub kafka_home: Option<PathBuf>,
 }
 
 /// Checks that real nodes support everything that the scenario uses.
-pub fn check(args: &LiveArgs, scenario: &Scenario, file: &ScenarioFile) -> Result<(), Error> {
-    let nodes = if args.kafka_home.is_some() { NodeKind::ApacheKafka } else { NodeKind::Highwater };
-    let checked = live::check(scenario, nodes, &file.text);
-    let path = file.path.display().to_string();
-    checked.map_err(|diagnostic| Error {
-        kind: ErrorKind::Invalid,
-        message: diagnostic.render(&path, &file.text, std::io::stderr().is_terminal()),
-        diagnostics: vec![crate::Diagnostic::new(
-            &Place::in_text(&file.text, diagnostic.span.start),
-            &diagnostic,
-        )],
-    })
+pub fn check(args: &RunArgs, scenario: &Scenario, file: &ScenarioFile) -> Result<(), Error> {
+    let nodes = if args.kafka.kafka_home.is_some() { NodeKind::ApacheKafka } else { NodeKind::Highwater };
+    live::check(scenario, nodes, &file.text).map_err(|problem| super::apache::refusal(&problem, file))
 }
 
 /// Warns if a program that connects to `localhost:9092` would reach something other than the cluster under test.
@@ -58,7 +43,7 @@ pub fn run(
     reproduce: String,
     handle: &Arc<Handle>,
 ) -> Result<RunReport, String> {
-    let kafka_home = args.live.kafka_home.clone();
+    let kafka_home = args.kafka.kafka_home.clone();
     let history = args.edn.is_some();
     let options = live::Options {
         seed,

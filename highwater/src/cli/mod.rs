@@ -5,12 +5,14 @@
 //! on an assertion; 7 a sweep ended before all of its runs were complete; 130 interrupted.
 
 mod answer;
+mod apache;
 mod audit;
 mod broker;
 mod changes;
 mod check;
 mod ci;
 mod cluster_files;
+mod compare;
 mod ctl;
 mod explore;
 mod files;
@@ -92,6 +94,11 @@ enum Command {
     ///
     /// Exits with 0 without findings, with 1 with findings, and with 7 if --budget ended it early.
     Audit(audit::AuditArgs),
+    /// Run a scenario on Highwater and on versions of Apache Kafka, and show what differs
+    ///
+    /// Kafka runs once in the simulator. Its outcome differs only if none of many seeds of Highwater has it. Exits with
+    /// 0 if nothing differs, and with 1 otherwise.
+    Compare(compare::CompareArgs),
     /// Measure the cost and benefit of durability settings over many seeds
     Matrix(matrix::MatrixArgs),
     /// Generate and run a random scenario for each seed, and report failures
@@ -232,6 +239,7 @@ fn run_command(command: Option<Command>) -> Result<u8, String> {
         Some(Command::Replay(args)) => replay::replay(&args)?,
         Some(Command::Sweep(args)) => sweep::sweep(&args),
         Some(Command::Audit(args)) => audit::audit(&args),
+        Some(Command::Compare(args)) => compare::compare(&args)?,
         Some(Command::Matrix(args)) => matrix::matrix(&args)?,
         Some(Command::Explore(args)) => explore::explore(&args)?,
         Some(Command::Check(args)) => check::check(&args)?,

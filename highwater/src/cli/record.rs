@@ -5,6 +5,8 @@
 
 use std::path::Path;
 
+use apache::release::Release;
+use world::program::node::Distribution;
 use serde_json::{Value, json};
 
 use scenario::{LoadError, ScenarioFile};
@@ -30,8 +32,24 @@ pub struct Record {
     /// `POINTER=VALUE`, in order.
     pub overrides: Vec<String>,
     pub seed: u64,
+    /// Set if the nodes were Apache Kafka's.
+    pub kafka: Option<RecordedKafka>,
     /// The final digest and its intermediate checkpoints.
     pub trail: DigestTrail,
+}
+
+/// Identifies a release. A record does not say where it is, since a file must not choose what is executed.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct RecordedKafka {
+    pub version: String,
+    /// A hash of the jars and the JDK.
+    pub fingerprint: String,
+}
+
+impl RecordedKafka {
+    pub fn of(release: &Release) -> RecordedKafka {
+        RecordedKafka { version: release.version().to_owned(), fingerprint: release.fingerprint().to_owned() }
+    }
 }
 
 /// The version and the build identity, a hash of the sources (`highwater/build.rs`).
@@ -65,6 +83,9 @@ impl Record {
         let mut source = json!({ "path": self.path, "scenario": self.text });
         if let Some(dir) = &self.dir {
             source["dir"] = json!(dir);
+        }
+        if let Some(kafka) = &self.kafka {
+            source["kafka"] = json!(kafka);
         }
         line(source);
         for checkpoint in &self.trail.checkpoints {
@@ -126,6 +147,7 @@ impl Record {
                 .flatten()
                 .filter_map(|v| v.as_str().map(str::to_owned))
                 .collect(),
+            kafka: serde_json::from_value(scenario["kafka"].clone()).map_err(|e| format!("line 2: kafka: {e}"))?,
             seed: number(&head["seed"], "seed")?,
             trail,
         })
@@ -150,6 +172,7 @@ mod tests {
             variant: Some("v".into()),
             overrides: vec!["/a=1".into()],
             seed: 7,
+            kafka: Some(RecordedKafka { version: "4.3.1".into(), fingerprint: "0a".into() }),
             trail: DigestTrail { checkpoints: vec![checkpoint], end: "b3ff".into() },
         }
     }

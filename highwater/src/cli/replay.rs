@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use reports::Verdict;
 
+use super::apache::{self, KafkaArgs};
+use super::record::RecordedKafka;
 use super::verbosity::VerbosityArgs;
 use super::{programs::Permission, record::Record, run::show};
 use scenario::text;
@@ -22,6 +24,8 @@ pub struct ReplayArgs {
     pub verbosity: VerbosityArgs,
     #[command(flatten)]
     pub programs: Permission,
+    #[command(flatten)]
+    pub kafka: KafkaArgs,
 }
 
 /// Help for a record that cannot be read.
@@ -39,24 +43,36 @@ pub fn read(path: &Path) -> Result<Record, String> {
 /// run's verdict.
 pub fn replay(args: &ReplayArgs) -> Result<u8, String> {
     let record = read(&args.record)?;
-    let build = super::record::build();
-    let same_build = build == record.build;
+    let release = match (args.kafka.source().as_ref().map(apache::load), &record.kafka) {
+        (Some(Err((super::INTERRUPTED, _))), _) => return Ok(super::INTERRUPTED),
+        (Some(loaded), _) => Some(loaded.map_err(|(_, error)| error)?),
+        (None, None) => None,
+        (None, Some(RecordedKafka { version, .. })) => {
+            return Err(format!(
+                "error: {} is a run on Apache Kafka {version}\n  = help: add --kafka {version}, or --kafka-home DIR",
+                args.record.display()
+            ));
+        }
+    };
+    let recorded_with = describe_build(&record.build, record.kafka.as_ref());
+    let build = describe_build(&super::record::build(), release.as_ref().map(RecordedKafka::of).as_ref());
+    let same_build = build == recorded_with;
     if !same_build {
         super::out::eprintln(&format!(
-            "Another build wrote this record. Running its scenario and seed with this build.\n  record: {}\n  now:    {build}",
-            record.build
+            "Another build wrote this record. Running its scenario and seed with this build.\n  record: {recorded_with}\n  now:    {build}"
         ));
     }
-    let scenario = record
-        .scenario_file(args.programs)
-        .and_then(|file| file.with_overrides(record.variant.as_deref(), &record.overrides))
-        .map_err(|error| error.to_string())?;
+    let mut file = record.scenario_file(args.programs).map_err(|error| error.to_string())?;
+    file.observed_nodes = release.map(|release| release.nodes());
+    let scenario = file.with_overrides(record.variant.as_deref(), &record.overrides).map_err(|error| error.to_string())?;
+    apache::check(&scenario, &file).map_err(|error| error.to_string())?;
     let options = RunOptions {
         seed: record.seed,
         reproduce: format!(
-            "highwater replay {}{}",
+            "highwater replay {}{}{}",
             text::shell_quote_path(&args.record),
-            scenario.allow_flag()
+            scenario.allow_flag(),
+            args.kafka.arguments()
         ),
         ..RunOptions::default()
     };
@@ -92,4 +108,11 @@ pub fn replay(args: &ReplayArgs) -> Result<u8, String> {
         ));
     }
     Ok(outcome.report.verdict.exit_code())
+}
+
+fn describe_build(build: &str, kafka: Option<&RecordedKafka>) -> String {
+    match kafka {
+        Some(RecordedKafka { version, fingerprint }) => format!("{build} with Apache Kafka {version} (jars and JDK {fingerprint})"),
+        None => build.to_owned(),
+    }
 }

@@ -4,10 +4,12 @@ use std::fmt::Write;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use ::apache::release::Release;
 use clap::Args;
 use reports::terminal::Verbosity;
 use reports::{Answer, RunReport, Verdict};
 
+use super::apache::{self, KafkaArgs};
 use super::changes::Changes;
 use super::ci::CiArgs;
 use super::live::{self, LiveArgs};
@@ -83,6 +85,11 @@ pub struct RunArgs {
     #[arg(long)]
     pub verify_remedy: bool,
     #[command(flatten)]
+    pub kafka: KafkaArgs,
+    /// Write the logs of Apache Kafka's nodes to this directory, with the times of the report
+    #[arg(long, value_name = "DIR", requires = "KafkaArgs")]
+    pub kafka_logs: Option<PathBuf>,
+    #[command(flatten)]
     pub live: LiveArgs,
     #[command(flatten)]
     ci: CiArgs,
@@ -98,7 +105,7 @@ pub fn run(args: &RunArgs) -> u8 {
     };
     let applied =
         source::apply(&file, args.variant.as_deref(), &args.changes.overrides, &args.changes.mutants);
-    let (scenario, overrides) = match applied {
+    let (mut scenario, overrides) = match applied {
         Ok(applied) => applied,
         Err(error) => return refuse_at_line(&error),
     };
@@ -111,8 +118,17 @@ pub fn run(args: &RunArgs) -> u8 {
         return refuse(&format!("error: {}", RunError::from(refusal)));
     }
     if args.live.live
-        && let Err(error) = live::check(&args.live, &scenario, &file)
+        && let Err(error) = live::check(args, &scenario, &file)
     {
+        return refuse_at_line(&error);
+    }
+    let release = match args.kafka.source().filter(|_| !args.live.live).as_ref().map(apache::load).transpose() {
+        Ok(release) => release,
+        Err((super::INTERRUPTED, _)) => return super::INTERRUPTED,
+        Err((_, error)) => return refuse(&error),
+    };
+    scenario.observed_nodes = release.as_ref().map(Release::nodes);
+    if let Ok(Err(error)) = scenario.drawn(seed).map(|drawn| apache::check(&drawn, &file)) {
         return refuse_at_line(&error);
     }
     if !args.json {
@@ -138,6 +154,7 @@ pub fn run(args: &RunArgs) -> u8 {
         handle: Some(handle.clone()),
         history: args.edn.is_some(),
         output: args.output.is_some(),
+        node_logs: args.kafka_logs.is_some(),
         ..RunOptions::default()
     };
     let outcome = match wait::for_run(&handle, args.json, || run_and_explain(args, &scenario, &options)) {
@@ -146,7 +163,8 @@ pub fn run(args: &RunArgs) -> u8 {
     };
     let marked = args.keep_disks.as_ref().map_or(Ok(()), |dir| files::mark_disks(dir, &mark));
     let written = marked.and_then(|()| film::write(args, &scenario, &file.text, &overrides, &outcome));
-    if let Err(error) = written.and_then(|()| write_files(args, &scenario, &file.text, overrides, &outcome)) {
+    let recorded = || record_of(args, &scenario, &file.text, overrides, release.as_ref(), &outcome);
+    if let Err(error) = written.and_then(|()| write_files(args, recorded, &outcome)) {
         return refuse(&error);
     }
     let answer =
@@ -217,6 +235,7 @@ fn check_output_paths(args: &RunArgs, mark: &str) -> Result<(), String> {
         ("--sarif", args.ci.sarif.as_ref()),
     ];
     files::check(&[args.scenario.as_path()], &writes)?;
+    args.kafka_logs.as_ref().map_or(Ok(()), |dir| apache::write_logs(dir, &[]))?;
     args.keep_disks.as_ref().map_or(Ok(()), |dir| files::check_disks(dir, mark))
 }
 
@@ -232,9 +251,7 @@ fn reproduce(args: &RunArgs, scenario: &Scenario, seed: u64) -> String {
     if args.live.live {
         line.push_str(" --live");
     }
-    if let Some(home) = &args.live.kafka_home {
-        let _ = write!(line, " --kafka-home {}", shell_quote_path(home));
-    }
+    line += &args.kafka.arguments();
     line
 }
 
@@ -254,29 +271,37 @@ fn announce(scenario: &Scenario, seed: u64, verbosity: Verbosity) {
     out::plain(&page);
 }
 
-fn write_files(
+fn record_of(
     args: &RunArgs,
     scenario: &Scenario,
     text: &str,
     overrides: Vec<String>,
+    release: Option<&Release>,
     outcome: &Outcome,
-) -> Result<(), String> {
+) -> record::Record {
+    record::Record {
+        build: record::build(),
+        path: args.scenario.display().to_string(),
+        dir: scenario.program_host.as_ref().map(|host| host.working_dir.display().to_string()),
+        text: text.to_owned(),
+        variant: args.variant.clone(),
+        overrides,
+        seed: outcome.report.seed,
+        kafka: release.map(record::RecordedKafka::of),
+        trail: outcome.trail.clone(),
+    }
+}
+
+fn write_files(args: &RunArgs, record: impl FnOnce() -> record::Record, outcome: &Outcome) -> Result<(), String> {
     let fail = |path: &PathBuf| {
         let path = path.display().to_string();
         move |e: std::io::Error| format!("error: {path} cannot be written: {e}")
     };
     if let Some(path) = &args.record {
-        let record = record::Record {
-            build: record::build(),
-            path: args.scenario.display().to_string(),
-            dir: scenario.program_host.as_ref().map(|host| host.working_dir.display().to_string()),
-            text: text.to_owned(),
-            variant: args.variant.clone(),
-            overrides,
-            seed: outcome.report.seed,
-            trail: outcome.trail.clone(),
-        };
-        std::fs::write(path, record.to_text()).map_err(fail(path))?;
+        std::fs::write(path, record().to_text()).map_err(fail(path))?;
+    }
+    if let Some(dir) = &args.kafka_logs {
+        apache::write_logs(dir, &outcome.node_logs)?;
     }
     for (path, text) in [(&args.edn, &outcome.edn), (&args.output, &outcome.output)] {
         if let (Some(path), Some(text)) = (path, text) {

@@ -134,6 +134,12 @@ fn origin(args: &ShrinkArgs) -> Result<Origin, String> {
             ));
         }
         let record: Record = replay::read(&args.what)?;
+        if let Some(kafka) = &record.kafka {
+            return Err(format!(
+                "error: {shown} is a run on Apache Kafka {}, which is too slow to shrink\n  = help: pass the scenario, to shrink its run on Highwater's nodes",
+                kafka.version
+            ));
+        }
         let file = record.scenario_file(args.changes.programs).map_err(|e| e.to_string())?;
         let document =
             file.document(record.variant.as_deref(), &record.overrides).map_err(|e| e.to_string())?;

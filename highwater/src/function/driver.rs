@@ -153,6 +153,7 @@ impl Io {
 
     fn on_input(&mut self, now: Now, input: protocol::Input) {
         match input {
+            protocol::Input::Synced { .. } => unreachable!("only a node waits for a sync"),
             protocol::Input::Hosts(hosts) => self.hosts = hosts,
             protocol::Input::Connected { socket: SocketId(id) } => {
                 self.deliver(now, ConnId(id), Input::Connected { conn: ConnId(id) });

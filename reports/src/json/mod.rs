@@ -53,6 +53,8 @@ struct Document<'a> {
     ledger: scope::Ledger<'a>,
     faults: scope::Faults<'a>,
     idle: Vec<scope::Idle<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    kafka: Option<scope::Kafka<'a>>,
     steps: Vec<Step<'a>>,
     violations: Vec<Violation<'a>>,
     outages: Vec<Outage<'a>>,
@@ -263,6 +265,7 @@ impl<'a> Document<'a> {
             ledger: scope::ledger(&report.ledger),
             faults: scope::faults(&report.scope),
             idle: scope::idle(&report.scope),
+            kafka: scope::kafka(&report.scope),
             steps: report.steps.iter().map(step).collect(),
             violations: report.violations.iter().map(violation).collect(),
             outages: outages(&report.outages),

@@ -92,6 +92,17 @@ pub(super) fn faults(scope: &Scope) -> Faults<'_> {
     Faults { total: scope.faults(), applied: scope.applied_faults, not_applied: faults.collect() }
 }
 
+/// The nodes of a simulated run on Apache Kafka.
+#[derive(Serialize)]
+pub(super) struct Kafka<'a> {
+    version: &'a str,
+    skipped_checkers: &'a [&'static str],
+}
+
+pub(super) fn kafka(scope: &Scope) -> Option<Kafka<'_>> {
+    Some(Kafka { version: scope.kafka_version.as_deref()?, skipped_checkers: &scope.skipped_checkers })
+}
+
 pub(super) fn idle(scope: &Scope) -> Vec<Idle<'_>> {
     let clients = scope.idle.iter();
     clients.map(|it| Idle { name: &it.name, work: it.work.into(), reason: it.reason.as_deref() }).collect()

@@ -15,18 +15,24 @@ pub(super) fn sentences(report: &RunReport) -> Vec<String> {
         let subject = if count == 1 { "message was" } else { "messages were" };
         format!("{} {subject} not checked, because {}.", thousands(count), why.reason())
     });
-    let mut kinds: [Vec<String>; 5] = [
+    let mut kinds: [Vec<String>; 6] = [
         unchecked.collect(),
         report.ledger.missed.iter().map(missed).collect(),
         report.mirrors.iter().filter_map(behind).collect(),
         report.scope.idle.iter().map(idle).collect(),
         faults(&report.scope.unapplied_faults),
+        skipped(&report.scope.skipped_checkers).into_iter().collect(),
     ];
     for sentences in kinds.iter_mut().filter(|sentences| sentences.len() > MAX_SENTENCES) {
         let omitted = sentences.split_off(MAX_SENTENCES - 1).len();
         sentences.push(format!("... {omitted} more like this (--json lists them)"));
     }
     kinds.concat()
+}
+
+fn skipped(checkers: &[&str]) -> Option<String> {
+    (!checkers.is_empty())
+        .then(|| format!("These checkers need the inner state of nodes, and did not run: {}.", checkers.join(", ")))
 }
 
 fn missed(Missed { reader, topic, records }: &Missed) -> String {

@@ -137,6 +137,21 @@ checkers! {
     Crash = "program-crash",
 }
 
+impl Checker {
+    /// The checkers that need more than a node's frames and files show, and so cannot judge Apache Kafka's nodes.
+    pub const NEED_INNER_STATE: [Checker; 9] = [
+        Checker::UncleanShutdownLeavesIsr,
+        Checker::ReplicationQuorumSuperset,
+        Checker::ValidHighWatermark,
+        Checker::SyncedSurvivesPowerLoss,
+        Checker::CleanMarkHoldsOnce,
+        Checker::AuthorizedAccess,
+        Checker::OwnEpochFirst,
+        Checker::PreVoteBeforeVote,
+        Checker::FlushedBeforeCounted,
+    ];
+}
+
 impl std::fmt::Display for Checker {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.pad(self.name())

@@ -36,6 +36,8 @@ pub struct ScenarioFile {
     pub variants: Vec<String>,
     /// The permission to run programs, which every scenario of this file inherits. Loading leaves it unset.
     pub program_host: Option<Arc<ProgramHost>>,
+    /// Set if the nodes are seen only from outside, as those of Apache Kafka are.
+    pub observed_nodes: Option<world::ObservedNodes>,
 }
 
 /// An error in loading a scenario, formatted for display.
@@ -140,6 +142,7 @@ impl ScenarioFile {
             node_configs: Arc::default(),
             variants,
             program_host: None,
+            observed_nodes: None,
         })
     }
 
@@ -306,6 +309,7 @@ impl ScenarioFile {
             scenario.about = Some(about);
         }
         scenario.program_host.clone_from(&self.program_host);
+        scenario.observed_nodes.clone_from(&self.observed_nodes);
         for (cluster, root) in scenario.clusters().zip(build::short_forms(root)) {
             let other = (cluster.id != scenario.cluster.id).then(|| scenario.seen_from(cluster.id));
             settings::check_combined(

@@ -42,7 +42,10 @@ pub fn investigate(
     let has_symptom = has_finding || !report.outages.is_empty();
     // Another run would use as much processor time, and end somewhere else.
     let is_cut_short = matches!(outcome.failure, Some(runner::RunFailure::CpuLimit(_)));
+    // Each run on Apache Kafka takes about as long as its virtual time.
+    let is_too_costly = scenario.distribution().is_some() && effort != Effort::Unlimited;
     if !has_symptom
+        || is_too_costly
         || is_cut_short
         || matches!(report.verdict, Verdict::Interrupted | Verdict::Nondeterministic)
     {

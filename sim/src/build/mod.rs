@@ -123,7 +123,7 @@ fn add_nodes(world: &mut World, scenario: &Scenario, seed: u64) -> Result<Vec<(u
     world.set_disk_spec(DiskSpec { fsync: nanos_range(cost.fsync), recovery_rate, ..DiskSpec::default() });
     let cluster = NewCluster { id: id_of_cluster(seed, &scenario.cluster).to_text(), voters: None };
     let voters = initial_voters(scenario, seed);
-    let mut published = Vec::new();
+    let (mut published, mut procs) = (Vec::new(), Vec::new());
     for node in &scenario.cluster.nodes {
         let config = parsed_config(scenario, node)?;
         let host = world.add_host(&node.name);
@@ -141,15 +141,20 @@ fn add_nodes(world: &mut World, scenario: &Scenario, seed: u64) -> Result<Vec<(u
         // (`--no-initial-controllers`).
         let cluster = NewCluster { voters: voters.clone().filter(|_| node.voter), ..cluster.clone() };
         let has_authorizer = config.authorizer.is_some();
-        let mut proc = ProcSpec::node(&node.name, NodeSetup { config: Arc::new(config), cluster });
+        let setup = NodeSetup { config: Arc::new(config), cluster, distribution: scenario.distribution().cloned() };
+        let mut proc = ProcSpec::node(&node.name, setup);
         proc.start = nanos_range(cost.start);
         proc.cost.request = Nanos(cost.request.0);
         proc.cost.kib = Nanos(cost.per_kib.0);
         let id = world.add_proc(proc);
+        procs.push(id);
         if has_authorizer {
             world.inspect(id, || Box::new(AuthorizedAccess::default()));
         }
         world.format(id).map_err(|error| BuildError::Format { node: node.name.clone(), error })?;
+    }
+    if let Some(observed) = &scenario.observed_nodes {
+        world.add_observer((observed.new_observer)(), &procs);
     }
     Ok(published)
 }

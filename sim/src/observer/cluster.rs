@@ -44,7 +44,7 @@ impl Observer {
             // The previous controller may have ended before it reported its last commits.
             Event::ControllerActivated { epoch, .. } => {
                 self.cluster.controller_activated(*epoch, proc);
-                if let Some(node) = world.node(proc) {
+                if let Some(node) = world.node_view(proc) {
                     self.load_image(world, node.image());
                 }
             }

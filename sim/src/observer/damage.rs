@@ -42,8 +42,7 @@ impl DamageEvents {
             let joins =
                 after.isr.contains(broker) && before.is_none_or(|before| !before.isr.contains(broker));
             // Until the new process has registered, the controller may still elect the one that had the old disk.
-            let epoch = || nodes.world.node(*nodes.procs.get(broker)?)?.broker_epoch();
-            if joins && epoch().is_some_and(|epoch| epoch >= 0) {
+            if joins && nodes.view(*broker).is_some_and(|node| node.is_registered()) {
                 recovered.insert(key.clone());
             }
         }

@@ -91,6 +91,6 @@ impl Faults {
         let applied_faults = (self.0.len() - unapplied_faults.len()) as u64;
         let applied = self.0.iter().filter(|fault| unapplied(fault).is_none());
         let applied_verbs = applied.map(|fault| fault.verb.word()).collect();
-        Scope { applied_faults, applied_verbs, unapplied_faults, idle: Vec::new() }
+        Scope { applied_faults, applied_verbs, unapplied_faults, ..Scope::default() }
     }
 }

@@ -188,10 +188,9 @@ impl Observer {
         let Some(state) = cluster.partitions.get(&(partition.topic.to_string(), partition.partition)) else {
             return false;
         };
-        let node = cluster.nodes.get(&state.leader).and_then(|proc| world.node(*proc));
-        let replica = node.and_then(|node| node.replicas()?.partition(&partition.topic, partition.partition));
-        replica
-            .is_some_and(|replica| replica.isr_state.is_some() && replica.leader_epoch == state.leader_epoch)
+        let node = cluster.nodes.get(&state.leader).and_then(|proc| world.node_view(*proc));
+        let log = node.and_then(|node| node.log(&partition.topic, partition.partition));
+        log.is_some_and(|log| log.leads_in == Some(state.leader_epoch))
     }
 }
 

@@ -17,7 +17,7 @@ impl Subscriber for Outages {
         if let SimEventKind::Proc(_) = event.sim_event.kind {
             let node = process.role.node_id().map(|id| (process.cluster, id));
             self.history.add_process(proc, &process.name, world.host_of(proc), node);
-            if let Some(config) = world.node(proc).map(|node| node.config()) {
+            if let Some(config) = world.node_config(proc).filter(|_| world.node_view(proc).is_some()) {
                 let (session, lag) = (config.controller.session_timeout, config.replica.lag_time_max);
                 self.history.set_timeouts(proc, Timeouts { session, lag });
             }

@@ -45,6 +45,7 @@ use crate::observer::recording::Recording;
 pub use census::CensusEntry;
 pub use failure::{Mismatch, RunFailure, StepFailure};
 pub use finish::report::effective_options;
+use environment::apache;
 use handle::Handle;
 pub use scenario_runner::{PlannedStep, ScenarioRunner, StepListener};
 use script::{NoScript, Script};
@@ -73,6 +74,8 @@ pub struct RunOptions {
     pub history: bool,
     /// Fills [`Outcome::output`].
     pub output: bool,
+    /// Fills [`Outcome::node_logs`].
+    pub node_logs: bool,
     /// Recorders for the events behind findings. They are returned in [`Outcome::recordings`].
     pub recordings: Vec<Recording>,
     /// Lowers the scenario's limit of virtual time.
@@ -111,6 +114,8 @@ pub struct Outcome {
     /// Each line that a program has printed, with its time, process and stream and without passwords, if
     /// [`RunOptions::output`] is set.
     pub output: Option<String>,
+    /// The name and the log of each node of Apache Kafka, if [`RunOptions::node_logs`] is set.
+    pub node_logs: Vec<(String, String)>,
     /// The requests and writes of programs, if [`RunOptions::census`] is set.
     pub census: Vec<CensusEntry>,
     /// The time at which each send was acknowledged, in seconds, if [`RunOptions::history`] is set.
@@ -158,6 +163,8 @@ pub enum RunError {
     MissingFile(#[from] crate::observer::missing_file::MissingFile),
     #[error("{name}: {error}")]
     Server { name: String, error: servers::ServerError },
+    #[error(transparent)]
+    Node(#[from] apache::NodeDidNotStart),
     #[error(transparent)]
     Dependency(#[from] startup::dependencies::NotReady),
     /// The disks could not be written to [`RunOptions::keep_disks`].
@@ -209,6 +216,9 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
     if let Some(problem) = runner.not_ready.take() {
         return Err(problem.into());
     }
+    if let Some(problem) = apache::halted_node(&world).filter(|_| runner.observer.origin == SimTime::ZERO) {
+        return Err(problem.into());
+    }
     runner.observer.programs.check_files(&scenario)?;
     if let Some(dir) = &options.keep_disks {
         keep_disks(&world, &scenario, dir)
@@ -228,6 +238,7 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
     let (trace, traced_calls) = trace_lines(&mut world);
     Ok(Outcome {
         report,
+        node_logs: if options.node_logs { apache::logs(&world, &scenario, runner.observer.origin) } else { Vec::new() },
         trail,
         trace,
         traced_calls,

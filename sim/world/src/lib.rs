@@ -38,6 +38,8 @@ pub use digest::DigestTrail;
 pub use disk::{After, CorruptionTarget, DiskFault, DiskImage, DiskSpec, FaultKind, SimDisk, Unsynced};
 pub use engine::capture::{CapturedFrame, FrameCapture};
 pub use engine::inspection::{InputFilter, Inspector};
+pub use engine::node_view::{LogView, NodeView, QuorumMember};
+pub use engine::observed::{ClusterObserver, Observation, ObservedNodes};
 pub use engine::process::{
     Boot, ClientBoot, ClientFactory, ClientStartError, Machine, MachineFactory, NODE_START_TIME, NodeSetup,
     ProcSpec, ProcState, ProcessFactory, WorkCost,

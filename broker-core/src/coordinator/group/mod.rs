@@ -235,7 +235,29 @@ fn check_interval(config: &NodeConfig) -> Nanos {
 }
 
 impl GroupShard {
-    fn empty() -> GroupShard {
+    /// Returns the state of a group, which is `Dead` if the shard does not know it.
+    pub fn view(&self, image: &MetadataImage, id: &str) -> GroupView {
+        let committed = self.offsets.all_stable(id);
+        if let Some(known) = self.consumer.get(id) {
+            let members = consumer::assignments(image, known);
+            return GroupView { state: known.state(), generation: known.epoch, members, committed };
+        }
+        let known = self.classic.get(id);
+        GroupView {
+            state: known.map_or(classic::State::Dead, |group| group.state).name(),
+            generation: known.map_or(0, |group| group.generation),
+            members: known.map_or_else(Vec::new, responses::assignments),
+            committed,
+        }
+    }
+
+    pub fn group_ids(&self) -> impl Iterator<Item = &str> {
+        let classic = self.classic.iter().map(|group| &*group.id);
+        classic.chain(self.consumer.iter().map(|group| &*group.id))
+    }
+
+    /// Returns a shard into which records can be replayed.
+    pub fn empty() -> GroupShard {
         GroupShard {
             offsets: Offsets::default(),
             classic: ClassicGroups::default(),
@@ -433,32 +455,12 @@ impl GroupCoordinator {
     /// Returns the coordinator epoch and a snapshot of a group, if this broker leads `partition`. An unknown
     /// group is reported as `Dead`.
     pub fn group(&self, image: &MetadataImage, partition: i32, id: &str) -> Option<(i32, GroupView)> {
-        let (epoch, shard) = (self.runtime.epoch(partition)?, self.runtime.shard(partition)?);
-        if let Some(known) = shard.consumer.get(id) {
-            let view = GroupView {
-                state: known.state(),
-                generation: known.epoch,
-                members: consumer::assignments(image, known),
-                committed: shard.offsets.all_stable(id),
-            };
-            return Some((epoch, view));
-        }
-        let known = shard.classic.get(id);
-        let view = GroupView {
-            state: known.map_or(classic::State::Dead, |group| group.state).name(),
-            generation: known.map_or(0, |group| group.generation),
-            members: known.map_or_else(Vec::new, responses::assignments),
-            committed: shard.offsets.all_stable(id),
-        };
-        Some((epoch, view))
+        Some((self.runtime.epoch(partition)?, self.runtime.shard(partition)?.view(image, id)))
     }
 
     /// Returns the ids of the groups in the loaded partitions.
     pub fn group_ids(&self) -> impl Iterator<Item = &str> {
-        self.runtime.shards().flat_map(|(_, shard)| {
-            let classic = shard.classic.iter().map(|group| &*group.id);
-            classic.chain(shard.consumer.iter().map(|group| &*group.id))
-        })
+        self.runtime.shards().flat_map(|(_, shard)| shard.group_ids())
     }
 
     /// Returns the runtime, for inspecting the shards.

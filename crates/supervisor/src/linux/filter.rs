@@ -16,6 +16,9 @@ const ALLOWED: &[c_long] = &[
 /// Calls that succeed without effect. The host never crashes in a run, so flushing a file would only cost real time.
 const SKIPPED: &[c_long] = &[SYS_fsync, SYS_fdatasync, SYS_sync, SYS_syncfs, SYS_sync_file_range];
 
+/// The calls among [`SKIPPED`] that stop for a node, whose disk is simulated.
+const SYNCS: &[c_long] = &[SYS_fsync, SYS_fdatasync];
+
 /// Calls that runtimes try and can do without. They fail here and not in the supervisor, because a container's own
 /// filter may refuse them first, and a run must be the same with and without it.
 #[rustfmt::skip]
@@ -43,7 +46,7 @@ pub const NOTIFIED: &[c_long] = &[
 const AUDIT_ARCH_X86_64: u32 = 0xc000_003e;
 
 /// Returns the filter. `frequent` is its action for the calls of [`NOTIFIED`].
-pub fn program(frequent: u32) -> Vec<sock_filter> {
+pub fn program(frequent: u32, stops_at_syncs: bool) -> Vec<sock_filter> {
     let load = |offset| sock_filter { code: (BPF_LD | BPF_W | BPF_ABS) as u16, jt: 0, jf: 0, k: offset };
     let skip = |value, jt, jf| sock_filter { code: (BPF_JMP | BPF_JEQ | BPF_K) as u16, jt, jf, k: value };
     let finish = |action| sock_filter { code: (BPF_RET | BPF_K) as u16, jt: 0, jf: 0, k: action };
@@ -51,9 +54,14 @@ pub fn program(frequent: u32) -> Vec<sock_filter> {
 
     // Offset 4 is the architecture, and offset 0 the call's number. Calls of the 32-bit ABI have other numbers.
     let mut program = vec![load(4), skip(AUDIT_ARCH_X86_64, 1, 0), finish(refuse), load(0)];
-    for (calls, action) in
-        [(NOTIFIED, frequent), (ALLOWED, SECCOMP_RET_ALLOW), (SKIPPED, SECCOMP_RET_ERRNO), (REFUSED, refuse)]
-    {
+    let syncs = if stops_at_syncs { SYNCS } else { &[] };
+    for (calls, action) in [
+        (NOTIFIED, frequent),
+        (ALLOWED, SECCOMP_RET_ALLOW),
+        (syncs, SECCOMP_RET_TRACE),
+        (SKIPPED, SECCOMP_RET_ERRNO),
+        (REFUSED, refuse),
+    ] {
         program.extend(calls.iter().flat_map(|&call| [skip(call as u32, 0, 1), finish(action)]));
     }
     program.push(finish(SECCOMP_RET_TRACE));

@@ -61,9 +61,9 @@ pub fn launch(launch: &Launch) -> Result<(Pid, Option<Listener>), Error> {
         executable: &path,
         args: &args,
         env: &env,
-        notifying_filter: &filter::program(libc::SECCOMP_RET_USER_NOTIF),
+        notifying_filter: &filter::program(libc::SECCOMP_RET_USER_NOTIF, launch.node.is_some()),
         listener_socket: &child_socket,
-        filter: &filter::program(libc::SECCOMP_RET_TRACE),
+        filter: &filter::program(libc::SECCOMP_RET_TRACE, launch.node.is_some()),
     })
     .map_err(|error| internal("trace the program", format!("{error}; allow ptrace, or add --live")))?;
     run_to_execve(child, command, &executable)?;

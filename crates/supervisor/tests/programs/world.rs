@@ -67,6 +67,7 @@ impl World {
     fn start_with(supervisor: &SupervisorCommand, command: Vec<String>, seed: u8) -> Result<World, Error> {
         let state_dir = tempfile::tempdir().unwrap();
         let launch = Launch {
+            node: None,
             command,
             env: Vec::new(),
             working_dir: "/".into(),

@@ -7,8 +7,7 @@
 
 use std::ops::Range;
 
-use broker_core::metadata::ResourceType;
-use broker_core::node::Node;
+use broker_core::metadata::{MetadataImage, ResourceType};
 use wire::sorted::{SortedMap, SortedSet};
 use world::SimTime;
 
@@ -50,9 +49,9 @@ impl MinIsrChanges {
     }
 
     /// Checks which nodes have applied the latest values.
-    pub fn poll<'a>(&mut self, at: SimTime, nodes: impl Iterator<Item = (i32, &'a Node)> + Clone) {
+    pub fn poll<'a>(&mut self, at: SimTime, nodes: impl Iterator<Item = (i32, &'a MetadataImage)> + Clone) {
         // Fast path: in most steps, no node applies new metadata.
-        let applied = nodes.clone().map(|(id, node)| (id, node.image().offset));
+        let applied = nodes.clone().map(|(id, image)| (id, image.offset));
         if applied.clone().eq(self.last_polled.iter().copied()) && !self.last_polled.is_empty() {
             if self.next_expiry.is_some_and(|expiry| at > expiry) {
                 self.expire(at);
@@ -63,12 +62,12 @@ impl MinIsrChanges {
         self.last_polled.extend(applied);
         for (topic, latest) in &self.latest {
             let resource = if topic.is_empty() { ResourceType::Broker } else { ResourceType::Topic };
-            let lacks = |node: &Node| {
-                let known = node.image().configs.value(resource, topic, MIN_ISR);
+            let lacks = |image: &MetadataImage| {
+                let known = image.configs.value(resource, topic, MIN_ISR);
                 known.map(|value| &**value) != latest.as_deref()
             };
             let unaware: SortedSet<i32> =
-                nodes.clone().filter(|(_, node)| lacks(node)).map(|(id, _)| id).collect();
+                nodes.clone().filter(|(_, image)| lacks(image)).map(|(id, _)| id).collect();
             if !unaware.is_empty() || self.outdated.contains_key(topic) {
                 let known = self.outdated.entry(topic.clone()).or_default();
                 update_outdated(known, at, &unaware);

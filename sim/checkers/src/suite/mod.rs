@@ -130,6 +130,8 @@ pub struct Checkers {
     pub findings: Vec<Finding>,
     /// The process generation of the world at the last poll of the brokers' configuration.
     polled_generation: Option<u64>,
+    /// The checkers whose observations mean nothing for these nodes.
+    skipped: &'static [Checker],
     /// Disables all checks, to measure the cost of the rest of a run.
     unchecked: bool,
 }
@@ -175,6 +177,7 @@ impl Checkers {
             covered: false,
             findings: Vec::new(),
             polled_generation: None,
+            skipped: scenario.skipped_checkers(),
             unchecked: false,
         }
     }
@@ -281,6 +284,9 @@ impl Checkers {
     }
 
     fn add_violation(&mut self, at: SimTime, violation: Violation) {
+        if self.skipped.contains(&violation.checker) {
+            return;
+        }
         let exemption = self.committed_too_early(&violation).or_else(|| self.exemption(&violation));
         if let Some(expired) = exemption.as_ref().filter(|exemption| exemption.kind.is_producer_expiry()) {
             self.accepted_after_expiry(&violation, expired);

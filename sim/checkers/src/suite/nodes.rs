@@ -6,7 +6,7 @@ use broker_core::event::{ConfigResource, Event, PartitionState, TopicPartition};
 use broker_core::metadata::MetadataImage;
 use broker_core::node::Node;
 use wire::sorted::SortedMap;
-use world::{ProcId, World};
+use world::{NodeView, ProcId, World};
 
 use super::Checkers;
 use crate::evidence::Exemption;
@@ -24,7 +24,12 @@ pub struct Nodes<'a> {
 }
 
 impl<'a> Nodes<'a> {
-    /// Returns a node if it is running.
+    /// Returns the view of a node if it is running.
+    pub fn view(self, id: i32) -> Option<&'a dyn NodeView> {
+        self.world.node_view(*self.procs.get(&id)?)
+    }
+
+    /// Returns one of Highwater's nodes if it is running.
     pub fn get(self, id: i32) -> Option<&'a Node> {
         self.world.node(*self.procs.get(&id)?)
     }
@@ -33,7 +38,7 @@ impl<'a> Nodes<'a> {
     fn registered_and_running(self, image: &MetadataImage) -> Vec<i32> {
         let is_running = |id: &i32| {
             let registered = image.broker(*id).map(|known| known.incarnation_id);
-            registered.is_some() && registered == self.get(*id).and_then(Node::incarnation_id)
+            registered.is_some() && registered == self.view(*id).and_then(NodeView::incarnation_id)
         };
         self.procs.keys().copied().filter(is_running).collect()
     }
@@ -196,7 +201,7 @@ impl Checkers {
     fn poll_settings_slow(&mut self, nodes: Nodes<'_>) {
         self.polled_generation = Some(nodes.world.process_generation());
         if self.min_isr_changes.has_changes() {
-            let running = nodes.procs.keys().filter_map(|id| Some((*id, nodes.get(*id)?)));
+            let running = nodes.procs.keys().filter_map(|id| Some((*id, nodes.view(*id)?.image())));
             self.min_isr_changes.poll(nodes.world.now(), running);
         }
     }
@@ -245,7 +250,7 @@ impl Checkers {
     }
 
     fn registered(&mut self, nodes: Nodes<'_>, controller: i32, broker: i32, epoch: i64) {
-        let Some(image) = nodes.get(controller).map(|node| node.image()) else { return };
+        let Some(image) = nodes.view(controller).map(|node| node.image()) else { return };
         let is_current = image.broker(broker).is_some_and(|known| known.epoch == epoch);
         if is_current && nodes.registered_and_running(image).contains(&broker) {
             self.replicas.on_current_process_registered(broker);
@@ -323,8 +328,7 @@ impl Checkers {
 
     /// Checks the brokers that have finished loading for missing logs.
     fn finish_loading(&mut self, nodes: Nodes<'_>) {
-        let is_loading =
-            |id: i32| nodes.get(id).is_none_or(|node| node.replicas().is_some_and(|r| r.is_loading()));
+        let is_loading = |id: i32| nodes.view(id).is_none_or(NodeView::is_loading);
         let loaded: Vec<i32> = self.loading.iter().copied().filter(|id| !is_loading(*id)).collect();
         for id in loaded {
             self.loading.remove(&id);

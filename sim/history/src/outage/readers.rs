@@ -236,17 +236,17 @@ impl Logs {
     fn update(&mut self, sources: Sources<'_>) {
         for cluster in (0..sources.run.cluster_count()).map(ClusterId) {
             let nodes = sources.run.state_of(cluster).nodes.values();
-            for replicas in nodes.filter_map(|proc| sources.world.node(*proc)?.replicas()) {
+            for node in nodes.filter_map(|proc| sources.world.node_view(*proc)) {
                 let mut recent: Option<(&Arc<str>, Option<usize>)> = None;
-                for (topic, partition, end) in replicas.led_log_ends() {
+                node.visit_led_logs(&mut |topic, partition, end| {
                     let index = match recent {
                         Some((name, index)) if Arc::ptr_eq(name, topic) => index,
                         _ => recent.insert((topic, self.find(cluster, topic).ok())).1,
                     };
-                    let Some((_, ends)) = index.map(|index| &mut self.0[index]) else { continue };
+                    let Some((_, ends)) = index.map(|index| &mut self.0[index]) else { return };
                     ends.resize(ends.len().max(partition as usize + 1), 0);
                     ends[partition as usize] = end;
-                }
+                });
             }
         }
     }

@@ -50,6 +50,8 @@ pub struct Scenario {
     pub secrets: crate::secrets::Secrets,
     /// The permission to run programs. Without it, a scenario that has any is refused.
     pub program_host: Option<Arc<ProgramHost>>,
+    /// Set if the nodes are seen only from outside, as those of Apache Kafka are.
+    pub observed_nodes: Option<world::ObservedNodes>,
     /// The code of the clients of the kind `function`, by name. Only the library API supplies any.
     pub functions: SortedMap<String, world::program::function::Function>,
 }

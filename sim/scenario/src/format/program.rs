@@ -89,6 +89,16 @@ impl ProgramsNotAllowed {
 }
 
 impl Scenario {
+    /// Returns the release of Apache Kafka that the nodes run, unless they are Highwater's.
+    pub fn distribution(&self) -> Option<&std::sync::Arc<dyn world::program::node::Distribution>> {
+        self.observed_nodes.as_ref()?.distribution.as_ref()
+    }
+
+    /// Returns the checkers that cannot judge this scenario's nodes.
+    pub fn skipped_checkers(&self) -> &'static [crate::Checker] {
+        if self.observed_nodes.is_some() { &crate::Checker::NEED_INNER_STATE } else { &[] }
+    }
+
     /// Returns the clients that are programs or functions, in file order.
     pub fn programs(&self) -> impl Iterator<Item = (&Client, &Program)> {
         self.clients.iter().filter_map(|client| Some((client, client.program()?)))

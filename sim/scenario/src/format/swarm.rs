@@ -132,6 +132,7 @@ impl Scenario {
             drawn,
             secrets: self.secrets.clone(),
             program_host,
+            observed_nodes: self.observed_nodes.clone(),
             functions,
             ..scenario
         })

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use scenario::diagnostic::Diagnostic;
 use scenario::{
-    BOOTSTRAP_SERVERS, Client, ClientKind, Expect, ExpectField, LAB, LinkSettings, RollUntil, Scenario, Step,
+    BOOTSTRAP_SERVERS, Client, ClientKind, Expect, ExpectField, LAB, LinkSettings, Matcher, RollUntil, Scenario, Step,
     Target, Verb,
 };
 use world::intercept::{Action, Victim};
@@ -53,7 +53,9 @@ pub enum Capability {
     PowerLoss,
     /// `covered`, which needs the log end offsets of all replicas.
     CoveredLoss,
-    /// `wipe`, `snapshot`, `restore` and `disk`.
+    /// `wipe`, `snapshot` and `restore`.
+    DiskReplacement,
+    /// `disk`, and the size and the speed of disks.
     DiskFaults,
     ClockFaults,
     /// `start` or `roll` with `config` or `unset`.
@@ -71,6 +73,8 @@ pub enum Capability {
     LogEndOffsets,
     RebalanceCounts,
     NodeEvents,
+    /// The events of a node that its frames and files do not show.
+    InnerNodeEvents,
     Outages,
     /// Distinguishing records that retention deleted from those that `kafka-delete-records` deleted.
     DeletionCauses,
@@ -123,7 +127,7 @@ impl UnsupportedFeature {
 }
 
 /// Returns the span of the first `key` after `start`. An override may have added the key: then it is the rest of the line.
-fn span_of_key(text: &str, start: usize, key: &str) -> Range<usize> {
+pub(super) fn span_of_key(text: &str, start: usize, key: &str) -> Range<usize> {
     let (rest, quoted) = (&text[start..], format!("\"{key}\""));
     match rest.find(&quoted) {
         Some(offset) => start + offset..start + offset + quoted.len(),
@@ -262,9 +266,8 @@ impl Check<'_> {
             }
             Verb::Intercept(_) | Verb::Release(_) => require(Capability::Intercepts)?,
             Verb::PowerOff(..) => require(Capability::PowerLoss)?,
-            Verb::Wipe(_) | Verb::Snapshot(_) | Verb::Restore(_) | Verb::Disk(_) => {
-                require(Capability::DiskFaults)?;
-            }
+            Verb::Wipe(_) | Verb::Snapshot(_) | Verb::Restore(_) => require(Capability::DiskReplacement)?,
+            Verb::Disk(_) => require(Capability::DiskFaults)?,
             Verb::Clock(_) => require(Capability::ClockFaults)?,
             Verb::Chaos(_) => require(Capability::Chaos)?,
         }
@@ -302,18 +305,28 @@ impl Check<'_> {
     }
 
     fn expectation(&self, expect: &Expect, origin: Origin) -> Result<(), UnsupportedFeature> {
-        for (field, _) in &expect.fields {
+        for (field, matcher) in &expect.fields {
             let capability = match field {
                 ExpectField::LogEnd => Capability::LogEndOffsets,
                 ExpectField::Rebalances => Capability::RebalanceCounts,
                 ExpectField::LongestOutage => Capability::Outages,
-                ExpectField::Event => Capability::NodeEvents,
+                ExpectField::Event if is_observable(matcher) => Capability::NodeEvents,
+                ExpectField::Event => Capability::InnerNodeEvents,
                 ExpectField::Missed if self.deletes_records => Capability::DeletionCauses,
                 _ => continue,
             };
             self.require(capability, origin, field.key())?;
         }
         Ok(())
+    }
+}
+
+/// Returns whether the frames and files of a node show the event that an expectation names.
+fn is_observable(event: &Matcher) -> bool {
+    match event {
+        Matcher::Word(name) => super::apache::OBSERVABLE_EVENTS.contains(&name.as_str()),
+        Matcher::Not(inner) => is_observable(inner),
+        _ => false,
     }
 }
 

@@ -3,6 +3,7 @@
 //! An [`Environment`] provides time, processes, network faults and events. Its [`ClusterProbe`] answers questions about
 //! the cluster without changing it. Neither interprets steps: that is the job of [`ScenarioRunner`].
 
+pub mod apache;
 pub mod capabilities;
 #[cfg(madsim)]
 mod functions;

@@ -13,6 +13,7 @@ use world::{
     Between, LinkSpec, ProcId, ProcSpec, ProcState, ProcessFactory, SimTime, Simulation, WorkCost, World,
 };
 
+use super::apache::{self, ApacheNodes};
 use super::capabilities::{Capabilities, Capability, Unsupported};
 use super::view::SimView;
 use super::{
@@ -30,8 +31,10 @@ use crate::runner::{RunFailure, ScenarioRunner};
 pub(crate) const POLL_INTERVAL: u64 = 10_000_000;
 
 impl Capabilities for Simulation {
-    fn supports(&self, _: Capability) -> Result<(), Unsupported> {
-        Ok(())
+    fn supports(&self, capability: Capability) -> Result<(), Unsupported> {
+        let world = self.world();
+        let is_apache = world.has_observed_nodes() && world.procs().any(|proc| world.distribution_of(proc).is_some());
+        if is_apache { ApacheNodes.supports(capability) } else { Ok(()) }
     }
 }
 
@@ -164,7 +167,7 @@ impl Environment for Simulation {
             // A denial is not retriable, so no client may reach a broker before the ACLs do.
             let have_acls = |world: &World| {
                 let mut nodes =
-                    scenario.cluster.nodes.iter().filter_map(|node| world.node(world.proc(&node.name)?));
+                    scenario.cluster.nodes.iter().filter_map(|node| world.node_view(world.proc(&node.name)?));
                 nodes.all(|node| node.image().security.acls.len() == acls.len())
             };
             if !advance(runner, self, deadline, TimeDependence::None, |_, world| have_acls(world))? {
@@ -313,7 +316,7 @@ impl ClusterProbe for World {
     }
 
     fn active_controller(&self, scenario: &Scenario) -> Option<String> {
-        let is_active = |name: &str| Some(self.node(self.proc(name)?)?.controller()?.is_active());
+        let is_active = |name: &str| Some(self.node_view(self.proc(name)?)?.is_active_controller());
         let mut nodes = scenario.cluster.nodes.iter();
         nodes
             .find(|node| node.controller && is_active(&node.name) == Some(true))
@@ -322,9 +325,13 @@ impl ClusterProbe for World {
 
     fn brokers_ready(&self, scenario: &Scenario) -> bool {
         scenario.cluster.nodes.iter().filter(|node| node.broker && !node.starts_later).all(|broker| {
-            let node = self.proc(&broker.name).and_then(|proc| self.node(proc));
+            let node = self.proc(&broker.name).and_then(|proc| self.node_view(proc));
             node.is_some_and(|node| node.state() == NodeState::Running)
         })
+    }
+
+    fn startup_failure(&self) -> Option<RunFailure> {
+        self.has_observed_nodes().then(|| apache::halted_node(self))?.map(RunFailure::liveness)
     }
 
     fn has_offline_log_dir(&self, proc: ProcId) -> bool {
@@ -355,12 +362,12 @@ impl ClusterProbe for World {
         let mut hanging = OpenTransactions::default();
         let partitions = &runner.observer.cluster.partitions;
         let count = partitions.keys().filter(|(topic, _)| topic == TRANSACTION_TOPIC).count() as i32;
-        let nodes = runner.scenario.cluster.nodes.iter().filter_map(|node| self.node(self.proc(&node.name)?));
-        let coordinators: Vec<_> = nodes.filter_map(|node| node.transactions()).collect();
-        if (0..count).any(|partition| !coordinators.iter().any(|c| c.coordinates(partition))) {
+        let nodes = runner.scenario.cluster.nodes.iter().filter_map(|node| self.node_view(self.proc(&node.name)?));
+        let nodes: Vec<_> = nodes.collect();
+        if (0..count).any(|partition| !nodes.iter().any(|node| node.coordinates_transactions(partition))) {
             return hanging;
         }
-        coordinators.iter().flat_map(|c| c.unfinished()).for_each(|producer| hanging.unfinished(producer));
+        nodes.iter().flat_map(|node| node.unfinished_transactions()).for_each(|producer| hanging.unfinished(producer));
         for (topic, partition) in partitions.keys().filter(|(topic, _)| !topic.starts_with("__")) {
             for (first_offset, producer) in sim_view(self, runner).open_transaction_starts(topic, *partition)
             {

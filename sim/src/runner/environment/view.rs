@@ -3,10 +3,9 @@
 use broker_core::coordinator::group::GroupView;
 use broker_core::event::{PartitionState, TopicPartition};
 use broker_core::raft::ReplicaKey;
-use broker_core::replica::ReplicaView;
 use scenario::{Client, ClientKind, Expect, ExpectField, Subject, Target};
 use wire::sorted::{SortedMap, SortedSet};
-use world::{ProcState, World};
+use world::{LogView, ProcState, World};
 
 use crate::observer::logs::LogContent;
 use crate::observer::stats::ClientStats;
@@ -21,22 +20,24 @@ pub struct SimView<'a> {
 }
 
 impl SimView<'_> {
-    /// Returns the host and the replica of a partition on a running broker.
-    fn replica(&self, broker: i32, topic: &str, partition: i32) -> Option<(u32, ReplicaView<'_>)> {
+    /// Returns the host and the log of a partition on a running broker.
+    fn replica(&self, broker: i32, topic: &str, partition: i32) -> Option<(u32, LogView<'_>)> {
         let proc = *self.runner.observer.cluster.nodes.get(&broker)?;
-        let replica = self.world.node(proc)?.replicas()?.partition(topic, partition)?;
-        Some((self.world.host_of(proc), replica))
+        Some((self.world.host_of(proc), self.world.node_view(proc)?.log(topic, partition)?))
+    }
+
+    fn leader(&self, topic: &str, partition: i32) -> Option<i32> {
+        Some(self.runner.observer.cluster.partitions.get(&(topic.to_owned(), partition))?.leader)
     }
 
     /// Returns a replica's log end offset, if its broker is running.
     pub fn log_end(&self, broker: i32, topic: &str, partition: i32) -> Option<i64> {
-        Some(self.replica(broker, topic, partition)?.1.log?.log_end_offset())
+        Some(self.replica(broker, topic, partition)?.1.end)
     }
 
     /// Returns the log of a partition's leader, if that broker runs.
-    pub fn log(&self, topic: &str, partition: i32) -> Option<&broker_core::log::Log> {
-        let leader = self.runner.observer.cluster.partitions.get(&(topic.to_owned(), partition))?.leader;
-        self.replica(leader, topic, partition)?.1.log
+    pub fn log(&self, topic: &str, partition: i32) -> Option<LogView<'_>> {
+        Some(self.replica(self.leader(topic, partition)?, topic, partition)?.1)
     }
 
     /// Returns a group's state, if its coordinator is running.
@@ -53,32 +54,28 @@ impl SimView<'_> {
 
     /// Returns whether a partition has an open transaction, or `None` if it has no running leader.
     pub fn has_open_transaction(&self, topic: &str, partition: i32) -> Option<bool> {
-        let leader = self.runner.observer.cluster.partitions.get(&(topic.to_owned(), partition))?.leader;
-        let (_, replica) = self.replica(leader, topic, partition)?;
-        Some(replica.log?.last_stable_offset() < replica.high_watermark)
+        self.log(topic, partition).map(|log| log.last_stable_offset < log.high_watermark)
     }
 
     /// Returns the first offset and producer id of each open transaction in a partition. Empty without a
     /// running leader.
     pub(crate) fn open_transaction_starts(&self, topic: &str, partition: i32) -> Vec<(i64, i64)> {
-        let state = self.runner.observer.cluster.partitions.get(&(topic.to_owned(), partition));
-        let log = state.and_then(|state| self.replica(state.leader, topic, partition)?.1.log);
-        log.map_or_else(Vec::new, |log| log.open_transactions().collect())
+        let proc = self.leader(topic, partition).and_then(|leader| self.runner.observer.cluster.nodes.get(&leader));
+        let node = proc.and_then(|proc| self.world.node_view(*proc));
+        node.map_or_else(Vec::new, |node| node.open_transactions(topic, partition))
     }
 
     /// Returns the content of the leader's log, if the leader is running.
     pub fn content(&self, topic: &str, partition: i32) -> Option<LogContent> {
-        let leader = self.runner.observer.cluster.partitions.get(&(topic.to_owned(), partition))?.leader;
-        let log = self.replica(leader, topic, partition)?.1.log?;
-        let open = log.open_transactions().map(|(since, _)| since).min();
-        let bytes = self.log_bytes(leader, topic, partition)?;
-        Some(LogContent::parse(bytes, log.log_start_offset(), log.log_end_offset(), open))
+        let (host, log) = self.replica(self.leader(topic, partition)?, topic, partition)?;
+        let open = self.open_transaction_starts(topic, partition).into_iter().map(|(since, _)| since).min();
+        Some(LogContent::parse(self.world.log_segments(host, log.dir), log.start, log.end, open))
     }
 
     /// Returns the concatenated bytes of all log segments of a replica.
     fn log_bytes(&self, broker: i32, topic: &str, partition: i32) -> Option<Vec<u8>> {
-        let (host, replica) = self.replica(broker, topic, partition)?;
-        Some(self.world.log_segments(host, replica.log?.dir()))
+        let (host, log) = self.replica(broker, topic, partition)?;
+        Some(self.world.log_segments(host, log.dir))
     }
 }
 
@@ -100,9 +97,7 @@ impl View for SimView<'_> {
     }
 
     fn leader_log(&self, topic: &str, partition: i32) -> Option<(i64, i64)> {
-        let leader = self.runner.observer.cluster.partitions.get(&(topic.to_owned(), partition))?.leader;
-        let (_, replica) = self.replica(leader, topic, partition)?;
-        Some((replica.log?.log_end_offset(), replica.high_watermark))
+        self.log(topic, partition).map(|log| (log.end, log.high_watermark))
     }
 
     fn same_log(&self, topic: &str, partition: i32) -> Option<bool> {
@@ -129,7 +124,7 @@ impl View for SimView<'_> {
     fn node_state(&self, name: &str) -> String {
         let Some(proc) = self.world.proc(name) else { return "down".to_owned() };
         match self.world.state(proc) {
-            ProcState::Running => match self.world.node(proc) {
+            ProcState::Running => match self.world.node_view(proc) {
                 // The controller decides whether a broker is fenced, so the broker's own state does not show
                 // it.
                 Some(node) => match node.state() {
@@ -167,34 +162,33 @@ impl View for SimView<'_> {
     fn quorum(&self) -> QuorumView {
         let mut view = QuorumView::default();
         let controllers = self.runner.scenario.cluster.nodes.iter().filter(|n| n.controller);
-        let rafts: Vec<_> = controllers
+        let members: Vec<_> = controllers
             .clone()
             .filter_map(|n| {
-                let node = self.world.node(self.world.proc(&n.name)?)?;
-                Some((n.id, node.raft()))
+                let node = self.world.node_view(self.world.proc(&n.name)?)?;
+                Some((n.id, node.quorum_member()))
             })
             .collect();
-        view.epoch = rafts.iter().map(|(_, r)| r.epoch()).max().unwrap_or(0);
-        let leader = rafts.iter().find(|(_, r)| r.is_leader() && r.epoch() == view.epoch);
+        view.epoch = members.iter().map(|(_, member)| member.epoch).max().unwrap_or(0);
+        let leader = members.iter().find(|(_, member)| member.is_leader && member.epoch == view.epoch);
         // Without a leader, use the most advanced controller. If none is running, use the scenario's voters.
-        let latest = leader.or(rafts.iter().max_by_key(|(_, r)| (r.epoch(), r.log_end_offset())));
+        let latest = leader.or(members.iter().max_by_key(|(_, member)| (member.epoch, member.log_end)));
         view.voters = match latest {
-            Some((_, raft)) => raft.voters().ids().collect(),
+            Some((_, member)) => member.voters.clone(),
             None => controllers.filter(|n| n.voter).map(|n| n.id).collect(),
         };
-        if let Some((id, raft)) = leader {
+        if let Some((id, leader)) = leader {
             view.leader = Some(*id);
             // For a voter that is down, has a different directory id or does not follow this leader, use the
             // offset of its last fetch.
-            let ends = raft.voter_progress().iter().map(|voter| {
-                let following = rafts.iter().find(|(node, voter_raft)| {
-                    voter.key.matches(ReplicaKey::new(*node, voter_raft.directory_id()))
-                        && voter_raft.leader_and_epoch() == raft.leader_and_epoch()
+            let ends = leader.progress.iter().map(|(key, fetched)| {
+                let following = members.iter().find(|(node, member)| {
+                    key.matches(ReplicaKey::new(*node, member.directory_id))
+                        && (member.leader, member.epoch) == (leader.leader, leader.epoch)
                 });
-                following.map_or(voter.end_offset.unwrap_or(0), |(_, voter_raft)| voter_raft.log_end_offset())
+                following.map_or(*fetched, |(_, member)| member.log_end)
             });
-            let slowest = ends.fold(raft.log_end_offset(), i64::min);
-            view.lag = Some(raft.log_end_offset() - slowest);
+            view.lag = Some(leader.log_end - ends.fold(leader.log_end, i64::min));
         }
         view
     }
@@ -264,7 +258,7 @@ impl View for SimView<'_> {
 impl SimView<'_> {
     /// Returns a group's state from the coordinator with the highest epoch.
     pub fn group_view(&self, group: &str) -> Option<GroupView> {
-        let nodes = self.runner.observer.cluster.nodes.values().filter_map(|proc| self.world.node(*proc));
+        let nodes = self.runner.observer.cluster.nodes.values().filter_map(|proc| self.world.node_view(*proc));
         nodes.filter_map(|node| node.group(group)).max_by_key(|(epoch, _)| *epoch).map(|(_, view)| view)
     }
 
@@ -308,10 +302,9 @@ impl SimView<'_> {
         let mut lag = 0;
         for topic in topics {
             for (partition, state) in self.partition_states(topic) {
-                let (_, replica) = self.replica(state.leader, topic, partition)?;
-                let at = TopicPartition { topic: replica.topic.clone(), partition };
-                let from = committed.get(&at).copied().unwrap_or(replica.log?.log_start_offset());
-                lag += (replica.high_watermark - from).max(0);
+                let (_, log) = self.replica(state.leader, topic, partition)?;
+                let from = committed.get(&TopicPartition::new(topic, partition)).copied().unwrap_or(log.start);
+                lag += (log.high_watermark - from).max(0);
             }
         }
         Some(lag)
@@ -335,7 +328,7 @@ impl SimView<'_> {
         };
         let Some(def) = nodes.iter().find(|n| n.name == name && n.broker) else { return false };
         let images =
-            nodes.iter().filter_map(|n| self.world.node(self.world.proc(&n.name)?)).map(|n| n.image());
+            nodes.iter().filter_map(|n| self.world.node_view(self.world.proc(&n.name)?)).map(|n| n.image());
         let newest = images.max_by_key(|i| i.offset);
         newest.and_then(|i| i.broker(def.id)).is_some_and(|b| b.fenced)
     }

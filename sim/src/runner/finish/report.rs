@@ -98,6 +98,11 @@ impl ScenarioRunner {
             schedule: self.schedule.iter().map(Scheduled::report).collect(),
         };
         report.ledger.missed.extend(report.mirrors.iter().filter_map(reports::MirrorReport::missed));
+        if let Some(world) = probe.world().filter(|world| world.has_observed_nodes()) {
+            // The causes come from the inner state of nodes, and would take these for dead.
+            report.outages.iter_mut().for_each(|outage| outage.phases.clear());
+            report.warnings.extend(crate::runner::environment::apache::warnings(world));
+        }
         report.scope = self.scope(&report);
         scenario.secrets.hide_in_report(&mut report);
         report
@@ -162,7 +167,8 @@ impl ScenarioRunner {
         let is_listed =
             |list: &[ExpectedViolation], found: &Found<'_>| list.iter().any(|w| matches(w, found));
         let missing = |required: &[ExpectedViolation]| {
-            let missing = required.iter().find(|wanted| !findings.iter().any(|f| matches(wanted, f)))?;
+            let has_run = |name: &str| self.scenario.skipped_checkers().iter().all(|it| it.name() != name);
+            let missing = required.iter().find(|wanted| has_run(&wanted.name) && !findings.iter().any(|f| matches(wanted, f)))?;
             Some((
                 Mismatch::Missing(missing.name.clone()),
                 format!("{} was expected and not found", missing.name),

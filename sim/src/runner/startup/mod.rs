@@ -142,7 +142,7 @@ impl ScenarioRunner {
     pub(super) fn update_features<E: Environment>(&mut self, env: &mut E) {
         let Some(world) = env.simulator().map(|stage| stage.world()) else { return };
         let nodes = self.scenario.cluster.nodes.iter();
-        let images = nodes.filter_map(|node| Some(world.node(world.proc(&node.name)?)?.image()));
+        let images = nodes.filter_map(|node| Some(world.node_view(world.proc(&node.name)?)?.image()));
         if let Some(newest) = images.max_by_key(|image| image.offset) {
             self.observer.features(newest);
         }

@@ -316,7 +316,7 @@ impl ScenarioRunner {
 }
 
 fn disks<E: Environment>(env: &mut E) -> Result<&mut Simulation, RunFailure> {
-    simulator(env, Capability::DiskFaults)
+    simulator(env, Capability::DiskReplacement)
 }
 
 /// Returns the simulator for a capability that only it has. Steps that were added during the run are checked here.

@@ -13,6 +13,7 @@
 
 mod fault;
 mod file;
+mod journal;
 mod port;
 mod power;
 mod space;
@@ -29,6 +30,7 @@ use wire::sorted::DueSet;
 use wire::sorted::SortedMap;
 
 pub use fault::{After, CorruptionTarget, DiskFault, FaultKind};
+pub use journal::{FileChange, Files};
 pub use port::DiskPort;
 pub use power::Unsynced;
 pub use stalls::{Stall, Stalls};
@@ -163,6 +165,8 @@ pub struct SimDisk {
     /// For each file that was written while the disk had a fault, the offset of the first such byte. These bytes are
     /// read from the page cache without a stall.
     cached_from: BTreeMap<InodeId, u64>,
+    /// The changes that the observer of a node has not seen yet. `None` without an observer.
+    journal: Option<Vec<FileChange>>,
     sync_rng: SimRng,
     writeback_rng: SimRng,
     power_rng: SimRng,
@@ -200,6 +204,7 @@ impl SimDisk {
             used: 0,
             volumes: Vec::new(),
             cached_from: BTreeMap::new(),
+            journal: None,
             sync_rng: derive(seed, &format!("disk/{host}/sync")),
             writeback_rng: derive(seed, &format!("disk/{host}/writeback")),
             power_rng: derive(seed, &format!("disk/{host}/power")),

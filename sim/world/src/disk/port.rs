@@ -146,6 +146,15 @@ impl DiskPort<'_> {
         self.disk.allocate(&path, len)
     }
 
+    /// Records that a file is about to change from `offset` on, or from its end if that is earlier.
+    #[cold]
+    #[inline(never)]
+    fn record_write(&mut self, file: FileId, offset: u64) {
+        let (path, inode) = (self.handle(file).path.clone(), self.inode(file));
+        let unchanged = self.file(inode).len().min(offset);
+        self.disk.record_write(inode, &path, unchanged);
+    }
+
     /// Starts a read. Returns the file and the chunk store if the range is within the file.
     #[inline(always)]
     fn range(&mut self, file: FileId, offset: u64, len: u64) -> Result<(&File, &mut ChunkStore), DiskError> {
@@ -186,6 +195,7 @@ impl Disk for DiskPort<'_> {
                 self.apply_faults(path, Operation::Write(0))?;
                 let inode = self.disk.alloc(Body::File(File::default()));
                 self.disk.link(self.now, dir, name, inode);
+                self.disk.record_new_content(path);
                 inode
             }
             None => return Err(DiskError::NotFound),
@@ -258,6 +268,8 @@ impl Disk for DiskPort<'_> {
             return Err(DiskError::Exists);
         }
         self.disk.recent_dir = None;
+        self.disk.record_new_content(from);
+        self.disk.record_new_content(to);
         self.disk.dir(from_dir).entries.remove(from_name);
         if from_dir == to_dir {
             let hidden = self.disk.dir(to_dir).entries.insert(to_name.to_owned(), inode);
@@ -280,6 +292,7 @@ impl Disk for DiskPort<'_> {
         let (dir, name) = self.disk.parent(path)?;
         let hidden = self.disk.dir(dir).entries.remove(name).ok_or(DiskError::NotFound)?;
         self.disk.change(self.now, dir, Change::Unlinked { name: name.to_owned(), hidden });
+        self.disk.record_new_content(path);
         Ok(())
     }
 
@@ -313,6 +326,9 @@ impl Disk for DiskPort<'_> {
         if !self.disk.volumes.is_empty() && !self.allocate(file, len) {
             return Err(DiskError::Full);
         }
+        if self.disk.journal.is_some() {
+            self.record_write(file, u64::MAX);
+        }
         let inode = self.inode(file);
         let Body::File(file) = &mut self.disk.inodes[inode as usize].body else {
             unreachable!("an open handle refers to a file inode")
@@ -330,6 +346,9 @@ impl Disk for DiskPort<'_> {
     fn truncate(&mut self, file: FileId, len: u64) -> Result<(), DiskError> {
         self.start_op(ItemKind::DiskTruncate, file.0, len);
         self.apply_file_faults(file, Operation::Free)?;
+        if self.disk.journal.is_some() {
+            self.record_write(file, len);
+        }
         let inode = self.inode(file);
         let Body::File(file) = &mut self.disk.inodes[inode as usize].body else {
             unreachable!("an open handle refers to a file inode")
@@ -360,6 +379,7 @@ impl Disk for DiskPort<'_> {
                 let inode = self.disk.alloc(Body::File(file));
                 self.disk.used += len;
                 self.disk.link(self.now, dir, name, inode);
+                self.disk.record_new_content(path);
                 let up_to = self.disk.next_change;
                 self.start_sync(path, SyncTarget::Dirs(self.disk.ancestors(path), up_to), Ok(extra_latency))
             }

@@ -200,7 +200,7 @@ impl World {
     fn intercept_between_steps(&mut self, input: Input) {
         self.intercept(input);
         for p in 0..self.procs.len() {
-            if matches!(self.procs[p].slot, Slot::Node(_) | Slot::Program(_)) {
+            if matches!(self.procs[p].slot, Slot::Node(_) | Slot::Observed(_) | Slot::Program(_)) {
                 self.drain_inbox(p as u32);
             }
         }
@@ -230,9 +230,9 @@ impl World {
                 let socket = *state.sockets.get(&conn)?;
                 let mut sized = Rope::from(Bytes::copy_from_slice(&(frame.len() as u32).to_be_bytes()));
                 sized.append(frame);
-                match self.procs[socket.node as usize].slot {
+                match self.procs[socket.node as usize].spec.factory {
                     // The capture would take the bytes for a response of Kafka.
-                    Slot::Program(_) => self.put_on_link(socket.node, socket.conn, sized),
+                    ProcessFactory::Program(_) => self.put_on_link(socket.node, socket.conn, sized),
                     _ => self.transmit(socket.node, socket.conn, sized),
                 }
             }

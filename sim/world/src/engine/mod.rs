@@ -7,6 +7,9 @@ pub(crate) mod capture;
 mod frame_secrets;
 pub mod inspection;
 mod interception;
+mod lifecycle;
+pub mod node_view;
+pub mod observed;
 mod outputs;
 mod probes;
 pub mod process;
@@ -98,6 +101,8 @@ pub struct World {
     interception: Option<Box<interception::Interception>>,
     /// Set if a node has an authorizer.
     inspector: Option<Box<dyn Inspector>>,
+    /// One for each cluster whose nodes are seen only from outside.
+    observers: Vec<Box<dyn observed::ClusterObserver>>,
     /// Set if the scenario has functions.
     functions: Option<Arc<program::function::FunctionHost>>,
     events_wanted: bool,
@@ -134,6 +139,7 @@ impl World {
             traced_calls: None,
             interception: None,
             inspector: None,
+            observers: Vec::new(),
             functions: None,
             events_wanted: true,
             counts: Counts::default(),
@@ -284,7 +290,12 @@ impl World {
         self.procs[proc.0 as usize].exit_code
     }
 
-    /// Returns the state of a Kafka node, if it is running.
+    /// Like [`World::node`], but also for a node that is observed. This is for choosing faults, and not for judging.
+    pub fn own_node(&self, proc: ProcId) -> Option<&Node> {
+        self.procs[proc.0 as usize].slot.own_node()
+    }
+
+    /// Returns the state of one of Highwater's nodes, if it is running. [`World::node_view`] serves all kinds.
     pub fn node(&self, proc: ProcId) -> Option<&Node> {
         match &self.procs[proc.0 as usize].slot {
             process::Slot::Node(node) => Some(node),

@@ -14,6 +14,8 @@ use wire::Rope;
 use wire::sans_io::{ConnError, ConnId, Instant, Nanos, Now};
 
 use super::interception::Forwarded;
+use super::observed::ObservedAs;
+use super::program::node::{Distribution, NodeLog};
 use super::program::{ProgramSlot, ProgramSpec, QueuedInput, StateDir};
 use crate::net::EndRef;
 use crate::time::{Between, SimTime};
@@ -129,6 +131,8 @@ pub struct NodeSetup {
     pub config: Arc<NodeConfig>,
     /// Cluster metadata with which the node's disk is formatted.
     pub cluster: NewCluster,
+    /// Set if the node runs Apache Kafka instead of Highwater's core.
+    pub distribution: Option<Arc<dyn Distribution>>,
 }
 
 /// Creates the incarnations of a process.
@@ -186,6 +190,8 @@ impl ProcSpec {
 pub(super) enum Slot {
     Empty,
     Node(Box<Node>),
+    /// One of Highwater's nodes that is seen only through an observer.
+    Observed(Box<Node>),
     Client(Box<client::Process>),
     /// A state machine of the test harness.
     Machine(Box<dyn Machine>),
@@ -197,6 +203,7 @@ impl Clone for Slot {
         match self {
             Slot::Empty => Slot::Empty,
             Slot::Node(node) => Slot::Node(node.clone()),
+            Slot::Observed(node) => Slot::Observed(node.clone()),
             Slot::Client(process) => Slot::Client(process.clone()),
             Slot::Machine(machine) => Slot::Machine(machine.box_clone()),
             Slot::Program(_) => panic!("a world with a running program cannot be cloned; run its seed again"),
@@ -205,12 +212,19 @@ impl Clone for Slot {
 }
 
 impl Slot {
+    pub(super) fn own_node(&self) -> Option<&Node> {
+        match self {
+            Slot::Node(node) | Slot::Observed(node) => Some(node),
+            _ => None,
+        }
+    }
+
     /// Returns the open ports, each with its listener and its frame size limit.
     pub(super) fn listeners(&self) -> Vec<(u16, Listener, i32)> {
         match self {
             // A program registers each port when it opens it.
             Slot::Empty | Slot::Client(_) | Slot::Program(_) => Vec::new(),
-            Slot::Node(node) => {
+            Slot::Node(node) | Slot::Observed(node) => {
                 let limit = |listener| i32::try_from(node.frame_limit(listener)).unwrap_or(i32::MAX);
                 node.listeners()
                     .map(|(listener, spec)| (spec.endpoint.port, listener, limit(listener)))
@@ -228,7 +242,7 @@ impl Slot {
     #[inline(never)]
     pub(super) fn ports_fingerprint(&self) -> u64 {
         match self {
-            Slot::Node(node) => node
+            Slot::Node(node) | Slot::Observed(node) => node
                 .listeners()
                 .fold(1, |fingerprint, (_, spec)| fingerprint << 16 | u64::from(spec.endpoint.port)),
             Slot::Empty | Slot::Client(_) | Slot::Machine(_) | Slot::Program(_) => 0,
@@ -238,7 +252,7 @@ impl Slot {
     /// Returns true if all ports that the process will ever open are open.
     pub(super) fn has_all_ports_open(&self) -> bool {
         match self {
-            Slot::Node(node) => node.listeners().count() == node.all_listeners().count(),
+            Slot::Node(node) | Slot::Observed(node) => node.listeners().count() == node.all_listeners().count(),
             Slot::Empty | Slot::Client(_) | Slot::Machine(_) | Slot::Program(_) => true,
         }
     }
@@ -247,7 +261,7 @@ impl Slot {
     pub(super) fn deadline(&self) -> Option<Instant> {
         match self {
             Slot::Empty => None,
-            Slot::Node(node) => node.deadline(),
+            Slot::Node(node) | Slot::Observed(node) => node.deadline(),
             Slot::Client(process) => process.deadline(),
             Slot::Machine(machine) => machine.deadline(),
             Slot::Program(program) => program.deadline(),
@@ -381,6 +395,9 @@ pub(super) struct Proc {
     pub slot: Slot,
     /// Set for a node that the inspector of the world checks.
     pub input_filter: Option<Box<crate::InputFilter>>,
+    pub observed_as: Option<ObservedAs>,
+    /// The output of a node of Apache Kafka.
+    pub log: Option<Box<NodeLog>>,
     pub out: Outputs,
     pub client_out: client::Outputs,
     /// `Slot::ports_fingerprint` when the ports were last registered with the network.
@@ -421,6 +438,8 @@ impl Proc {
             executed: 0,
             slot: Slot::Empty,
             input_filter: None,
+            observed_as: None,
+            log: None,
             out: Outputs::new(0),
             client_out: client::Outputs::new(0),
             ports_fingerprint: 0,

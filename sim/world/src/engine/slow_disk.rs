@@ -14,7 +14,7 @@ use wire::sans_io::ConnId;
 use wire::sorted::SortedMap;
 
 use super::World;
-use super::process::{InboxItem, Slot};
+use super::process::{InboxItem};
 use super::step::Step;
 use crate::ProcId;
 use crate::disk::{FaultKind, Stall, Stalls};
@@ -90,7 +90,7 @@ impl World {
     /// Returns the worker that uses a connection. Heartbeats and the other requests between nodes have threads that do
     /// not touch the disk, and the quorum waits for its own syncs.
     fn worker(&self, p: u32, conn: ConnId) -> Option<Worker> {
-        let Slot::Node(node) = &self.procs[p as usize].slot else { return Some(Worker::Handler(conn)) };
+        let Some(node) = self.procs[p as usize].slot.own_node() else { return Some(Worker::Handler(conn)) };
         match node.outbound_channel(conn) {
             None => Some(Worker::Handler(conn)),
             Some((peer, class)) => (class == ConnClass::Fetcher).then_some(Worker::Fetcher(peer)),

@@ -85,6 +85,7 @@ impl Kernel {
             SYS_futex => self.futex(call),
             SYS_semget | SYS_semop | SYS_semtimedop | SYS_semctl => self.semaphore_call(call),
             SYS_sched_yield => self.sched_yield(),
+            SYS_fsync | SYS_fdatasync => self.sync(call),
             SYS_nanosleep | SYS_clock_nanosleep => self.sleep(call),
             SYS_clock_gettime | SYS_gettimeofday | SYS_time => self.read_clock(call),
             SYS_alarm | SYS_setitimer | SYS_getitimer => self.interval_timer(call),

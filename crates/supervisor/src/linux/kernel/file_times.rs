@@ -77,6 +77,7 @@ impl Kernel {
 
     /// Lets a write to a real file pass. Waiting for its end would cost a second stop.
     pub(super) fn write_real_file(&mut self, call: &Call) -> Result<Outcome> {
+        self.report_write(call)?;
         self.thread(call.thread).pending_write =
             Some(PendingWrite { fd: call.int(0), wall: self.clock.wall() });
         Ok(Outcome::Pass)
@@ -118,6 +119,7 @@ impl Kernel {
         };
         let result = self.real_call(call, call.number, args)?;
 
+        self.report_path_change(call, &paths, change, creates);
         let wall = self.clock.wall();
         match change {
             Change::Open { truncates } if truncates || creates => {

@@ -52,7 +52,7 @@ impl Transfer {
     }
 }
 
-fn read_buffer_list(memory: Memory, address: u64, count: u64) -> Result<Vec<(u64, usize)>> {
+pub(super) fn read_buffer_list(memory: Memory, address: u64, count: u64) -> Result<Vec<(u64, usize)>> {
     if count > libc::UIO_MAXIOV as u64 {
         return errno(EINVAL);
     }

@@ -20,6 +20,7 @@ mod interfaces;
 mod io;
 mod ipc;
 mod metadata;
+mod node_files;
 mod passed_files;
 mod paths;
 mod poll;
@@ -48,7 +49,7 @@ use super::sys::ptrace::{self, Registers};
 use super::tracer::{self, Failure, Result, Tracer};
 use super::vdso::{Clock, SYSCALL_INSTRUCTION};
 use super::{filter, internal, launch, names, sys};
-use crate::protocol::{Error, ExitStatus, Input, Launch, Notice, Output, Resume, Slice, WriteCounts};
+use crate::protocol::{DiskChange, Error, ExitStatus, Input, Launch, Notice, Output, Resume, Slice, WriteCounts};
 use files::Files;
 use process::{Process, Zombie};
 use thread::{State, Thread};
@@ -221,8 +222,11 @@ impl Kernel {
                 limit = limit.min(now + SEND_DELAY_NANOS);
                 self.slice.outputs.append(&mut self.files.outputs);
             }
-            let can_wait = |output: &Output| {
-                matches!(output, Output::Send { .. } | Output::Configure { .. } | Output::Window { .. })
+            let can_wait = |output: &Output| match output {
+                Output::Disk(DiskChange::Sync { .. }) => false,
+                Output::Send { .. } | Output::Configure { .. } | Output::Window { .. } | Output::Disk(_) => true,
+                Output::Stdout(_) | Output::Stderr(_) => self.launch.node.is_some(),
+                _ => false,
             };
             if now >= limit || !self.slice.outputs.iter().all(can_wait) {
                 return Ok(());
@@ -265,6 +269,7 @@ impl Kernel {
             Input::Terminate => {
                 self.signal_process(FIRST_ID, signal::Signal::from_process(libc::SIGTERM, 1))?
             }
+            Input::Synced { thread } => self.on_synced(thread),
             Input::Connected { socket } => self.files.connected(socket),
             Input::ConnectFailed { socket, error } => self.files.disconnected(socket, Some(error)),
             Input::Closed { socket, error } => self.files.disconnected(socket, error),

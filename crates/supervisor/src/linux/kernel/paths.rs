@@ -1,6 +1,7 @@
 //! The program's view of the file system, which is the host's with these exceptions:
 //!
 //! - `HIGHWATER_DIR` has the same name in every run.
+//! - So have the data directories and the installation of a node.
 //! - What the program creates directly in a temporary directory is private.
 //! - The resolver's files describe the world, and the random devices follow the seed.
 //! - `/proc` and `/sys` hold only a few files.
@@ -223,6 +224,7 @@ impl Kernel {
         let real = self.launch.state_dir.to_string_lossy();
         match String::from_utf8(text) {
             Ok(text) => {
+                let text = self.with_visible_node_paths(text);
                 text.replace(&format!("{real}/{PRIVATE_DIR}/"), "/").replace(&*real, STATE_DIR).into_bytes()
             }
             Err(error) => error.into_bytes(),
@@ -254,6 +256,9 @@ impl Kernel {
         let path = Path::new(OsStr::from_bytes(name));
         if !path.is_absolute() {
             return self.temp_target(call, directory, path);
+        }
+        if let Some(real) = self.real_node_path(path) {
+            return Ok(Target::Path(real));
         }
         let names: Vec<_> =
             path.components().skip(1).map(|name| name.as_os_str().to_string_lossy()).collect();

@@ -105,7 +105,7 @@ pub struct Attempt {
     pub follows_wall: bool,
     /// The bytes that a blocking transfer has moved.
     pub progress: usize,
-    /// Whether a futex wake has chosen this thread.
+    /// Whether a futex wake has chosen this thread, or its sync has ended.
     pub woken: bool,
     /// The entries that `poll` has read from the program.
     pub poll_entries: Option<Vec<u8>>,

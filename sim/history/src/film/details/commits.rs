@@ -27,8 +27,8 @@ impl FilmBuilder {
         let Some(coordinators) = self.film.details.group_coordinators.get(&self.selected) else { return };
         let count = coordinators.count;
         for (number, proc) in coordinators.of_transactional_offsets() {
-            let Some(node) = world.node(proc) else { continue };
-            for id in node.group_ids().filter(|id| partition_for(id, count) == number) {
+            let Some(node) = world.node_view(proc) else { continue };
+            for id in node.group_ids().into_iter().filter(|id| partition_for(id, count) == number) {
                 if let Some((_, view)) = node.group(id) {
                     self.record_changed_offsets(at, &Arc::from(id), &view);
                 }

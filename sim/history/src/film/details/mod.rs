@@ -118,7 +118,7 @@ impl FilmBuilder {
                     self.record_transactional_commits(world, at);
                 }
                 Event::ControllerActivated { .. } => {
-                    if let Some(node) = world.node(proc) {
+                    if let Some(node) = world.node_view(proc) {
                         self.record_loaded_metadata(at, proc.0, node.image());
                     }
                 }

@@ -4,12 +4,11 @@
 //! program.
 
 use broker_core::event::{BatchMark, TopicPartition};
-use broker_core::log::Log;
 use bytes::Bytes;
 use codecs::StdCodecs;
 use wire::Rope;
 use wire::batch::{Batches, Record};
-use world::{ProcId, SimTime, World};
+use world::{LogView, ProcId, SimTime, World};
 
 use super::Texts;
 use crate::film::FilmBuilder;
@@ -66,7 +65,7 @@ impl FilmBuilder {
         let Some(index) = self.partition_index(partition) else { return };
         let Some(log) = log_of(world, proc, partition) else { return };
         let mut kept = Vec::new();
-        for_each_record(world.log_segments(world.host_of(proc), log.dir()), true, |_, record| {
+        for_each_record(world.log_segments(world.host_of(proc), log.dir), true, |_, record| {
             kept.push(record.offset)
         });
         kept.retain(|offset| *offset < first_dirty);
@@ -74,7 +73,7 @@ impl FilmBuilder {
 
         let details = &mut self.film.details;
         let before = details.cleaned.remove(&(proc.0, index)).unwrap_or_default();
-        let start = log.log_start_offset();
+        let start = log.start;
         let candidates = before.kept.iter().copied().chain(before.next.max(start)..first_dirty);
         let is_removed =
             |offset: &i64| (start..first_dirty).contains(offset) && kept.binary_search(offset).is_err();
@@ -86,14 +85,14 @@ impl FilmBuilder {
     }
 }
 
-fn log_of<'a>(world: &'a World, proc: ProcId, partition: &TopicPartition) -> Option<&'a Log> {
-    world.node(proc)?.replicas()?.partition(&partition.topic, partition.partition)?.log
+fn log_of<'a>(world: &'a World, proc: ProcId, partition: &TopicPartition) -> Option<LogView<'a>> {
+    world.node_view(proc)?.log(&partition.topic, partition.partition)
 }
 
 /// Returns the bytes of batches that were appended in the last step of the world.
 ///
 /// They are usually the end of the active segment, but the same step may have appended more, or rolled it.
-fn read_appended(world: &World, host: u32, log: &Log, batches: &[BatchMark]) -> Option<Vec<u8>> {
+fn read_appended(world: &World, host: u32, log: LogView<'_>, batches: &[BatchMark]) -> Option<Vec<u8>> {
     let (first, size) = (batches.first()?, batches.iter().map(|batch| batch.size as usize).sum::<usize>());
     let (offset, crc) = (first.base_offset.to_be_bytes(), first.crc.to_be_bytes());
     let find = |bytes: &[u8]| {
@@ -101,13 +100,13 @@ fn read_appended(world: &World, host: u32, log: &Log, batches: &[BatchMark]) -> 
             bytes.windows(size).rev().find(|at| at.starts_with(&offset) && at.get(17..21) == Some(&crc));
         found.map(<[u8]>::to_vec)
     };
-    let active = format!("{}/{:020}.log", log.dir(), log.active_segment_base());
+    let active = format!("{}/{:020}.log", log.dir, log.active_segment_base);
     let mut wanted = size.max(1);
     loop {
         let tail = world.file_tail(host, &active, wanted)?;
         match find(&tail) {
             None if tail.len() == wanted => wanted *= 4,
-            None => return find(&world.log_segments(host, log.dir())),
+            None => return find(&world.log_segments(host, log.dir)),
             found => return found,
         }
     }

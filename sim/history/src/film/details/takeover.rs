@@ -93,14 +93,14 @@ impl FilmBuilder {
         proc: ProcId,
         (number, epoch): (i32, i32),
     ) {
-        let Some(node) = world.node(proc) else { return };
+        let Some(node) = world.node_view(proc) else { return };
         let Some(topic) = node.image().topics.iter().find(|topic| &*topic.name == GROUP_TOPIC) else {
             return;
         };
         let count = topic.partitions.len() as i32;
         let known = self.film.details.group_coordinators.entry(self.selected).or_default();
         // A broker that was paused or cut off may apply an election that is long outdated.
-        let is_newer = |(other, by): &(i32, u32)| *other > epoch && world.node(ProcId(*by)).is_some();
+        let is_newer = |(other, by): &(i32, u32)| *other > epoch && world.node_view(ProcId(*by)).is_some();
         if known.loaded.get(&number).is_some_and(is_newer) {
             return;
         }
@@ -109,7 +109,7 @@ impl FilmBuilder {
         // A group that the log has lost is dead for its new coordinator.
         let earlier = self.film.groups.iter().zip(&self.film.group_clusters);
         let earlier = earlier.filter(|(_, cluster)| **cluster == self.selected).map(|(group, _)| &**group);
-        let groups = node.group_ids().chain(earlier).filter(|id| partition_for(id, count) == number);
+        let groups = node.group_ids().into_iter().chain(earlier).filter(|id| partition_for(id, count) == number);
         for group in groups.map(Arc::from).collect::<BTreeSet<Arc<str>>>() {
             self.record_coordinator(at, &group, proc.0);
             if let Some((_, view)) = node.group(&group) {

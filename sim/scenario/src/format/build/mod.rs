@@ -87,6 +87,7 @@ pub(crate) fn scenario(
         drawn: Vec::new(),
         secrets: Default::default(),
         program_host: None,
+        observed_nodes: None,
         functions: Default::default(),
     })
 }

@@ -41,7 +41,7 @@ pub fn allowed_lag(name: &str, sim: &SimView<'_>) -> i64 {
     let group = Group { name, view, members: members(name, sim), sim };
     let lag = |at: &TopicPartition| {
         let (_, end) = sim.leader_log(&at.topic, at.partition)?;
-        let start = sim.log(&at.topic, at.partition)?.log_start_offset();
+        let start = sim.log(&at.topic, at.partition)?.start;
         Some((end - group.view.committed.get(at).copied().unwrap_or(start)).max(0))
     };
     markers
@@ -59,9 +59,9 @@ pub fn repeats_forever(client: &Client, sim: &SimView<'_>) -> bool {
 /// Returns true if there is no committed record at or after `offset`; `None` is the start of the log.
 pub(super) fn is_read(topic: &str, partition: i32, offset: Option<i64>, sim: &SimView<'_>) -> bool {
     let Some(log) = sim.log(topic, partition) else { return false };
-    let from = offset.unwrap_or(log.log_start_offset());
+    let from = offset.unwrap_or(log.start);
     // Reading the log is expensive, and most partitions of a large cluster do not need it.
-    from >= log.log_end_offset()
+    from >= log.end
         || sim.content(topic, partition).is_some_and(|content| {
             content.complete && content.offsets(true).last().is_none_or(|last| *last < from)
         })

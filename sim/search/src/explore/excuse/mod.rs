@@ -317,10 +317,12 @@ fn stability_exemption(group: &str, view: &SimView<'_>) -> Option<LivenessExempt
 
 /// Returns whether a topic is compacted now, whatever the scenario declared.
 fn is_compacted(topic: &str, view: &SimView<'_>) -> bool {
-    view.partitions(topic)
-        .into_iter()
-        .find_map(|index| view.log(topic, index))
-        .is_some_and(|log| log.config().compact)
+    let cluster = &view.runner.observer.cluster;
+    let leader_log = |index: i32| {
+        let leader = cluster.nodes.get(&view.partition(topic, index)?.leader)?;
+        view.world.node(*leader)?.replicas()?.partition(topic, index)?.log
+    };
+    view.partitions(topic).into_iter().find_map(leader_log).is_some_and(|log| log.config().compact)
 }
 
 /// Returns true if a producer writes messages without keys to the topic, or to a topic that is copied into

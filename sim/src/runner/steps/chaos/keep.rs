@@ -201,14 +201,14 @@ pub(crate) fn fenced_after(runner: &ScenarioRunner) -> u64 {
 /// Returns the newest metadata image of any running node.
 pub(crate) fn newest_image<'a>(runner: &ScenarioRunner, world: &'a World) -> Option<&'a MetadataImage> {
     let nodes = runner.scenario.cluster.nodes.iter();
-    let images = nodes.filter_map(|n| Some(world.node(world.proc(&n.name)?)?.image()));
+    let images = nodes.filter_map(|n| Some(world.own_node(world.proc(&n.name)?)?.image()));
     images.max_by_key(|image| image.offset)
 }
 
 /// Returns the most advanced Raft state of any node. The voter set can change, and this node has the latest.
 pub(crate) fn latest_raft<'a>(runner: &ScenarioRunner, world: &'a World) -> Option<&'a Raft> {
     let nodes = runner.scenario.cluster.nodes.iter();
-    let rafts = nodes.filter_map(|n| Some(world.node(world.proc(&n.name)?)?.raft()));
+    let rafts = nodes.filter_map(|n| Some(world.own_node(world.proc(&n.name)?)?.raft()));
     rafts.max_by_key(|raft| (raft.epoch(), raft.log_end_offset()))
 }
 
@@ -268,13 +268,13 @@ pub(crate) fn cluster_health(
         ..ClusterHealth::default()
     };
     let mut known: SortedMap<(i32, &str), MergedView> = SortedMap::new();
-    let rafts = || nodes.iter().filter_map(|n| Some(world.node(world.proc(&n.name)?)?.raft()));
+    let rafts = || nodes.iter().filter_map(|n| Some(world.own_node(world.proc(&n.name)?)?.raft()));
     let committed = rafts().filter_map(|raft| raft.high_watermark()).max();
     let latest = latest_raft(runner, world);
     for def in nodes {
         let proc = world.proc(&def.name).expect("every node of the scenario has a process");
         let runs = world.state(proc) == ProcState::Running;
-        let node = world.node(proc).filter(|_| runs);
+        let node = world.own_node(proc).filter(|_| runs);
         if def.broker {
             let fenced = image.and_then(|i| i.broker(def.id)).is_none_or(|b| b.fenced);
             let healthy = node.is_some_and(|n| n.state() == NodeState::Running) && !fenced;

@@ -7,7 +7,7 @@
 //! 2. At the deadline, a slice runs with all queued inputs. The new deadline is the slice's end.
 //! 3. At the slice's end its outputs take effect. A program that is killed before has sent and printed nothing of them.
 //!
-//! A [function] has the same slices, without a supervisor.
+//! A [function] has the same slices, without a supervisor. A [node] of Apache Kafka is a program too.
 
 mod broker_addresses;
 mod buffers;
@@ -15,6 +15,8 @@ pub mod builtin;
 mod dir_image;
 pub mod function;
 mod host;
+pub mod node;
+mod node_disk;
 mod sockets;
 mod state_dir;
 mod writes;
@@ -23,8 +25,9 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 use std::sync::Arc;
 
+use broker_core::disk::{DiskError, Ticket};
 use supervisor::Supervisor;
-use supervisor::protocol::{self, ExitStatus, Input, Launch, Output, Resume, ThreadDelays};
+use supervisor::protocol::{self, ExitStatus, Input, Launch, NodeFiles, Output, Resume, ThreadDelays};
 use wire::Rope;
 use wire::sans_io::{ConnId, Endpoint, Instant, Nanos};
 
@@ -91,6 +94,8 @@ pub struct LaunchOptions {
     /// Written to `HIGHWATER_DIR` before its first start.
     pub files: Option<Arc<DirImage>>,
     pub thread_delays: Option<ThreadDelays>,
+    /// Set for a node of Apache Kafka, which gets `files` anew at each start.
+    pub node: Option<NodeFiles>,
 }
 
 /// What runs in a program's process.
@@ -144,6 +149,8 @@ pub enum ProgramError {
     Yields,
     #[error("made a report that cannot be read ({0}); use a `highwater` executable of the library's version")]
     InvalidReport(String),
+    #[error("has changed /{path} in a way that the simulated disk cannot repeat ({error}); please report this")]
+    DiskDiffers { path: String, error: DiskError },
 }
 
 impl ProgramError {
@@ -205,6 +212,8 @@ pub(super) struct ProgramSlot {
     stdout: LineBuffer,
     stderr: LineBuffer,
     partial_report: Vec<u8>,
+    /// The thread of a node that waits for each sync.
+    syncing: SortedMap<Ticket, i32>,
 }
 
 impl ProgramSlot {
@@ -244,7 +253,8 @@ impl World {
         let executor = self.launch(p, &spec).map_err(|error| self.fail_program(p, error)).ok()?;
         let stdout = if spec.options.prints_data { LineBuffer::unlimited() } else { LineBuffer::default() };
         // A server may load or recover much data before its first connection.
-        let max_busy = if spec.options.is_server { MAX_BUSY_TIME_AFTER_REQUEST } else { MAX_BUSY_TIME };
+        let is_server = spec.options.is_server || spec.options.node.is_some();
+        let max_busy = if is_server { MAX_BUSY_TIME_AFTER_REQUEST } else { MAX_BUSY_TIME };
         Some(Slot::Program(Box::new(ProgramSlot {
             executor,
             spec,
@@ -261,6 +271,7 @@ impl World {
             stdout,
             stderr: LineBuffer::default(),
             partial_report: Vec::new(),
+            syncing: SortedMap::new(),
         })))
     }
 
@@ -291,18 +302,21 @@ impl World {
             seed,
             thread_delays: spec.options.thread_delays,
             trace: self.traced_calls.is_some(),
+            node: spec.options.node.clone(),
         };
         Ok(Executor::Supervisor(Supervisor::start(&spec.host().supervisor, &launch)?))
     }
 
     fn prepare_state_dir(&mut self, p: u32, options: &LaunchOptions) -> std::io::Result<Arc<StateDir>> {
-        if let Some(dir) = &self.procs[p as usize].state_dir {
-            return Ok(dir.clone());
-        }
-        let shared = options.shares_dir_of.and_then(|owner| self.procs[owner.0 as usize].state_dir.clone());
-        let dir = shared.map_or_else(|| StateDir::create().map(Arc::new), Ok)?;
-        if let Some(files) = &options.files {
+        let own = self.procs[p as usize].state_dir.clone();
+        let is_first_start = own.is_none();
+        let shared = || options.shares_dir_of.and_then(|owner| self.procs[owner.0 as usize].state_dir.clone());
+        let dir = own.or_else(shared).map_or_else(|| StateDir::create().map(Arc::new), Ok)?;
+        if let Some(files) = options.files.as_ref().filter(|_| is_first_start || options.node.is_some()) {
             files.write(dir.path())?;
+        }
+        if options.node.is_some() {
+            self.write_real_disk(p, dir.path())?;
         }
         self.procs[p as usize].state_dir = Some(dir.clone());
         Ok(dir)
@@ -378,6 +392,7 @@ impl World {
                 QueuedInput::Frame(conn, frame) => self.program_received(p, conn, frame),
                 QueuedInput::Other(InboxItem::Shutdown) if is_server => Some(Input::Interrupt),
                 QueuedInput::Other(InboxItem::Shutdown) => Some(Input::Terminate),
+                QueuedInput::Other(InboxItem::Synced { ticket, .. }) => self.on_node_synced(p, ticket),
                 QueuedInput::Other(item) => self.socket_input(p, item)?,
             });
         }
@@ -410,8 +425,13 @@ impl World {
 
     fn apply_program_output(&mut self, p: u32, output: Output) {
         // An earlier output may have ended the program, by its exit or through an intercept.
-        let Some(program) = self.program(p) else { return };
+        if self.program(p).is_none() {
+            return;
+        }
+        let output = if self.is_apache_node(p) { self.apply_node_output(p, output) } else { Some(output) };
+        let Some((output, program)) = output.zip(self.program(p)) else { return };
         match output {
+            Output::Disk(_) => unreachable!("only a node reports the changes of its files"),
             Output::Connect { socket, address, port } => self.program_connect(p, socket, address, port),
             Output::Listen { port } => self.program_listen(p, port),
             Output::StopListening { port } => self.net.close_port(p, port),
@@ -450,6 +470,9 @@ impl World {
     }
 
     fn print(&mut self, p: u32, stream: Stream, line: String) {
+        if self.is_apache_node(p) {
+            return self.add_to_node_log(p, line);
+        }
         self.digest.text(ItemKind::Stdout, self.now, p, stream as u64, &line);
         let event = match stream {
             Stream::Stdout => SimEventKind::Stdout(line),
@@ -459,7 +482,9 @@ impl World {
     }
 
     fn emit_program_event(&mut self, p: u32, event: ProgramEvent) {
-        self.emit(Some(ProcId(p)), SimEventKind::Program(event));
+        if !self.is_apache_node(p) {
+            self.emit(Some(ProcId(p)), SimEventKind::Program(event));
+        }
     }
 
     fn fail_program(&mut self, p: u32, error: ProgramError) {

@@ -19,6 +19,7 @@ use super::{ProgramError, address_of};
 use crate::ProgramEvent;
 use crate::digest::ItemKind;
 use crate::engine::World;
+use crate::engine::observed::Observation;
 use crate::engine::process::{InboxItem, ProcessFactory};
 use crate::net::{Listening, Port};
 
@@ -54,7 +55,7 @@ enum Peer {
         port: u16,
         node: Option<i32>,
     },
-    /// A process that uses Kafka's framing: a node, or one of Highwater's clients that has connected to the program.
+    /// A process that uses Kafka's framing: a node, any peer of a node, or one of Highwater's clients.
     Framed {
         node: Option<i32>,
         frames: FrameBuffer,
@@ -162,6 +163,9 @@ impl World {
                 let frame = bytes.slice(4..).into();
                 self.emit_program_event(p, ProgramEvent::Request { conn, broker, frame });
             }
+            if let Chunk::Frame(bytes) = &chunk {
+                self.observe(p, Observation::Sent(conn, &bytes.slice(4..).into()));
+            }
             let (Chunk::Frame(bytes) | Chunk::InvalidPrefix(bytes)) = chunk;
             self.send(p, conn, bytes.into());
         }
@@ -204,7 +208,7 @@ impl World {
     pub(super) fn program_close(&mut self, p: u32, socket: SocketId) {
         if let Some(&conn) = self.sockets(p).conns.get(&socket) {
             self.remove_socket(p, conn);
-            if !self.intercept_close(p, conn) {
+            if self.is_apache_node(p) || !self.intercept_close(p, conn) {
                 self.close(p, conn, "");
             }
         }
@@ -230,6 +234,7 @@ impl World {
             return Some(Input::HalfClosed { socket });
         }
         frame.pieces().iter().for_each(|piece| bytes.extend_from_slice(piece));
+        self.observe(p, Observation::Received(conn, &frame));
         if from_node {
             self.emit_program_event(p, ProgramEvent::Response { conn, frame });
         }
@@ -261,7 +266,7 @@ impl World {
     }
 
     fn accepted(&mut self, p: u32, conn: ConnId, port: u16, from_host: u32) -> Input {
-        let peer = match self.has_program(from_host) {
+        let peer = match self.has_program(from_host) && !self.is_apache_node(p) {
             true => Peer::Program,
             false => Peer::Framed { node: None, frames: FrameBuffer::new(MAX_RESPONSE_BYTES) },
         };

@@ -20,7 +20,7 @@ impl World {
     /// Returns the writes that the next slice may make, or `None` if they are not counted.
     pub(super) fn write_limit(&mut self, p: u32) -> Option<WriteCounts> {
         // The standard output of a built-in program carries its reports.
-        if self.interceptor().is_none() || self.program(p)?.spec.builtin.is_some() {
+        if self.interceptor().is_none() || self.is_apache_node(p) || self.program(p)?.spec.builtin.is_some() {
             return None;
         }
         let passing = |kind| self.next_write(p, kind).map_or(u64::MAX, |next| next.passing);

@@ -1,0 +1,308 @@
+//! Reduces a run to what does not depend on its exact timing, and compares that with many other runs.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use history::film::Film;
+use history::film::format::Kind;
+use reports::RunReport;
+use scenario::Checker;
+use sim::runner::Outcome;
+use sim::runner::experiment::Ending;
+
+/// An outage may be this many seconds shorter or longer than all of the core's. Failures are noticed only at a
+/// heartbeat, which a broker sends every two seconds and a consumer every three.
+const OUTAGE_TOLERANCE: f64 = 3.0;
+
+const HOLDS: &str = "holds";
+const FAILS: &str = "fails";
+/// The value of a subject that a run does not have.
+const NONE: &str = "none";
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Subject {
+    Ending,
+    /// With its number and its text.
+    Step(usize, String),
+    FinalExpectations,
+    Lost(String),
+    Duplicated(String),
+    Finding(String),
+    /// Of a client or a group.
+    Outage(String),
+    Partition(String),
+}
+
+impl fmt::Display for Subject {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Subject::Ending => f.write_str("the end of the run"),
+            Subject::Step(number, text) => write!(f, "step {number}: {text}"),
+            Subject::FinalExpectations => f.write_str("finally.expect"),
+            Subject::Lost(client) => write!(f, "lost messages of {client}"),
+            Subject::Duplicated(client) => write!(f, "duplicated messages of {client}"),
+            Subject::Finding(checker) => write!(f, "findings of {checker}"),
+            Subject::Outage(name) => write!(f, "the longest outage of {name}"),
+            Subject::Partition(name) => write!(f, "leader, ISR and ELR of {name}"),
+        }
+    }
+}
+
+/// The order of an ISR or an ELR is that in which replicas joined, and means nothing.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct State {
+    leader: i32,
+    isr: BTreeSet<i32>,
+    elr: BTreeSet<i32>,
+}
+
+impl fmt::Display for State {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let list = |ids: &BTreeSet<i32>| Vec::from_iter(ids.iter().map(i32::to_string)).join(",");
+        let leader = if self.leader < 0 { NONE.to_owned() } else { self.leader.to_string() };
+        write!(f, "{leader} [{}]", list(&self.isr))?;
+        if self.elr.is_empty() { Ok(()) } else { write!(f, " ELR [{}]", list(&self.elr)) }
+    }
+}
+
+/// The states that a partition has passed through.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Sequence {
+    first_replicas: Vec<i32>,
+    states: Vec<State>,
+}
+
+impl Sequence {
+    /// Sequences are compared by their changes. With several faults, whole ones hardly ever repeat.
+    fn changes(&self) -> BTreeSet<(&State, &State)> {
+        self.states.windows(2).map(|pair| (&pair[0], &pair[1])).collect()
+    }
+}
+
+impl fmt::Display for Sequence {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&Vec::from_iter(self.states.iter().map(State::to_string)).join(" -> "))
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Outcomes {
+    /// What is compared, and the detail that is only shown.
+    values: BTreeMap<Subject, (String, String)>,
+    /// In seconds.
+    outages: BTreeMap<String, f64>,
+    partitions: BTreeMap<String, Sequence>,
+}
+
+impl Outcomes {
+    pub fn of(outcome: &Outcome) -> Outcomes {
+        let report = &outcome.report;
+        let mut outcomes = Outcomes { partitions: outcome.film.as_ref().map(sequences).unwrap_or_default(), ..Outcomes::default() };
+        let ending = if outcome.failure.is_some() { report.verdict.name() } else { "complete" };
+        outcomes.set(Subject::Ending, ending, report.reason.as_deref().filter(|_| outcome.failure.is_some()).unwrap_or(""));
+        if let Ending::FinalExpectation(index) = outcome.steps.ending {
+            outcomes.set(Subject::FinalExpectations, FAILS, &format!("number {}", index + 1));
+        }
+        outcomes.add_steps(report);
+        outcomes.add_harm(report);
+        outcomes
+    }
+
+    fn set(&mut self, subject: Subject, value: &str, detail: &str) {
+        self.values.insert(subject, (value.to_owned(), detail.to_owned()));
+    }
+
+    fn value(&self, subject: &Subject) -> &str {
+        self.values.get(subject).map_or(NONE, |(value, _)| value)
+    }
+
+    fn add_steps(&mut self, report: &RunReport) {
+        for step in &report.steps {
+            let subject = Subject::Step(step.index + 1, step.text.clone());
+            // A step in a `repeat` fails if it does so once.
+            match step.held.filter(|_| self.value(&subject) != FAILS) {
+                Some(true) => self.set(subject, HOLDS, ""),
+                Some(false) => self.set(subject, FAILS, &step.detail),
+                None => {}
+            }
+        }
+    }
+
+    fn add_harm(&mut self, report: &RunReport) {
+        for (name, client) in &report.clients {
+            for (subject, count) in [(Subject::Lost(name.clone()), client.lost), (Subject::Duplicated(name.clone()), client.duplicated)] {
+                if count > 0 {
+                    self.set(subject, "some", &format!("{count} of {}", client.acked));
+                }
+            }
+        }
+        let is_skipped = |name: &str| Checker::NEED_INNER_STATE.iter().any(|checker| checker.name() == name);
+        for finding in report.violations.iter().filter(|finding| !is_skipped(&finding.name)) {
+            let subject = Subject::Finding(finding.name.clone());
+            if finding.guaranteed || self.value(&subject) == NONE {
+                let value = if finding.guaranteed { "a broken guarantee" } else { "allowed" };
+                self.set(subject, value, &format!("on {} at {:.1} s", finding.subject, finding.at_seconds));
+            }
+        }
+        for outage in &report.outages {
+            // Which member of a group has a partition is a matter of chance.
+            let name = outage.group.as_ref().map_or_else(|| outage.client.clone(), |group| format!("group {group}"));
+            let longest = self.outages.entry(name).or_default();
+            *longest = longest.max(outage.seconds());
+        }
+    }
+
+    pub fn has_failed_expectation(&self) -> bool {
+        self.values.values().any(|(value, _)| value == FAILS)
+    }
+
+    pub fn describe(&self, subject: &Subject) -> String {
+        let described = match subject {
+            Subject::Outage(name) => self.outages.get(name).map(|seconds| format!("{seconds:.1} s")),
+            Subject::Partition(name) => self.partitions.get(name).map(Sequence::to_string),
+            _ => self.values.get(subject).map(|(value, detail)| match detail.as_str() {
+                "" => value.clone(),
+                _ => format!("{value} ({detail})"),
+            }),
+        };
+        described.unwrap_or_else(|| NONE.to_owned())
+    }
+}
+
+fn sequences(film: &Film) -> BTreeMap<String, Sequence> {
+    let mut sequences = BTreeMap::new();
+    for fact in &film.facts {
+        let Kind::Partition { partition, leader, replicas, isr, elr, .. } = &fact.kind else { continue };
+        let cluster = film.clusters.get(film.partition_clusters[*partition].index());
+        let name = format!("{}{}", cluster.map_or(String::new(), |name| format!("{name}/")), film.partitions[*partition]);
+        let new = || Sequence { first_replicas: replicas.clone(), states: Vec::new() };
+        let Sequence { states, .. } = sequences.entry(name).or_insert_with(new);
+        states.push(State { leader: *leader, isr: isr.iter().copied().collect(), elr: elr.iter().copied().collect() });
+        states.dedup();
+    }
+    sequences
+}
+
+/// The outcomes of the core, one for each seed.
+pub struct CoreOutcomes(Vec<Outcomes>);
+
+impl CoreOutcomes {
+    pub fn new(first: Outcomes) -> CoreOutcomes {
+        CoreOutcomes(vec![first])
+    }
+
+    pub fn extend(&mut self, more: Vec<Outcomes>) {
+        self.0.extend(more);
+    }
+
+    pub fn seeds(&self) -> u64 {
+        self.0.len() as u64
+    }
+
+    /// Returns each subject in which `other` is like no seed, with what the seeds have.
+    pub fn differences(&self, other: &Outcomes) -> BTreeMap<Subject, String> {
+        let all = || self.0.iter().chain([other]);
+        let mut found = BTreeMap::new();
+        for subject in BTreeSet::from_iter(all().flat_map(|run| run.values.keys())) {
+            let values = BTreeSet::from_iter(self.0.iter().map(|run| run.value(subject)));
+            if !values.contains(other.value(subject)) {
+                found.insert(subject.clone(), Vec::from_iter(values).join(" or "));
+            }
+        }
+        for name in BTreeSet::from_iter(all().flat_map(|run| run.outages.keys())) {
+            found.extend(self.outage_difference(name, other).map(|range| (Subject::Outage(name.clone()), range)));
+        }
+        for (name, sequence) in &other.partitions {
+            found.extend(self.sequence_difference(name, sequence).map(|text| (Subject::Partition(name.clone()), text)));
+        }
+        found
+    }
+
+    fn outage_difference(&self, name: &str, other: &Outcomes) -> Option<String> {
+        let seconds = |run: &Outcomes| run.outages.get(name).copied().unwrap_or(0.0);
+        let shortest = self.0.iter().map(seconds).fold(f64::INFINITY, f64::min);
+        let longest = self.0.iter().map(seconds).fold(0.0, f64::max);
+        let is_like = (shortest - OUTAGE_TOLERANCE..=longest + OUTAGE_TOLERANCE).contains(&seconds(other));
+        (!is_like).then(|| if longest == 0.0 { NONE.to_owned() } else { format!("{shortest:.1} s to {longest:.1} s") })
+    }
+
+    /// Returns the sequences of the seeds that have placed a partition as `other` has.
+    fn placed_like(&self, name: &str, other: &Sequence) -> Vec<&Sequence> {
+        let sequences = self.0.iter().filter_map(|run| run.partitions.get(name));
+        sequences.filter(|sequence| sequence.first_replicas == other.first_replicas).collect()
+    }
+
+    fn sequence_difference(&self, name: &str, other: &Sequence) -> Option<String> {
+        let sequences = self.placed_like(name, other);
+        let example = sequences.first()?;
+        let (changes, of_seeds) = (other.changes(), Vec::from_iter(sequences.iter().map(|it| it.changes())));
+        let is_unknown = |change: &&(&State, &State)| of_seeds.iter().all(|known| !known.contains(*change));
+        let is_missing = |change: &&(&State, &State)| {
+            !changes.contains(*change) && of_seeds.iter().all(|known| known.contains(*change))
+        };
+        let unknown = changes.iter().find(is_unknown).map(|(from, to)| format!("never {from} -> {to}"));
+        let missing = || of_seeds[0].iter().find(is_missing).map(|(from, to)| format!("always {from} -> {to}"));
+        Some(format!("{example}; {}", unknown.or_else(missing)?))
+    }
+
+    /// Returns the partitions of `other` that no seed has placed on the same brokers.
+    pub fn unplaced<'a>(&'a self, other: &'a Outcomes) -> impl Iterator<Item = String> {
+        let unplaced = other.partitions.iter().filter(|(name, sequence)| self.placed_like(name, sequence).is_empty());
+        unplaced.map(|(name, _)| name.clone())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A run whose partition has these leaders, and whose client has this outage and has lost this many messages.
+    fn run(leaders: &[i32], outage: f64, lost: u64) -> Outcomes {
+        let state = |leader: &i32| State { leader: *leader, isr: [*leader].into(), elr: BTreeSet::new() };
+        let sequence = Sequence { first_replicas: vec![leaders[0]], states: leaders.iter().map(state).collect() };
+        let mut run = Outcomes {
+            partitions: [("t-0".to_owned(), sequence)].into(),
+            outages: [("shop".to_owned(), outage)].into(),
+            ..Outcomes::default()
+        };
+        if lost > 0 {
+            run.set(Subject::Lost("shop".to_owned()), "some", &lost.to_string());
+        }
+        run
+    }
+
+    fn differences(core: &CoreOutcomes, other: &Outcomes) -> Vec<String> {
+        core.differences(other).iter().map(|(subject, core)| format!("{subject}: {core}")).collect()
+    }
+
+    #[test]
+    fn only_what_no_seed_has_is_a_difference() {
+        let mut core = CoreOutcomes::new(run(&[1, 2], 9.0, 0));
+        let other = run(&[1, 2, 3], 13.0, 5);
+        assert_eq!(
+            differences(&core, &other),
+            [
+                "lost messages of shop: none",
+                "the longest outage of shop: 9.0 s to 9.0 s",
+                "leader, ISR and ELR of t-0: 1 [1] -> 2 [2]; never 2 [2] -> 3 [3]"
+            ]
+        );
+        core.extend(vec![run(&[1, 2, 3, 1], 10.5, 70)]);
+        assert_eq!(differences(&core, &other), [""; 0]);
+    }
+
+    #[test]
+    fn the_lack_of_what_every_seed_has_is_a_difference() {
+        let core = CoreOutcomes(vec![run(&[1, 2], 9.0, 1), run(&[1, 2, 3], 9.0, 2)]);
+        let found = differences(&core, &run(&[1], 0.0, 0));
+        assert_eq!(found.len(), 3);
+        assert!(found[2].ends_with("always 1 [1] -> 2 [2]"), "{found:?}");
+    }
+
+    #[test]
+    fn a_partition_on_other_brokers_is_not_compared() {
+        let (core, other) = (CoreOutcomes::new(run(&[1, 2], 0.0, 0)), run(&[2, 3], 0.0, 0));
+        assert_eq!(differences(&core, &other), [""; 0]);
+        assert_eq!(Vec::from_iter(core.unplaced(&other)), ["t-0"]);
+    }
+}

@@ -1,0 +1,204 @@
+//! One release of Apache Kafka with one JDK, ready to run in the simulator.
+//!
+//! Its first use fills a directory of the cache (`prepare`). Nodes see nothing of this machine but that directory and the
+//! JDK, so a run does not depend on where Kafka is installed.
+
+mod cache;
+mod error;
+mod jars;
+mod java;
+mod log;
+mod maven;
+mod prepare;
+mod tools;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use broker_core::config::{NodeConfig, without_listener_prefix};
+use broker_core::log::checkpoint::{META_PROPERTIES, meta_properties_text};
+use broker_core::node::NewCluster;
+use bytes::Bytes;
+use sim::runner::handle::Handle;
+use supervisor::protocol::{NodeFiles, STATE_DIR, SupervisorCommand};
+use wire::Uuid;
+use world::program::node::{Distribution, LogLine};
+use world::program::{DirImage, LaunchOptions, ProgramHost};
+use world::{ObservedNodes, ProgramCode, ProgramSpec};
+
+use crate::observer::PassiveObserver;
+pub use error::ReleaseError;
+use jars::Jars;
+use java::Java;
+
+/// Settings that Kafka's authorizer reads, and that are not among those of the node.
+const AUTHORIZER_SETTINGS: [&str; 2] = ["allow.everyone.if.no.acl.found", "super.users"];
+
+/// Kafka's default of 128 MiB would double the memory of each broker. It limits only the keys of one cleaner pass.
+const CLEANER_BUFFER: (&str, &str) = ("log.cleaner.dedupe.buffer.size", "4194304");
+
+/// The serial collector and the first compiler alone need the fewest threads and the least time for a short run.
+const JVM_OPTIONS: [&str; 7] = [
+    "-XX:+UseSerialGC",
+    "-XX:TieredStopAtLevel=1",
+    "-XX:-UsePerfData",
+    "-XX:+ExitOnOutOfMemoryError",
+    "-Xms64m",
+    "-Xmn32m",
+    "-Xmx1g",
+];
+
+const PROPERTIES_FILE: &str = "server.properties";
+
+/// Where the jars come from.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Source {
+    /// An installation, with the jars in `libs`.
+    Home(PathBuf),
+    /// A version that Maven fetches.
+    Maven(String),
+}
+
+/// What loading a release needs from its caller.
+pub struct Context<'a> {
+    pub supervisor: SupervisorCommand,
+    /// Stops the preparation.
+    pub handle: &'a Arc<Handle>,
+    /// Is told of each step that takes long.
+    pub announce: &'a dyn Fn(&str),
+}
+
+/// The files of a formatted directory other than `meta.properties`, by relative path.
+type Template = Vec<(String, Bytes)>;
+
+#[derive(Clone, Debug)]
+pub struct Release {
+    version: String,
+    fingerprint: String,
+    java: PathBuf,
+    /// Its working directory is that of the release in the cache.
+    host: Arc<ProgramHost>,
+    /// The class path and the options for logging.
+    java_options: Vec<String>,
+    broker_template: Template,
+    controller_template: Template,
+    settings: BTreeSet<String>,
+    /// Set while the release is prepared: nodes then list their classes, and have no archive of them.
+    is_warming_up: bool,
+}
+
+impl Release {
+    /// Returns a release from the cache. If it is not there yet, that takes about half a minute.
+    pub fn load(source: &Source, context: &Context<'_>) -> Result<Release, ReleaseError> {
+        if !supervisor::SUPPORTED {
+            return Err(ReleaseError::Platform);
+        }
+        let home = match source {
+            Source::Home(home) => home.clone(),
+            Source::Maven(version) => maven::fetch(version, context)?,
+        };
+        let jars = Jars::find(&home)?;
+        let java = Java::find()?;
+        let fingerprint = jars.fingerprint(&java)?;
+        let release_in = |dir: &Path| Release {
+            version: jars.version.clone(),
+            fingerprint: fingerprint.clone(),
+            java: java.executable.clone(),
+            host: Arc::new(ProgramHost { supervisor: context.supervisor.clone(), working_dir: dir.to_owned(), env: Vec::new() }),
+            java_options: jars.java_options(),
+            broker_template: Template::new(),
+            controller_template: Template::new(),
+            settings: BTreeSet::new(),
+            is_warming_up: false,
+        };
+        let dir = cache::entry(&format!("{}-{fingerprint}", jars.version), |dir| {
+            (context.announce)(&format!("preparing Apache Kafka {} for the simulator, once", jars.version));
+            prepare::fill(release_in(dir), &jars, context)
+        })?;
+        prepare::read(release_in(&dir))
+    }
+
+    /// Returns a hash of the jars and the JDK. A seed repeats a run only with the same one.
+    pub fn fingerprint(&self) -> &str {
+        &self.fingerprint
+    }
+
+    /// Returns what makes a scenario run on this release.
+    pub fn nodes(&self) -> ObservedNodes {
+        let new_observer = Arc::new(|| Box::new(PassiveObserver::default()) as _);
+        ObservedNodes { distribution: Some(Arc::new(self.clone())), new_observer }
+    }
+
+    fn dir(&self) -> &Path {
+        &self.host.working_dir
+    }
+
+    /// Returns the command line of a JVM, up to its main class.
+    fn java_command(&self, more_options: &[String]) -> Vec<String> {
+        let options = JVM_OPTIONS.iter().map(|option| (*option).to_owned());
+        let options = options.chain(more_options.iter().chain(&self.java_options).cloned());
+        [self.java.display().to_string()].into_iter().chain(options).collect()
+    }
+}
+
+/// Returns the directories of a node's data, relative to the root of its disk.
+fn data_dirs(config: &NodeConfig) -> BTreeSet<&String> {
+    config.log_dirs.iter().chain([&config.metadata.dir]).collect()
+}
+
+impl Distribution for Release {
+    fn version(&self) -> &str {
+        &self.version
+    }
+
+    fn has_setting(&self, name: &str) -> bool {
+        let name = without_listener_prefix(name);
+        self.settings.contains(name) || AUTHORIZER_SETTINGS.contains(&name)
+    }
+
+    fn format(&self, config: &NodeConfig, cluster: &NewCluster, seed: [u8; 32]) -> Vec<(String, Bytes)> {
+        let template = if config.roles.controller { &self.controller_template } else { &self.broker_template };
+        let in_metadata_dir = |(path, content): &(String, Bytes)| (format!("{}/{path}", config.metadata.dir), content.clone());
+        let identity = |dir: &String| {
+            let hash = blake3::keyed_hash(&seed, dir.as_bytes());
+            let id = Uuid::from_random(*hash.as_bytes().first_chunk().expect("a hash has 32 bytes"));
+            (format!("{dir}/{META_PROPERTIES}"), meta_properties_text(&cluster.id, config.node_id, id).into())
+        };
+        template.iter().map(in_metadata_dir).chain(data_dirs(config).into_iter().map(identity)).collect()
+    }
+
+    fn program(&self, config: &NodeConfig) -> ProgramSpec {
+        let mut settings = config.given.clone();
+        settings.entry(CLEANER_BUFFER.0.to_owned()).or_insert_with(|| CLEANER_BUFFER.1.to_owned());
+        let properties = live::kafka_properties(&settings, |dir| format!("/{dir}"));
+        let classes = match self.is_warming_up {
+            true => format!("-XX:DumpLoadedClassList=/{}/{}", config.metadata.dir, prepare::CLASS_LIST),
+            false => format!("-XX:SharedArchiveFile={}", prepare::CLASS_ARCHIVE),
+        };
+        let mut command = self.java_command(&[classes]);
+        command.extend(["kafka.Kafka".to_owned(), format!("{STATE_DIR}/{PROPERTIES_FILE}")]);
+        let data_dirs = data_dirs(config).into_iter().map(|dir| Path::new("/").join(dir)).collect();
+        ProgramSpec {
+            command,
+            dir: None,
+            env: Default::default(),
+            builtin: None,
+            aliases: Vec::new(),
+            options: LaunchOptions {
+                files: Some(Arc::new(DirImage::of_file(PROPERTIES_FILE, &properties))),
+                node: Some(NodeFiles { data_dirs }),
+                ..LaunchOptions::default()
+            },
+            instance: 1,
+            code: ProgramCode::Command(self.host.clone()),
+            brokers: Vec::new(),
+            broker_addresses: Default::default(),
+            cpu_limit: None,
+        }
+    }
+
+    fn last_error(&self, log: &[LogLine]) -> String {
+        log::last_error(&log.iter().map(|line| line.text.as_str()).collect::<String>())
+    }
+}

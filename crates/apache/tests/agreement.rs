@@ -1,0 +1,183 @@
+//! Runs Highwater's own nodes under chaos behind the observer, and compares what it derives with their true events.
+//!
+//! The checkers and expectations of these runs see only the derived events and state, as they do on Apache Kafka.
+//! `OBSERVER_SEEDS=1..1000` selects other seeds.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+
+use apache::observer::PassiveObserver;
+use broker_core::event::{Event, TopicPartition};
+use rayon::prelude::*;
+use reports::Verdict;
+use sim::runner::{self, RunOptions};
+use world::disk::Files;
+use world::{ClusterObserver, NodeView, Observation, ObservedNodes, SimTime};
+
+#[derive(Clone, Debug)]
+struct Seen {
+    at: SimTime,
+    node: i32,
+    event: Event,
+}
+
+#[derive(Default)]
+struct Events {
+    reported: Vec<Seen>,
+    derived: Vec<Seen>,
+}
+
+#[derive(Clone)]
+struct Recorder {
+    observer: PassiveObserver,
+    events: Arc<Mutex<Events>>,
+}
+
+impl ClusterObserver for Recorder {
+    fn observe(&mut self, at: SimTime, node: i32, observation: Observation<'_>, files: Files<'_>) -> Vec<Event> {
+        let seen = |event: &Event| Seen { at, node, event: event.clone() };
+        if let Observation::Reported(event) = observation {
+            self.events.lock().unwrap().reported.push(seen(event));
+            return Vec::new();
+        }
+        let derived = self.observer.observe(at, node, observation, files);
+        self.events.lock().unwrap().derived.extend(derived.iter().map(seen));
+        derived
+    }
+
+    fn node(&self, id: i32) -> &dyn NodeView {
+        self.observer.node(id)
+    }
+
+    fn box_clone(&self) -> Box<dyn ClusterObserver> {
+        Box::new(self.clone())
+    }
+}
+
+/// How the derived facts of one kind must relate to the true ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Rule {
+    /// The same facts, at the same instants.
+    Same,
+    /// Every true fact. A node that ends can also commit what it never reports.
+    Complete,
+    /// Only true facts. A node can end before it shows one.
+    Sound,
+}
+
+/// Returns the facts in an event, each with its kind and its rule.
+fn facts(Seen { at, node, event }: &Seen) -> Vec<((&'static str, Rule), String)> {
+    let here = format!("at {at} on node {node}");
+    let (rule, texts) = match event {
+        Event::RecordsAppended { partition, as_leader, batches, .. } => {
+            (Rule::Same, batches.iter().map(|mark| format!("{here}: {partition} {as_leader} {mark:?}")).collect())
+        }
+        Event::MetadataAppended { batches } => (Rule::Same, batches.iter().map(|mark| format!("{here}: {mark:?}")).collect()),
+        Event::LogTruncated { partition, from, to, .. } if from != to => (Rule::Same, vec![format!("{here}: {partition} {from} {to}")]),
+        Event::BecameLeader { partition, epoch, start_offset, .. } => {
+            (Rule::Same, vec![format!("{here}: {partition} {epoch} {start_offset}")])
+        }
+        Event::TransactionMarkerAppended { .. } | Event::MetadataTruncated { .. } | Event::Started { .. } => {
+            (Rule::Same, vec![format!("on node {node}: {event:?}")])
+        }
+        Event::ElectionWon { epoch, start_offset, .. } => (Rule::Sound, vec![format!("{node} {epoch} {start_offset}")]),
+        Event::BecameFollower { partition, epoch, leader, .. } => (Rule::Sound, vec![format!("{node} {partition} {epoch} {leader}")]),
+        Event::LogOpened { partition, topic_id, log_end_offset, .. } => {
+            (Rule::Sound, vec![format!("{node} {partition} {topic_id:?} {log_end_offset}")])
+        }
+        Event::LogStartOffsetAdvanced { partition, to, .. } => (Rule::Sound, vec![format!("{partition} {to}")]),
+        Event::PartitionChanged { .. }
+        | Event::BrokerRegistered { .. }
+        | Event::BrokerFenced { .. }
+        | Event::BrokerUnfenced { .. }
+        | Event::BrokerInControlledShutdown { .. }
+        | Event::ControllerActivated { .. }
+        | Event::TopicCreated { .. }
+        | Event::TopicDeleted { .. }
+        | Event::ConfigChanged { .. } => (Rule::Complete, vec![format!("{event:?}")]),
+        Event::OffsetsCommitted { group, offsets } => {
+            (Rule::Complete, offsets.iter().map(|(partition, offset)| format!("{group} {partition} {offset}")).collect())
+        }
+        Event::TransactionStateChanged { transactional_id, producer_id, producer_epoch, to, .. } => {
+            (Rule::Complete, vec![format!("{transactional_id} {producer_id} {producer_epoch} {to}")])
+        }
+        Event::GroupAssigned { group, generation, members } if !members.is_empty() => {
+            (Rule::Complete, vec![format!("{group} {generation} {members:?}")])
+        }
+        _ => return Vec::new(),
+    };
+    texts.into_iter().map(|text| ((event.into(), rule), text)).collect()
+}
+
+fn by_kind(events: &[Seen]) -> BTreeMap<(&'static str, Rule), BTreeSet<String>> {
+    let mut kinds = BTreeMap::<_, BTreeSet<String>>::new();
+    events.iter().flat_map(facts).for_each(|(kind, text)| _ = kinds.entry(kind).or_default().insert(text));
+    kinds
+}
+
+/// Returns the first disagreement of each kind, and counts the facts that agree.
+fn disagreements(events: &Events, agreed: &mut BTreeMap<&'static str, usize>) -> Vec<String> {
+    let (reported, derived, none) = (by_kind(&events.reported), by_kind(&events.derived), BTreeSet::new());
+    let mut found = Vec::new();
+    for kind @ (name, rule) in BTreeSet::from_iter(reported.keys().chain(derived.keys())) {
+        let (reported, derived) = (reported.get(kind).unwrap_or(&none), derived.get(kind).unwrap_or(&none));
+        let missed = reported.difference(derived).next().filter(|_| *rule != Rule::Sound);
+        let invented = derived.difference(reported).next().filter(|_| *rule != Rule::Complete);
+        found.extend(missed.map(|fact| format!("{name} was missed: {fact}")));
+        found.extend(invented.map(|fact| format!("{name} was invented: {fact}")));
+        *agreed.entry(name).or_default() += reported.intersection(derived).count();
+    }
+    found.extend(early_high_watermark(events));
+    found
+}
+
+/// Returns a leader's high watermark that was derived before the leader had reached it.
+fn early_high_watermark(events: &Events) -> Option<String> {
+    let mut reached = BTreeMap::<(i32, &TopicPartition), i64>::new();
+    let mut reported = events.reported.iter().peekable();
+    for Seen { at, node, event } in &events.derived {
+        let Event::HighWatermarkAdvanced { partition, to, as_leader: true, .. } = event else { continue };
+        while let Some(Seen { node, event, .. }) = reported.next_if(|seen| seen.at <= *at) {
+            if let Event::HighWatermarkAdvanced { partition, to, .. } | Event::BecameLeader { partition, high_watermark: to, .. } = event {
+                reached.insert((*node, partition), *to);
+            }
+        }
+        let known = reached.get(&(*node, partition));
+        if known.is_none_or(|known| known < to) {
+            return Some(format!("HighWatermarkAdvanced was early: at {at} on node {node}: {partition} {to}, not {known:?}"));
+        }
+    }
+    None
+}
+
+/// Returns the problems of a seed, and the numbers of facts that agree.
+fn run(seed: u64) -> (Vec<String>, BTreeMap<&'static str, usize>) {
+    let events = Arc::new(Mutex::new(Events::default()));
+    let recorder = Recorder { observer: PassiveObserver::default(), events: events.clone() };
+    let mut file = scenario::parse(Path::new("chaos.json"), include_str!("chaos.json").to_owned()).unwrap();
+    file.observed_nodes = Some(ObservedNodes { distribution: None, new_observer: Arc::new(move || recorder.box_clone()) });
+    let report = runner::run(&file.variant(None).unwrap(), &RunOptions::of_seed(seed)).unwrap().report;
+    let mut agreed = BTreeMap::new();
+    let mut problems = disagreements(&events.lock().unwrap(), &mut agreed);
+    if report.verdict != Verdict::Pass {
+        let broken = report.violations.iter().find(|violation| violation.guaranteed).map(|it| &it.explanation);
+        problems.push(format!("{} {:?} {broken:?}", report.verdict.name(), report.reason));
+    }
+    (problems.into_iter().map(|problem| format!("seed {seed}: {problem}")).collect(), agreed)
+}
+
+#[test]
+fn derived_events_agree_with_the_true_ones() {
+    let seeds = std::env::var_os("OBSERVER_SEEDS").map_or("1..12".to_owned(), |seeds| seeds.into_string().unwrap());
+    let (first, last) = seeds.split_once("..").unwrap();
+    let results: Vec<_> = (first.parse::<u64>().unwrap()..=last.parse().unwrap()).into_par_iter().map(run).collect();
+    let mut agreed = BTreeMap::<&str, usize>::new();
+    results.iter().flat_map(|(_, counts)| counts).for_each(|(kind, count)| *agreed.entry(kind).or_default() += count);
+    println!("facts that agree: {agreed:?}");
+    let problems: Vec<&str> = results.iter().flat_map(|(problems, _)| problems).map(String::as_str).collect();
+    assert!(problems.is_empty(), "{} problems:\n{}", problems.len(), problems.join("\n"));
+    for kind in ["RecordsAppended", "LogTruncated", "PartitionChanged", "OffsetsCommitted", "TransactionStateChanged"] {
+        assert!(agreed[kind] > 0, "{kind}");
+    }
+}

@@ -1,0 +1,142 @@
+//! What a run on Apache Kafka's nodes in the simulator supports, and what it has to report about them.
+
+use std::fmt::Write;
+
+use scenario::diagnostic::Diagnostic;
+use scenario::{Scenario, Step, Verb};
+use supervisor::protocol::Notice;
+use world::{ProcState, SimTime, World};
+
+use super::capabilities::{self, Capabilities, Capability, Unsupported};
+
+/// The events that an observer derives from frames and files, by their names in expectations.
+pub const OBSERVABLE_EVENTS: [&str; 30] = [
+    "BecameFollower",
+    "BecameLeader",
+    "BrokerFenced",
+    "BrokerInControlledShutdown",
+    "BrokerRegistered",
+    "BrokerUnfenced",
+    "ConfigChanged",
+    "ControlledShutdownStarted",
+    "ControllerActivated",
+    "CoordinatorLoaded",
+    "ElectionWon",
+    "GroupAssigned",
+    "GroupDeleted",
+    "GroupMemberJoined",
+    "GroupMemberLeft",
+    "GroupStateChanged",
+    "LogRecovered",
+    "LogStartOffsetAdvanced",
+    "LogTruncated",
+    "MetadataTruncated",
+    "OffsetsRemoved",
+    "PartitionChanged",
+    "ProduceRefused",
+    "SegmentRolled",
+    "Started",
+    "TopicCreated",
+    "TopicDeleted",
+    "TransactionMarkerAppended",
+    "TransactionStateChanged",
+    "VoteGranted",
+];
+
+/// The width of the time with which each line of a node's log begins, with the space after it.
+pub const LOG_PREFIX_CHARS: usize = 12;
+
+/// The capabilities of the simulator when its nodes are Apache Kafka's.
+pub struct ApacheNodes;
+
+impl Capabilities for ApacheNodes {
+    fn supports(&self, capability: Capability) -> Result<(), Unsupported> {
+        use Capability::*;
+        Err(Unsupported(match capability {
+            Mutants => "Apache Kafka has no bugs that can be switched on",
+            Security => "Apache Kafka's nodes are formatted without users",
+            DynamicQuorum => "Apache Kafka's nodes are formatted only with controller.quorum.voters",
+            HostileClients => "hostile clients run only against Highwater's nodes",
+            DiskFaults => "the disks of Apache Kafka's nodes can lose power or be replaced, but have no other faults or limits",
+            Chaos => "chaos chooses faults by the inner state of nodes; `highwater compare` turns it into steps",
+            CoveredLoss => "\"covered\" needs the inner state of nodes",
+            InnerNodeEvents => "the frames and files of Apache Kafka's nodes do not show this event",
+            NamedClusters | Programs | BuiltinPrograms | Dependencies | ResultCommands | BrokerAddresses
+            | ThreadDelays | Cut | Jam | ConnectionReset | FixedLatency | LinkModel | LinksBetweenNodes
+            | LinksBetweenPrograms | NameResolution | Intercepts | WriteIntercepts | SignalsToReceiver | PowerLoss
+            | DiskReplacement | ClockFaults | SettingChanges | Addresses | LateNodes | BrokersLeftDown | CpuLimit
+            | RollWithKill | LogEndOffsets | RebalanceCounts | NodeEvents | Outages | DeletionCauses => return Ok(()),
+        }))
+    }
+}
+
+/// Checks that the release of Apache Kafka on which a scenario runs, if any, supports it. The diagnostic points into
+/// `text`, the content of the scenario's file.
+pub fn check(scenario: &Scenario, text: &str) -> Result<(), Diagnostic> {
+    let Some(distribution) = scenario.distribution() else { return Ok(()) };
+    let on_core = "Highwater's own nodes support it: leave out --kafka and --kafka-home";
+    capabilities::check(scenario, &ApacheNodes).map_err(|feature| feature.diagnostic(text).help(on_core))?;
+    let of_clusters = scenario.clusters().flat_map(|cluster| cluster.config.keys());
+    let of_nodes = scenario.all_nodes().flat_map(|node| node.config.keys());
+    let mut names = of_clusters.chain(of_nodes).chain(changed_settings(&scenario.steps));
+    // Kafka ignores a setting that it does not know, so the run would test something else.
+    let Some(name) = names.find(|name| !distribution.has_setting(name)) else { return Ok(()) };
+    let problem = format!("Apache Kafka {} has no setting \"{name}\"", distribution.version());
+    let diagnostic = Diagnostic::new(capabilities::span_of_key(text, 0, name), problem);
+    Err(diagnostic.help("remove it, or use the name that it has in this version"))
+}
+
+fn changed_settings(steps: &[Step]) -> Vec<&String> {
+    let mut names = Vec::new();
+    for step in steps {
+        names.extend(step.setting_changes.iter().flat_map(|changes| changes.set.keys()));
+        if let Verb::Repeat(repeat) = &step.verb {
+            names.extend(changed_settings(&repeat.steps));
+        }
+    }
+    names
+}
+
+/// A node of Apache Kafka has ended before the scenario began.
+#[derive(Debug, thiserror::Error)]
+#[error("{node} does not start on Apache Kafka {version}: {reason}")]
+pub struct NodeDidNotStart {
+    node: String,
+    version: String,
+    /// In Kafka's words.
+    reason: String,
+}
+
+/// Returns the first node of Apache Kafka that has halted.
+pub(crate) fn halted_node(world: &World) -> Option<NodeDidNotStart> {
+    world.procs().filter(|proc| world.state(*proc) == ProcState::Halted).find_map(|proc| {
+        let (node, version) = (world.name(proc).to_string(), world.distribution_of(proc)?.version().to_owned());
+        Some(NodeDidNotStart { node, version, reason: world.last_error_of(proc)? })
+    })
+}
+
+/// Returns the name and the log of each node of Apache Kafka. A line begins with its time in the report.
+pub(crate) fn logs(world: &World, scenario: &Scenario, origin: SimTime) -> Vec<(String, String)> {
+    let log_of = |proc| {
+        let mut text = String::new();
+        for line in &world.node_log(proc)?.lines {
+            let seconds = (line.at.0 as f64 - origin.0 as f64) / 1e9;
+            let _ = write!(text, "{seconds:11.6} {}", scenario.secrets.hide_known(&line.text));
+        }
+        Some((world.name(proc).to_string(), text))
+    };
+    world.procs().filter_map(log_of).collect()
+}
+
+/// Returns a warning for each limit of the supervisor that can have changed what a node did.
+pub(crate) fn warnings(world: &World) -> Vec<String> {
+    // A JVM asks the name server for the name of each address, and for names that a fault has hidden.
+    let matters = |notice: &&Notice| !matches!(notice, Notice::UnknownHost { .. } | Notice::DatagramsDiscarded);
+    let mut warnings = Vec::new();
+    for proc in world.procs() {
+        let notices = world.node_log(proc).into_iter().flat_map(|log| &log.notices).filter(matters);
+        warnings.extend(notices.map(|notice| format!("{} {notice}", world.name(proc))));
+    }
+    warnings.dedup();
+    warnings
+}
