@@ -5,6 +5,7 @@ import { render } from "preact";
 import { embeddedFilms } from "./film/embedded.ts";
 import { startLive } from "./live/start.tsx";
 import { startClock } from "./play/clock.ts";
+import { isKafkaFilm } from "./run/kafka.ts";
 import { loadRunner } from "./runner/load.ts";
 import { describeFailure } from "./runner/runner.ts";
 import { connectionProblem } from "./runner/server-transport.ts";
@@ -26,7 +27,8 @@ async function start(root: HTMLElement): Promise<void> {
     addEventListener("hashchange", takeToken);
   }
   const films = await embeddedFilms(document);
-  runner.value = loadRunner();
+  // A change of such a run would be simulated on other nodes, so the page is only a recording.
+  runner.value = films.some(isKafkaFilm) ? null : loadRunner();
   const hash = () => new URLSearchParams(location.hash.slice(1) || savedView());
   const initialLink = hash();
   if (films.length > 0) {

@@ -57,6 +57,8 @@ export interface Film extends FilmDetails {
     readonly set?: readonly string[];
     readonly text: string;
   };
+  /** Present only if the nodes were Apache Kafka. */
+  readonly kafka?: { readonly version: string; readonly skipped_checkers: readonly string[] };
   readonly digest: string;
   readonly verdict: string;
   readonly why?: string | null;

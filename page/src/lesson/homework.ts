@@ -3,6 +3,7 @@
  * teacher can run it with `highwater` or open it in the page, which works out the marks from the run.
  */
 
+import { kafkaOption } from "../run/kafka.ts";
 import type { Run } from "../run/run.ts";
 import { formatScenario } from "../scenario/format.ts";
 import { scenarioOf } from "../scenario/scenario.ts";
@@ -18,6 +19,8 @@ export interface Homework {
   readonly name: string;
   readonly text: string;
   readonly seed: string;
+  /** True if the nodes of its run were Apache Kafka. */
+  readonly isKafka: boolean;
   /** Null for a plain scenario file without a header. */
   readonly digest: string | null;
   readonly student: string | null;
@@ -32,7 +35,7 @@ const oneLine = (text: string) => text.replace(/\s+/g, " ").trim();
 
 /** Returns the command line that runs the file which `writeHomework` makes. */
 export function commandToRepeat(run: Run): string {
-  return `highwater run ${fileName(run)} --seed ${run.lab.seed}`;
+  return `highwater run ${fileName(run)} --seed ${run.lab.seed}${kafkaOption(run)}`;
 }
 
 export function writeHomework(
@@ -63,6 +66,7 @@ export function readHomework(file: string, text: string): Homework {
     name: original.replace(/(-homework)?( ?\(\d+\))?\.jsonc?$/, ""),
     text,
     seed: /--seed (\d+)/.exec(header)?.[1] ?? "7",
+    isKafka: /^\/\/ highwater run .* --kafka(-home)? /.test(header),
     digest: /^\/\/ digest (b3[0-9a-f]+)\s*$/m.exec(header)?.[1] ?? null,
     student: /^\/\/ student: (.*)$/m.exec(header)?.[1].trim() ?? null,
     answers: [...header.matchAll(/^\/\/ answer: (.*)$/gm)].map(([, answer]) => answer.trim()),

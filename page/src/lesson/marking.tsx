@@ -27,12 +27,13 @@ export const marking = signal<Marking | null>(null);
 /** Shows the run of a scenario file, and its marks if it is homework or cannot be run here. */
 export async function openFile(file: File): Promise<void> {
   const work = readHomework(file.name, await file.text());
-  const simulator = runner.peek();
+  const simulator = work.isKafka ? null : runner.peek();
   const scenario = canonical({ text: work.text, variant: null, settings: [] });
   const recorded = runList
     .peek()
     .filter(({ name, isScenario }) => name === work.name && !isScenario)
-    .map(({ text }) => readFilmText(text));
+    .map(({ text }) => readFilmText(text))
+    .filter(({ film }) => (film.kafka !== undefined) === work.isKafka);
   let found = recorded.find(({ lab }) => lab.seed === work.seed && canonical(lab) === scenario) ?? null;
   if (found !== null) {
     show(found);
@@ -88,16 +89,23 @@ export function Marks({ marking }: { marking: Marking }) {
   return (
     <div class="stack marks" role="status">
       <h2>{work.student === null ? file : `${work.student}, ${file}`}</h2>
-      {run === null ? <NotMarked /> : <Marked marking={marking} run={run} />}
+      {run === null ? <NotMarked work={work} /> : <Marked marking={marking} run={run} />}
     </div>
   );
 }
 
-function NotMarked() {
+function NotMarked({ work }: { work: Homework }) {
+  if (work.isKafka) {
+    return (
+      <p class="bad">
+        Not marked: this page has no recording of this run, and cannot run Apache Kafka. Add <code>--html FILE</code> to
+        the command in the file's first line, and mark it in that page.
+      </p>
+    );
+  }
   return runner.value === null ? (
     <p class="bad">
-      Not marked: this page has no recording of this scenario with this seed, and no simulator. Open the file in{" "}
-      <code>highwater ui</code>.
+      Not marked: this page has no recording of this run, and no simulator. Open the file in <code>highwater ui</code>.
     </p>
   ) : (
     <>

@@ -1,6 +1,7 @@
 /** Says how two runs differ: in what was asked for, and in what came of it. */
 
 import { formatCount, formatDuration, pluralize } from "../run/format.ts";
+import { nodesOf } from "../run/kafka.ts";
 import type { Run } from "../run/run.ts";
 import { recordRangesAt } from "../run/transactions.ts";
 import { whatIfLabels } from "./branch.ts";
@@ -15,6 +16,7 @@ export function labelOf(run: Run, other: Run): string {
   const marks = whatIfLabels(own).filter((mark) => !whatIfLabels(others).includes(mark) && !switches.includes(mark));
   const { variant, seed, settings } = run.lab;
   const parts = [
+    ...(nodesOf(run) === nodesOf(other) ? [] : [nodesOf(run)]),
     ...(variant !== null && variant !== other.lab.variant ? [`variant ${variant}`] : []),
     ...switches.filter((setting) => !otherValues.includes(setting)),
     ...marks,

@@ -5,6 +5,7 @@ import { FileButton } from "../lesson/marking.tsx";
 import { Share } from "../lesson/share.tsx";
 import { FREE_PLAY, isSession, openFreePlay } from "../play/session.ts";
 import { formatCount } from "../run/format.ts";
+import { nodesOf } from "../run/kafka.ts";
 import type { Run } from "../run/run.ts";
 import { ManualLink } from "./manual-link.tsx";
 import { runner } from "./rerun.ts";
@@ -61,6 +62,7 @@ function Tools({ run }: { run: Run }) {
   return (
     <>
       <ManualLink />
+      {run.film.kafka !== undefined && <span>{nodesOf(run)}</span>}
       <span class="soft desktop-only">seed {run.lab.seed}</span>
       <button type="button" class="main" onClick={() => showTab("what-if")}>
         Break something

@@ -9,6 +9,7 @@ import { type Subject, storyOf } from "../run/subject.ts";
 import { CommandOutput } from "./command-output.tsx";
 import { Fold } from "./fold.tsx";
 import { Kept } from "./kept.tsx";
+import { SkippedCheckers } from "./skipped-checkers.tsx";
 import { goTo, time } from "./state.ts";
 
 const MAX_OUTAGES = 3;
@@ -59,6 +60,7 @@ export function Explanation({ run, subject }: { run: Run; subject: Subject }) {
         )}
       </Kept>
       <Kept>{summary !== undefined && time.value >= run.end && <p>In all: {summary}.</p>}</Kept>
+      <Kept>{time.value >= run.end && <SkippedCheckers run={run} />}</Kept>
       <Kept>
         {chain === null && outages.length === 0 && (
           <p class="soft">The arrow keys go from one decisive moment to the next.</p>
@@ -93,6 +95,7 @@ function Causes({ run, chain }: { run: Run; chain: Chain }) {
 }
 
 function OutageCauses({ outage: { summary, causes, remedy }, folded }: { outage: Outage; folded: boolean }) {
+  if (causes.length === 0 && remedy === null) return <p>Outage: {summary}</p>;
   return (
     <Fold label={`Outage: ${summary}`} folded={folded}>
       {() => (

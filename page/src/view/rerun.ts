@@ -13,7 +13,7 @@ import { formatScenario } from "../scenario/format.ts";
 import { currentSubject, customScenarios, followedName, playing, previousRun, run, show, time } from "./state.ts";
 import { decodeFromUrl, encodeForUrl } from "./url-text.ts";
 
-/** Null if the page has no simulator or the browser has no WebAssembly. */
+/** Null if the page has no simulator, holds a run on Apache Kafka, or the browser has no WebAssembly. */
 export const runner = signal<Runner | null>(null);
 export const running = signal(false);
 /** Reason why the last run produced no film. */

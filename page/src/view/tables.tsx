@@ -11,11 +11,13 @@ import { firstReads } from "../run/reads.ts";
 import type { Run } from "../run/run.ts";
 import { type Micros, spanAt, upperBound } from "../run/spans.ts";
 import { Frames } from "./frames.tsx";
+import { SkippedCheckers } from "./skipped-checkers.tsx";
 import { follow, goTo, time } from "./state.ts";
 
 export function Tables({ run }: { run: Run }) {
   return (
     <div class="tables">
+      <SkippedCheckers run={run} />
       {run.violations.length > 0 && (
         <Section title={`What the checkers found: ${list(run)}`}>
           <Findings run={run} />

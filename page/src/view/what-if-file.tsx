@@ -1,6 +1,7 @@
 /** The tab "What if" of a run that the page cannot simulate. It saves the changed scenario for the command line. */
 
 import { useState } from "preact/hooks";
+import { kafkaOption } from "../run/kafka.ts";
 import type { Run } from "../run/run.ts";
 import { createBranch, type WhatIfAction } from "../scenario/branch.ts";
 import { formatScenario } from "../scenario/format.ts";
@@ -28,7 +29,8 @@ export function WhatIfAsFile({ run }: { run: Run }) {
     save(`${name}.json`, "application/json", formatScenario(scenario));
     setSaved({ from: run, name });
   };
-  const isBuiltIn = !hasProgram(run) && run.reproduce.startsWith(`highwater run ${run.lab.name} `);
+  const isKafka = run.film.kafka !== undefined;
+  const isBuiltIn = !hasProgram(run) && !isKafka && run.reproduce.startsWith(`highwater run ${run.lab.name} `);
   return (
     <section class="stack what-if" aria-label="What if">
       {saved?.from === run ? (
@@ -38,7 +40,9 @@ export function WhatIfAsFile({ run }: { run: Run }) {
           <strong>
             {hasProgram(run)
               ? "A page cannot run your program."
-              : "This page holds a recording, without the simulator."}
+              : isKafka
+                ? "A page cannot run Apache Kafka."
+                : "This page holds a recording, without the simulator."}
           </strong>{" "}
           Choose a fault to get a scenario file, and the command that runs it.
         </p>
@@ -62,7 +66,7 @@ function Instructions({ run, name }: { run: Run; name: string }) {
         {run.lab.text.includes("[hidden]") && "Replace each [hidden] in it by its value. "}
         This command runs it and writes its page:
       </p>
-      <pre>{`highwater run ${name}.json --seed ${run.lab.seed}${flag} --html ${name}.html`}</pre>
+      <pre>{`highwater run ${name}.json --seed ${run.lab.seed}${kafkaOption(run)}${flag} --html ${name}.html`}</pre>
     </div>
   );
 }
