@@ -49,7 +49,10 @@ fn node(name: &str, id: i32, role: &str) -> ProcSpec {
     .map(|(name, value)| (name.to_owned(), value.to_owned()))
     .into();
     let config = Arc::new(NodeConfig::parse(&given).expect("the configuration is valid"));
-    ProcSpec::node(name, NodeSetup { config, cluster: NewCluster { id: CLUSTER.into(), voters: None }, distribution: None })
+    ProcSpec::node(
+        name,
+        NodeSetup { config, cluster: NewCluster { id: CLUSTER.into(), voters: None }, distribution: None },
+    )
 }
 
 /// Builds a world of six unformatted nodes whose disks hold only Kafka's files.

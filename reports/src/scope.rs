@@ -193,7 +193,9 @@ impl RunReport {
     pub fn summary(&self) -> String {
         let counts = self.counts().summary(&self.scope.idle);
         match (&self.scope.kafka_version, self.scope.skipped_checkers.len()) {
-            (Some(version), skipped) => format!("{counts}; on Apache Kafka {version}, without {skipped} checkers"),
+            (Some(version), skipped) => {
+                format!("{counts}; on Apache Kafka {version}, without {skipped} checkers")
+            }
             (None, _) => counts,
         }
     }

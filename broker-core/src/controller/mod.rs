@@ -49,8 +49,8 @@ use wire::{ApiKey, ErrorCode, Rope};
 
 pub use self::cluster_control::PRODUCER_ID_BLOCK_SIZE;
 pub use self::metadata_log::MetadataLog;
-pub use self::transitions::{partition_changed, record_event};
 use self::state::{Env, State};
+pub use self::transitions::{partition_changed, record_event};
 use crate::api::fail;
 use crate::config::{Dynamic, NodeConfig};
 use crate::ctx::Ctx;

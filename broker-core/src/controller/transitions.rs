@@ -24,7 +24,8 @@ impl Active {
         for (offset, record) in (base_offset..).zip(batch) {
             let mut changed: Vec<PartitionTransition> = Vec::new();
             if events_wanted {
-                let new_event = record_event(&self.state.image, record, batch, outcome.clean_shutdown, outcome.fence);
+                let new_event =
+                    record_event(&self.state.image, record, batch, outcome.clean_shutdown, outcome.fence);
                 let warning = no_effect_warning(record).map(|text| Event::Warning { text });
                 self.events.extend(new_event.into_iter().chain(warning).map(|event| (offset, event)));
                 self.state.apply(record, offset, &mut |transition| changed.push(transition));
@@ -33,7 +34,10 @@ impl Active {
             }
             for PartitionTransition { id, topic, before, after } in changed {
                 let partition = TopicPartition { topic, partition: id.partition };
-                self.events.push_back((offset, partition_changed(partition, before.as_ref(), &after, outcome.reason)));
+                self.events.push_back((
+                    offset,
+                    partition_changed(partition, before.as_ref(), &after, outcome.reason),
+                ));
             }
         }
     }
@@ -57,9 +61,7 @@ pub fn record_event(
             let (broker, broker_epoch) = (new.broker_id, new.broker_epoch);
             Some(Event::BrokerRegistered { broker, broker_epoch, clean })
         }
-        MetadataRecord::BrokerRegistrationChange(change) => {
-            registration_change_event(image, change, fence)
-        }
+        MetadataRecord::BrokerRegistrationChange(change) => registration_change_event(image, change, fence),
         MetadataRecord::UnregisterBroker(removed) => {
             let unfenced = image.broker(removed.broker_id).is_some_and(|b| !b.fenced);
             unfenced.then_some(Event::BrokerFenced {

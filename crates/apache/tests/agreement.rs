@@ -8,10 +8,12 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use apache::observer::PassiveObserver;
-use broker_core::event::{Event, TopicPartition};
+use broker_core::coordinator::GROUP_TOPIC;
+use broker_core::event::{ChangeReason, Event, TopicPartition};
 use rayon::prelude::*;
 use reports::Verdict;
 use sim::runner::{self, RunOptions};
+use wire::sans_io::Nanos;
 use world::disk::Files;
 use world::{ClusterObserver, NodeView, Observation, ObservedNodes, SimTime};
 
@@ -35,7 +37,13 @@ struct Recorder {
 }
 
 impl ClusterObserver for Recorder {
-    fn observe(&mut self, at: SimTime, node: i32, observation: Observation<'_>, files: Files<'_>) -> Vec<Event> {
+    fn observe(
+        &mut self,
+        at: SimTime,
+        node: i32,
+        observation: Observation<'_>,
+        files: Files<'_>,
+    ) -> Vec<Event> {
         let seen = |event: &Event| Seen { at, node, event: event.clone() };
         if let Observation::Reported(event) = observation {
             self.events.lock().unwrap().reported.push(seen(event));
@@ -70,23 +78,35 @@ enum Rule {
 fn facts(Seen { at, node, event }: &Seen) -> Vec<((&'static str, Rule), String)> {
     let here = format!("at {at} on node {node}");
     let (rule, texts) = match event {
-        Event::RecordsAppended { partition, as_leader, batches, .. } => {
-            (Rule::Same, batches.iter().map(|mark| format!("{here}: {partition} {as_leader} {mark:?}")).collect())
+        Event::RecordsAppended { partition, as_leader, batches, .. } => (
+            Rule::Same,
+            batches.iter().map(|mark| format!("{here}: {partition} {as_leader} {mark:?}")).collect(),
+        ),
+        Event::MetadataAppended { batches } => {
+            (Rule::Same, batches.iter().map(|mark| format!("{here}: {mark:?}")).collect())
         }
-        Event::MetadataAppended { batches } => (Rule::Same, batches.iter().map(|mark| format!("{here}: {mark:?}")).collect()),
-        Event::LogTruncated { partition, from, to, .. } if from != to => (Rule::Same, vec![format!("{here}: {partition} {from} {to}")]),
+        Event::LogTruncated { partition, from, to, .. } if from != to => {
+            (Rule::Same, vec![format!("{here}: {partition} {from} {to}")])
+        }
         Event::BecameLeader { partition, epoch, start_offset, .. } => {
             (Rule::Same, vec![format!("{here}: {partition} {epoch} {start_offset}")])
         }
-        Event::TransactionMarkerAppended { .. } | Event::MetadataTruncated { .. } | Event::Started { .. } => {
+        Event::MetadataTruncated { from, to } if from == to => return Vec::new(),
+        Event::TransactionMarkerAppended { .. } | Event::MetadataTruncated { .. } => {
             (Rule::Same, vec![format!("on node {node}: {event:?}")])
         }
-        Event::ElectionWon { epoch, start_offset, .. } => (Rule::Sound, vec![format!("{node} {epoch} {start_offset}")]),
-        Event::BecameFollower { partition, epoch, leader, .. } => (Rule::Sound, vec![format!("{node} {partition} {epoch} {leader}")]),
+        Event::ElectionWon { epoch, start_offset, .. } => {
+            (Rule::Sound, vec![format!("{node} {epoch} {start_offset}")])
+        }
+        Event::BecameFollower { partition, epoch, leader, .. } => {
+            (Rule::Sound, vec![format!("{node} {partition} {epoch} {leader}")])
+        }
         Event::LogOpened { partition, topic_id, log_end_offset, .. } => {
             (Rule::Sound, vec![format!("{node} {partition} {topic_id:?} {log_end_offset}")])
         }
-        Event::LogStartOffsetAdvanced { partition, to, .. } => (Rule::Sound, vec![format!("{partition} {to}")]),
+        Event::LogStartOffsetAdvanced { partition, to, .. } => {
+            (Rule::Sound, vec![format!("{partition} {to}")])
+        }
         Event::PartitionChanged { .. }
         | Event::BrokerRegistered { .. }
         | Event::BrokerFenced { .. }
@@ -96,10 +116,13 @@ fn facts(Seen { at, node, event }: &Seen) -> Vec<((&'static str, Rule), String)>
         | Event::TopicCreated { .. }
         | Event::TopicDeleted { .. }
         | Event::ConfigChanged { .. } => (Rule::Complete, vec![format!("{event:?}")]),
-        Event::OffsetsCommitted { group, offsets } => {
-            (Rule::Complete, offsets.iter().map(|(partition, offset)| format!("{group} {partition} {offset}")).collect())
-        }
-        Event::TransactionStateChanged { transactional_id, producer_id, producer_epoch, to, .. } => {
+        Event::OffsetsCommitted { group, offsets } => (
+            Rule::Complete,
+            offsets.iter().map(|(partition, offset)| format!("{group} {partition} {offset}")).collect(),
+        ),
+        Event::TransactionStateChanged { transactional_id, producer_id, producer_epoch, from, to }
+            if *from != Some(to) =>
+        {
             (Rule::Complete, vec![format!("{transactional_id} {producer_id} {producer_epoch} {to}")])
         }
         Event::GroupAssigned { group, generation, members } if !members.is_empty() => {
@@ -110,15 +133,87 @@ fn facts(Seen { at, node, event }: &Seen) -> Vec<((&'static str, Rule), String)>
     texts.into_iter().map(|text| ((event.into(), rule), text)).collect()
 }
 
-fn by_kind(events: &[Seen]) -> BTreeMap<(&'static str, Rule), BTreeSet<String>> {
+/// Leaves out assignments that a coordinator has reported while it had uncommitted records. It reports those in its
+/// memory, which may never be committed or reach a member.
+fn without_provisional(events: &[Seen]) -> impl Iterator<Item = &Seen> {
+    let mut uncommitted = BTreeMap::<i32, BTreeMap<&TopicPartition, i64>>::new();
+    events.iter().filter(move |Seen { node, event, .. }| {
+        let ends = uncommitted.entry(*node).or_default();
+        match event {
+            Event::RecordsAppended { partition, log_end_offset: end, as_leader: true, .. }
+            | Event::BecameLeader { partition, start_offset: end, .. }
+                if *partition.topic == *GROUP_TOPIC =>
+            {
+                ends.insert(partition, *end);
+            }
+            Event::HighWatermarkAdvanced { partition, to, .. } if ends.get(partition) == Some(to) => {
+                _ = ends.remove(partition)
+            }
+            Event::BecameFollower { partition, .. } => _ = ends.remove(partition),
+            Event::GroupAssigned { .. } => return ends.values().all(|end| *end == 0),
+            _ => {}
+        }
+        true
+    })
+}
+
+/// A log that is truncated within a batch keeps that offset as its end, but its files end before the batch.
+fn round_truncations(events: &mut [Seen]) {
+    let mut batches = BTreeMap::<(i32, TopicPartition), BTreeMap<i64, i64>>::new();
+    for Seen { node, event, .. } in events {
+        match event {
+            Event::RecordsAppended { partition, batches: marks, .. } => {
+                let ranges = marks.iter().map(|mark| (mark.base_offset, mark.last_offset));
+                batches.entry((*node, partition.clone())).or_default().extend(ranges);
+            }
+            Event::LogTruncated { partition, to, .. } => {
+                let log = batches.entry((*node, partition.clone())).or_default();
+                *to = log
+                    .range(..*to)
+                    .next_back()
+                    .filter(|(_, last)| **last >= *to)
+                    .map_or(*to, |(base, _)| *base);
+                log.split_off(to);
+            }
+            _ => {}
+        }
+    }
+}
+
+/// One batch of metadata can remove a replica at its leader's request, and also fence its broker. The records then show
+/// only the second reason.
+fn blame_lost_brokers(events: &mut [Seen]) {
+    let loss = |seen: &Seen| match seen.event {
+        Event::BrokerFenced { broker, .. } => Some(((seen.at, broker), ChangeReason::BrokerFenced)),
+        Event::BrokerRegistered { broker, .. } => Some(((seen.at, broker), ChangeReason::BrokerRegistered)),
+        _ => None,
+    };
+    let losses: BTreeMap<(SimTime, i32), ChangeReason> = events.iter().rev().filter_map(loss).collect();
+    for Seen { at, event, .. } in events {
+        if let Event::PartitionChanged {
+            before: Some(before),
+            after,
+            reason: reason @ ChangeReason::AlterPartition,
+            ..
+        } = event
+        {
+            let mut removed = before.isr.iter().filter(|id| !after.isr.contains(id));
+            *reason = removed.find_map(|id| losses.get(&(*at, *id))).copied().unwrap_or(*reason);
+        }
+    }
+}
+
+fn by_kind<'a>(events: impl Iterator<Item = &'a Seen>) -> BTreeMap<(&'static str, Rule), BTreeSet<String>> {
     let mut kinds = BTreeMap::<_, BTreeSet<String>>::new();
-    events.iter().flat_map(facts).for_each(|(kind, text)| _ = kinds.entry(kind).or_default().insert(text));
+    events.flat_map(facts).for_each(|(kind, text)| _ = kinds.entry(kind).or_default().insert(text));
     kinds
 }
 
 /// Returns the first disagreement of each kind, and counts the facts that agree.
 fn disagreements(events: &Events, agreed: &mut BTreeMap<&'static str, usize>) -> Vec<String> {
-    let (reported, derived, none) = (by_kind(&events.reported), by_kind(&events.derived), BTreeSet::new());
+    let (reported, derived) =
+        (by_kind(without_provisional(&events.reported)), by_kind(events.derived.iter()));
+    let none = BTreeSet::new();
     let mut found = Vec::new();
     for kind @ (name, rule) in BTreeSet::from_iter(reported.keys().chain(derived.keys())) {
         let (reported, derived) = (reported.get(kind).unwrap_or(&none), derived.get(kind).unwrap_or(&none));
@@ -134,18 +229,31 @@ fn disagreements(events: &Events, agreed: &mut BTreeMap<&'static str, usize>) ->
 
 /// Returns a leader's high watermark that was derived before the leader had reached it.
 fn early_high_watermark(events: &Events) -> Option<String> {
+    // A node applies metadata a moment after it has received it, unless it ends or is paused just then.
+    let (moment, shortest_absence) = (Nanos::from_millis(20), Nanos::from_millis(100));
     let mut reached = BTreeMap::<(i32, &TopicPartition), i64>::new();
     let mut reported = events.reported.iter().peekable();
     for Seen { at, node, event } in &events.derived {
         let Event::HighWatermarkAdvanced { partition, to, as_leader: true, .. } = event else { continue };
-        while let Some(Seen { node, event, .. }) = reported.next_if(|seen| seen.at <= *at) {
-            if let Event::HighWatermarkAdvanced { partition, to, .. } | Event::BecameLeader { partition, high_watermark: to, .. } = event {
-                reached.insert((*node, partition), *to);
+        while let Some(Seen { node, event, .. }) = reported.next_if(|seen| seen.at <= *at + moment) {
+            if let Event::HighWatermarkAdvanced { partition, to, .. }
+            | Event::BecameLeader { partition, high_watermark: to, .. } = event
+            {
+                let known = reached.entry((*node, partition)).or_default();
+                *known = (*known).max(*to);
             }
         }
         let known = reached.get(&(*node, partition));
-        if known.is_none_or(|known| known < to) {
-            return Some(format!("HighWatermarkAdvanced was early: at {at} on node {node}: {partition} {to}, not {known:?}"));
+        let goes_on = || {
+            reported
+                .clone()
+                .take_while(|seen| seen.at <= *at + shortest_absence)
+                .any(|seen| seen.node == *node)
+        };
+        if known.is_none_or(|known| known < to) && goes_on() {
+            return Some(format!(
+                "HighWatermarkAdvanced was early: at {at} on node {node}: {partition} {to}, not {known:?}"
+            ));
         }
     }
     None
@@ -156,12 +264,19 @@ fn run(seed: u64) -> (Vec<String>, BTreeMap<&'static str, usize>) {
     let events = Arc::new(Mutex::new(Events::default()));
     let recorder = Recorder { observer: PassiveObserver::default(), events: events.clone() };
     let mut file = scenario::parse(Path::new("chaos.json"), include_str!("chaos.json").to_owned()).unwrap();
-    file.observed_nodes = Some(ObservedNodes { distribution: None, new_observer: Arc::new(move || recorder.box_clone()) });
+    file.observed_nodes =
+        Some(ObservedNodes { distribution: None, new_observer: Arc::new(move || recorder.box_clone()) });
     let report = runner::run(&file.variant(None).unwrap(), &RunOptions::of_seed(seed)).unwrap().report;
     let mut agreed = BTreeMap::new();
-    let mut problems = disagreements(&events.lock().unwrap(), &mut agreed);
+    let events = &mut *events.lock().unwrap();
+    for side in [&mut events.reported, &mut events.derived] {
+        round_truncations(side);
+        blame_lost_brokers(side);
+    }
+    let mut problems = disagreements(events, &mut agreed);
     if report.verdict != Verdict::Pass {
-        let broken = report.violations.iter().find(|violation| violation.guaranteed).map(|it| &it.explanation);
+        let broken =
+            report.violations.iter().find(|violation| violation.guaranteed).map(|it| &it.explanation);
         problems.push(format!("{} {:?} {broken:?}", report.verdict.name(), report.reason));
     }
     (problems.into_iter().map(|problem| format!("seed {seed}: {problem}")).collect(), agreed)
@@ -169,15 +284,22 @@ fn run(seed: u64) -> (Vec<String>, BTreeMap<&'static str, usize>) {
 
 #[test]
 fn derived_events_agree_with_the_true_ones() {
-    let seeds = std::env::var_os("OBSERVER_SEEDS").map_or("1..12".to_owned(), |seeds| seeds.into_string().unwrap());
+    let seeds =
+        std::env::var_os("OBSERVER_SEEDS").map_or("1..12".to_owned(), |seeds| seeds.into_string().unwrap());
     let (first, last) = seeds.split_once("..").unwrap();
-    let results: Vec<_> = (first.parse::<u64>().unwrap()..=last.parse().unwrap()).into_par_iter().map(run).collect();
+    let results: Vec<_> =
+        (first.parse::<u64>().unwrap()..=last.parse().unwrap()).into_par_iter().map(run).collect();
     let mut agreed = BTreeMap::<&str, usize>::new();
-    results.iter().flat_map(|(_, counts)| counts).for_each(|(kind, count)| *agreed.entry(kind).or_default() += count);
+    results
+        .iter()
+        .flat_map(|(_, counts)| counts)
+        .for_each(|(kind, count)| *agreed.entry(kind).or_default() += count);
     println!("facts that agree: {agreed:?}");
     let problems: Vec<&str> = results.iter().flat_map(|(problems, _)| problems).map(String::as_str).collect();
     assert!(problems.is_empty(), "{} problems:\n{}", problems.len(), problems.join("\n"));
-    for kind in ["RecordsAppended", "LogTruncated", "PartitionChanged", "OffsetsCommitted", "TransactionStateChanged"] {
+    for kind in
+        ["RecordsAppended", "LogTruncated", "PartitionChanged", "OffsetsCommitted", "TransactionStateChanged"]
+    {
         assert!(agreed[kind] > 0, "{kind}");
     }
 }

@@ -15,9 +15,9 @@ impl Capabilities for NodeKind {
     fn supports(&self, capability: Capability) -> Result<(), Unsupported> {
         use Capability::*;
         let reason = match capability {
-            Cut | FixedLatency | Programs | Intercepts => return Ok(()),
-            Mutants | DynamicQuorum | LinksBetweenNodes | PowerLoss | NodeEvents | InnerNodeEvents | DeletionCauses
-            | Security | LogEndOffsets | RebalanceCounts
+            Cut | FixedLatency | Programs | Intercepts | InnerCheckers => return Ok(()),
+            Mutants | DynamicQuorum | LinksBetweenNodes | PowerLoss | NodeEvents | InnerNodeEvents
+            | DeletionCauses | Security | LogEndOffsets | RebalanceCounts
                 if *self == NodeKind::Highwater =>
             {
                 return Ok(());

@@ -62,12 +62,25 @@ pub struct NodeFiles {
 pub enum DiskChange {
     FileCreated(String),
     DirCreated(String),
-    Written { path: String, offset: u64, bytes: Vec<u8> },
-    Resized { path: String, len: u64 },
-    Renamed { from: String, to: String },
+    Written {
+        path: String,
+        offset: u64,
+        bytes: Vec<u8>,
+    },
+    Resized {
+        path: String,
+        len: u64,
+    },
+    Renamed {
+        from: String,
+        to: String,
+    },
     Removed(String),
     /// A thread waits in `fsync` until [`Input::Synced`].
-    Sync { path: String, thread: i32 },
+    Sync {
+        path: String,
+        thread: i32,
+    },
 }
 
 /// The inclusive range of the time for which a thread that could run is now and then held back.

@@ -76,11 +76,14 @@ pub fn compare(args: &CompareArgs) -> Result<u8, String> {
         releases.push(nodes);
     }
     if let Some(path) = &args.save {
-        std::fs::write(path, &fixed.text).map_err(|error| format!("error: {} cannot be written: {error}", path.display()))?;
+        std::fs::write(path, &fixed.text)
+            .map_err(|error| format!("error: {} cannot be written: {error}", path.display()))?;
     }
     let threads = pool::threads(args.jobs).map_err(|error| format!("error: {error}"))?;
     let options = Options { seed: args.seed, max_seeds: args.core_seeds, handle: handle.clone() };
-    let result = wait::for_run(&handle, args.json, || threads.install(|| compare::compare(&fixed, &releases, &options)));
+    let result = wait::for_run(&handle, args.json, || {
+        threads.install(|| compare::compare(&fixed, &releases, &options))
+    });
     let Some(comparison) = result.map_err(|error| format!("error: {error}"))? else { return Ok(INTERRUPTED) };
     match args.json {
         true => out::json(&json::to_line(&comparison)),
@@ -99,14 +102,17 @@ fn check(original: &ScenarioFile, fixed: &ScenarioFile, nodes: &ObservedNodes) -
     let Err(in_fixed) = check(fixed) else { return Ok(()) };
     match check(original) {
         Err(in_original) if in_original.lines().next() == in_fixed.lines().next() => Err(in_original),
-        _ => Err(format!("{in_fixed}\n  = note: these lines are those of the scenario after its variant, --set and chaos were applied")),
+        _ => Err(format!(
+            "{in_fixed}\n  = note: these lines are those of the scenario after its variant, --set and chaos were applied"
+        )),
     }
 }
 
 fn render(comparison: &Comparison) -> String {
     let Comparison { scenario, seed, core_seeds, core, releases, differences, not_compared } = comparison;
     let name = |version: &str| format!("Kafka {version}");
-    let width = releases.iter().map(|release| name(&release.version).len()).fold("Highwater".len(), usize::max);
+    let width =
+        releases.iter().map(|release| name(&release.version).len()).fold("Highwater".len(), usize::max);
     let mut text = format!("{scenario}, seed {seed}\n");
     let runs = releases.iter().map(|release| (name(&release.version), &release.run));
     for (name, run) in [("Highwater".to_owned(), core)].into_iter().chain(runs) {

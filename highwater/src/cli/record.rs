@@ -6,8 +6,8 @@
 use std::path::Path;
 
 use apache::release::Release;
-use world::program::node::Distribution;
 use serde_json::{Value, json};
+use world::program::node::Distribution;
 
 use scenario::{LoadError, ScenarioFile};
 use world::digest::{Checkpoint, DigestTrail};
@@ -147,7 +147,8 @@ impl Record {
                 .flatten()
                 .filter_map(|v| v.as_str().map(str::to_owned))
                 .collect(),
-            kafka: serde_json::from_value(scenario["kafka"].clone()).map_err(|e| format!("line 2: kafka: {e}"))?,
+            kafka: serde_json::from_value(scenario["kafka"].clone())
+                .map_err(|e| format!("line 2: kafka: {e}"))?,
             seed: number(&head["seed"], "seed")?,
             trail,
         })

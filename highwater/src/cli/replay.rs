@@ -64,10 +64,13 @@ pub fn replay(args: &ReplayArgs) -> Result<u8, String> {
     }
     let mut file = record.scenario_file(args.programs).map_err(|error| error.to_string())?;
     file.observed_nodes = release.map(|release| release.nodes());
-    let scenario = file.with_overrides(record.variant.as_deref(), &record.overrides).map_err(|error| error.to_string())?;
+    let scenario = file
+        .with_overrides(record.variant.as_deref(), &record.overrides)
+        .map_err(|error| error.to_string())?;
     apache::check(&scenario, &file).map_err(|error| error.to_string())?;
     let options = RunOptions {
         seed: record.seed,
+        film: scenario.distribution().is_some() && !args.json,
         reproduce: format!(
             "highwater replay {}{}{}",
             text::shell_quote_path(&args.record),
@@ -112,7 +115,9 @@ pub fn replay(args: &ReplayArgs) -> Result<u8, String> {
 
 fn describe_build(build: &str, kafka: Option<&RecordedKafka>) -> String {
     match kafka {
-        Some(RecordedKafka { version, fingerprint }) => format!("{build} with Apache Kafka {version} (jars and JDK {fingerprint})"),
+        Some(RecordedKafka { version, fingerprint }) => {
+            format!("{build} with Apache Kafka {version} (jars and JDK {fingerprint})")
+        }
         None => build.to_owned(),
     }
 }

@@ -110,7 +110,13 @@ pub fn run(args: &RunArgs) -> u8 {
         Err(error) => return refuse_at_line(&error),
     };
     let seed = args.seed.unwrap_or_else(source::random_seed);
-    let mark = files::run_mark(&file.text, &overrides, args.variant.as_deref(), seed, &record::build());
+    let mark = files::run_mark(
+        &file.text,
+        &overrides,
+        args.variant.as_deref(),
+        seed,
+        &(record::build() + &args.kafka.arguments()),
+    );
     if let Err(error) = check_output_paths(args, &mark) {
         return refuse(&error);
     }
@@ -122,7 +128,8 @@ pub fn run(args: &RunArgs) -> u8 {
     {
         return refuse_at_line(&error);
     }
-    let release = match args.kafka.source().filter(|_| !args.live.live).as_ref().map(apache::load).transpose() {
+    let release = match args.kafka.source().filter(|_| !args.live.live).as_ref().map(apache::load).transpose()
+    {
         Ok(release) => release,
         Err((super::INTERRUPTED, _)) => return super::INTERRUPTED,
         Err((_, error)) => return refuse(&error),
@@ -148,7 +155,11 @@ pub fn run(args: &RunArgs) -> u8 {
         seed,
         keep_disks: args.keep_disks.clone(),
         trace: args.trace.is_some() || args.check_determinism,
-        film: args.film.is_some() || args.html.is_some() || args.svg.is_some(),
+        // A second run for the answer would take as long as this one.
+        film: args.film.is_some()
+            || args.html.is_some()
+            || args.svg.is_some()
+            || release.is_some() && !args.json,
         frame_bytes: args.pcap.is_some(),
         reproduce: reproduce(args, &scenario, seed),
         handle: Some(handle.clone()),
@@ -292,7 +303,11 @@ fn record_of(
     }
 }
 
-fn write_files(args: &RunArgs, record: impl FnOnce() -> record::Record, outcome: &Outcome) -> Result<(), String> {
+fn write_files(
+    args: &RunArgs,
+    record: impl FnOnce() -> record::Record,
+    outcome: &Outcome,
+) -> Result<(), String> {
     let fail = |path: &PathBuf| {
         let path = path.display().to_string();
         move |e: std::io::Error| format!("error: {path} cannot be written: {e}")

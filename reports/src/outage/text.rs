@@ -29,6 +29,12 @@ pub fn grouped(outages: &[OutageReport]) -> Vec<Vec<&OutageReport>> {
 }
 
 fn has_same_cause(one: &OutageReport, other: &OutageReport) -> bool {
+    // On Apache Kafka no causes are known, and only outages at the same time are likely to share one.
+    if one.phases.is_empty() && other.phases.is_empty() {
+        return one.kind == other.kind
+            && one.from_seconds < other.to_seconds
+            && other.from_seconds < one.to_seconds;
+    }
     // What a crash or a reset did is not implied by the wait that has the same root.
     let is_event = |outage: &OutageReport| matches!(outage.kind, OutageKind::Crashed | OutageKind::Reset);
     if (is_event(one) || is_event(other)) && one.kind != other.kind {

@@ -31,8 +31,9 @@ pub(super) fn sentences(report: &RunReport) -> Vec<String> {
 }
 
 fn skipped(checkers: &[&str]) -> Option<String> {
-    (!checkers.is_empty())
-        .then(|| format!("These checkers need the inner state of nodes, and did not run: {}.", checkers.join(", ")))
+    (!checkers.is_empty()).then(|| {
+        format!("These checkers need the inner state of nodes, and did not run: {}.", checkers.join(", "))
+    })
 }
 
 fn missed(Missed { reader, topic, records }: &Missed) -> String {

@@ -141,7 +141,8 @@ fn add_nodes(world: &mut World, scenario: &Scenario, seed: u64) -> Result<Vec<(u
         // (`--no-initial-controllers`).
         let cluster = NewCluster { voters: voters.clone().filter(|_| node.voter), ..cluster.clone() };
         let has_authorizer = config.authorizer.is_some();
-        let setup = NodeSetup { config: Arc::new(config), cluster, distribution: scenario.distribution().cloned() };
+        let setup =
+            NodeSetup { config: Arc::new(config), cluster, distribution: scenario.distribution().cloned() };
         let mut proc = ProcSpec::node(&node.name, setup);
         proc.start = nanos_range(cost.start);
         proc.cost.request = Nanos(cost.request.0);

@@ -43,9 +43,9 @@ use world::{DigestTrail, ProgramError, Runtime, SimTime, World, WorldError};
 use crate::build::BuildError;
 use crate::observer::recording::Recording;
 pub use census::CensusEntry;
+use environment::apache;
 pub use failure::{Mismatch, RunFailure, StepFailure};
 pub use finish::report::effective_options;
-use environment::apache;
 use handle::Handle;
 pub use scenario_runner::{PlannedStep, ScenarioRunner, StepListener};
 use script::{NoScript, Script};
@@ -132,6 +132,8 @@ pub struct Outcome {
     pub steps: experiment::StepLog,
     /// The reason why the run ended early, or a final expectation that did not hold.
     pub failure: Option<RunFailure>,
+    /// What [`RunOptions::ignore_failed_expectations`] has let pass after the last step.
+    pub ignored_failure: Option<RunFailure>,
     /// Decides the verdict unless the run has a `failure`.
     pub mismatch: Option<Mismatch>,
     /// The conditions that the cluster was still waiting for, if an expectation or a liveness check failed.
@@ -205,7 +207,8 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
         (runner, result)
     })?;
     if let Some(WorldError::Program { name, error }) = world.failure()
-        && error.prevents_start()
+        // If a node cannot go on, that says nothing about the scenario.
+        && (error.prevents_start() || scenario.all_nodes().any(|node| node.name == *name))
     {
         let mut error = error.clone();
         if let ProgramError::Supervisor(supervisor::protocol::Error::Exec { command, .. }) = &mut error {
@@ -238,7 +241,11 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
     let (trace, traced_calls) = trace_lines(&mut world);
     Ok(Outcome {
         report,
-        node_logs: if options.node_logs { apache::logs(&world, &scenario, runner.observer.origin) } else { Vec::new() },
+        node_logs: if options.node_logs {
+            apache::logs(&world, &scenario, runner.observer.origin)
+        } else {
+            Vec::new()
+        },
         trail,
         trace,
         traced_calls,
@@ -252,6 +259,7 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
         mismatch: runner.violation_mismatch().map(|(mismatch, _)| mismatch),
         steps: std::mem::take(&mut runner.replay.log),
         failure: result.err(),
+        ignored_failure: runner.ignored_failure.take(),
         film: runner.observer.finish_film(&mut world),
         ack_seconds: runner.observer.ack_seconds(),
         edn: runner.observer.take_history(),

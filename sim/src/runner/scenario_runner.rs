@@ -81,6 +81,7 @@ pub struct ScenarioRunner {
     path: Vec<usize>,
     handle: Option<Arc<Handle>>,
     ignore_failed_expectations: bool,
+    pub(super) ignored_failure: Option<RunFailure>,
     pub(super) takes_census: bool,
     pub(super) seed: u64,
     pub(super) rng: SimRng,
@@ -146,6 +147,7 @@ impl ScenarioRunner {
             path: Vec::new(),
             handle: None,
             ignore_failed_expectations: false,
+            ignored_failure: None,
             takes_census: false,
             seed,
             rng: derive(seed, "steps"),
@@ -291,9 +293,12 @@ impl ScenarioRunner {
         }
     }
 
-    fn tolerate(&self, finished: Result<(), RunFailure>) -> Result<(), RunFailure> {
+    fn tolerate(&mut self, finished: Result<(), RunFailure>) -> Result<(), RunFailure> {
         match finished {
-            Err(RunFailure::Expectation(_)) if self.ignore_failed_expectations => Ok(()),
+            Err(failure @ RunFailure::Expectation(_)) if self.ignore_failed_expectations => {
+                self.ignored_failure = Some(failure);
+                Ok(())
+            }
             result => result,
         }
     }

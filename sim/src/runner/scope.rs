@@ -33,8 +33,10 @@ impl ScenarioRunner {
     /// Returns the scope of a report whose other parts are complete.
     pub(super) fn scope(&self, report: &RunReport) -> Scope {
         let mut scope = self.observer.fault_scope();
-        scope.kafka_version = self.scenario.distribution().map(|distribution| distribution.version().to_owned());
-        scope.skipped_checkers = self.scenario.skipped_checkers().iter().map(|checker| checker.name()).collect();
+        scope.kafka_version =
+            self.scenario.distribution().map(|distribution| distribution.version().to_owned());
+        scope.skipped_checkers =
+            self.scenario.skipped_checkers().iter().map(|checker| checker.name()).collect();
         for planned in self.remaining_steps() {
             let verb = &planned.step.verb;
             if injects_fault(&self.scenario, verb) || matches!(verb, Verb::Chaos(_)) {

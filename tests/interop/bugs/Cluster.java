@@ -10,24 +10,18 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
-import java.util.concurrent.atomic.AtomicReference;
-import java.util.function.Predicate;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.ConsumerGroupDescription;
-import org.apache.kafka.clients.admin.NewPartitionReassignment;
 import org.apache.kafka.clients.admin.NewPartitions;
 import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.admin.OffsetSpec;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
-import org.apache.kafka.common.Node;
 import org.apache.kafka.common.TopicPartition;
-import org.apache.kafka.common.TopicPartitionInfo;
 import org.apache.kafka.common.errors.TopicExistsException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
@@ -35,7 +29,7 @@ import org.apache.kafka.common.serialization.StringSerializer;
 /**
  * The running cluster, through Kafka's public client API. Brokers are numbered from 1.
  *
- * <p>The nodes' processes belong to tests/interop/kafka-bugs. A line such as "@kill 1" on standard output is a request to
+ * <p>The nodes' processes belong to tests/interop/kafka-bugs. A line such as "@stop 1" on standard output is a request to
  * it, and a line on standard input confirms that the request was carried out.
  */
 final class Cluster {
@@ -45,14 +39,6 @@ final class Cluster {
 
     private final List<Proxy> proxies = new ArrayList<>();
     private final BufferedReader confirmations = new BufferedReader(new InputStreamReader(System.in));
-
-    /** The state of a partition. The leader is -1 if there is none. */
-    record Partition(int leader, List<Integer> replicas, List<Integer> isr, List<Integer> elr) {
-        @Override
-        public String toString() {
-            return "leader %s, replicas %s, ISR %s, ELR %s".formatted(leader < 0 ? "none" : leader, replicas, isr, elr);
-        }
-    }
 
     /** Takes "DIRECT:PROXIED:PROXY" for each broker: the ports of its two listeners, and the port for its proxy. */
     Cluster(List<String> brokers) throws Exception {
@@ -70,11 +56,6 @@ final class Cluster {
     /** Returns the proxy of a broker. A client that bootstraps from it sends all its requests through it. */
     Proxy proxy(int broker) {
         return proxies.get(broker - 1);
-    }
-
-    /** Ends a broker with SIGKILL. */
-    void kill(int broker) throws IOException {
-        request("kill", broker);
     }
 
     /** Ends a broker with SIGTERM, and returns after its controlled shutdown. */
@@ -130,32 +111,6 @@ final class Cluster {
             var partition = new TopicPartition(topic, index);
             Wait.until(partition + " is served", () -> highWatermark(partition) >= 0);
         }
-    }
-
-    void reassign(TopicPartition partition, List<Integer> replicas) throws Exception {
-        var target = Optional.of(new NewPartitionReassignment(replicas));
-        admin.alterPartitionReassignments(Map.of(partition, target)).all().get();
-    }
-
-    Partition describe(TopicPartition partition) throws Exception {
-        var topic = admin.describeTopics(List.of(partition.topic())).allTopicNames().get().get(partition.topic());
-        TopicPartitionInfo info = topic.partitions().get(partition.partition());
-        int leader = info.leader() == null ? -1 : info.leader().id();
-        return new Partition(leader, ids(info.replicas()), ids(info.isr()), ids(info.elr()));
-    }
-
-    /** Waits until a partition is in a state that matches, and returns that state. */
-    Partition await(TopicPartition partition, String description, Predicate<Partition> matches) throws Exception {
-        var last = new AtomicReference<Partition>();
-        Wait.until(partition + " " + description, () -> {
-            last.set(describe(partition));
-            return matches.test(last.get());
-        });
-        return last.get();
-    }
-
-    private static List<Integer> ids(List<Node> nodes) {
-        return nodes.stream().map(Node::id).toList();
     }
 
     ConsumerGroupDescription describeGroup(String group) throws Exception {

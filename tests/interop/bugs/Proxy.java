@@ -36,10 +36,6 @@ final class Proxy {
         return "localhost:" + server.getLocalPort();
     }
 
-    void loseRequests() {
-        losesRequests = true;
-    }
-
     /** Loses the next request of this type, and all requests after it. */
     void loseRequestsFrom(ApiKeys type) {
         firstToLose = type;

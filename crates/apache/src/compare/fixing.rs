@@ -56,20 +56,24 @@ fn remove_covered(steps: &mut Value) {
 
 fn assign_replicas(topics: &mut Value, cluster: Option<&str>, film: &Film) {
     let first_replicas = |topic: &str, number: i32| {
-        let mut facts = film.facts.iter();
+        // Steps can add partitions.
+        let mut facts = film.facts.iter().take_while(|fact| fact.at <= film.origin);
         facts.find_map(|fact| {
             let Kind::Partition { partition, replicas, .. } = &fact.kind else { return None };
             let (at, its_cluster) = (&film.partitions[*partition], film.partition_clusters[*partition]);
             let is_it = *at.topic == *topic && at.partition == number;
-            (is_it && film.clusters.get(its_cluster.index()).map(String::as_str) == cluster).then_some(replicas)
+            (is_it && film.clusters.get(its_cluster.index()).map(String::as_str) == cluster)
+                .then_some(replicas)
         })
     };
     for topic in topics.as_array_mut().into_iter().flatten().filter_map(Value::as_object_mut) {
-        let Some(name) = topic.get("name").and_then(Value::as_str).filter(|_| !topic.contains_key("assignment")) else {
+        let Some(name) =
+            topic.get("name").and_then(Value::as_str).filter(|_| !topic.contains_key("assignment"))
+        else {
             continue;
         };
-        let count = topic.get("partitions").and_then(Value::as_i64).unwrap_or(1) as i32;
-        if let Some(assignment) = (0..count).map(|number| first_replicas(name, number)).collect::<Option<Vec<_>>>() {
+        let assignment: Vec<_> = (0..).map_while(|number| first_replicas(name, number)).collect();
+        if !assignment.is_empty() {
             topic.shift_remove("partitions");
             topic.shift_remove("replication_factor");
             topic.insert("assignment".to_owned(), json!(assignment));

@@ -77,11 +77,16 @@ pub struct Options {
 
 /// Compares `file`, in which [`fix`] has left nothing to chance that Kafka would choose differently. The runs use the
 /// current thread pool. Returns `None` if it is interrupted.
-pub fn compare(file: &ScenarioFile, releases: &[ObservedNodes], options: &Options) -> Result<Option<Comparison>, RunError> {
+pub fn compare(
+    file: &ScenarioFile,
+    releases: &[ObservedNodes],
+    options: &Options,
+) -> Result<Option<Comparison>, RunError> {
     let on_core = file.variant(None).expect("a parsed file is valid without a variant");
     let on = |nodes: &ObservedNodes| Scenario { observed_nodes: Some(nodes.clone()), ..on_core.clone() };
     let run_release = |nodes: &ObservedNodes| run(&on(nodes), options.seed, options);
-    let of_releases: Vec<(RunReport, Outcomes)> = releases.par_iter().map(run_release).collect::<Result<_, _>>()?;
+    let of_releases: Vec<(RunReport, Outcomes)> =
+        releases.par_iter().map(run_release).collect::<Result<_, _>>()?;
     let (first, outcomes) = run(&on_core, options.seed, options)?;
     let mut core = CoreOutcomes::new(outcomes);
     let is_open = |core: &CoreOutcomes| {
@@ -91,7 +96,9 @@ pub fn compare(file: &ScenarioFile, releases: &[ObservedNodes], options: &Option
     while core.seeds() < options.max_seeds && is_open(&core) && !options.handle.is_stopped() {
         // The batches do not depend on the number of threads, and so neither does the result.
         let batch = core.seeds()..(2 * core.seeds()).min(options.max_seeds);
-        let run_core = |index: u64| run(&on_core, options.seed.wrapping_add(index), options).map(|(_, outcomes)| outcomes);
+        let run_core = |index: u64| {
+            run(&on_core, options.seed.wrapping_add(index), options).map(|(_, outcomes)| outcomes)
+        };
         core.extend(batch.into_par_iter().map(run_core).collect::<Result<Vec<_>, _>>()?);
     }
     Ok((!options.handle.is_stopped()).then(|| summarize(&first, &core, &of_releases)))
@@ -100,7 +107,8 @@ pub fn compare(file: &ScenarioFile, releases: &[ObservedNodes], options: &Option
 fn run(scenario: &Scenario, seed: u64, options: &Options) -> Result<(RunReport, Outcomes), RunError> {
     // What follows a failed expectation is worth comparing too.
     let handle = Some(options.handle.clone());
-    let run = RunOptions { film: true, ignore_failed_expectations: true, handle, ..RunOptions::of_seed(seed) };
+    let run =
+        RunOptions { film: true, ignore_failed_expectations: true, handle, ..RunOptions::of_seed(seed) };
     let mut outcome = runner::run(scenario, &run)?;
     let outcomes = Outcomes::of(&outcome);
     if outcome.report.verdict == Verdict::Pass && outcomes.has_failed_expectation() {
@@ -116,7 +124,8 @@ fn summarize(first: &RunReport, core: &CoreOutcomes, of_releases: &[(RunReport, 
         summary: report.counts().summary(&report.scope.idle),
         digest: report.digest.clone(),
     };
-    let found: Vec<BTreeMap<_, String>> = of_releases.iter().map(|(_, outcomes)| core.differences(outcomes)).collect();
+    let found: Vec<BTreeMap<_, String>> =
+        of_releases.iter().map(|(_, outcomes)| core.differences(outcomes)).collect();
     let subjects: BTreeMap<_, &String> = found.iter().flatten().collect();
     let difference = |(subject, on_core): (&outcomes::Subject, &String)| Difference {
         subject: subject.to_string(),
@@ -130,7 +139,8 @@ fn summarize(first: &RunReport, core: &CoreOutcomes, of_releases: &[(RunReport, 
             .collect(),
     };
     let skipped = scenario::Checker::NEED_INNER_STATE.map(|checker| checker.name().to_owned());
-    let mut unplaced: Vec<String> = of_releases.iter().flat_map(|(_, outcomes)| core.unplaced(outcomes)).collect();
+    let mut unplaced: Vec<String> =
+        of_releases.iter().flat_map(|(_, outcomes)| core.unplaced(outcomes)).collect();
     unplaced.sort();
     unplaced.dedup();
     Comparison {
@@ -139,7 +149,11 @@ fn summarize(first: &RunReport, core: &CoreOutcomes, of_releases: &[(RunReport, 
         core_seeds: core.seeds(),
         core: run(first),
         releases: (of_releases.iter().zip(&found))
-            .map(|((report, _), found)| ReleaseRun { version: version(report), run: run(report), differences: found.len() })
+            .map(|((report, _), found)| ReleaseRun {
+                version: version(report),
+                run: run(report),
+                differences: found.len(),
+            })
             .collect(),
         differences: subjects.into_iter().map(difference).collect(),
         not_compared: unplaced.into_iter().chain(skipped).collect(),

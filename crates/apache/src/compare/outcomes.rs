@@ -21,10 +21,14 @@ const NONE: &str = "none";
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Subject {
-    Ending,
-    /// With its number and its text.
-    Step(usize, String),
-    FinalExpectations,
+    Verdict,
+    /// With its index and its verb.
+    Step(usize, &'static str),
+    FinalChecks,
+    /// Of a node.
+    Halt(String),
+    Acknowledged(String),
+    Failed(String),
     Lost(String),
     Duplicated(String),
     Finding(String),
@@ -36,12 +40,15 @@ pub enum Subject {
 impl fmt::Display for Subject {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Subject::Ending => f.write_str("the end of the run"),
-            Subject::Step(number, text) => write!(f, "step {number}: {text}"),
-            Subject::FinalExpectations => f.write_str("finally.expect"),
+            Subject::Verdict => f.write_str("the verdict, apart from expectations"),
+            Subject::Step(index, verb) => write!(f, "step {index} ({verb})"),
+            Subject::FinalChecks => f.write_str("a failed check after the last step"),
+            Subject::Halt(node) => write!(f, "a halt of {node}"),
+            Subject::Acknowledged(client) => write!(f, "acknowledged messages of {client}"),
+            Subject::Failed(client) => write!(f, "failed messages of {client}"),
             Subject::Lost(client) => write!(f, "lost messages of {client}"),
             Subject::Duplicated(client) => write!(f, "duplicated messages of {client}"),
-            Subject::Finding(checker) => write!(f, "findings of {checker}"),
+            Subject::Finding(checker) => write!(f, "the guarantee {checker}"),
             Subject::Outage(name) => write!(f, "the longest outage of {name}"),
             Subject::Partition(name) => write!(f, "leader, ISR and ELR of {name}"),
         }
@@ -97,12 +104,17 @@ pub struct Outcomes {
 impl Outcomes {
     pub fn of(outcome: &Outcome) -> Outcomes {
         let report = &outcome.report;
-        let mut outcomes = Outcomes { partitions: outcome.film.as_ref().map(sequences).unwrap_or_default(), ..Outcomes::default() };
-        let ending = if outcome.failure.is_some() { report.verdict.name() } else { "complete" };
-        outcomes.set(Subject::Ending, ending, report.reason.as_deref().filter(|_| outcome.failure.is_some()).unwrap_or(""));
-        if let Ending::FinalExpectation(index) = outcome.steps.ending {
-            outcomes.set(Subject::FinalExpectations, FAILS, &format!("number {}", index + 1));
+        let film = outcome.film.as_ref().expect("a compared run is filmed");
+        let mut outcomes = Outcomes { partitions: sequences(film), ..Outcomes::default() };
+        outcomes.set(Subject::Verdict, report.verdict.name(), report.reason.as_deref().unwrap_or(""));
+        if let Some(failure) = &outcome.ignored_failure {
+            let check = match outcome.steps.ending {
+                Ending::FinalExpectation(index) => format!("finally.expect[{index}]"),
+                _ => "an intercept or a results command".to_owned(),
+            };
+            outcomes.set(Subject::FinalChecks, &check, &failure.to_string());
         }
+        outcomes.add_halts(film);
         outcomes.add_steps(report);
         outcomes.add_harm(report);
         outcomes
@@ -118,7 +130,7 @@ impl Outcomes {
 
     fn add_steps(&mut self, report: &RunReport) {
         for step in &report.steps {
-            let subject = Subject::Step(step.index + 1, step.text.clone());
+            let subject = Subject::Step(step.index, step.verb.word());
             // A step in a `repeat` fails if it does so once.
             match step.held.filter(|_| self.value(&subject) != FAILS) {
                 Some(true) => self.set(subject, HOLDS, ""),
@@ -128,32 +140,46 @@ impl Outcomes {
         }
     }
 
+    fn add_halts(&mut self, film: &Film) {
+        for fact in &film.facts {
+            if let (Kind::Process { event, state: "halted" }, Some(proc)) = (&fact.kind, fact.proc) {
+                self.set(Subject::Halt(film.processes[proc as usize].to_string()), "halts", event);
+            }
+        }
+    }
+
     fn add_harm(&mut self, report: &RunReport) {
         for (name, client) in &report.clients {
-            for (subject, count) in [(Subject::Lost(name.clone()), client.lost), (Subject::Duplicated(name.clone()), client.duplicated)] {
-                if count > 0 {
-                    self.set(subject, "some", &format!("{count} of {}", client.acked));
-                }
+            let counts = [
+                (Subject::Acknowledged(name.clone()), client.acked),
+                (Subject::Failed(name.clone()), client.failed),
+                (Subject::Lost(name.clone()), client.lost),
+                (Subject::Duplicated(name.clone()), client.duplicated),
+            ];
+            for (subject, count) in counts.into_iter().filter(|(_, count)| *count > 0) {
+                self.set(subject, "some", &format!("{count} of {} sent", client.sent));
             }
         }
         let is_skipped = |name: &str| Checker::NEED_INNER_STATE.iter().any(|checker| checker.name() == name);
-        for finding in report.violations.iter().filter(|finding| !is_skipped(&finding.name)) {
-            let subject = Subject::Finding(finding.name.clone());
-            if finding.guaranteed || self.value(&subject) == NONE {
-                let value = if finding.guaranteed { "a broken guarantee" } else { "allowed" };
-                self.set(subject, value, &format!("on {} at {:.1} s", finding.subject, finding.at_seconds));
-            }
+        // Which checker is first to see an allowed loss depends on the order in which brokers open their logs.
+        for finding in
+            report.violations.iter().filter(|finding| finding.guaranteed && !is_skipped(&finding.name))
+        {
+            let detail = format!("on {} at {:.1} s", finding.subject, finding.at_seconds);
+            self.set(Subject::Finding(finding.name.clone()), "broken", &detail);
         }
         for outage in &report.outages {
             // Which member of a group has a partition is a matter of chance.
-            let name = outage.group.as_ref().map_or_else(|| outage.client.clone(), |group| format!("group {group}"));
+            let name =
+                outage.group.as_ref().map_or_else(|| outage.client.clone(), |group| format!("group {group}"));
             let longest = self.outages.entry(name).or_default();
             *longest = longest.max(outage.seconds());
         }
     }
 
     pub fn has_failed_expectation(&self) -> bool {
-        self.values.values().any(|(value, _)| value == FAILS)
+        self.values.contains_key(&Subject::FinalChecks)
+            || self.values.values().any(|(value, _)| value == FAILS)
     }
 
     pub fn describe(&self, subject: &Subject) -> String {
@@ -174,10 +200,18 @@ fn sequences(film: &Film) -> BTreeMap<String, Sequence> {
     for fact in &film.facts {
         let Kind::Partition { partition, leader, replicas, isr, elr, .. } = &fact.kind else { continue };
         let cluster = film.clusters.get(film.partition_clusters[*partition].index());
-        let name = format!("{}{}", cluster.map_or(String::new(), |name| format!("{name}/")), film.partitions[*partition]);
+        let name = format!(
+            "{}{}",
+            cluster.map_or(String::new(), |name| format!("{name}/")),
+            film.partitions[*partition]
+        );
         let new = || Sequence { first_replicas: replicas.clone(), states: Vec::new() };
         let Sequence { states, .. } = sequences.entry(name).or_insert_with(new);
-        states.push(State { leader: *leader, isr: isr.iter().copied().collect(), elr: elr.iter().copied().collect() });
+        states.push(State {
+            leader: *leader,
+            isr: isr.iter().copied().collect(),
+            elr: elr.iter().copied().collect(),
+        });
         states.dedup();
     }
     sequences
@@ -205,15 +239,28 @@ impl CoreOutcomes {
         let mut found = BTreeMap::new();
         for subject in BTreeSet::from_iter(all().flat_map(|run| run.values.keys())) {
             let values = BTreeSet::from_iter(self.0.iter().map(|run| run.value(subject)));
-            if !values.contains(other.value(subject)) {
+            // The verdict says why a run has ended early.
+            let is_not_reached = matches!(subject, Subject::Step(..)) && other.value(subject) == NONE;
+            if !values.contains(other.value(subject)) && !is_not_reached {
                 found.insert(subject.clone(), Vec::from_iter(values).join(" or "));
             }
         }
         for name in BTreeSet::from_iter(all().flat_map(|run| run.outages.keys())) {
-            found.extend(self.outage_difference(name, other).map(|range| (Subject::Outage(name.clone()), range)));
+            found.extend(
+                self.outage_difference(name, other).map(|range| (Subject::Outage(name.clone()), range)),
+            );
         }
         for (name, sequence) in &other.partitions {
-            found.extend(self.sequence_difference(name, sequence).map(|text| (Subject::Partition(name.clone()), text)));
+            found.extend(
+                self.sequence_difference(name, sequence).map(|text| (Subject::Partition(name.clone()), text)),
+            );
+        }
+        let is_missing = |name: &&String| {
+            !other.partitions.contains_key(*name)
+                && self.0.iter().all(|run| run.partitions.contains_key(*name))
+        };
+        for (name, sequence) in self.0[0].partitions.iter().filter(|(name, _)| is_missing(name)) {
+            found.insert(Subject::Partition(name.clone()), sequence.to_string());
         }
         found
     }
@@ -223,7 +270,9 @@ impl CoreOutcomes {
         let shortest = self.0.iter().map(seconds).fold(f64::INFINITY, f64::min);
         let longest = self.0.iter().map(seconds).fold(0.0, f64::max);
         let is_like = (shortest - OUTAGE_TOLERANCE..=longest + OUTAGE_TOLERANCE).contains(&seconds(other));
-        (!is_like).then(|| if longest == 0.0 { NONE.to_owned() } else { format!("{shortest:.1} s to {longest:.1} s") })
+        (!is_like).then(|| {
+            if longest == 0.0 { NONE.to_owned() } else { format!("{shortest:.1} s to {longest:.1} s") }
+        })
     }
 
     /// Returns the sequences of the seeds that have placed a partition as `other` has.
@@ -241,13 +290,18 @@ impl CoreOutcomes {
             !changes.contains(*change) && of_seeds.iter().all(|known| known.contains(*change))
         };
         let unknown = changes.iter().find(is_unknown).map(|(from, to)| format!("never {from} -> {to}"));
-        let missing = || of_seeds[0].iter().find(is_missing).map(|(from, to)| format!("always {from} -> {to}"));
-        Some(format!("{example}; {}", unknown.or_else(missing)?))
+        let missing =
+            || of_seeds[0].iter().find(is_missing).map(|(from, to)| format!("always {from} -> {to}"));
+        let last =
+            other.states.last().filter(|last| sequences.iter().all(|it| it.states.last() != Some(last)));
+        let ending = || last.map(|last| format!("never ends with {last}"));
+        Some(format!("{example}; {}", unknown.or_else(missing).or_else(ending)?))
     }
 
     /// Returns the partitions of `other` that no seed has placed on the same brokers.
     pub fn unplaced<'a>(&'a self, other: &'a Outcomes) -> impl Iterator<Item = String> {
-        let unplaced = other.partitions.iter().filter(|(name, sequence)| self.placed_like(name, sequence).is_empty());
+        let unplaced =
+            other.partitions.iter().filter(|(name, sequence)| self.placed_like(name, sequence).is_empty());
         unplaced.map(|(name, _)| name.clone())
     }
 }
@@ -259,7 +313,8 @@ mod tests {
     /// A run whose partition has these leaders, and whose client has this outage and has lost this many messages.
     fn run(leaders: &[i32], outage: f64, lost: u64) -> Outcomes {
         let state = |leader: &i32| State { leader: *leader, isr: [*leader].into(), elr: BTreeSet::new() };
-        let sequence = Sequence { first_replicas: vec![leaders[0]], states: leaders.iter().map(state).collect() };
+        let sequence =
+            Sequence { first_replicas: vec![leaders[0]], states: leaders.iter().map(state).collect() };
         let mut run = Outcomes {
             partitions: [("t-0".to_owned(), sequence)].into(),
             outages: [("shop".to_owned(), outage)].into(),
@@ -288,6 +343,8 @@ mod tests {
             ]
         );
         core.extend(vec![run(&[1, 2, 3, 1], 10.5, 70)]);
+        assert!(differences(&core, &other)[0].ends_with("never ends with 3 [3]"));
+        core.extend(vec![run(&[1, 3], 9.0, 0)]);
         assert_eq!(differences(&core, &other), [""; 0]);
     }
 

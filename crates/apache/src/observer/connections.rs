@@ -8,18 +8,21 @@ use wire::sans_io::ConnId;
 use wire::{ApiKey, Reader, Rope};
 
 /// The requests whose content is of interest.
-const DECODED: [ApiKey; 12] = [
+const DECODED: [ApiKey; 15] = [
     ApiKey::Produce,
     ApiKey::Fetch,
     ApiKey::DeleteRecords,
+    ApiKey::AlterPartition,
     ApiKey::BrokerRegistration,
     ApiKey::BrokerHeartbeat,
+    ApiKey::Vote,
     ApiKey::EndQuorumEpoch,
     ApiKey::JoinGroup,
     ApiKey::Heartbeat,
     ApiKey::LeaveGroup,
     ApiKey::ConsumerGroupHeartbeat,
     ApiKey::DeleteGroups,
+    ApiKey::OffsetCommit,
     ApiKey::OffsetDelete,
 ];
 
@@ -77,9 +80,19 @@ impl Connection {
             AnyRequest::Produce(produce) if produce.acks == -1 => Asked::AllAcks,
             AnyRequest::JoinGroup(join) => Asked::Group(join.group_id.to_string()),
             AnyRequest::Heartbeat(heartbeat) => Asked::Group(heartbeat.group_id.to_string()),
+            AnyRequest::OffsetDelete(delete) => Asked::Group(delete.group_id.to_string()),
+            // Only a commit from outside the group is of interest.
+            AnyRequest::OffsetCommit(commit) if commit.member_id.is_empty() => {
+                Asked::Group(commit.group_id.to_string())
+            }
             _ => Asked::Nothing,
         };
-        self.pending.push_back(Pending { correlation_id: header.correlation_id, api, version: header.api_version, asked });
+        self.pending.push_back(Pending {
+            correlation_id: header.correlation_id,
+            api,
+            version: header.api_version,
+            asked,
+        });
         Some(Message::Request { client_id: header.client_id.unwrap_or_default().into_owned(), request })
     }
 

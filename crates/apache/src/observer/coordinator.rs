@@ -10,7 +10,7 @@ use wire::batch::Batch;
 use wire::records::{TransactionLogKey, TransactionLogValue};
 
 use super::Step;
-use super::groups::Groups;
+use super::groups::{Groups, has_record_of};
 use super::log::{Log, for_each_record};
 use super::replica::Broker;
 
@@ -29,19 +29,34 @@ pub enum Coordinated {
 
 impl Coordinator {
     /// Loads the log below `end`, as a new leader does. Returns `None` for any other topic.
-    pub fn load(step: &mut Step<'_>, partition: &TopicPartition, log: &Log, epoch: i32, end: i64) -> Option<Coordinator> {
-        let batches = || log.load(step.files, 0, end);
-        let state = match &*partition.topic {
-            GROUP_TOPIC => Coordinated::Groups(Box::new(Groups::load(&batches(), &step.metadata.latest(), step.now))),
-            TRANSACTION_TOPIC => {
-                let mut transactions = Transactions::default();
-                batches().iter().for_each(|batch| transactions.replay(batch, &mut Vec::new()));
-                Coordinated::Transactions(transactions)
-            }
-            _ => return None,
-        };
+    pub fn load(
+        step: &mut Step<'_>,
+        partition: &TopicPartition,
+        log: &Log,
+        epoch: i32,
+        end: i64,
+    ) -> Option<Coordinator> {
+        if ![GROUP_TOPIC, TRANSACTION_TOPIC].contains(&&*partition.topic) {
+            return None;
+        }
         step.events.push(Event::CoordinatorLoaded { partition: partition.clone(), epoch });
+        let batches = log.load(step.files, 0, end);
+        let state = if *partition.topic == *GROUP_TOPIC {
+            Coordinated::Groups(Box::new(Groups::load(step, &batches)))
+        } else {
+            let mut transactions = Transactions::default();
+            batches.iter().for_each(|batch| transactions.replay(batch, &mut Vec::new()));
+            Coordinated::Transactions(transactions)
+        };
         Some(Coordinator { replayed: end, state })
+    }
+
+    /// Replays the log up to the last record of a group.
+    pub fn commit_group(&mut self, step: &mut Step<'_>, broker: Broker<'_>, log: &Log, id: &str) {
+        let batches = log.load(step.files, self.replayed, log.end);
+        if let Some(last) = batches.iter().rfind(|batch| has_record_of(batch, id)) {
+            self.commit(step, broker, log, last.header.next_offset());
+        }
     }
 
     pub fn commit(&mut self, step: &mut Step<'_>, broker: Broker<'_>, log: &Log, high_watermark: i64) {
@@ -103,7 +118,8 @@ impl Transactions {
     /// Returns the producer ids whose transactions are not complete.
     pub fn unfinished(&self) -> impl Iterator<Item = i64> {
         use TransactionState::{CompleteAbort, CompleteCommit, Dead, Empty};
-        let open = self.0.values().filter(|it| !matches!(it.state, Empty | CompleteCommit | CompleteAbort | Dead));
+        let open =
+            self.0.values().filter(|it| !matches!(it.state, Empty | CompleteCommit | CompleteAbort | Dead));
         open.flat_map(|it| [it.producer_id, it.previous_producer_id])
     }
 }

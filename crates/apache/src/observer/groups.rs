@@ -61,12 +61,16 @@ pub struct Groups {
 }
 
 impl Groups {
-    pub fn load(batches: &[Batch], image: &MetadataImage, now: SimTime) -> Groups {
+    /// Like Highwater's coordinator, this reports only the assignments of the groups that it finds.
+    pub fn load(step: &mut Step<'_>, batches: &[Batch]) -> Groups {
         let mut groups = Groups { shard: GroupShard::empty(), groups: BTreeMap::new() };
-        let ids: BTreeSet<Arc<str>> = batches.iter().flat_map(|batch| groups.replay(batch).into_keys()).collect();
+        let ids: BTreeSet<Arc<str>> =
+            batches.iter().flat_map(|batch| groups.replay(batch).into_keys()).collect();
+        let mut events = Vec::new();
         for id in ids {
-            groups.report_record(&id, image, (now, Nanos::ZERO), &mut Vec::new());
+            groups.report_record(&id, &step.metadata.latest(), (step.now, Nanos::ZERO), &mut events);
         }
+        step.events.extend(events.into_iter().filter(|event| matches!(event, Event::GroupAssigned { .. })));
         groups
     }
 
@@ -84,17 +88,29 @@ impl Groups {
 
     fn replay(&mut self, batch: &Batch) -> BTreeMap<Arc<str>, Touched> {
         let (header, mut touched) = (&batch.header, BTreeMap::<Arc<str>, Touched>::new());
-        let (producer_id, producer_epoch, transactional) = (header.producer_id, header.producer_epoch, header.is_transactional());
+        let (producer_id, producer_epoch, transactional) =
+            (header.producer_id, header.producer_epoch, header.is_transactional());
         if header.is_control() {
             let commit = matches!(control_record(batch), Some(ControlRecord::Commit(_)));
             self.shard.end_transaction(producer_id, producer_epoch, commit, header.base_offset);
         } else {
             for_each_record(batch, |record| {
-                let Some((key, group)) = record.key.and_then(|key| Some((key, group_of_key(key)?))) else { return };
-                let info = BatchInfo { producer_id, producer_epoch, transactional, offset: record.offset, timestamp: record.timestamp };
+                let Some((key, group)) = record.key.and_then(|key| Some((key, group_of_key(key)?))) else {
+                    return;
+                };
+                let info = BatchInfo {
+                    producer_id,
+                    producer_epoch,
+                    transactional,
+                    offset: record.offset,
+                    timestamp: record.timestamp,
+                };
                 self.shard.replay(&info, key, record.value);
                 let touched = touched.entry(group.into()).or_default();
-                match OffsetKey::read(key).and_then(Result::ok).map(|it| TopicPartition::new(&*it.topic, it.partition)) {
+                match OffsetKey::read(key)
+                    .and_then(Result::ok)
+                    .map(|it| TopicPartition::new(&*it.topic, it.partition))
+                {
                     None => touched.has_group_record = true,
                     Some(partition) if record.value.is_none() => touched.removed.push(partition),
                     Some(partition) if !transactional => touched.committed.push(partition),
@@ -108,7 +124,8 @@ impl Groups {
 
     /// Applies the next committed batch.
     pub fn commit(&mut self, step: &mut Step<'_>, broker: Broker<'_>, batch: &Batch) {
-        let session_timeout = Nanos::from_millis(broker.config.static_number("group.consumer.session.timeout.ms") as u64);
+        let session_timeout =
+            Nanos::from_millis(broker.config.static_number("group.consumer.session.timeout.ms") as u64);
         for (id, Touched { has_group_record, committed, removed }) in self.replay(batch) {
             let group = self.groups.entry(id.clone()).or_default();
             let is_requested = !removed.is_empty() && std::mem::take(&mut group.is_deletion_requested);
@@ -129,14 +146,21 @@ impl Groups {
                 step.events.push(Event::OffsetsCommitted { group: id.clone(), offsets });
             }
             if !removed.is_empty() {
-                let expired = !is_requested && removed.iter().all(|at| broker.image.topics.id_of(&at.topic).is_some());
+                let expired =
+                    !is_requested && removed.iter().all(|at| broker.image.topics.id_of(&at.topic).is_some());
                 step.events.push(Event::OffsetsRemoved { group: id, partitions: removed, expired });
             }
         }
     }
 
     /// Reports how a group's records differ from what is known. The pair is the time, and the broker's session timeout.
-    fn report_record(&mut self, id: &Arc<str>, image: &MetadataImage, (now, timeout): (SimTime, Nanos), events: &mut Vec<Event>) {
+    fn report_record(
+        &mut self,
+        id: &Arc<str>,
+        image: &MetadataImage,
+        (now, timeout): (SimTime, Nanos),
+        events: &mut Vec<Event>,
+    ) {
         let view = self.shard.view(image, id);
         let has_offsets = self.shard.offsets.has_offsets(id) || self.shard.offsets.has_pending(id);
         if view.state == DEAD && !has_offsets {
@@ -146,10 +170,18 @@ impl Groups {
         let group = self.groups.entry(id.clone()).or_default();
         let classic = self.shard.classic.get(id);
         // The next rebalance can begin before the record of the last one is committed.
-        if classic.is_some() && view.generation < group.generation && matches!(group.state, Some(PREPARING | COMPLETING)) {
+        if classic.is_some()
+            && view.generation < group.generation
+            && matches!(group.state, Some(PREPARING | COMPLETING))
+        {
             return;
         }
-        group.keep_members(id, |member| view.members.iter().any(|it| *it.member == *member), (now, timeout), events);
+        group.keep_members(
+            id,
+            |member| view.members.iter().any(|it| *it.member == *member),
+            (now, timeout),
+            events,
+        );
         for GroupAssignment { member, client_id, .. } in &view.members {
             let stored = classic.and_then(|group| group.members.get(member));
             let session_timeout = stored.map(|it| Nanos::from_millis(it.session_timeout_ms.max(0) as u64));
@@ -162,7 +194,11 @@ impl Groups {
         let is_new_generation = classic.is_some() && group.state != Some(state);
         group.change_state(id, state, view.generation, events);
         if (is_new_generation || group.assignments != view.members) && !view.members.is_empty() {
-            events.push(Event::GroupAssigned { group: id.clone(), generation: view.generation, members: view.members.clone() });
+            events.push(Event::GroupAssigned {
+                group: id.clone(),
+                generation: view.generation,
+                members: view.members.clone(),
+            });
         }
         group.assignments = view.members;
     }
@@ -193,7 +229,9 @@ impl Groups {
         if member.is_empty() {
             return;
         }
-        let Some(group) = self.classic(&id).filter(|group| !group.members.contains_key(&member)) else { return };
+        let Some(group) = self.classic(&id).filter(|group| !group.members.contains_key(&member)) else {
+            return;
+        };
         if join.group_instance_id.is_none() {
             let session_timeout = Some(Nanos::from_millis(join.session_timeout_ms.max(0) as u64));
             let new = Member { instance: None, last_heard: step.now, session_timeout, is_leaving: false };
@@ -205,7 +243,8 @@ impl Groups {
     pub fn on_joined(&mut self, step: &mut Step<'_>, id: &str, joined: &JoinGroupResponse<'_>) {
         let id = Arc::from(id);
         // Only the leader is told the members.
-        let Some(group) = self.classic(&id).filter(|it| it.generation < joined.generation_id && !joined.members.is_empty())
+        let Some(group) =
+            self.classic(&id).filter(|it| it.generation < joined.generation_id && !joined.members.is_empty())
         else {
             return;
         };
@@ -221,10 +260,19 @@ impl Groups {
         let id = Arc::from(id);
         if let Some(group) = self.classic(&id) {
             let now = step.now;
-            let expired: Vec<Arc<str>> =
-                group.members.iter().filter(|(_, it)| it.is_expired(now, Nanos::ZERO)).map(|(id, _)| id.clone()).collect();
+            let expired: Vec<Arc<str>> = group
+                .members
+                .iter()
+                .filter(|(_, it)| it.is_expired(now, Nanos::ZERO))
+                .map(|(id, _)| id.clone())
+                .collect();
             if group.state != Some(PREPARING) {
-                group.keep_members(&id, |member| expired.iter().all(|it| **it != *member), (now, Nanos::ZERO), step.events);
+                group.keep_members(
+                    &id,
+                    |member| expired.iter().all(|it| **it != *member),
+                    (now, Nanos::ZERO),
+                    step.events,
+                );
             }
             group.change_state(&id, PREPARING, group.generation, step.events);
         }
@@ -234,7 +282,9 @@ impl Groups {
     pub fn on_leave(&mut self, step: &mut Step<'_>, id: &str, member: &str, instance: Option<&str>) {
         let id = Arc::from(id);
         let Some(group) = self.groups.get_mut(&id) else { return };
-        let is_named = |(known, it): &(&Arc<str>, &mut Member)| ***known == *member || instance.is_some() && it.instance.as_deref() == instance;
+        let is_named = |(known, it): &(&Arc<str>, &mut Member)| {
+            ***known == *member || instance.is_some() && it.instance.as_deref() == instance
+        };
         let Some((member, leaving)) = group.members.iter_mut().find(is_named) else { return };
         leaving.is_leaving = true;
         let member = member.clone();
@@ -260,15 +310,32 @@ impl Group {
         }
     }
 
-    fn add_member(&mut self, id: &Arc<str>, (member, client_id): (&Arc<str>, &Arc<str>), new: Member, events: &mut Vec<Event>) {
+    fn add_member(
+        &mut self,
+        id: &Arc<str>,
+        (member, client_id): (&Arc<str>, &Arc<str>),
+        new: Member,
+        events: &mut Vec<Event>,
+    ) {
         if !self.members.contains_key(member) {
             let (group, instance) = (id.clone(), new.instance.clone());
-            events.push(Event::GroupMemberJoined { group, member: member.clone(), client_id: client_id.clone(), instance });
+            events.push(Event::GroupMemberJoined {
+                group,
+                member: member.clone(),
+                client_id: client_id.clone(),
+                instance,
+            });
             self.members.insert(member.clone(), new);
         }
     }
 
-    fn keep_members(&mut self, id: &Arc<str>, stays: impl Fn(&str) -> bool, (now, timeout): (SimTime, Nanos), events: &mut Vec<Event>) {
+    fn keep_members(
+        &mut self,
+        id: &Arc<str>,
+        stays: impl Fn(&str) -> bool,
+        (now, timeout): (SimTime, Nanos),
+        events: &mut Vec<Event>,
+    ) {
         self.members.retain(|member, known| {
             let reason = match () {
                 () if stays(member) => return true,
@@ -276,7 +343,11 @@ impl Group {
                 () if known.is_expired(now, timeout) => SESSION_EXPIRED,
                 () => "the coordinator removed or replaced it",
             };
-            events.push(Event::GroupMemberLeft { group: id.clone(), member: member.clone(), reason: reason.into() });
+            events.push(Event::GroupMemberLeft {
+                group: id.clone(),
+                member: member.clone(),
+                reason: reason.into(),
+            });
             false
         });
     }
@@ -286,4 +357,10 @@ impl Group {
 fn group_of_key(key: &[u8]) -> Option<&str> {
     let (length, rest) = key.get(2..)?.split_first_chunk()?;
     str::from_utf8(rest.get(..usize::from(u16::from_be_bytes(*length)))?).ok()
+}
+
+pub fn has_record_of(batch: &Batch, id: &str) -> bool {
+    let mut is_found = false;
+    for_each_record(batch, |record| is_found |= record.key.and_then(group_of_key) == Some(id));
+    is_found
 }

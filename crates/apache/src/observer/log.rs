@@ -18,6 +18,8 @@ pub struct Stored {
     pub kind: BatchKind,
     /// The position in the file.
     position: u64,
+    /// The timestamp of its producer's previous batch, if it was appended and there is one.
+    pub previous_write_ms: Option<i64>,
     /// For a marker, the first offset of its transaction.
     began: Option<i64>,
 }
@@ -26,7 +28,9 @@ pub struct Stored {
 pub enum BatchKind {
     Plain,
     Transactional,
-    Marker { commit: bool },
+    Marker {
+        commit: bool,
+    },
     /// A control batch of the quorum, or a marker that compaction has emptied.
     Control,
 }
@@ -65,6 +69,8 @@ pub struct Log {
     pub end: i64,
     /// The first offset of each producer's open transaction.
     open: SortedMap<i64, i64>,
+    /// The timestamp of each producer's last batch.
+    last_writes: SortedMap<i64, i64>,
 }
 
 /// Returns the base offset in the name of a segment file.
@@ -88,9 +94,17 @@ pub fn for_each_record(batch: &Batch, mut visit: impl FnMut(&Record<'_>)) {
 pub fn control_record(batch: &Batch) -> Option<ControlRecord> {
     let mut first = None;
     if batch.header.is_control() {
-        for_each_record(batch, |record| first = first.take().or_else(|| ControlRecord::from_record(record).ok()));
+        for_each_record(batch, |record| {
+            first = first.take().or_else(|| ControlRecord::from_record(record).ok())
+        });
     }
     first
+}
+
+fn mark_of(batch: &Batch) -> BatchMark {
+    let mark = BatchMark::from(&batch.header);
+    // A coordinator writes the sequence 0 even without a producer.
+    if batch.header.has_producer_id() { mark } else { BatchMark { sequence: -1, ..mark } }
 }
 
 fn kind_of(batch: &Batch) -> BatchKind {
@@ -105,7 +119,13 @@ fn kind_of(batch: &Batch) -> BatchKind {
 
 impl Log {
     pub fn read(dir: &str, files: Files<'_>) -> Log {
-        let mut log = Log { dir: dir.to_owned(), segments: SortedMap::new(), end: 0, open: SortedMap::new() };
+        let mut log = Log {
+            dir: dir.to_owned(),
+            segments: SortedMap::new(),
+            end: 0,
+            open: SortedMap::new(),
+            last_writes: SortedMap::new(),
+        };
         log.refresh(files, &[]);
         log
     }
@@ -120,7 +140,9 @@ impl Log {
         self.segments.retain(|base, _| bases.binary_search(base).is_ok());
         for (base, unchanged) in changed {
             if let Some(Segment { batches }) = self.segments.get_mut(base) {
-                batches.truncate(batches.partition_point(|it| it.position + u64::from(it.mark.size) <= *unchanged));
+                batches.truncate(
+                    batches.partition_point(|it| it.position + u64::from(it.mark.size) <= *unchanged),
+                );
             }
         }
         let last_known = self.segments.last_key_value().map(|(base, segment)| (*base, segment.end(*base)));
@@ -150,10 +172,20 @@ impl Log {
         let segment = self.segments.entry(base).or_default();
         let mut position = segment.len();
         for batch in parse_batches(files.read(&path, position).unwrap_or_default()) {
-            let mut stored = Stored { mark: (&batch.header).into(), kind: kind_of(&batch), position, began: None };
+            let mut stored = Stored {
+                mark: mark_of(&batch),
+                kind: kind_of(&batch),
+                position,
+                previous_write_ms: None,
+                began: None,
+            };
             position += u64::from(stored.mark.size);
             if stored.mark.last_offset >= self.end {
                 stored.began = track_transaction(&mut self.open, &stored);
+                if batch.header.has_producer_id() {
+                    stored.previous_write_ms =
+                        self.last_writes.insert(stored.mark.producer_id, batch.header.max_timestamp);
+                }
                 self.end = stored.mark.last_offset.saturating_add(1);
                 appended.push(stored);
             }
@@ -188,9 +220,18 @@ impl Log {
         self.segments.keys().filter_map(|base| files.len(&self.path_of(*base))).sum()
     }
 
+    /// Returns the offset below which the active segment has no record that a power loss could take.
+    pub fn durable_end(&self, files: Files<'_>) -> i64 {
+        let Some((base, Segment { batches })) = self.segments.last_key_value() else { return self.end };
+        let durable = files.durable_len(&self.path_of(*base)).unwrap_or(0);
+        let count = batches.partition_point(|it| it.position + u64::from(it.mark.size) <= durable);
+        batches.get(count).map_or(self.end, |first_at_risk| first_at_risk.mark.base_offset)
+    }
+
     /// Returns each leader epoch that has records, with the offset of its first.
     pub fn epochs(&self) -> Vec<(i32, i64)> {
-        let mut epochs: Vec<(i32, i64)> = self.batches().map(|it| (it.mark.epoch, it.mark.base_offset)).collect();
+        let mut epochs: Vec<(i32, i64)> =
+            self.batches().map(|it| (it.mark.epoch, it.mark.base_offset)).collect();
         epochs.dedup_by_key(|(epoch, _)| *epoch);
         epochs
     }
@@ -212,7 +253,9 @@ impl Log {
     pub fn load(&self, files: Files<'_>, from: i64, to: i64) -> Vec<Batch> {
         let mut loaded = Vec::new();
         for (base, Segment { batches }) in self.segments.iter().filter(|(base, _)| **base < to) {
-            let Some(first) = batches.get(batches.partition_point(|it| it.mark.last_offset < from)) else { continue };
+            let Some(first) = batches.get(batches.partition_point(|it| it.mark.last_offset < from)) else {
+                continue;
+            };
             let all = parse_batches(files.read(&self.path_of(*base), first.position).unwrap_or_default());
             loaded.extend(all.into_iter().take_while(|batch| batch.header.last_offset() < to));
         }
@@ -221,7 +264,8 @@ impl Log {
 
     /// Returns the first offset and the producer id of each open transaction, in order.
     pub fn open_transactions(&self) -> Vec<(i64, i64)> {
-        let mut open: Vec<(i64, i64)> = self.open.iter().map(|(producer, first)| (*first, *producer)).collect();
+        let mut open: Vec<(i64, i64)> =
+            self.open.iter().map(|(producer, first)| (*first, *producer)).collect();
         open.sort_unstable();
         open
     }
@@ -229,7 +273,10 @@ impl Log {
     /// A transaction holds the last stable offset back until the high watermark has passed its marker.
     pub fn last_stable_offset(&self, high_watermark: i64) -> i64 {
         let unreplicated = self.batches().rev().take_while(|it| it.mark.base_offset >= high_watermark);
-        unreplicated.filter_map(|it| it.began).chain(self.open.values().copied()).fold(high_watermark, i64::min)
+        unreplicated
+            .filter_map(|it| it.began)
+            .chain(self.open.values().copied())
+            .fold(high_watermark, i64::min)
     }
 }
 

@@ -14,6 +14,7 @@ use wire::Uuid;
 use wire::batch::Batch;
 use wire::records::MetadataRecord;
 use wire::sorted::SortedMap;
+use world::SimTime;
 
 use super::log::for_each_record;
 
@@ -22,13 +23,13 @@ use super::log::for_each_record;
 pub struct BrokerWishes {
     /// The epoch of its previous process, if that has shut down cleanly.
     pub previous_epoch: i64,
-    /// The reason that a fencing would have now.
-    pub fence: FenceReason,
+    /// The reason that its last heartbeat gives for a fencing, and the end of the session that this has begun.
+    pub fence: Option<(FenceReason, SimTime)>,
 }
 
 impl Default for BrokerWishes {
     fn default() -> BrokerWishes {
-        BrokerWishes { previous_epoch: -1, fence: FenceReason::SessionExpired }
+        BrokerWishes { previous_epoch: -1, fence: None }
     }
 }
 
@@ -67,27 +68,33 @@ impl Metadata {
 
     /// Starts again from the batches of a snapshot, because a leader lacks records that were committed.
     pub fn reset(&mut self, snapshot: &[Batch], end: i64) {
-        let records: Vec<MetadataRecord> = snapshot.iter().flat_map(records_of).map(|(_, record)| record).collect();
+        let records: Vec<MetadataRecord> = snapshot
+            .iter()
+            .flat_map(|batch| records_of(batch, &mut Vec::new()))
+            .map(|(_, record)| record)
+            .collect();
         let image = MetadataImage::from_snapshot(&records, end).unwrap_or_default();
         (self.end, self.images) = (end, vec![(end, Arc::new(image))]);
     }
 
     /// Applies the next committed batch.
-    pub fn commit(&mut self, batch: &Batch, events: &mut Vec<Event>) {
+    pub fn commit(&mut self, now: SimTime, batch: &Batch, events: &mut Vec<Event>) {
         (self.end, self.last_epoch) = (batch.header.next_offset(), batch.header.partition_leader_epoch);
-        let (offsets, records): (Vec<i64>, Vec<MetadataRecord>) = records_of(batch).into_iter().unzip();
+        let (offsets, records): (Vec<i64>, Vec<MetadataRecord>) =
+            records_of(batch, events).into_iter().unzip();
         if records.iter().all(|record| matches!(record, MetadataRecord::NoOp(_))) {
             return;
         }
         let mut image = MetadataImage::clone(&self.latest());
         for (index, (offset, record)) in offsets.into_iter().zip(&records).enumerate() {
-            events.extend(self.event_of(&image, record, &records));
+            events.extend(self.event_of(now, &image, record, &records));
             let affected = affected_partitions(&image, record);
             if let Err(error) = image.apply(record, offset, &mut ImageDelta::default()) {
-                events.push(Event::Warning { text: format!("Highwater cannot follow the metadata: {error}") });
+                events.push(cannot_follow(error));
             }
             for (id, before) in affected {
-                let (Some(topic), Some(after)) = (image.topics.topic(id.topic_id), image.partition(id)) else {
+                let (Some(topic), Some(after)) = (image.topics.topic(id.topic_id), image.partition(id))
+                else {
                     continue;
                 };
                 if before.as_ref() != Some(after) {
@@ -102,22 +109,36 @@ impl Metadata {
         self.images.push((self.end, Arc::new(image)));
     }
 
-    fn event_of(&self, image: &MetadataImage, record: &MetadataRecord, batch: &[MetadataRecord]) -> Option<Event> {
+    fn event_of(
+        &self,
+        now: SimTime,
+        image: &MetadataImage,
+        record: &MetadataRecord,
+        batch: &[MetadataRecord],
+    ) -> Option<Event> {
         let broker = broker_change(record).map(|(broker, _)| broker);
         let wishes = broker.and_then(|id| self.brokers.get(&id)).copied().unwrap_or_default();
         let known_epoch = broker.and_then(|id| image.broker(id)).map(|known| known.epoch);
-        record_event(image, record, batch, known_epoch == Some(wishes.previous_epoch), wishes.fence)
+        let wished = wishes.fence.filter(|(_, session_end)| now < *session_end);
+        let fence = wished.map_or(FenceReason::SessionExpired, |(reason, _)| reason);
+        record_event(image, record, batch, known_epoch.unwrap_or(-1) == wishes.previous_epoch, fence)
     }
 }
 
-fn records_of(batch: &Batch) -> Vec<(i64, MetadataRecord)> {
+/// Returns the records of a batch with their offsets. One that cannot be decoded gives a warning.
+fn records_of(batch: &Batch, events: &mut Vec<Event>) -> Vec<(i64, MetadataRecord)> {
     let mut records = Vec::new();
     if !batch.header.is_control() {
-        for_each_record(batch, |record| {
-            records.extend(decode_record(record.offset, record.value).ok().map(|decoded| (record.offset, decoded)));
+        for_each_record(batch, |record| match decode_record(record.offset, record.value) {
+            Ok(decoded) => records.push((record.offset, decoded)),
+            Err(error) => events.push(cannot_follow(error)),
         });
     }
     records
+}
+
+fn cannot_follow(error: impl std::fmt::Display) -> Event {
+    Event::Warning { text: format!("Highwater cannot follow the metadata of this release: {error}") }
 }
 
 /// Returns the partitions that a record can change, with their present states.
@@ -169,22 +190,30 @@ fn change_reason(
     let MetadataRecord::PartitionChange(change) = &batch[index] else { return ChangeReason::ConfigChange };
     let is_elected = after.leader != before.leader;
     let has_joined = after.isr.iter().any(|id| !before.isr.contains(id));
-    if (change.replicas.is_some() || change.adding_replicas.is_some() || change.removing_replicas.is_some()) && !has_joined {
+    if (change.replicas.is_some() || change.adding_replicas.is_some() || change.removing_replicas.is_some())
+        && !has_joined
+    {
         return ChangeReason::Reassignment;
     }
+    if has_joined && !is_elected {
+        return ChangeReason::AlterPartition;
+    }
     let has_left = |broker: &i32| {
-        let is_candidate = |it: &PartitionRegistration| (it.leader == *broker, it.isr.contains(broker), it.elr.contains(broker));
+        let is_candidate = |it: &PartitionRegistration| {
+            (it.leader == *broker, it.isr.contains(broker), it.elr.contains(broker))
+        };
         is_candidate(after) < is_candidate(before)
     };
     // The controller writes a fencing or a registration after its consequences, and the other changes before them.
     let following = batch[index..].iter().find_map(broker_change).filter(|(broker, reason)| {
         matches!(reason, ChangeReason::BrokerFenced | ChangeReason::BrokerRegistered) && has_left(broker)
     });
-    let preceding = batch[..index].iter().rev().find_map(broker_change).filter(|(broker, reason)| match reason {
-        ChangeReason::BrokerUnfenced => is_elected && before.leader < 0,
-        ChangeReason::ControlledShutdown | ChangeReason::LogDirFailure => has_left(broker),
-        _ => false,
-    });
+    let preceding =
+        batch[..index].iter().rev().find_map(broker_change).filter(|(broker, reason)| match reason {
+            ChangeReason::BrokerUnfenced => is_elected && before.leader < 0,
+            ChangeReason::ControlledShutdown | ChangeReason::LogDirFailure => has_left(broker),
+            _ => false,
+        });
     match following.or(preceding) {
         Some((_, reason)) => reason,
         None if change.replicas.is_some() || change.isr.is_some() => ChangeReason::AlterPartition,

@@ -13,6 +13,7 @@
 
 mod connections;
 mod coordinator;
+mod followers;
 mod frames;
 mod groups;
 mod log;
@@ -49,7 +50,13 @@ pub struct PassiveObserver {
 }
 
 impl ClusterObserver for PassiveObserver {
-    fn observe(&mut self, now: SimTime, id: i32, observation: Observation<'_>, files: Files<'_>) -> Vec<Event> {
+    fn observe(
+        &mut self,
+        now: SimTime,
+        id: i32,
+        observation: Observation<'_>,
+        files: Files<'_>,
+    ) -> Vec<Event> {
         let mut events = Vec::new();
         let step = &mut Step { now, files, metadata: &mut self.metadata, events: &mut events };
         match (observation, self.nodes.get_mut(&id)) {

@@ -7,7 +7,9 @@ use broker_core::config::NodeConfig;
 use broker_core::coordinator::group::GroupView;
 use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC, partition_for};
 use broker_core::event::{Event, TopicPartition};
-use broker_core::log::checkpoint::{CLEAN_SHUTDOWN, CLEANER_OFFSETS, HIGH_WATERMARKS, LEADER_EPOCHS};
+use broker_core::log::checkpoint::{
+    CLEAN_SHUTDOWN, CLEANER_OFFSETS, HIGH_WATERMARKS, LEADER_EPOCHS, PARTITION_METADATA,
+};
 use broker_core::log::{PartitionDirKind, parse_dir_name};
 use broker_core::metadata::MetadataImage;
 use broker_core::node::NodeState;
@@ -32,7 +34,8 @@ pub struct Lifecycle {
     pub has_loaded: bool,
     pub was_unfenced: bool,
     pub is_shutting_down: bool,
-    /// The metadata offset of its last heartbeat since then.
+    pub has_offline_log_dir: bool,
+    /// The metadata offset of its last heartbeat that asked to be unfenced.
     pub reported_offset: Option<i64>,
 }
 
@@ -68,21 +71,30 @@ impl ObservedNode {
 
     /// Returns a replica, with what it needs to know of this broker.
     pub fn replica(&mut self, partition: &TopicPartition) -> Option<(&mut Replica, Broker<'_>)> {
-        let broker = Broker { config: &self.config, image: &self.quorum.image, image_at_start: &self.image_at_start };
+        let broker =
+            Broker { config: &self.config, image: &self.quorum.image, image_at_start: &self.image_at_start };
         Some((self.replicas.get_mut(partition)?, broker))
     }
 
     pub fn for_each_replica(&mut self, mut visit: impl FnMut(&mut Replica, Broker<'_>)) {
-        let broker = Broker { config: &self.config, image: &self.quorum.image, image_at_start: &self.image_at_start };
+        let broker =
+            Broker { config: &self.config, image: &self.quorum.image, image_at_start: &self.image_at_start };
         self.replicas.values_mut().for_each(|replica| visit(replica, broker));
     }
 
-    /// Lets the quorum take a step. New metadata can move high watermarks, since a leader waits for fewer replicas.
+    /// Lets the quorum take a step, and shows any new metadata to the replicas.
     pub fn in_quorum(&mut self, step: &mut Step<'_>, action: impl FnOnce(&mut Quorum, &mut Step<'_>)) {
-        let before = self.quorum.image.offset;
+        let before = self.quorum.image.clone();
         action(&mut self.quorum, step);
-        if self.quorum.image.offset != before {
-            self.for_each_replica(|replica, broker| replica.advance_by_fetches(step, broker));
+        if !Arc::ptr_eq(&self.quorum.image, &before) {
+            self.for_each_replica(|replica, broker| replica.on_metadata(step, broker, &before));
+        }
+    }
+
+    /// The end of a flush is no observation, but can commit metadata on which the node then acts.
+    pub fn notice_flush(&mut self, step: &mut Step<'_>) {
+        if self.quorum.has_uncommitted_records() {
+            self.in_quorum(step, Quorum::advance);
         }
     }
 
@@ -93,13 +105,15 @@ impl ObservedNode {
     }
 
     pub fn on_files_changed(&mut self, step: &mut Step<'_>, changes: &[FileChange]) {
+        self.notice_flush(step);
         let dir_of = |change: &FileChange| split_path(&change.path).0.to_owned();
         // The changes of one step are read together, so that a file is not read before its last change.
         let mut dirs: Vec<String> = Vec::new();
         changes.iter().map(dir_of).for_each(|dir| dirs.extend((!dirs.contains(&dir)).then_some(dir)));
         for dir in dirs {
             let in_dir = changes.iter().filter(|change| split_path(&change.path).0 == dir);
-            let names: Vec<(&str, u64)> = in_dir.map(|change| (split_path(&change.path).1, change.unchanged)).collect();
+            let names: Vec<(&str, u64)> =
+                in_dir.map(|change| (split_path(&change.path).1, change.unchanged)).collect();
             if self.config.log_dirs.contains(&dir) {
                 names.iter().for_each(|(name, _)| self.on_entry_of_log_dir(step, &dir, name));
             } else {
@@ -110,7 +124,9 @@ impl ObservedNode {
 
     fn on_entry_of_log_dir(&mut self, step: &mut Step<'_>, dir: &str, name: &str) {
         match name {
-            HIGH_WATERMARKS => self.for_each_replica(|it, broker| it.on_high_watermark_checkpoint(step, broker)),
+            HIGH_WATERMARKS => {
+                self.for_each_replica(|it, broker| it.on_high_watermark_checkpoint(step, broker))
+            }
             CLEANER_OFFSETS => self.for_each_replica(|it, _| it.on_cleaner_checkpoint(step)),
             _ => self.on_dir_changed(step, &format!("{dir}/{name}")),
         }
@@ -126,7 +142,8 @@ impl ObservedNode {
             (_, false) => _ = self.replicas.remove(&partition),
             (_, true) => {
                 self.replicas.insert(partition.clone(), Replica::read(partition.clone(), dir, step.files));
-                if let (true, Some((replica, broker))) = (self.lifecycle.has_loaded, self.replica(&partition)) {
+                if let (true, Some((replica, broker))) = (self.lifecycle.has_loaded, self.replica(&partition))
+                {
                     replica.open(step, broker);
                 }
             }
@@ -137,7 +154,10 @@ impl ObservedNode {
     fn has_future_log(&self, step: &Step<'_>, partition: &TopicPartition) -> bool {
         let mut names = self.config.log_dirs.iter().filter_map(|dir| step.files.list(dir)).flatten();
         self.config.log_dirs.len() > 1
-            && names.any(|name| parse_dir_name(name) == Some((&partition.topic, partition.partition, PartitionDirKind::Future)))
+            && names.any(|name| {
+                parse_dir_name(name)
+                    == Some((&partition.topic, partition.partition, PartitionDirKind::Future))
+            })
     }
 
     /// `names` has each changed file of a log, with the length of its unchanged prefix.
@@ -152,6 +172,9 @@ impl ObservedNode {
             self.on_dir_changed(step, dir);
         }
         let Some((replica, broker)) = self.replica(&partition) else { return };
+        if names.iter().any(|(name, _)| *name == PARTITION_METADATA) {
+            replica.on_topic_id_written(step, broker);
+        }
         if names.iter().any(|(name, _)| *name == LEADER_EPOCHS) {
             replica.on_epochs_changed(step, broker);
         }
@@ -176,7 +199,8 @@ fn split_path(path: &str) -> (&str, &str) {
 
 fn partition_of_dir(dir: &str) -> Option<TopicPartition> {
     let (topic, partition, kind) = parse_dir_name(split_path(dir).1)?;
-    (kind == PartitionDirKind::Current && topic != METADATA_TOPIC).then(|| TopicPartition::new(topic, partition))
+    (kind == PartitionDirKind::Current && topic != METADATA_TOPIC)
+        .then(|| TopicPartition::new(topic, partition))
 }
 
 impl NodeView for ObservedNode {
@@ -206,6 +230,10 @@ impl NodeView for ObservedNode {
 
     fn is_loading(&self) -> bool {
         self.config.roles.broker && !self.lifecycle.has_loaded
+    }
+
+    fn has_offline_log_dir(&self) -> bool {
+        self.lifecycle.has_offline_log_dir
     }
 
     fn quorum_member(&self) -> QuorumMember {

@@ -34,6 +34,8 @@ pub struct Quorum {
     voters: Vec<i32>,
     pub log: Log,
     election: Option<ElectionState>,
+    /// The epoch and the candidate of a vote that the node has stored, and not sent yet.
+    unsent_vote: Option<(i32, i32)>,
     leadership: Option<Leadership>,
     /// The highest high watermark that a leader has told this node.
     told: i64,
@@ -50,6 +52,7 @@ impl Quorum {
             voters: config.quorum.voters.iter().map(|voter| voter.id).collect(),
             election: read_election(&log, files),
             log,
+            unsent_vote: None,
             leadership: None,
             told: 0,
             committed: 0,
@@ -59,6 +62,10 @@ impl Quorum {
 
     pub fn is_active(&self) -> bool {
         self.leadership.as_ref().is_some_and(|leadership| leadership.is_active)
+    }
+
+    pub fn has_uncommitted_records(&self) -> bool {
+        self.leadership.is_some() && self.committed < self.log.end
     }
 
     pub fn member(&self) -> QuorumMember {
@@ -84,20 +91,27 @@ impl Quorum {
     pub fn on_files_changed(&mut self, step: &mut Step<'_>, segments: &[(i64, u64)]) {
         self.follow_election(step);
         let change = self.log.refresh(step.files, segments);
-        if let Some((from, to)) = change.truncated.filter(|(from, to)| to < from) {
-            step.events.push(Event::MetadataTruncated { from, to });
+        match change.truncated {
+            Some((from, to)) if to < from => step.events.push(Event::MetadataTruncated { from, to }),
+            // The node has fetched a snapshot, which has only committed records.
+            Some((_, to)) => self.told = self.told.max(to),
+            None => {}
         }
         for stored in &change.appended {
             self.detect_won_election(step, stored);
         }
         if !change.appended.is_empty() {
-            step.events.push(Event::MetadataAppended { batches: change.appended.iter().map(|it| it.mark).collect() });
+            step.events.push(Event::MetadataAppended {
+                batches: change.appended.iter().map(|it| it.mark).collect(),
+            });
         }
         self.advance(step);
     }
 
     fn follow_election(&mut self, step: &mut Step<'_>) {
-        let Some(new) = read_election(&self.log, step.files).filter(|new| self.election.as_ref() != Some(new)) else {
+        let Some(new) =
+            read_election(&self.log, step.files).filter(|new| self.election.as_ref() != Some(new))
+        else {
             return;
         };
         let old = self.election.replace(new.clone()).filter(|old| old.epoch == new.epoch);
@@ -115,35 +129,52 @@ impl Quorum {
             step.events.push(Event::RaftRoleChanged { role, epoch, leader });
         }
         if let Some(candidate) = voted.filter(|_| old.is_none_or(|old| old.voted.is_none())) {
-            step.events.push(Event::VoteGranted { epoch, candidate, pre_vote: false });
+            self.unsent_vote = Some((epoch, candidate));
         }
+    }
+
+    /// Handles a Vote request or response of this node. A vote that a power loss has undone before does not count.
+    pub fn on_vote_sent(&mut self, step: &mut Step<'_>) {
+        let vote = self.unsent_vote.take();
+        step.events.extend(vote.map(|(epoch, candidate)| Event::VoteGranted {
+            epoch,
+            candidate,
+            pre_vote: false,
+        }));
     }
 
     /// A new leader begins its epoch with a record that names it and its voters.
     fn detect_won_election(&mut self, step: &mut Step<'_>, stored: &Stored) {
         let (epoch, start_offset) = (stored.mark.epoch, stored.mark.base_offset);
-        let is_elected = self.election.as_ref().is_some_and(|it| it.epoch == epoch && it.leader == Some(self.id));
+        let is_elected =
+            self.election.as_ref().is_some_and(|it| it.epoch == epoch && it.leader == Some(self.id));
         if stored.kind != BatchKind::Control || !is_elected {
             return;
         }
         let batches = self.log.load(step.files, start_offset, stored.mark.last_offset + 1);
-        let Some(ControlRecord::LeaderChange(change)) = batches.first().and_then(control_record) else { return };
+        let Some(ControlRecord::LeaderChange(change)) = batches.first().and_then(control_record) else {
+            return;
+        };
         let granting = change.granting_voters.iter().map(|voter| voter.voter_id).collect();
         step.events.push(Event::RaftRoleChanged { role: RaftRole::Leader, epoch, leader: Some(self.id) });
         step.events.push(Event::ElectionWon { epoch, granting, start_offset });
-        self.leadership = Some(Leadership { epoch, start_offset, fetched: SortedMap::new(), is_active: false });
+        self.leadership =
+            Some(Leadership { epoch, start_offset, fetched: SortedMap::new(), is_active: false });
     }
 
-    pub fn on_resignation(&mut self) {
-        self.leadership = None;
+    /// A voter that was unreachable can hear of a resignation after the next election.
+    pub fn on_resignation(&mut self, epoch: i32) {
+        self.leadership.take_if(|leadership| leadership.epoch == epoch);
     }
 
     /// Handles a fetch that this node has received.
     pub fn on_fetch(&mut self, step: &mut Step<'_>, replica: i32, fetch: &FetchPartition) {
-        let Some(leadership) = self.leadership.as_mut().filter(|it| it.epoch == fetch.current_leader_epoch) else {
+        let Some(leadership) = self.leadership.as_mut().filter(|it| it.epoch == fetch.current_leader_epoch)
+        else {
             return;
         };
-        if self.voters.contains(&replica) && self.log.has_prefix(fetch.fetch_offset, fetch.last_fetched_epoch) {
+        if self.voters.contains(&replica) && self.log.has_prefix(fetch.fetch_offset, fetch.last_fetched_epoch)
+        {
             leadership.fetched.insert(replica, fetch.fetch_offset);
             self.advance(step);
         }
@@ -156,10 +187,14 @@ impl Quorum {
     }
 
     /// A leader does not show its high watermark at once, but acts on it. So it is computed by Raft's rule.
-    fn advance(&mut self, step: &mut Step<'_>) {
+    pub fn advance(&mut self, step: &mut Step<'_>) {
         let committed = match &self.leadership {
             Some(leadership) => {
-                let mut ends: Vec<i64> = self.member().progress.iter().map(|(_, end)| *end).collect();
+                // A leader handles no fetch while it flushes, but a quorum of one commits before its flush.
+                let limit =
+                    if self.voters.len() > 1 { self.log.durable_end(step.files) } else { self.log.end };
+                let mut ends: Vec<i64> =
+                    self.member().progress.iter().map(|(_, end)| limit.min(*end)).collect();
                 ends.sort_unstable();
                 let majority = ends.get(ends.len().saturating_sub(1) / 2).copied();
                 majority.filter(|end| *end > leadership.start_offset).unwrap_or(0)
@@ -186,10 +221,10 @@ impl Quorum {
             let (end, snapshot) = latest_snapshot(&self.log, step.files);
             metadata.reset(&snapshot, end);
             let older = self.log.load(step.files, end, leadership.start_offset);
-            older.iter().for_each(|batch| metadata.commit(batch, &mut Vec::new()));
+            older.iter().for_each(|batch| metadata.commit(step.now, batch, &mut Vec::new()));
         }
         for batch in self.log.load(step.files, metadata.end, self.committed) {
-            metadata.commit(&batch, step.events);
+            metadata.commit(step.now, &batch, step.events);
             if !leadership.is_active && batch.header.partition_leader_epoch == leadership.epoch {
                 leadership.is_active = true;
                 step.events.push(Event::ControllerActivated { epoch: leadership.epoch });

@@ -8,13 +8,15 @@ use broker_core::event::{Event, TopicPartition};
 use broker_core::log::checkpoint::{self, LEADER_EPOCHS, PARTITION_METADATA};
 use broker_core::metadata::{MetadataImage, PartitionRegistration, TopicIdPartition};
 use wire::Uuid;
+use wire::messages::alter_partition_response::PartitionData;
 use wire::messages::fetch_request::FetchPartition;
-use wire::sorted::SortedMap;
 use world::LogView;
 use world::disk::Files;
+use world::time::WALL_EPOCH_MS;
 
 use super::Step;
 use super::coordinator::Coordinator;
+use super::followers::Followers;
 use super::log::{BatchKind, Log, Stored};
 
 /// What a replica needs to know of its broker.
@@ -30,10 +32,16 @@ pub struct Broker<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Role {
     /// The broker has not been seen to use the log, and may still be recovering it. It had this size before.
-    Unopened { bytes: u64 },
+    Unopened {
+        bytes: u64,
+    },
     Opened,
-    Follower { epoch: i32 },
-    Leader { epoch: i32 },
+    Follower {
+        epoch: i32,
+    },
+    Leader {
+        epoch: i32,
+    },
 }
 
 #[derive(Clone, Debug)]
@@ -41,13 +49,14 @@ pub struct Replica {
     pub partition: TopicPartition,
     pub log: Log,
     role: Role,
-    topic_id: Option<Uuid>,
+    pub topic_id: Option<Uuid>,
     start: i64,
     high_watermark: i64,
     /// For a follower, the high watermark of its leader.
     told: i64,
-    /// For a leader, the log end offset of each follower that has fetched in this epoch.
-    fetched: SortedMap<i32, i64>,
+    followers: Followers,
+    /// Set while a follower's fetches are refused. It may then delete all its segments, which is no retention.
+    is_refused: bool,
     /// The highest offset of a DeleteRecords request.
     deletion_requested: i64,
     /// The size of the log when the cleaner began its present pass.
@@ -66,7 +75,8 @@ impl Replica {
             start: 0,
             high_watermark: 0,
             told: 0,
-            fetched: SortedMap::new(),
+            followers: Followers::default(),
+            is_refused: false,
             deletion_requested: 0,
             bytes_before_cleaning: None,
             coordinator: None,
@@ -104,21 +114,39 @@ impl Replica {
         offsets.get(&(self.partition.topic.to_string(), self.partition.partition)).copied()
     }
 
+    fn stored_topic_id(&self, files: Files<'_>) -> Option<Uuid> {
+        checkpoint::parse_partition_metadata(
+            &files.read(&format!("{}/{PARTITION_METADATA}", self.log.dir), 0)?,
+        )
+        .ok()
+    }
+
+    /// Reports the log again if its topic is not the one that the broker's metadata has suggested.
+    pub fn on_topic_id_written(&mut self, step: &mut Step<'_>, broker: Broker<'_>) {
+        if self.is_open() && self.stored_topic_id(step.files).is_some_and(|id| Some(id) != self.topic_id) {
+            *self = Replica::read(self.partition.clone(), &self.log.dir, step.files);
+            self.open(step, broker);
+            self.on_epochs_changed(step, broker);
+        }
+    }
+
     /// Reports the log as it is after its recovery, unless that has been done.
     pub fn open(&mut self, step: &mut Step<'_>, broker: Broker<'_>) {
         let Role::Unopened { bytes } = self.role else { return };
         let (files, partition, log_end_offset) = (step.files, self.partition.clone(), self.log.end);
         self.role = Role::Opened;
         // Kafka writes the file some time after it has created the log.
-        let stored_id = files.read(&format!("{}/{PARTITION_METADATA}", self.log.dir), 0);
-        let stored_id = stored_id.and_then(|bytes| checkpoint::parse_partition_metadata(&bytes).ok());
-        self.topic_id = stored_id.or_else(|| broker.image.topics.id_of(&partition.topic));
+        self.topic_id = self.stored_topic_id(files).or_else(|| broker.image.topics.id_of(&partition.topic));
         let start = self.checkpointed(files, checkpoint::LOG_STARTS).unwrap_or(0);
         self.start = start.max(self.log.first_segment_base()).min(log_end_offset);
         let high_watermark = self.checkpointed(files, checkpoint::HIGH_WATERMARKS).unwrap_or(0);
         self.high_watermark = high_watermark.clamp(self.start, log_end_offset);
         if let bytes_truncated @ 1.. = bytes.saturating_sub(self.log.size(files)) {
-            step.events.push(Event::LogRecovered { partition: partition.clone(), bytes_truncated, log_end_offset });
+            step.events.push(Event::LogRecovered {
+                partition: partition.clone(),
+                bytes_truncated,
+                log_end_offset,
+            });
         }
         let (topic_id, log_start_offset, epochs) = (self.topic_id, self.start, self.log.epochs());
         step.events.push(Event::LogOpened { partition, topic_id, log_start_offset, log_end_offset, epochs });
@@ -127,11 +155,13 @@ impl Replica {
     // --- roles
 
     fn lead(&mut self, step: &mut Step<'_>, broker: Broker<'_>, epoch: i32, start_offset: i64) {
-        if matches!(self.role, Role::Leader { epoch: known } | Role::Follower { epoch: known } if known >= epoch) {
+        if matches!(self.role, Role::Leader { epoch: known } | Role::Follower { epoch: known } if known >= epoch)
+        {
             return;
         }
-        self.role = Role::Leader { epoch };
-        self.fetched.clear();
+        (self.role, self.is_refused) = (Role::Leader { epoch }, false);
+        self.followers =
+            Followers::new(self.registration(broker.image).filter(|it| it.leader_epoch == epoch));
         let (partition, high_watermark) = (self.partition.clone(), self.high_watermark);
         step.events.push(Event::BecameLeader { partition, epoch, start_offset, high_watermark });
         if self.coordinator.is_none() {
@@ -143,7 +173,8 @@ impl Replica {
     /// Handles evidence that the broker is a follower in `epoch`, or that nobody leads then.
     pub fn follow(&mut self, step: &mut Step<'_>, broker: Broker<'_>, epoch: i32) {
         self.open(step, broker);
-        if matches!(self.role, Role::Leader { epoch: known } | Role::Follower { epoch: known } if known >= epoch) {
+        if matches!(self.role, Role::Leader { epoch: known } | Role::Follower { epoch: known } if known >= epoch)
+        {
             return;
         }
         (self.role, self.told, self.coordinator) = (Role::Follower { epoch }, 0, None);
@@ -160,7 +191,9 @@ impl Replica {
     pub fn catch_up(&mut self, step: &mut Step<'_>, broker: Broker<'_>, applied: &MetadataImage) {
         self.open(step, broker);
         match self.registration(applied) {
-            Some(state) if state.leader == broker.config.node_id => self.lead(step, broker, state.leader_epoch, self.log.end),
+            Some(state) if state.leader == broker.config.node_id => {
+                self.lead(step, broker, state.leader_epoch, self.log.end)
+            }
             Some(state) => self.follow(step, broker, state.leader_epoch),
             None => {}
         }
@@ -169,11 +202,18 @@ impl Replica {
     /// A new leader first notes the start of its epoch in a file. Recovery rewrites that file too, with older epochs.
     pub fn on_epochs_changed(&mut self, step: &mut Step<'_>, broker: Broker<'_>) {
         let bytes = step.files.read(&format!("{}/{LEADER_EPOCHS}", self.log.dir), 0).unwrap_or_default();
-        let Some(last) = checkpoint::parse_epochs(&bytes).ok().and_then(|mut epochs| epochs.pop()) else { return };
-        let Some(topic_id) = self.topic_id.or_else(|| broker.image.topics.id_of(&self.partition.topic)) else { return };
+        let Some(last) = checkpoint::parse_epochs(&bytes).ok().and_then(|mut epochs| epochs.pop()) else {
+            return;
+        };
+        let Some(topic_id) = self.topic_id.or_else(|| broker.image.topics.id_of(&self.partition.topic))
+        else {
+            return;
+        };
         let id = TopicIdPartition { topic_id, partition: self.partition.partition };
         let is_new = broker.image_at_start.partition(id).is_none_or(|state| state.leader_epoch < last.epoch);
-        if is_new && step.metadata.leader_in(topic_id, id.partition, last.epoch) == Some(broker.config.node_id) {
+        if is_new
+            && step.metadata.leader_in(topic_id, id.partition, last.epoch) == Some(broker.config.node_id)
+        {
             self.open(step, broker);
             self.lead(step, broker, last.epoch, self.log.end);
         }
@@ -189,7 +229,12 @@ impl Replica {
         }
         let partition = self.partition.clone();
         if let Some((from, to)) = change.truncated {
-            step.events.push(Event::LogTruncated { partition: partition.clone(), from, to, high_watermark: self.high_watermark });
+            step.events.push(Event::LogTruncated {
+                partition: partition.clone(),
+                from,
+                to,
+                high_watermark: self.high_watermark,
+            });
             let is_emptied = to > from || to < self.start;
             self.start = if is_emptied { to } else { self.start };
             self.high_watermark = if is_emptied { to } else { self.high_watermark.min(to) };
@@ -200,7 +245,9 @@ impl Replica {
         }
         self.on_appended(step, broker, &change.appended);
         // While a cleaned segment takes the place of others, there can be a gap.
-        if !step.files.list(&self.log.dir).into_iter().flatten().any(|name| name.ends_with(".swap")) {
+        let is_swapping =
+            step.files.list(&self.log.dir).into_iter().flatten().any(|name| name.ends_with(".swap"));
+        if !is_swapping && !self.is_refused {
             self.advance_start(step, self.log.first_segment_base(), true);
         }
     }
@@ -213,9 +260,19 @@ impl Replica {
             self.lead(step, broker, epoch, base_offset);
         }
         let (partition, as_leader) = (self.partition.clone(), self.leads_in() == Some(epoch));
+        if as_leader {
+            self.report_expired_producers(step, broker, appended);
+        }
         let batches = appended.iter().map(|it| it.mark).collect();
         let log_end_offset = self.log.end;
-        step.events.push(Event::RecordsAppended { partition, base_offset, log_end_offset, epoch, as_leader, batches });
+        step.events.push(Event::RecordsAppended {
+            partition,
+            base_offset,
+            log_end_offset,
+            epoch,
+            as_leader,
+            batches,
+        });
         for Stored { mark, kind, .. } in appended.iter().filter(|_| as_leader) {
             if let BatchKind::Marker { commit } = *kind {
                 step.events.push(Event::TransactionMarkerAppended {
@@ -227,7 +284,30 @@ impl Replica {
                 });
             }
         }
-        if as_leader { self.advance_by_fetches(step, broker) } else { self.advance_high_watermark(step, broker, self.told) }
+        if as_leader {
+            self.advance_by_fetches(step, broker)
+        } else {
+            self.advance_high_watermark(step, broker, self.told)
+        }
+    }
+
+    /// Nothing shows when a broker forgets a producer. It may have if that writes again after its expiration time.
+    fn report_expired_producers(&self, step: &mut Step<'_>, broker: Broker<'_>, appended: &[Stored]) {
+        let settings = Dynamic::for_broker(&broker.image.configs, broker.config.node_id);
+        let expiration_ms = broker.config.node_number(settings, "producer.id.expiration.ms");
+        let now_ms = WALL_EPOCH_MS + (step.now.0 / 1_000_000) as i64;
+        for Stored { mark, previous_write_ms, .. } in appended {
+            if previous_write_ms.is_some_and(|written| now_ms.saturating_sub(written) >= expiration_ms) {
+                let (partition, producer_id, log_end_offset) =
+                    (self.partition.clone(), mark.producer_id, mark.base_offset);
+                step.events.push(Event::ProducerExpired {
+                    partition,
+                    producer_id,
+                    log_end_offset,
+                    expiration_ms,
+                });
+            }
+        }
     }
 
     /// Handles a log start offset. `by_deleted_segment` is false if it is from a response.
@@ -238,7 +318,12 @@ impl Replica {
         // A follower does not know why its leader has deleted records.
         let expired = to > self.deletion_requested && (by_deleted_segment || self.leads_in().is_some());
         let from = std::mem::replace(&mut self.start, to);
-        step.events.push(Event::LogStartOffsetAdvanced { partition: self.partition.clone(), from, to, expired });
+        step.events.push(Event::LogStartOffsetAdvanced {
+            partition: self.partition.clone(),
+            from,
+            to,
+            expired,
+        });
     }
 
     /// Handles a DeleteRecords request, in which -1 stands for the high watermark.
@@ -266,21 +351,51 @@ impl Replica {
 
     // --- the high watermark
 
-    /// Handles a follower's fetch that this broker has received.
-    pub fn on_fetch(&mut self, step: &mut Step<'_>, broker: Broker<'_>, follower: i32, fetch: &FetchPartition) {
-        let is_valid = fetch.fetch_offset >= self.start && self.log.has_prefix(fetch.fetch_offset, fetch.last_fetched_epoch);
-        if is_valid && self.leads_in() == Some(fetch.current_leader_epoch) {
-            self.fetched.insert(follower, fetch.fetch_offset);
+    /// Handles a follower's fetch that this broker has received. The pair is its id and its broker epoch.
+    pub fn on_fetch(
+        &mut self,
+        step: &mut Step<'_>,
+        broker: Broker<'_>,
+        follower: (i32, i64),
+        fetch: &FetchPartition,
+    ) {
+        let is_valid = fetch.fetch_offset >= self.start
+            && self.log.has_prefix(fetch.fetch_offset, fetch.last_fetched_epoch);
+        if self.leads_in() == Some(fetch.current_leader_epoch) {
+            self.followers.on_fetch(follower, is_valid.then_some(fetch.fetch_offset));
             self.advance_by_fetches(step, broker);
         }
     }
 
     /// Handles the offsets in a response to this broker's fetch.
-    pub fn on_fetched(&mut self, step: &mut Step<'_>, broker: Broker<'_>, high_watermark: i64, log_start: i64) {
+    pub fn on_fetched(
+        &mut self,
+        step: &mut Step<'_>,
+        broker: Broker<'_>,
+        high_watermark: i64,
+        log_start: i64,
+    ) {
         if matches!(self.role, Role::Follower { .. }) {
-            self.told = high_watermark;
+            (self.told, self.is_refused) = (high_watermark, false);
             self.advance_high_watermark(step, broker, high_watermark);
             self.advance_start(step, log_start, false);
+        }
+    }
+
+    pub fn on_fetch_refused(&mut self) {
+        self.is_refused = matches!(self.role, Role::Follower { .. });
+    }
+
+    pub fn on_isr_requested(&mut self, broker: Broker<'_>, partition_epoch: i32, isr: Vec<i32>) {
+        if let Some(state) = self.registration(broker.image) {
+            self.followers.on_isr_requested(state, partition_epoch, isr);
+        }
+    }
+
+    pub fn on_isr_accepted(&mut self, step: &mut Step<'_>, broker: Broker<'_>, accepted: &PartitionData) {
+        if self.leads_in() == Some(accepted.leader_epoch) {
+            self.followers.on_isr_accepted(accepted.partition_epoch, accepted.isr.to_vec());
+            self.advance_by_fetches(step, broker);
         }
     }
 
@@ -299,27 +414,31 @@ impl Replica {
         }
     }
 
+    /// Handles metadata that has reached the broker. With a smaller ISR, a leader waits for fewer replicas.
+    pub fn on_metadata(&mut self, step: &mut Step<'_>, broker: Broker<'_>, before: &MetadataImage) {
+        if self.registration(before) != self.registration(broker.image) {
+            self.advance_by_fetches(step, broker);
+        }
+    }
+
     /// A leader shows its high watermark only in some responses, but a coordinator acts on it at once.
-    pub fn advance_by_fetches(&mut self, step: &mut Step<'_>, broker: Broker<'_>) {
+    fn advance_by_fetches(&mut self, step: &mut Step<'_>, broker: Broker<'_>) {
         if self.leads_in().is_none() || self.high_watermark >= self.log.end {
             return;
         }
         let id = broker.config.node_id;
-        let Some(state) = self.registration(broker.image).filter(|it| Some(it.leader_epoch) == self.leads_in()) else {
+        let Some(state) =
+            self.registration(broker.image).filter(|it| Some(it.leader_epoch) == self.leads_in())
+        else {
             return;
         };
-        // The leader may have learnt of a newer ISR from the response to its own request.
-        if self.registration(&step.metadata.latest()).is_none_or(|latest| latest.partition_epoch != state.partition_epoch) {
-            return;
-        }
         let settings = Dynamic::for_topic(&broker.image.configs, id, &self.partition.topic);
         let min_isr = broker.config.topic_number(settings, "min.insync.replicas") as usize;
-        if state.isr.len() < min_isr.min(state.replicas.len()) {
-            return;
+        let (_, isr) = self.followers.isr(state);
+        if isr.len() >= min_isr.min(state.replicas.len()) {
+            let lowest_end = self.followers.lowest_end(id, state, broker.image);
+            self.advance_high_watermark(step, broker, lowest_end.unwrap_or(self.log.end));
         }
-        let is_awaited = |replica: &&i32| **replica != id && (state.isr.contains(replica) || broker.image.is_active(**replica));
-        let ends = state.replicas.iter().filter(is_awaited).map(|replica| self.fetched.get(replica).copied().unwrap_or(0));
-        self.advance_high_watermark(step, broker, ends.fold(self.log.end, i64::min));
     }
 
     fn advance_high_watermark(&mut self, step: &mut Step<'_>, broker: Broker<'_>, to: i64) {

@@ -1,11 +1,14 @@
 //! The cache of releases. An entry is filled under a temporary name, so it is complete or absent.
 
-use std::fs;
+use std::fs::{self, File};
+use std::io;
 use std::path::{Path, PathBuf};
+
+use rustix::fs::{FlockOperation, flock};
 
 use super::error::{ReleaseError, at};
 
-/// The start of the name of an unfinished entry. The id of the process that fills it follows.
+/// The start of the name of an unfinished entry. The process that fills it holds a lock on it.
 const UNFINISHED: &str = ".unfinished-";
 
 fn root() -> Result<PathBuf, ReleaseError> {
@@ -15,12 +18,18 @@ fn root() -> Result<PathBuf, ReleaseError> {
 }
 
 /// Returns the directory of an entry, after `fill` has created its content if it did not exist.
-pub fn entry(name: &str, fill: impl FnOnce(&Path) -> Result<(), ReleaseError>) -> Result<PathBuf, ReleaseError> {
+pub fn entry(
+    name: &str,
+    fill: impl FnOnce(&Path) -> Result<(), ReleaseError>,
+) -> Result<PathBuf, ReleaseError> {
     entry_in(&root()?, name, fill)
 }
 
-#[expect(clippy::disallowed_methods, reason = "the process id only tells who fills an entry")]
-fn entry_in(root: &Path, name: &str, fill: impl FnOnce(&Path) -> Result<(), ReleaseError>) -> Result<PathBuf, ReleaseError> {
+fn entry_in(
+    root: &Path,
+    name: &str,
+    fill: impl FnOnce(&Path) -> Result<(), ReleaseError>,
+) -> Result<PathBuf, ReleaseError> {
     fs::create_dir_all(root).map_err(at(root))?;
     // The supervisor recognises a release's directory by its real name.
     let root = root.canonicalize().map_err(at(root))?;
@@ -29,8 +38,8 @@ fn entry_in(root: &Path, name: &str, fill: impl FnOnce(&Path) -> Result<(), Rele
     if dir.is_dir() {
         return Ok(dir);
     }
-    let prefix = format!("{UNFINISHED}{}-", std::process::id());
-    let unfinished = tempfile::Builder::new().prefix(&prefix).tempdir_in(&root).map_err(at(&root))?;
+    let unfinished = tempfile::Builder::new().prefix(UNFINISHED).tempdir_in(&root).map_err(at(&root))?;
+    let _lock = lock(unfinished.path(), FlockOperation::LockExclusive).map_err(at(unfinished.path()))?;
     fill(unfinished.path())?;
     match fs::rename(unfinished.path(), &dir) {
         // Another process has filled the same entry meanwhile.
@@ -39,13 +48,23 @@ fn entry_in(root: &Path, name: &str, fill: impl FnOnce(&Path) -> Result<(), Rele
     }
 }
 
+/// The lock ends with the file, and so also with its process.
+fn lock(dir: &Path, operation: FlockOperation) -> io::Result<File> {
+    let file = File::open(dir)?;
+    flock(&file, operation)?;
+    Ok(file)
+}
+
 /// Removes what killed processes have left. What cannot be removed only takes space.
 fn remove_abandoned(root: &Path) {
-    for entry in fs::read_dir(root).into_iter().flatten().flatten() {
-        let name = entry.file_name();
-        let owner = name.to_str().and_then(|name| name.strip_prefix(UNFINISHED)?.split_once('-'));
-        if owner.is_some_and(|(pid, _)| !Path::new("/proc").join(pid).exists()) {
-            let _ = fs::remove_dir_all(entry.path());
+    let entries = fs::read_dir(root).into_iter().flatten().flatten();
+    for dir in
+        entries.filter(|it| it.file_name().to_string_lossy().starts_with(UNFINISHED)).map(|it| it.path())
+    {
+        // An empty one may be about to be locked.
+        let has_content = fs::read_dir(&dir).is_ok_and(|mut entries| entries.next().is_some());
+        if has_content && lock(&dir, FlockOperation::NonBlockingLockExclusive).is_ok() {
+            let _ = fs::remove_dir_all(&dir);
         }
     }
 }
@@ -57,13 +76,15 @@ mod tests {
     #[test]
     fn an_entry_is_complete_or_absent() {
         let root = tempfile::tempdir().unwrap();
-        fs::create_dir(root.path().join(".unfinished-4294967295-x")).unwrap();
+        fs::create_dir_all(root.path().join(".unfinished-killed/libs")).unwrap();
         let write = |dir: &Path| fs::write(dir.join("file"), "content").map_err(at(dir));
         let interrupted = entry_in(root.path(), "a", |dir| write(dir).and(Err(ReleaseError::Interrupted)));
         assert!(matches!(interrupted, Err(ReleaseError::Interrupted)));
         assert_eq!(fs::read_dir(root.path()).unwrap().count(), 0);
 
-        let dir = entry_in(root.path(), "a", write).unwrap();
+        let beside_another =
+            |dir: &Path| write(dir).and_then(|()| entry_in(root.path(), "b", write)).map(drop);
+        let dir = entry_in(root.path(), "a", beside_another).unwrap();
         assert_eq!(fs::read_to_string(dir.join("file")).unwrap(), "content");
         assert_eq!(entry_in(root.path(), "a", |_| panic!("it is filled once")).unwrap(), dir);
     }

@@ -20,7 +20,9 @@ pub enum ReleaseError {
          to it, or use --kafka VERSION", .0.display()
     )]
     NoLogging(PathBuf),
-    #[error("--kafka needs Maven, and `mvn` was not found\n  = help: install it, or name an installation with --kafka-home")]
+    #[error(
+        "--kafka needs Maven, and `mvn` was not found\n  = help: install it, or name an installation with --kafka-home"
+    )]
     NoMaven,
     #[error("Maven cannot fetch Apache Kafka {version}: {output}")]
     Maven { version: String, output: String },

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, UNIX_EPOCH};
 
 use live::KafkaError;
 
@@ -11,7 +12,7 @@ use super::java::Java;
 const OLDEST_VERSION: [u32; 2] = [3, 7];
 
 /// Changes whenever the same jars need another entry in the cache.
-const CACHE_FORMAT: &str = "1";
+const CACHE_FORMAT: &str = "2";
 
 /// Connect, Streams and the tools. Log4j's core takes longer to start than a broker.
 const UNUSED: [&str; 19] = [
@@ -84,7 +85,8 @@ pub fn check_version(version: &str) -> Result<(), ReleaseError> {
     // A vendor's or a candidate's version has a suffix, such as `-rc1`.
     let (numbers, suffix) = version.split_once('-').unwrap_or((version, ""));
     let numbers: Option<Vec<u32>> = numbers.split('.').map(|number| number.parse().ok()).collect();
-    match numbers.as_deref().filter(|_| suffix.chars().all(|c| c.is_ascii_alphanumeric() || ".-".contains(c))) {
+    match numbers.as_deref().filter(|_| suffix.chars().all(|c| c.is_ascii_alphanumeric() || ".-".contains(c)))
+    {
         Some(&[major, minor, _, ..]) if [major, minor] >= OLDEST_VERSION => Ok(()),
         Some(&[_, _, _, ..]) => Err(ReleaseError::TooOld(version.to_owned())),
         _ => Err(ReleaseError::NotAVersion(version.to_owned())),
@@ -93,11 +95,13 @@ pub fn check_version(version: &str) -> Result<(), ReleaseError> {
 
 impl Jars {
     pub fn find(home: &Path) -> Result<Jars, ReleaseError> {
-        let version = live::installed_version(home).ok_or_else(|| KafkaError::NotKafkaHome(home.to_owned()))?;
+        let version =
+            live::installed_version(home).ok_or_else(|| KafkaError::NotKafkaHome(home.to_owned()))?;
         check_version(&version)?;
         let libs = home.join("libs");
         let entries = fs::read_dir(&libs).map_err(at(&libs))?;
-        let mut names: Vec<String> = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok()).collect();
+        let mut names: Vec<String> =
+            entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok()).collect();
         let logging = LOGGING.iter().find(|logging| names.iter().any(|name| name.starts_with(logging.jar)));
         let logging = logging.ok_or_else(|| ReleaseError::NoLogging(libs.clone()))?;
         let other_logging = LOGGING.iter().map(|other| other.jar).filter(|jar| *jar != logging.jar);
@@ -110,7 +114,9 @@ impl Jars {
 
     pub fn fingerprint(&self, java: &Java) -> Result<String, ReleaseError> {
         let mut hasher = blake3::Hasher::new();
-        hasher.update(format!("{CACHE_FORMAT}\n{}\n{}\n", java.identity, self.java_options().join(" ")).as_bytes());
+        hasher.update(
+            format!("{CACHE_FORMAT}\n{}\n{}\n", java.identity, self.java_options().join(" ")).as_bytes(),
+        );
         for path in self.names.iter().map(|name| self.libs.join(name)) {
             hasher.update(&fs::read(&path).map_err(at(&path))?);
         }
@@ -123,6 +129,18 @@ impl Jars {
         fs::create_dir(&libs).map_err(at(&libs))?;
         for name in &self.names {
             fs::copy(self.libs.join(name), libs.join(name)).map_err(at(&libs.join(name)))?;
+        }
+        self.set_times(dir)
+    }
+
+    /// Gives the copies a fixed time. The JVM validates its archive by it, and a copy of the cache would have another.
+    pub fn set_times(&self, dir: &Path) -> Result<(), ReleaseError> {
+        let time = UNIX_EPOCH + Duration::from_secs(1_000_000_000);
+        for path in self.names.iter().map(|name| dir.join("libs").join(name)) {
+            let file = fs::File::open(&path).map_err(at(&path))?;
+            if file.metadata().and_then(|it| it.modified()).map_err(at(&path))? != time {
+                file.set_modified(time).map_err(at(&path))?;
+            }
         }
         Ok(())
     }
@@ -161,6 +179,9 @@ mod tests {
         ["kafka_2.12-3.9.1.jar", "kafka_2.12-3.9.1-sources.jar", "connect-api-3.9.1.jar", "README"].map(add);
         assert!(matches!(Jars::find(home.path()), Err(ReleaseError::NoLogging(_))));
         ["log4j-slf4j-impl-2.25.4.jar", "slf4j-reload4j-1.7.36.jar"].map(add);
-        assert_eq!(Jars::find(home.path()).unwrap().names, ["kafka_2.12-3.9.1.jar", "slf4j-reload4j-1.7.36.jar"]);
+        assert_eq!(
+            Jars::find(home.path()).unwrap().names,
+            ["kafka_2.12-3.9.1.jar", "slf4j-reload4j-1.7.36.jar"]
+        );
     }
 }

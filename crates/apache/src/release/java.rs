@@ -28,7 +28,11 @@ impl Java {
             let value = text.lines().find_map(|line| line.trim().strip_prefix(name)?.strip_prefix(" = "));
             value.ok_or_else(|| failed(super::log::last_error(&text)))
         };
-        let (home, vendor, version) = (property("java.home")?, property("java.vendor")?, property("java.runtime.version")?);
-        Ok(Java { executable: Path::new(home).join("bin/java"), identity: format!("{home} {vendor} {version}") })
+        let (home, vendor, version) =
+            (property("java.home")?, property("java.vendor")?, property("java.runtime.version")?);
+        Ok(Java {
+            executable: Path::new(home).join("bin/java"),
+            identity: format!("{home} {vendor} {version}"),
+        })
     }
 }

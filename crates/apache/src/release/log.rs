@@ -13,7 +13,8 @@ fn starts_entry(line: &str) -> bool {
 /// Returns the last error in a log with its exceptions, or else the last lines, without stack frames.
 pub fn last_error(log: &str) -> String {
     let is_frame = |line: &&str| line.starts_with("at ") || line.starts_with("... ");
-    let lines: Vec<&str> = log.lines().map(str::trim).filter(|line| !line.is_empty() && !is_frame(line)).collect();
+    let lines: Vec<&str> =
+        log.lines().map(str::trim).filter(|line| !line.is_empty() && !is_frame(line)).collect();
     let is_error = |line: &&str| line.starts_with("ERROR ") || line.starts_with("FATAL ");
     let quoted = match lines.iter().rposition(is_error) {
         Some(first) => {
@@ -46,8 +47,14 @@ mod tests {
     fn the_last_error_is_quoted_with_its_causes() {
         let log = "ERROR A earlier\nINFO B starting\nERROR Kafka$ Exiting\njava.lang.X: outer\n\tat a.B(B.java:1)\n\
                    Caused by: java.lang.Y: inner\n\t... 3 more\nINFO Kafka$ shutting down\n";
-        assert_eq!(last_error(log), "ERROR Kafka$ Exiting / java.lang.X: outer / Caused by: java.lang.Y: inner");
-        assert_eq!(last_error("INFO A ok\nTerminating due to OutOfMemoryError\n"), "Terminating due to OutOfMemoryError");
+        assert_eq!(
+            last_error(log),
+            "ERROR Kafka$ Exiting / java.lang.X: outer / Caused by: java.lang.Y: inner"
+        );
+        assert_eq!(
+            last_error("INFO A ok\nTerminating due to OutOfMemoryError\n"),
+            "Terminating due to OutOfMemoryError"
+        );
         assert_eq!(last_error("INFO A ok\n"), "it has ended without an error in its log");
     }
 

@@ -18,19 +18,26 @@ pub fn fetch(version: &str, context: &Context<'_>) -> Result<PathBuf, ReleaseErr
         let mut command = Command::new("mvn");
         command.args(["--batch-mode", "--quiet", "dependency:copy-dependencies", "-DoutputDirectory=libs"]);
         let output = match tools::run_natively(command.current_dir(dir), context) {
-            Err(ReleaseError::Io { error, .. }) if error.kind() == ErrorKind::NotFound => return Err(ReleaseError::NoMaven),
+            Err(ReleaseError::Io { error, .. }) if error.kind() == ErrorKind::NotFound => {
+                return Err(ReleaseError::NoMaven);
+            }
             other => other?,
         };
         output.map_err(|text| {
             let first_error = text.lines().find_map(|line| Some(line.split_once("[ERROR] ")?.1));
-            ReleaseError::Maven { version: version.to_owned(), output: first_error.unwrap_or(text.trim()).to_owned() }
+            ReleaseError::Maven {
+                version: version.to_owned(),
+                output: first_error.unwrap_or(text.trim()).to_owned(),
+            }
         })
     })
 }
 
 fn project(version: &str) -> String {
     let dependency = |group: &str, artifact: &str, version: &str| {
-        format!("<dependency><groupId>{group}</groupId><artifactId>{artifact}</artifactId><version>{version}</version></dependency>")
+        format!(
+            "<dependency><groupId>{group}</groupId><artifactId>{artifact}</artifactId><version>{version}</version></dependency>"
+        )
     };
     let dependencies = [
         dependency("org.apache.kafka", "kafka_2.13", version),

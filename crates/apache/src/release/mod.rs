@@ -105,7 +105,11 @@ impl Release {
             version: jars.version.clone(),
             fingerprint: fingerprint.clone(),
             java: java.executable.clone(),
-            host: Arc::new(ProgramHost { supervisor: context.supervisor.clone(), working_dir: dir.to_owned(), env: Vec::new() }),
+            host: Arc::new(ProgramHost {
+                supervisor: context.supervisor.clone(),
+                working_dir: dir.to_owned(),
+                env: Vec::new(),
+            }),
             java_options: jars.java_options(),
             broker_template: Template::new(),
             controller_template: Template::new(),
@@ -116,6 +120,7 @@ impl Release {
             (context.announce)(&format!("preparing Apache Kafka {} for the simulator, once", jars.version));
             prepare::fill(release_in(dir), &jars, context)
         })?;
+        jars.set_times(&dir)?;
         prepare::read(release_in(&dir))
     }
 
@@ -158,8 +163,10 @@ impl Distribution for Release {
     }
 
     fn format(&self, config: &NodeConfig, cluster: &NewCluster, seed: [u8; 32]) -> Vec<(String, Bytes)> {
-        let template = if config.roles.controller { &self.controller_template } else { &self.broker_template };
-        let in_metadata_dir = |(path, content): &(String, Bytes)| (format!("{}/{path}", config.metadata.dir), content.clone());
+        let template =
+            if config.roles.controller { &self.controller_template } else { &self.broker_template };
+        let in_metadata_dir =
+            |(path, content): &(String, Bytes)| (format!("{}/{path}", config.metadata.dir), content.clone());
         let identity = |dir: &String| {
             let hash = blake3::keyed_hash(&seed, dir.as_bytes());
             let id = Uuid::from_random(*hash.as_bytes().first_chunk().expect("a hash has 32 bytes"));
@@ -173,10 +180,13 @@ impl Distribution for Release {
         settings.entry(CLEANER_BUFFER.0.to_owned()).or_insert_with(|| CLEANER_BUFFER.1.to_owned());
         let properties = live::kafka_properties(&settings, |dir| format!("/{dir}"));
         let classes = match self.is_warming_up {
-            true => format!("-XX:DumpLoadedClassList=/{}/{}", config.metadata.dir, prepare::CLASS_LIST),
-            false => format!("-XX:SharedArchiveFile={}", prepare::CLASS_ARCHIVE),
+            true => vec![format!("-XX:DumpLoadedClassList=/{}/{}", config.metadata.dir, prepare::CLASS_LIST)],
+            // Without the archive, the same seed would give another run.
+            false => {
+                vec![format!("-XX:SharedArchiveFile={}", prepare::CLASS_ARCHIVE), "-Xshare:on".to_owned()]
+            }
         };
-        let mut command = self.java_command(&[classes]);
+        let mut command = self.java_command(&classes);
         command.extend(["kafka.Kafka".to_owned(), format!("{STATE_DIR}/{PROPERTIES_FILE}")]);
         let data_dirs = data_dirs(config).into_iter().map(|dir| Path::new("/").join(dir)).collect();
         ProgramSpec {

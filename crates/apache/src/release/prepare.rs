@@ -37,11 +37,13 @@ pub fn fill(mut release: Release, jars: &Jars, context: &Context<'_>) -> Result<
     format(&release, "controller")?;
     read_templates(&mut release)?;
     warm_up(Release { is_warming_up: true, ..release.clone() }, context)?;
-    let archive = [format!("-XX:SharedClassListFile={CLASS_LIST}"), format!("-XX:SharedArchiveFile={CLASS_ARCHIVE}")];
+    let archive =
+        [format!("-XX:SharedClassListFile={CLASS_LIST}"), format!("-XX:SharedArchiveFile={CLASS_ARCHIVE}")];
     let words = release.java_command(&archive);
     let mut command = Command::new(&words[0]);
     command.args(&words[1..]).arg("-Xshare:dump").current_dir(&dir).env_clear();
-    tools::run_natively(&mut command, context)?.map_err(|output| failure(&release, "archive its classes", &output))
+    tools::run_natively(&mut command, context)?
+        .map_err(|output| failure(&release, "archive its classes", &output))
 }
 
 pub fn read(mut release: Release) -> Result<Release, ReleaseError> {
@@ -62,7 +64,8 @@ fn failure(release: &Release, action: &'static str, output: &str) -> ReleaseErro
 /// Formats a directory for a node with this role.
 fn format(release: &Release, role: &str) -> Result<(), ReleaseError> {
     let state_dir = tempfile::tempdir_in(release.dir()).map_err(at(release.dir()))?;
-    let (id, listener) = if role == "broker" { (1, "PLAINTEXT://localhost:9092") } else { (2, "CONTROLLER://localhost:9093") };
+    let (id, listener) =
+        if role == "broker" { (1, "PLAINTEXT://localhost:9092") } else { (2, "CONTROLLER://localhost:9093") };
     let properties = format!(
         "node.id={id}\nprocess.roles={role}\nlisteners={listener}\ncontroller.listener.names=CONTROLLER\n\
          controller.quorum.voters=2@localhost:9093\nlog.dirs=/data\n"
@@ -72,12 +75,20 @@ fn format(release: &Release, role: &str) -> Result<(), ReleaseError> {
     fs::create_dir_all(&data).map_err(at(&data))?;
     let config = format!("{STATE_DIR}/{PROPERTIES_FILE}");
     // Each run has a cluster id of its own, which only `meta.properties` contains.
-    let arguments = ["kafka.tools.StorageTool", "format", "--cluster-id", "MkU3OEVBNTcwNTJENDM2Qg", "--config", &config];
-    tools::run_in_virtual_time(release, &arguments, state_dir.path(), NodeFiles { data_dirs: vec!["/data".into()] })
-        .map_err(|output| failure(release, "format a directory", &output))?;
+    let arguments =
+        ["kafka.tools.StorageTool", "format", "--cluster-id", "MkU3OEVBNTcwNTJENDM2Qg", "--config", &config];
+    tools::run_in_virtual_time(
+        release,
+        &arguments,
+        state_dir.path(),
+        NodeFiles { data_dirs: vec!["/data".into()] },
+    )
+    .map_err(|output| failure(release, "format a directory", &output))?;
     let templates = release.dir().join(TEMPLATES);
     fs::remove_file(data.join(META_PROPERTIES)).map_err(at(&data))?;
-    fs::create_dir_all(&templates).and_then(|()| fs::rename(&data, templates.join(role))).map_err(at(&templates))
+    fs::create_dir_all(&templates)
+        .and_then(|()| fs::rename(&data, templates.join(role)))
+        .map_err(at(&templates))
 }
 
 fn read_templates(release: &mut Release) -> Result<(), ReleaseError> {
@@ -106,19 +117,27 @@ fn files_below(dir: &Path, prefix: &str) -> std::io::Result<Template> {
 
 /// Runs a small cluster, and keeps the names of its settings and its classes.
 fn warm_up(release: Release, context: &Context<'_>) -> Result<(), ReleaseError> {
-    let mut file = scenario::parse(Path::new("warm-up.json"), WARM_UP.to_owned()).expect("the warm-up is a valid scenario");
+    let mut file = scenario::parse(Path::new("warm-up.json"), WARM_UP.to_owned())
+        .expect("the warm-up is a valid scenario");
     file.observed_nodes = Some(release.nodes());
     let scenario = file.variant(None).expect("the warm-up is a valid scenario");
     let disks = tempfile::tempdir_in(release.dir()).map_err(at(release.dir()))?;
     let (keep_disks, handle) = (Some(disks.path().to_owned()), Some(context.handle.clone()));
-    let failed = |output: String| ReleaseError::Failed { version: release.version.clone(), action: "run a small cluster", output };
-    let outcome = runner::run(&scenario, &RunOptions { keep_disks, handle, node_logs: true, ..RunOptions::default() })
-        .map_err(|error| failed(error.to_string()))?;
+    let failed = |output: String| ReleaseError::Failed {
+        version: release.version.clone(),
+        action: "run a small cluster",
+        output,
+    };
+    let outcome =
+        runner::run(&scenario, &RunOptions { keep_disks, handle, node_logs: true, ..RunOptions::default() })
+            .map_err(|error| failed(error.to_string()))?;
     if context.handle.is_stopped() {
         return Err(ReleaseError::Interrupted);
     }
     if let Some(reason) = outcome.report.reason.filter(|_| outcome.failure.is_some()) {
-        return Err(failed(reason));
+        return Err(failed(format!(
+            "{reason}\n  = note: Highwater reads the protocol of Apache Kafka 3.7 to 4.3"
+        )));
     }
     let settings: BTreeSet<String> =
         outcome.node_logs.iter().flat_map(|(_, text)| log::setting_names(text, LOG_PREFIX_CHARS)).collect();

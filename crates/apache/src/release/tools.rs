@@ -45,7 +45,12 @@ pub fn run_natively(command: &mut Command, context: &Context<'_>) -> ToolResult 
 
 /// Runs a class of a release in virtual time, so that the files which it writes are always the same. It sees `state_dir`
 /// as a node does.
-pub fn run_in_virtual_time(release: &Release, arguments: &[&str], state_dir: &Path, files: NodeFiles) -> Result<(), String> {
+pub fn run_in_virtual_time(
+    release: &Release,
+    arguments: &[&str],
+    state_dir: &Path,
+    files: NodeFiles,
+) -> Result<(), String> {
     let mut command = release.java_command(&[]);
     command.extend(arguments.iter().map(|argument| (*argument).to_owned()));
     let launch = Launch {
@@ -62,11 +67,18 @@ pub fn run_in_virtual_time(release: &Release, arguments: &[&str], state_dir: &Pa
         trace: false,
         node: Some(files),
     };
-    let mut supervisor = Supervisor::start(&release.host.supervisor, &launch).map_err(|error| error.to_string())?;
+    let mut supervisor =
+        Supervisor::start(&release.host.supervisor, &launch).map_err(|error| error.to_string())?;
     let (mut now, mut inputs, mut printed) = (0, vec![Input::Hosts(Vec::new())], Vec::new());
     while now < VIRTUAL_TIME_LIMIT {
         let wall = WALL_EPOCH_MS * 1_000_000 + now as i64;
-        let resume = Resume { monotonic: now, wall, inputs: std::mem::take(&mut inputs), processor_budget: None, write_limit: None };
+        let resume = Resume {
+            monotonic: now,
+            wall,
+            inputs: std::mem::take(&mut inputs),
+            processor_budget: None,
+            write_limit: None,
+        };
         let slice = supervisor.resume(&resume).map_err(|error| error.to_string())?;
         for output in slice.outputs {
             match output {

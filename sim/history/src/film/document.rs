@@ -44,6 +44,7 @@ impl Film {
             program: program.to_owned(),
             scenario: scenario_of(metadata),
             digest: report.digest.clone(),
+            kafka: json["kafka"].take(),
             verdict: report.verdict.name().to_owned(),
             why: report.reason.clone(),
             proof: json["proof"].take(),

@@ -28,6 +28,9 @@ pub struct Document {
     pub program: String,
     pub scenario: Scenario,
     pub digest: String,
+    /// The version of Apache Kafka that the nodes ran, and the checkers that could not judge them, as in `run --json`.
+    #[serde(default, skip_serializing_if = "Value::is_null")]
+    pub kafka: Value,
     pub verdict: String,
     pub why: Option<String>,
     /// The proof for an unmet expectation or a cluster that did not recover, as in `run --json`.

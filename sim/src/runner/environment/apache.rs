@@ -43,6 +43,8 @@ pub const OBSERVABLE_EVENTS: [&str; 30] = [
     "VoteGranted",
 ];
 
+const DIR_SETTINGS: [&str; 3] = ["log.dir", "log.dirs", "metadata.log.dir"];
+
 /// The width of the time with which each line of a node's log begins, with the space after it.
 pub const LOG_PREFIX_CHARS: usize = 12;
 
@@ -57,15 +59,21 @@ impl Capabilities for ApacheNodes {
             Security => "Apache Kafka's nodes are formatted without users",
             DynamicQuorum => "Apache Kafka's nodes are formatted only with controller.quorum.voters",
             HostileClients => "hostile clients run only against Highwater's nodes",
-            DiskFaults => "the disks of Apache Kafka's nodes can lose power or be replaced, but have no other faults or limits",
-            Chaos => "chaos chooses faults by the inner state of nodes; `highwater compare` turns it into steps",
+            DiskFaults => {
+                "the disks of Apache Kafka's nodes can lose power or be replaced, but have no other faults or limits"
+            }
+            Chaos => {
+                "chaos chooses faults by the inner state of nodes; `highwater compare` turns it into steps"
+            }
             CoveredLoss => "\"covered\" needs the inner state of nodes",
             InnerNodeEvents => "the frames and files of Apache Kafka's nodes do not show this event",
+            InnerCheckers => "this checker needs the inner state of nodes, which Apache Kafka's do not show",
             NamedClusters | Programs | BuiltinPrograms | Dependencies | ResultCommands | BrokerAddresses
             | ThreadDelays | Cut | Jam | ConnectionReset | FixedLatency | LinkModel | LinksBetweenNodes
-            | LinksBetweenPrograms | NameResolution | Intercepts | WriteIntercepts | SignalsToReceiver | PowerLoss
-            | DiskReplacement | ClockFaults | SettingChanges | Addresses | LateNodes | BrokersLeftDown | CpuLimit
-            | RollWithKill | LogEndOffsets | RebalanceCounts | NodeEvents | Outages | DeletionCauses => return Ok(()),
+            | LinksBetweenPrograms | NameResolution | Intercepts | WriteIntercepts | SignalsToReceiver
+            | PowerLoss | DiskReplacement | ClockFaults | SettingChanges | Addresses | LateNodes
+            | BrokersLeftDown | CpuLimit | RollWithKill | LogEndOffsets | RebalanceCounts | NodeEvents
+            | Outages | DeletionCauses => return Ok(()),
         }))
     }
 }
@@ -76,25 +84,43 @@ pub fn check(scenario: &Scenario, text: &str) -> Result<(), Diagnostic> {
     let Some(distribution) = scenario.distribution() else { return Ok(()) };
     let on_core = "Highwater's own nodes support it: leave out --kafka and --kafka-home";
     capabilities::check(scenario, &ApacheNodes).map_err(|feature| feature.diagnostic(text).help(on_core))?;
-    let of_clusters = scenario.clusters().flat_map(|cluster| cluster.config.keys());
-    let of_nodes = scenario.all_nodes().flat_map(|node| node.config.keys());
-    let mut names = of_clusters.chain(of_nodes).chain(changed_settings(&scenario.steps));
-    // Kafka ignores a setting that it does not know, so the run would test something else.
-    let Some(name) = names.find(|name| !distribution.has_setting(name)) else { return Ok(()) };
-    let problem = format!("Apache Kafka {} has no setting \"{name}\"", distribution.version());
-    let diagnostic = Diagnostic::new(capabilities::span_of_key(text, 0, name), problem);
-    Err(diagnostic.help("remove it, or use the name that it has in this version"))
-}
-
-fn changed_settings(steps: &[Step]) -> Vec<&String> {
-    let mut names = Vec::new();
-    for step in steps {
-        names.extend(step.setting_changes.iter().flat_map(|changes| changes.set.keys()));
-        if let Verb::Repeat(repeat) = &step.verb {
-            names.extend(changed_settings(&repeat.steps));
+    let of_clusters = scenario.clusters().flat_map(|cluster| &cluster.config);
+    let of_nodes = scenario.all_nodes().flat_map(|node| &node.config);
+    for (name, value) in of_clusters.chain(of_nodes).chain(changed_settings(&scenario.steps)) {
+        let refusal = |problem: String| Diagnostic::new(capabilities::span_of_key(text, 0, name), problem);
+        // Kafka ignores a setting that it does not know, so the run would test something else.
+        if !distribution.has_setting(name) {
+            let problem = format!("Apache Kafka {} has no setting \"{name}\"", distribution.version());
+            return Err(refusal(problem).help("remove it, or use the name that it has in this version"));
+        }
+        if let Some(dir) =
+            value.split(',').find(|dir| DIR_SETTINGS.contains(&name.as_str()) && !is_plain_dir(dir))
+        {
+            let problem = format!("Apache Kafka's nodes cannot have the directory \"{dir}\"");
+            return Err(refusal(problem).help("give a path without . and .., such as /data"));
         }
     }
-    names
+    Ok(())
+}
+
+/// Returns whether a path has one spelling, stays on the node's disk, and hides nothing that a JVM needs.
+fn is_plain_dir(path: &str) -> bool {
+    let names: Vec<&str> = path.trim().trim_matches('/').split('/').collect();
+    let is_system = matches!(names[..], ["etc" | "lib" | "lib64" | "usr"] | ["dev" | "proc" | "sys", ..]);
+    !is_system
+        && !names[0].starts_with("highwater-")
+        && names.iter().all(|name| !["", ".", ".."].contains(name))
+}
+
+fn changed_settings(steps: &[Step]) -> Vec<(&String, &String)> {
+    let mut settings = Vec::new();
+    for step in steps {
+        settings.extend(step.setting_changes.iter().flat_map(|changes| &changes.set));
+        if let Verb::Repeat(repeat) = &step.verb {
+            settings.extend(changed_settings(&repeat.steps));
+        }
+    }
+    settings
 }
 
 /// A node of Apache Kafka has ended before the scenario began.
@@ -110,7 +136,8 @@ pub struct NodeDidNotStart {
 /// Returns the first node of Apache Kafka that has halted.
 pub(crate) fn halted_node(world: &World) -> Option<NodeDidNotStart> {
     world.procs().filter(|proc| world.state(*proc) == ProcState::Halted).find_map(|proc| {
-        let (node, version) = (world.name(proc).to_string(), world.distribution_of(proc)?.version().to_owned());
+        let (node, version) =
+            (world.name(proc).to_string(), world.distribution_of(proc)?.version().to_owned());
         Some(NodeDidNotStart { node, version, reason: world.last_error_of(proc)? })
     })
 }
@@ -131,7 +158,8 @@ pub(crate) fn logs(world: &World, scenario: &Scenario, origin: SimTime) -> Vec<(
 /// Returns a warning for each limit of the supervisor that can have changed what a node did.
 pub(crate) fn warnings(world: &World) -> Vec<String> {
     // A JVM asks the name server for the name of each address, and for names that a fault has hidden.
-    let matters = |notice: &&Notice| !matches!(notice, Notice::UnknownHost { .. } | Notice::DatagramsDiscarded);
+    let matters =
+        |notice: &&Notice| !matches!(notice, Notice::UnknownHost { .. } | Notice::DatagramsDiscarded);
     let mut warnings = Vec::new();
     for proc in world.procs() {
         let notices = world.node_log(proc).into_iter().flat_map(|log| &log.notices).filter(matters);

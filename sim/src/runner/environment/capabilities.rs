@@ -4,11 +4,12 @@ use std::ops::Range;
 
 use scenario::diagnostic::Diagnostic;
 use scenario::{
-    BOOTSTRAP_SERVERS, Client, ClientKind, Expect, ExpectField, LAB, LinkSettings, Matcher, RollUntil, Scenario, Step,
-    Target, Verb,
+    BOOTSTRAP_SERVERS, Client, ClientKind, Cluster, Expect, ExpectField, ExpectedViolation,
+    ExpectedViolations, LAB, LinkSettings, Matcher, RollUntil, Scenario, Step, Subject, Target, Verb,
 };
 use world::intercept::{Action, Victim};
 
+use super::apache::OBSERVABLE_EVENTS;
 use crate::runner::steps::network_faults::REST;
 
 /// A feature that not every environment has. All of them can run clients and commands, start, kill, stop and pause
@@ -75,6 +76,8 @@ pub enum Capability {
     NodeEvents,
     /// The events of a node that its frames and files do not show.
     InnerNodeEvents,
+    /// Expectations on [`Scenario::skipped_checkers`].
+    InnerCheckers,
     Outages,
     /// Distinguishing records that retention deleted from those that `kafka-delete-records` deleted.
     DeletionCauses,
@@ -141,26 +144,7 @@ pub fn check(scenario: &Scenario, environment: &dyn Capabilities) -> Result<(), 
     if scenario.has_named_clusters() {
         check.require(Capability::NamedClusters, Origin::File, "clusters")?;
     }
-    if scenario.cluster.security.is_some() {
-        check.require(Capability::Security, Origin::File, "security")?;
-    }
-    if !scenario.cluster.mutants.is_empty() {
-        check.require(Capability::Mutants, Origin::File, "mutants")?;
-    }
-    let (host, network) = (&scenario.cluster.host, &scenario.cluster.network);
-    for (is_set, capability, key) in [
-        (host.disk.is_some(), Capability::DiskFaults, "disk"),
-        (host.recovery.is_some(), Capability::DiskFaults, "recovery"),
-        (host.bandwidth.is_some(), Capability::LinkModel, "bandwidth"),
-        (network.idle_timeout.is_some(), Capability::LinkModel, "idle_timeout"),
-    ] {
-        if is_set {
-            check.require(capability, Origin::File, key)?;
-        }
-    }
-    if scenario.cluster.config.contains_key(BOOTSTRAP_SERVERS) {
-        check.require(Capability::DynamicQuorum, Origin::File, BOOTSTRAP_SERVERS)?;
-    }
+    scenario.clusters().try_for_each(|cluster| check.cluster(cluster))?;
     if scenario.all_nodes().any(|node| node.starts_later) {
         check.require(Capability::LateNodes, Origin::File, "start")?;
     }
@@ -195,6 +179,7 @@ pub fn check(scenario: &Scenario, environment: &dyn Capabilities) -> Result<(), 
     if scenario.finally.leave_down {
         check.require(Capability::BrokersLeftDown, Origin::Finally, "leave_down")?;
     }
+    scenario.finally.violations.iter().try_for_each(|expected| check.expected_violations(expected))?;
     scenario.finally.expect.iter().try_for_each(|expect| check.expectation(expect, Origin::Finally))
 }
 
@@ -217,6 +202,42 @@ impl Check<'_> {
     fn require(&self, capability: Capability, origin: Origin, key: &str) -> Result<(), UnsupportedFeature> {
         let supported = self.environment.supports(capability);
         supported.map_err(|reason| UnsupportedFeature { key: key.to_owned(), origin, reason })
+    }
+
+    fn cluster(&self, cluster: &Cluster) -> Result<(), UnsupportedFeature> {
+        let Cluster { host, network, .. } = cluster;
+        let features = [
+            (cluster.security.is_some(), Capability::Security, "security"),
+            (!cluster.mutants.is_empty(), Capability::Mutants, "mutants"),
+            (host.disk.is_some(), Capability::DiskFaults, "disk"),
+            (host.recovery.is_some(), Capability::DiskFaults, "recovery"),
+            (host.bandwidth.is_some(), Capability::LinkModel, "bandwidth"),
+            (network.idle_timeout.is_some(), Capability::LinkModel, "idle_timeout"),
+            (cluster.config.contains_key(BOOTSTRAP_SERVERS), Capability::DynamicQuorum, BOOTSTRAP_SERVERS),
+        ];
+        let mut used = features.into_iter().filter(|(is_set, ..)| *is_set);
+        used.try_for_each(|(_, capability, key)| self.require(capability, Origin::File, key))
+    }
+
+    /// Refuses a statement about a checker that does not run, since it would always hold or never.
+    fn checker(&self, name: &str, origin: Origin) -> Result<(), UnsupportedFeature> {
+        let is_skipped = self.scenario.skipped_checkers().iter().any(|checker| checker.name() == name);
+        if is_skipped { self.require(Capability::InnerCheckers, origin, name) } else { Ok(()) }
+    }
+
+    fn expected_violations(&self, expected: &ExpectedViolations) -> Result<(), UnsupportedFeature> {
+        let (required, forbidden) = match expected {
+            ExpectedViolations::Exactly(required) => (required, &[][..]),
+            ExpectedViolations::HasLacks(required, forbidden) => (required, &forbidden[..]),
+        };
+        let check = |violation: &ExpectedViolation| self.checker(&violation.name, Origin::Finally);
+        forbidden.iter().try_for_each(check)?;
+        // Those that run can show what the scenario is about.
+        if required.iter().any(|violation| check(violation).is_ok()) {
+            Ok(())
+        } else {
+            required.iter().try_for_each(check)
+        }
     }
 
     fn step(&self, step: &Step) -> Result<(), UnsupportedFeature> {
@@ -305,12 +326,15 @@ impl Check<'_> {
     }
 
     fn expectation(&self, expect: &Expect, origin: Origin) -> Result<(), UnsupportedFeature> {
+        if let Subject::Violation(matcher) = &expect.subject {
+            self.checker(word_in(matcher), origin)?;
+        }
         for (field, matcher) in &expect.fields {
             let capability = match field {
                 ExpectField::LogEnd => Capability::LogEndOffsets,
                 ExpectField::Rebalances => Capability::RebalanceCounts,
                 ExpectField::LongestOutage => Capability::Outages,
-                ExpectField::Event if is_observable(matcher) => Capability::NodeEvents,
+                ExpectField::Event if OBSERVABLE_EVENTS.contains(&word_in(matcher)) => Capability::NodeEvents,
                 ExpectField::Event => Capability::InnerNodeEvents,
                 ExpectField::Missed if self.deletes_records => Capability::DeletionCauses,
                 _ => continue,
@@ -321,12 +345,12 @@ impl Check<'_> {
     }
 }
 
-/// Returns whether the frames and files of a node show the event that an expectation names.
-fn is_observable(event: &Matcher) -> bool {
-    match event {
-        Matcher::Word(name) => super::apache::OBSERVABLE_EVENTS.contains(&name.as_str()),
-        Matcher::Not(inner) => is_observable(inner),
-        _ => false,
+/// Returns the name that a matcher requires or rules out.
+fn word_in(matcher: &Matcher) -> &str {
+    match matcher {
+        Matcher::Word(name) => name,
+        Matcher::Not(inner) => word_in(inner),
+        _ => "",
     }
 }
 

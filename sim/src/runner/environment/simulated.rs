@@ -7,7 +7,7 @@ use broker_core::node::NodeState;
 use bytes::Bytes;
 use checkers::transactions::OpenTransactions;
 use scenario::{Client, Duration, LAB, Scenario};
-use wire::sans_io::Nanos;
+use wire::sans_io::{Endpoint, Nanos};
 use world::intercept::Control;
 use world::{
     Between, LinkSpec, ProcId, ProcSpec, ProcState, ProcessFactory, SimTime, Simulation, WorkCost, World,
@@ -33,7 +33,8 @@ pub(crate) const POLL_INTERVAL: u64 = 10_000_000;
 impl Capabilities for Simulation {
     fn supports(&self, capability: Capability) -> Result<(), Unsupported> {
         let world = self.world();
-        let is_apache = world.has_observed_nodes() && world.procs().any(|proc| world.distribution_of(proc).is_some());
+        let is_apache =
+            world.has_observed_nodes() && world.procs().any(|proc| world.distribution_of(proc).is_some());
         if is_apache { ApacheNodes.supports(capability) } else { Ok(()) }
     }
 }
@@ -324,10 +325,15 @@ impl ClusterProbe for World {
     }
 
     fn brokers_ready(&self, scenario: &Scenario) -> bool {
-        scenario.cluster.nodes.iter().filter(|node| node.broker && !node.starts_later).all(|broker| {
+        let mut brokers = scenario.cluster.nodes.iter().filter(|node| node.broker && !node.starts_later);
+        let are_running = brokers.all(|broker| {
             let node = self.proc(&broker.name).and_then(|proc| self.node_view(proc));
             node.is_some_and(|node| node.state() == NodeState::Running)
-        })
+        });
+        // An observer sees that a broker is unfenced a moment before the broker opens its port.
+        let listens =
+            |at: &Endpoint| self.host(&at.host).is_some_and(|host| self.is_listening(host, at.port));
+        are_running && (!self.has_observed_nodes() || build::bootstrap(scenario).iter().all(listens))
     }
 
     fn startup_failure(&self) -> Option<RunFailure> {
@@ -335,7 +341,7 @@ impl ClusterProbe for World {
     }
 
     fn has_offline_log_dir(&self, proc: ProcId) -> bool {
-        self.node(proc).is_some_and(|node| node.has_offline_log_dir())
+        self.node_view(proc).is_some_and(|node| node.has_offline_log_dir())
     }
 
     fn view<'a>(&'a self, runner: &'a ScenarioRunner) -> impl View + 'a {
@@ -362,12 +368,16 @@ impl ClusterProbe for World {
         let mut hanging = OpenTransactions::default();
         let partitions = &runner.observer.cluster.partitions;
         let count = partitions.keys().filter(|(topic, _)| topic == TRANSACTION_TOPIC).count() as i32;
-        let nodes = runner.scenario.cluster.nodes.iter().filter_map(|node| self.node_view(self.proc(&node.name)?));
+        let nodes =
+            runner.scenario.cluster.nodes.iter().filter_map(|node| self.node_view(self.proc(&node.name)?));
         let nodes: Vec<_> = nodes.collect();
         if (0..count).any(|partition| !nodes.iter().any(|node| node.coordinates_transactions(partition))) {
             return hanging;
         }
-        nodes.iter().flat_map(|node| node.unfinished_transactions()).for_each(|producer| hanging.unfinished(producer));
+        nodes
+            .iter()
+            .flat_map(|node| node.unfinished_transactions())
+            .for_each(|producer| hanging.unfinished(producer));
         for (topic, partition) in partitions.keys().filter(|(topic, _)| !topic.starts_with("__")) {
             for (first_offset, producer) in sim_view(self, runner).open_transaction_starts(topic, *partition)
             {

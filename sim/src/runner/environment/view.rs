@@ -60,7 +60,8 @@ impl SimView<'_> {
     /// Returns the first offset and producer id of each open transaction in a partition. Empty without a
     /// running leader.
     pub(crate) fn open_transaction_starts(&self, topic: &str, partition: i32) -> Vec<(i64, i64)> {
-        let proc = self.leader(topic, partition).and_then(|leader| self.runner.observer.cluster.nodes.get(&leader));
+        let proc =
+            self.leader(topic, partition).and_then(|leader| self.runner.observer.cluster.nodes.get(&leader));
         let node = proc.and_then(|proc| self.world.node_view(*proc));
         node.map_or_else(Vec::new, |node| node.open_transactions(topic, partition))
     }
@@ -258,7 +259,8 @@ impl View for SimView<'_> {
 impl SimView<'_> {
     /// Returns a group's state from the coordinator with the highest epoch.
     pub fn group_view(&self, group: &str) -> Option<GroupView> {
-        let nodes = self.runner.observer.cluster.nodes.values().filter_map(|proc| self.world.node_view(*proc));
+        let nodes =
+            self.runner.observer.cluster.nodes.values().filter_map(|proc| self.world.node_view(*proc));
         nodes.filter_map(|node| node.group(group)).max_by_key(|(epoch, _)| *epoch).map(|(_, view)| view)
     }
 
@@ -303,7 +305,8 @@ impl SimView<'_> {
         for topic in topics {
             for (partition, state) in self.partition_states(topic) {
                 let (_, log) = self.replica(state.leader, topic, partition)?;
-                let from = committed.get(&TopicPartition::new(topic, partition)).copied().unwrap_or(log.start);
+                let from =
+                    committed.get(&TopicPartition::new(topic, partition)).copied().unwrap_or(log.start);
                 lag += (log.high_watermark - from).max(0);
             }
         }

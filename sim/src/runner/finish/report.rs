@@ -168,7 +168,9 @@ impl ScenarioRunner {
             |list: &[ExpectedViolation], found: &Found<'_>| list.iter().any(|w| matches(w, found));
         let missing = |required: &[ExpectedViolation]| {
             let has_run = |name: &str| self.scenario.skipped_checkers().iter().all(|it| it.name() != name);
-            let missing = required.iter().find(|wanted| has_run(&wanted.name) && !findings.iter().any(|f| matches(wanted, f)))?;
+            let missing = required
+                .iter()
+                .find(|wanted| has_run(&wanted.name) && !findings.iter().any(|f| matches(wanted, f)))?;
             Some((
                 Mismatch::Missing(missing.name.clone()),
                 format!("{} was expected and not found", missing.name),

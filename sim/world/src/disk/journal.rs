@@ -29,6 +29,11 @@ impl<'a> Files<'a> {
         if let Body::File(file) = self.body(path)? { Some(file.len()) } else { None }
     }
 
+    /// Returns the length of the prefix of a file that a power loss would keep.
+    pub fn durable_len(self, path: &str) -> Option<u64> {
+        if let Body::File(file) = self.body(path)? { Some(file.len() - file.at_risk()) } else { None }
+    }
+
     /// Returns the bytes of a file from `offset` on.
     pub fn read(self, path: &str, offset: u64) -> Option<Vec<u8>> {
         let len = self.len(path)?.checked_sub(offset)?;

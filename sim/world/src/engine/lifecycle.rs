@@ -82,7 +82,8 @@ impl World {
         if let ProcessFactory::Program(spec) = &self.procs[p as usize].spec.factory {
             return self.open_program(p, spec.clone()).map(Ok);
         }
-        if let Some((distribution, config)) = self.distribution_of(ProcId(p)).zip(self.node_config(ProcId(p))) {
+        if let Some((distribution, config)) = self.distribution_of(ProcId(p)).zip(self.node_config(ProcId(p)))
+        {
             let spec = Arc::new(distribution.program(config));
             return self.open_program(p, spec).map(Ok);
         }
@@ -111,7 +112,11 @@ impl World {
                 match Node::open(config, seed, clocks, Arc::new(StdCodecs), &mut disk) {
                     Ok(node) => {
                         node.check_invariants();
-                        Ok(if is_observed { Slot::Observed(Box::new(node)) } else { Slot::Node(Box::new(node)) })
+                        Ok(if is_observed {
+                            Slot::Observed(Box::new(node))
+                        } else {
+                            Slot::Node(Box::new(node))
+                        })
                     }
                     Err(error) => Err(error.to_string()),
                 }
@@ -148,7 +153,9 @@ impl World {
         let seed = derive_seed(spec.seed, &format!("format/{}/{wipe_count}", proc.name));
         if let Some(distribution) = &setup.distribution {
             let mut files = distribution.format(&setup.config, cluster, seed).into_iter();
-            return files.try_for_each(|(path, content)| host.disk.put(chunks, &path, content).map_err(|e| e.to_string()));
+            return files.try_for_each(|(path, content)| {
+                host.disk.put(chunks, &path, content).map_err(|e| e.to_string())
+            });
         }
         let clocks = host.clock.now(*now);
         let mut disk = DiskPort {

@@ -367,6 +367,10 @@ impl World {
         self.chunks.bytes_held()
     }
 
+    pub fn is_listening(&self, host: u32, port: u16) -> bool {
+        self.net.listeners_on(port).any(|listener| listener == host)
+    }
+
     pub fn links(&self) -> &Links {
         &self.net.links
     }

@@ -58,6 +58,8 @@ pub trait NodeView {
     /// Returns whether a broker has yet to open some of the logs on its disk.
     fn is_loading(&self) -> bool;
 
+    fn has_offline_log_dir(&self) -> bool;
+
     fn quorum_member(&self) -> QuorumMember;
 
     fn log(&self, topic: &str, partition: i32) -> Option<LogView<'_>>;
@@ -116,6 +118,10 @@ impl NodeView for Node {
 
     fn is_loading(&self) -> bool {
         self.replicas().is_some_and(|replicas| replicas.is_loading())
+    }
+
+    fn has_offline_log_dir(&self) -> bool {
+        Node::has_offline_log_dir(self)
     }
 
     fn quorum_member(&self) -> QuorumMember {

@@ -35,7 +35,13 @@ pub enum Observation<'a> {
 /// Derives the events and the state of the nodes of one cluster. It cannot change them.
 pub trait ClusterObserver: Send {
     /// Returns the events of `node` that follow from an observation. `files` are those of its disk.
-    fn observe(&mut self, at: SimTime, node: i32, observation: Observation<'_>, files: Files<'_>) -> Vec<Event>;
+    fn observe(
+        &mut self,
+        at: SimTime,
+        node: i32,
+        observation: Observation<'_>,
+        files: Files<'_>,
+    ) -> Vec<Event>;
 
     /// Returns the view of a node that has started.
     fn node(&self, id: i32) -> &dyn NodeView;
@@ -88,7 +94,8 @@ pub(super) fn handle(
     out: &mut Outputs,
 ) -> Option<Box<(ConnId, Rope)>> {
     let input = input?;
-    let received = if let Input::Frame { conn, frame } = &input { Some(Box::new((*conn, frame.clone()))) } else { None };
+    let received =
+        if let Input::Frame { conn, frame } = &input { Some(Box::new((*conn, frame.clone()))) } else { None };
     node.handle(now, input, disk, out);
     received
 }
@@ -98,7 +105,8 @@ impl World {
     pub fn add_observer(&mut self, observer: Box<dyn ClusterObserver>, nodes: &[ProcId]) {
         for node in nodes {
             let node_id = self.node_config(*node).expect("only a node can be observed").node_id;
-            self.procs[node.0 as usize].observed_as = Some(ObservedAs { observer: self.observers.len(), node_id });
+            self.procs[node.0 as usize].observed_as =
+                Some(ObservedAs { observer: self.observers.len(), node_id });
         }
         self.observers.push(observer);
     }
@@ -118,7 +126,9 @@ impl World {
     /// Tells the observer that a process of a node begins.
     pub(super) fn observe_start(&mut self, p: u32) {
         let proc = &self.procs[p as usize];
-        let (Some(_), Some(config)) = (proc.observed_as, self.node_config(ProcId(p)).cloned()) else { return };
+        let (Some(_), Some(config)) = (proc.observed_as, self.node_config(ProcId(p)).cloned()) else {
+            return;
+        };
         self.hosts[proc.host as usize].disk.take_changes();
         self.observe(p, Observation::Started(&config));
     }

@@ -252,7 +252,9 @@ impl Slot {
     /// Returns true if all ports that the process will ever open are open.
     pub(super) fn has_all_ports_open(&self) -> bool {
         match self {
-            Slot::Node(node) | Slot::Observed(node) => node.listeners().count() == node.all_listeners().count(),
+            Slot::Node(node) | Slot::Observed(node) => {
+                node.listeners().count() == node.all_listeners().count()
+            }
             Slot::Empty | Slot::Client(_) | Slot::Machine(_) | Slot::Program(_) => true,
         }
     }

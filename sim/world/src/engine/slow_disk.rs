@@ -14,7 +14,7 @@ use wire::sans_io::ConnId;
 use wire::sorted::SortedMap;
 
 use super::World;
-use super::process::{InboxItem};
+use super::process::InboxItem;
 use super::step::Step;
 use crate::ProcId;
 use crate::disk::{FaultKind, Stall, Stalls};

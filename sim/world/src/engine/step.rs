@@ -412,7 +412,9 @@ impl World {
                         node.check_invariants();
                     }
                 }
-                Slot::Observed(node) => observed = Some(observed::handle(node, clocks, item.for_node(), &mut disk, out)),
+                Slot::Observed(node) => {
+                    observed = Some(observed::handle(node, clocks, item.for_node(), &mut disk, out))
+                }
                 Slot::Client(process) => {
                     if let Some(input) = item.for_client() {
                         process.handle(clocks, input, &StdCodecs, client_out);

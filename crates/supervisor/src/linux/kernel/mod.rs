@@ -49,7 +49,9 @@ use super::sys::ptrace::{self, Registers};
 use super::tracer::{self, Failure, Result, Tracer};
 use super::vdso::{Clock, SYSCALL_INSTRUCTION};
 use super::{filter, internal, launch, names, sys};
-use crate::protocol::{DiskChange, Error, ExitStatus, Input, Launch, Notice, Output, Resume, Slice, WriteCounts};
+use crate::protocol::{
+    DiskChange, Error, ExitStatus, Input, Launch, Notice, Output, Resume, Slice, WriteCounts,
+};
 use files::Files;
 use process::{Process, Zombie};
 use thread::{State, Thread};
@@ -224,7 +226,9 @@ impl Kernel {
             }
             let can_wait = |output: &Output| match output {
                 Output::Disk(DiskChange::Sync { .. }) => false,
-                Output::Send { .. } | Output::Configure { .. } | Output::Window { .. } | Output::Disk(_) => true,
+                Output::Send { .. } | Output::Configure { .. } | Output::Window { .. } | Output::Disk(_) => {
+                    true
+                }
                 Output::Stdout(_) | Output::Stderr(_) => self.launch.node.is_some(),
                 _ => false,
             };

@@ -83,7 +83,13 @@ impl Kernel {
     }
 
     /// Reports a successful call with the real `paths`. `creates` is true if the first did not exist before.
-    pub(super) fn report_path_change(&mut self, call: &Call, paths: &[PathBuf], change: Change, creates: bool) {
+    pub(super) fn report_path_change(
+        &mut self,
+        call: &Call,
+        paths: &[PathBuf],
+        change: Change,
+        creates: bool,
+    ) {
         if self.launch.node.is_none() {
             return;
         }

@@ -138,8 +138,9 @@ impl Kernel {
 
     fn start_connection(&mut self, id: FileId, remote: SocketAddr) {
         let local = self.set_endpoints(id, remote);
-        let within_program =
-            if self.is_own(remote.ip()) { self.enqueue(remote, local, Peer::Local(id)) } else { None };
+        // The observer has to see what a node's broker sends to its own controller.
+        let stays_inside = self.is_own(remote.ip()) && self.launch.node.is_none();
+        let within_program = if stays_inside { self.enqueue(remote, local, Peer::Local(id)) } else { None };
         let peer = within_program.map(Peer::Local).unwrap_or_else(|| {
             self.files.last_connection += 1;
             let socket = SocketId(self.files.last_connection);

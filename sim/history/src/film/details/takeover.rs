@@ -109,7 +109,8 @@ impl FilmBuilder {
         // A group that the log has lost is dead for its new coordinator.
         let earlier = self.film.groups.iter().zip(&self.film.group_clusters);
         let earlier = earlier.filter(|(_, cluster)| **cluster == self.selected).map(|(group, _)| &**group);
-        let groups = node.group_ids().into_iter().chain(earlier).filter(|id| partition_for(id, count) == number);
+        let groups =
+            node.group_ids().into_iter().chain(earlier).filter(|id| partition_for(id, count) == number);
         for group in groups.map(Arc::from).collect::<BTreeSet<Arc<str>>>() {
             self.record_coordinator(at, &group, proc.0);
             if let Some((_, view)) = node.group(&group) {

@@ -57,8 +57,10 @@ impl<'a> Diagnosis<'a> {
             return Some(self.not_replaced(at, state, leader, reason));
         }
         let (partition, name) = (self.partition_name(at), self.name(leader));
+        let observed = || self.world.node_view(leader)?.log(&at.topic, at.partition)?.leads_in;
         match self.replica(leader, at).map(|replica| replica.role) {
             Some(ReplicaRole::Leader) => None,
+            None if observed().is_some() => None,
             role => Some(match self.offline_dir(leader).filter(|_| role != Some(ReplicaRole::Follower)) {
                 Some(reason) => {
                     Chain::new("leader_offline", format!("the log of {partition} is offline on its leader"))

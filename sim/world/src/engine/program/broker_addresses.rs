@@ -90,7 +90,7 @@ impl World {
     }
 
     pub(super) fn any_broker(&self, spec: &ProgramSpec) -> Option<Port> {
-        let listens = |(host, port): &Port| self.net.listeners_on(*port).any(|listener| listener == *host);
+        let listens = |(host, port): &Port| self.is_listening(*host, *port);
         self.broker_ports(spec).find(listens).or_else(|| self.broker_ports(spec).next())
     }
 

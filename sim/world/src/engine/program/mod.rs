@@ -149,7 +149,9 @@ pub enum ProgramError {
     Yields,
     #[error("made a report that cannot be read ({0}); use a `highwater` executable of the library's version")]
     InvalidReport(String),
-    #[error("has changed /{path} in a way that the simulated disk cannot repeat ({error}); please report this")]
+    #[error(
+        "has changed /{path} in a way that the simulated disk cannot repeat ({error}); please report this"
+    )]
     DiskDiffers { path: String, error: DiskError },
 }
 
@@ -310,7 +312,8 @@ impl World {
     fn prepare_state_dir(&mut self, p: u32, options: &LaunchOptions) -> std::io::Result<Arc<StateDir>> {
         let own = self.procs[p as usize].state_dir.clone();
         let is_first_start = own.is_none();
-        let shared = || options.shares_dir_of.and_then(|owner| self.procs[owner.0 as usize].state_dir.clone());
+        let shared =
+            || options.shares_dir_of.and_then(|owner| self.procs[owner.0 as usize].state_dir.clone());
         let dir = own.or_else(shared).map_or_else(|| StateDir::create().map(Arc::new), Ok)?;
         if let Some(files) = options.files.as_ref().filter(|_| is_first_start || options.node.is_some()) {
             files.write(dir.path())?;

@@ -3,6 +3,9 @@
 //! The host's simulated disk holds the node's data. Each process gets a real copy of it, and `node_disk` repeats the
 //! process's changes. So power losses, wipes and snapshots are those of every other node.
 
+use std::fs::File;
+use std::time::{Duration, UNIX_EPOCH};
+
 use broker_core::config::NodeConfig;
 use broker_core::node::NewCluster;
 use bytes::Bytes;
@@ -13,6 +16,7 @@ use crate::digest::ItemKind;
 use crate::engine::World;
 use crate::engine::process::{ProcState, ProcessFactory};
 use crate::net::ExitKind;
+use crate::time::WALL_EPOCH_MS;
 use crate::{ProcEvent, ProcId, SimEventKind, SimTime};
 
 /// The exit status of a JVM that has shut down after SIGTERM.
@@ -82,7 +86,11 @@ impl World {
         if root.exists() {
             std::fs::remove_dir_all(&root)?;
         }
-        self.export_disk(self.procs[p as usize].host, &root)
+        let host = self.procs[p as usize].host;
+        self.export_disk(host, &root)?;
+        // A simulated disk keeps no times, and the real one must not reach the node.
+        let start_of_run = UNIX_EPOCH + Duration::from_millis(WALL_EPOCH_MS as u64);
+        self.files(host).iter().try_for_each(|path| File::open(root.join(path))?.set_modified(start_of_run))
     }
 
     /// Applies an output that has another meaning for a node than for a user's program. Returns any other.

@@ -35,24 +35,24 @@ impl World {
     }
 
     fn start_node_sync(&mut self, p: u32, path: &str, thread: i32) -> Result<(), DiskError> {
-        for index in indexes_of(path) {
-            // Nothing waits for this sync, which takes no longer than any other.
-            if self.copy_index(p, &index) {
-                with_file(&mut self.disk_port(p), &index, |disk, file| Ok(disk.sync(file)))?;
-            }
+        let mut paths = indexes_of(path);
+        paths.retain(|index| self.copy_index(p, index));
+        for path in paths.iter().map(String::as_str).chain([path]) {
+            let mut disk = self.disk_port(p);
+            let ticket = match with_file(&mut disk, path, |disk, file| Ok(disk.sync(file))) {
+                Err(DiskError::Exists) => disk.sync_dir(path),
+                other => other?,
+            };
+            self.program(p).expect("only a running node has outputs").syncing.insert(ticket, thread);
         }
-        let mut disk = self.disk_port(p);
-        let ticket = match with_file(&mut disk, path, |disk, file| Ok(disk.sync(file))) {
-            Err(DiskError::Exists) => disk.sync_dir(path),
-            other => other?,
-        };
-        self.program(p).expect("only a running node has outputs").syncing.insert(ticket, thread);
         Ok(())
     }
 
-    /// Returns the input that ends a node's wait for a sync.
+    /// Returns the input that ends a thread's wait, if this was the last of its syncs.
     pub(super) fn on_node_synced(&mut self, p: u32, ticket: Ticket) -> Option<Input> {
-        Some(Input::Synced { thread: self.program(p)?.syncing.remove(&ticket)? })
+        let syncing = &mut self.program(p)?.syncing;
+        let thread = syncing.remove(&ticket)?;
+        syncing.values().all(|other| *other != thread).then_some(Input::Synced { thread })
     }
 
     /// Completes the page cache of a node whose process is ending. Other processes have nothing to copy.
@@ -72,7 +72,8 @@ impl World {
             return false;
         };
         let real = self.state_dir(ProcId(p)).expect("the node has been launched").join(DISK_DIR).join(path);
-        let (Some(entries), Some(known)) = (read_index(&real, *entry_bytes), self.file(self.procs[p as usize].host, path))
+        let (Some(entries), Some(known)) =
+            (read_index(&real, *entry_bytes), self.file(self.procs[p as usize].host, path))
         else {
             return false;
         };
@@ -115,9 +116,15 @@ fn apply(disk: &mut dyn Disk, change: DiskChange) -> Result<(), DiskError> {
         DiskChange::Written { path, offset, bytes } => {
             with_file(disk, &path, |disk, file| write(disk, file, offset, bytes))
         }
-        DiskChange::Resized { path, len } => with_file(disk, &path, |disk, file| {
-            if len < disk.len(file)? { disk.truncate(file, len) } else { Ok(()) }
-        }),
+        DiskChange::Resized { path, len } => {
+            with_file(
+                disk,
+                &path,
+                |disk, file| {
+                    if len < disk.len(file)? { disk.truncate(file, len) } else { Ok(()) }
+                },
+            )
+        }
         DiskChange::Sync { .. } => unreachable!("a sync has a thread that waits for it"),
     }
 }
@@ -188,7 +195,8 @@ mod tests {
     #[test]
     fn writes_at_any_offset_give_the_content_of_a_real_file() {
         let mut disk = MemDisk::new();
-        let written = |offset, bytes: &[u8]| DiskChange::Written { path: "f".into(), offset, bytes: bytes.to_vec() };
+        let written =
+            |offset, bytes: &[u8]| DiskChange::Written { path: "f".into(), offset, bytes: bytes.to_vec() };
         let resized = |len| DiskChange::Resized { path: "f".into(), len };
         for (change, expected) in [
             (DiskChange::FileCreated("f".into()), &b""[..]),
@@ -206,7 +214,10 @@ mod tests {
 
     #[test]
     fn only_a_segment_has_indexes() {
-        assert_eq!(indexes_of("a.log-0/0.log.cleaned"), ["a.log-0/0.index.cleaned", "a.log-0/0.timeindex.cleaned"]);
+        assert_eq!(
+            indexes_of("a.log-0/0.log.cleaned"),
+            ["a.log-0/0.index.cleaned", "a.log-0/0.timeindex.cleaned"]
+        );
         assert_eq!(indexes_of("a.log-0/leader-epoch-checkpoint"), [""; 0]);
     }
 }
