@@ -72,11 +72,11 @@ pub fn compare(args: &CompareArgs) -> Result<u8, String> {
             Err((INTERRUPTED, _)) => return Ok(INTERRUPTED),
             Err((_, error)) => return Err(error),
         };
-        check(&file, &fixed, &nodes)?;
+        check(&file, &fixed.file, &nodes)?;
         releases.push(nodes);
     }
     if let Some(path) = &args.save {
-        std::fs::write(path, &fixed.text)
+        std::fs::write(path, &fixed.file.text)
             .map_err(|error| format!("error: {} cannot be written: {error}", path.display()))?;
     }
     let threads = pool::threads(args.jobs).map_err(|error| format!("error: {error}"))?;

@@ -17,6 +17,13 @@ pub enum FixError {
     Schedule(#[from] ScheduleError),
 }
 
+/// A scenario in which nothing is left to chance that Kafka would choose differently.
+pub struct Fixed {
+    pub file: ScenarioFile,
+    /// True if a step had `covered`.
+    pub was_covered: bool,
+}
+
 /// Returns a file without variants, with the choices of one run of the core: the values of `swarm`, the faults of
 /// `chaos`, and the replicas of the declared topics. `covered` is removed, since Kafka does not show what it needs.
 pub fn fix(
@@ -24,12 +31,12 @@ pub fn fix(
     variant: Option<&str>,
     overrides: &[String],
     options: &RunOptions,
-) -> Result<ScenarioFile, FixError> {
+) -> Result<Fixed, FixError> {
     let options = RunOptions { film: true, ignore_failed_expectations: true, ..options.clone() };
     let outcome = runner::run(&file.with_overrides(variant, overrides)?, &options)?;
     let document = chaos::with_drawn_options(&file.document(variant, overrides)?, &outcome.report);
     let mut document = chaos::fixed(&document, &outcome.report.schedule)?;
-    remove_covered(&mut document["steps"]);
+    let was_covered = remove_covered(&mut document["steps"]);
     let film = outcome.film.expect("the run was filmed");
     if let Some(topics) = document.get_mut("topics") {
         assign_replicas(topics, None, &film);
@@ -42,16 +49,19 @@ pub fn fix(
     let text = serde_json::to_string_pretty(&document).expect("a JSON value always serializes");
     let mut fixed = scenario::parse_generated(&file.path, text + "\n")?;
     fixed.program_host.clone_from(&file.program_host);
-    Ok(fixed)
+    Ok(Fixed { file: fixed, was_covered })
 }
 
-fn remove_covered(steps: &mut Value) {
+/// Returns whether there was any.
+fn remove_covered(steps: &mut Value) -> bool {
+    let mut found = false;
     for step in steps.as_array_mut().into_iter().flatten().filter_map(Value::as_object_mut) {
-        step.shift_remove("covered");
+        found |= step.shift_remove("covered").is_some();
         if let Some(repeated) = step.get_mut("repeat").and_then(|repeat| repeat.get_mut("steps")) {
-            remove_covered(repeated);
+            found |= remove_covered(repeated);
         }
     }
+    found
 }
 
 fn assign_replicas(topics: &mut Value, cluster: Option<&str>, film: &Film) {

@@ -12,13 +12,13 @@ use std::sync::Arc;
 
 use rayon::prelude::*;
 use reports::{RunReport, Verdict};
-use scenario::{Scenario, ScenarioFile};
+use scenario::Scenario;
 use serde::Serialize;
 use sim::runner::handle::Handle;
 use sim::runner::{self, RunError, RunOptions};
 use world::ObservedNodes;
 
-pub use fixing::{FixError, fix};
+pub use fixing::{FixError, Fixed, fix};
 use outcomes::{CoreOutcomes, Outcomes};
 
 /// The result of a comparison. The names of the fields are those of its JSON.
@@ -75,14 +75,13 @@ pub struct Options {
     pub handle: Arc<Handle>,
 }
 
-/// Compares `file`, in which [`fix`] has left nothing to chance that Kafka would choose differently. The runs use the
-/// current thread pool. Returns `None` if it is interrupted.
+/// Compares the outcomes of a scenario. The runs use the current thread pool. Returns `None` if it is interrupted.
 pub fn compare(
-    file: &ScenarioFile,
+    fixed: &Fixed,
     releases: &[ObservedNodes],
     options: &Options,
 ) -> Result<Option<Comparison>, RunError> {
-    let on_core = file.variant(None).expect("a parsed file is valid without a variant");
+    let on_core = fixed.file.variant(None).expect("a parsed file is valid without a variant");
     let on = |nodes: &ObservedNodes| Scenario { observed_nodes: Some(nodes.clone()), ..on_core.clone() };
     let run_release = |nodes: &ObservedNodes| run(&on(nodes), options.seed, options);
     let of_releases: Vec<(RunReport, Outcomes)> =
@@ -101,7 +100,11 @@ pub fn compare(
         };
         core.extend(batch.into_par_iter().map(run_core).collect::<Result<Vec<_>, _>>()?);
     }
-    Ok((!options.handle.is_stopped()).then(|| summarize(&first, &core, &of_releases)))
+    let mut comparison = summarize(&first, &core, &of_releases);
+    if fixed.was_covered {
+        comparison.not_compared.insert(0, "\"covered\", which was removed from the steps".to_owned());
+    }
+    Ok((!options.handle.is_stopped()).then_some(comparison))
 }
 
 fn run(scenario: &Scenario, seed: u64, options: &Options) -> Result<(RunReport, Outcomes), RunError> {

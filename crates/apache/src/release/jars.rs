@@ -176,9 +176,11 @@ mod tests {
         let home = tempfile::tempdir().unwrap();
         fs::create_dir(home.path().join("libs")).unwrap();
         let add = |name: &str| fs::write(home.path().join("libs").join(name), "").unwrap();
-        ["kafka_2.12-3.9.1.jar", "kafka_2.12-3.9.1-sources.jar", "connect-api-3.9.1.jar", "README"].map(add);
+        ["kafka_2.12-3.9.1.jar", "kafka_2.12-3.9.1-sources.jar", "connect-api-3.9.1.jar", "README"]
+            .into_iter()
+            .for_each(add);
         assert!(matches!(Jars::find(home.path()), Err(ReleaseError::NoLogging(_))));
-        ["log4j-slf4j-impl-2.25.4.jar", "slf4j-reload4j-1.7.36.jar"].map(add);
+        ["log4j-slf4j-impl-2.25.4.jar", "slf4j-reload4j-1.7.36.jar"].into_iter().for_each(add);
         assert_eq!(
             Jars::find(home.path()).unwrap().names,
             ["kafka_2.12-3.9.1.jar", "slf4j-reload4j-1.7.36.jar"]
