@@ -239,8 +239,7 @@ fn early_high_watermark(events: &Events) -> Option<String> {
             if let Event::HighWatermarkAdvanced { partition, to, .. }
             | Event::BecameLeader { partition, high_watermark: to, .. } = event
             {
-                let known = reached.entry((*node, partition)).or_default();
-                *known = (*known).max(*to);
+                reached.insert((*node, partition), *to);
             }
         }
         let known = reached.get(&(*node, partition));

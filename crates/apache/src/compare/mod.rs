@@ -32,7 +32,7 @@ pub struct Comparison {
     pub core: Run,
     pub releases: Vec<ReleaseRun>,
     pub differences: Vec<Difference>,
-    /// Checkers that cannot judge Kafka, and partitions that no seed of the core has placed on the same brokers.
+    /// Such as checkers that cannot judge Kafka, and partitions that too few seeds have placed on the same brokers.
     pub not_compared: Vec<String>,
 }
 
@@ -146,6 +146,8 @@ fn summarize(first: &RunReport, core: &CoreOutcomes, of_releases: &[(RunReport, 
         of_releases.iter().flat_map(|(_, outcomes)| core.unplaced(outcomes)).collect();
     unplaced.sort();
     unplaced.dedup();
+    let ends_early = of_releases.iter().any(|(_, outcomes)| outcomes.has_skipped_final_checks());
+    let final_checks = ends_early.then(|| "the checks after the first failed one of \"finally\"".to_owned());
     Comparison {
         scenario: first.scenario.clone(),
         seed: first.seed,
@@ -159,6 +161,6 @@ fn summarize(first: &RunReport, core: &CoreOutcomes, of_releases: &[(RunReport, 
             })
             .collect(),
         differences: subjects.into_iter().map(difference).collect(),
-        not_compared: unplaced.into_iter().chain(skipped).collect(),
+        not_compared: final_checks.into_iter().chain(unplaced).chain(skipped).collect(),
     }
 }

@@ -19,11 +19,17 @@ const FAILS: &str = "fails";
 /// The value of a subject that a run does not have.
 const NONE: &str = "none";
 
+const MIN_PLACED_SEEDS: usize = 10;
+
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Subject {
     Verdict,
-    /// With its index and its verb.
-    Step(usize, &'static str),
+    /// Indexes begin again in each `repeat`. The line is that of the fixed scenario, which has one step on each at most.
+    Step {
+        line: usize,
+        index: usize,
+        verb: &'static str,
+    },
     FinalChecks,
     /// Of a node.
     Halt(String),
@@ -41,7 +47,9 @@ impl fmt::Display for Subject {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Subject::Verdict => f.write_str("the verdict, apart from expectations"),
-            Subject::Step(index, verb) => write!(f, "step {index} ({verb})"),
+            Subject::Step { line, index, verb } => {
+                write!(f, "step {index} ({verb}), line {line} of the file of --save")
+            }
             Subject::FinalChecks => f.write_str("a failed check after the last step"),
             Subject::Halt(node) => write!(f, "a halt of {node}"),
             Subject::Acknowledged(client) => write!(f, "acknowledged messages of {client}"),
@@ -128,9 +136,14 @@ impl Outcomes {
         self.values.get(subject).map_or(NONE, |(value, _)| value)
     }
 
+    /// A run ends at the first failed check after its last step.
+    pub fn has_skipped_final_checks(&self) -> bool {
+        self.values.contains_key(&Subject::FinalChecks)
+    }
+
     fn add_steps(&mut self, report: &RunReport) {
         for step in &report.steps {
-            let subject = Subject::Step(step.index, step.verb.word());
+            let subject = Subject::Step { line: step.line, index: step.index, verb: step.verb.word() };
             // A step in a `repeat` fails if it does so once.
             match step.held.filter(|_| self.value(&subject) != FAILS) {
                 Some(true) => self.set(subject, HOLDS, ""),
@@ -240,7 +253,7 @@ impl CoreOutcomes {
         for subject in BTreeSet::from_iter(all().flat_map(|run| run.values.keys())) {
             let values = BTreeSet::from_iter(self.0.iter().map(|run| run.value(subject)));
             // The verdict says why a run has ended early.
-            let is_not_reached = matches!(subject, Subject::Step(..)) && other.value(subject) == NONE;
+            let is_not_reached = matches!(subject, Subject::Step { .. }) && other.value(subject) == NONE;
             if !values.contains(other.value(subject)) && !is_not_reached {
                 found.insert(subject.clone(), Vec::from_iter(values).join(" or "));
             }
@@ -250,7 +263,7 @@ impl CoreOutcomes {
                 self.outage_difference(name, other).map(|range| (Subject::Outage(name.clone()), range)),
             );
         }
-        for (name, sequence) in &other.partitions {
+        for (name, sequence) in other.partitions.iter().filter(|(name, it)| self.is_placed_often(name, it)) {
             found.extend(
                 self.sequence_difference(name, sequence).map(|text| (Subject::Partition(name.clone()), text)),
             );
@@ -269,9 +282,10 @@ impl CoreOutcomes {
         let seconds = |run: &Outcomes| run.outages.get(name).copied().unwrap_or(0.0);
         let shortest = self.0.iter().map(seconds).fold(f64::INFINITY, f64::min);
         let longest = self.0.iter().map(seconds).fold(0.0, f64::max);
-        let is_like = (shortest - OUTAGE_TOLERANCE..=longest + OUTAGE_TOLERANCE).contains(&seconds(other));
+        let is_like = self.0.iter().any(|run| (seconds(run) - seconds(other)).abs() <= OUTAGE_TOLERANCE);
+        let gap = if (shortest..longest).contains(&seconds(other)) { ", but never near Kafka's" } else { "" };
         (!is_like).then(|| {
-            if longest == 0.0 { NONE.to_owned() } else { format!("{shortest:.1} s to {longest:.1} s") }
+            if longest == 0.0 { NONE.to_owned() } else { format!("{shortest:.1} s to {longest:.1} s{gap}") }
         })
     }
 
@@ -279,6 +293,11 @@ impl CoreOutcomes {
     fn placed_like(&self, name: &str, other: &Sequence) -> Vec<&Sequence> {
         let sequences = self.0.iter().filter_map(|run| run.partitions.get(name));
         sequences.filter(|sequence| sequence.first_replicas == other.first_replicas).collect()
+    }
+
+    /// In a few seeds, what happens by chance cannot be told from what happens always or never.
+    fn is_placed_often(&self, name: &str, other: &Sequence) -> bool {
+        self.placed_like(name, other).len() >= MIN_PLACED_SEEDS.min(self.0.len())
     }
 
     fn sequence_difference(&self, name: &str, other: &Sequence) -> Option<String> {
@@ -298,11 +317,14 @@ impl CoreOutcomes {
         Some(format!("{example}; {}", unknown.or_else(missing).or_else(ending)?))
     }
 
-    /// Returns the partitions of `other` that no seed has placed on the same brokers.
+    /// Returns what cannot be compared with these seeds: partitions that too few have placed on the same brokers.
     pub fn unplaced<'a>(&'a self, other: &'a Outcomes) -> impl Iterator<Item = String> {
-        let unplaced =
-            other.partitions.iter().filter(|(name, sequence)| self.placed_like(name, sequence).is_empty());
-        unplaced.map(|(name, _)| name.clone())
+        let is_open = |(name, it): &(&String, &Sequence)| {
+            let has_match =
+                !self.placed_like(name, it).is_empty() && self.sequence_difference(name, it).is_none();
+            !has_match && !self.is_placed_often(name, it)
+        };
+        other.partitions.iter().filter(is_open).map(|(name, _)| name.clone())
     }
 }
 
@@ -354,6 +376,21 @@ mod tests {
         let found = differences(&core, &run(&[1], 0.0, 0));
         assert_eq!(found.len(), 3);
         assert!(found[2].ends_with("always 1 [1] -> 2 [2]"), "{found:?}");
+    }
+
+    #[test]
+    fn an_outage_between_those_of_the_seeds_is_a_difference() {
+        let core = CoreOutcomes(vec![run(&[1], 0.0, 0), run(&[1], 30.0, 0)]);
+        let expected = "the longest outage of shop: 0.0 s to 30.0 s, but never near Kafka's";
+        assert_eq!(differences(&core, &run(&[1], 15.0, 0)), [expected]);
+    }
+
+    #[test]
+    fn a_few_seeds_with_the_same_brokers_can_confirm_a_sequence_but_not_refute_it() {
+        let core = CoreOutcomes(vec![run(&[1, 2], 0.0, 0), run(&[2, 3], 0.0, 0)]);
+        assert_eq!(core.unplaced(&run(&[2, 3], 0.0, 0)).count(), 0);
+        assert_eq!(differences(&core, &run(&[2, 1], 0.0, 0)), [""; 0]);
+        assert_eq!(core.unplaced(&run(&[2, 1], 0.0, 0)).count(), 1);
     }
 
     #[test]

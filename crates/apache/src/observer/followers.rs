@@ -41,21 +41,25 @@ impl Followers {
         }
     }
 
+    /// `log_end` is the leader's.
     pub fn on_isr_requested(
         &mut self,
         state: &PartitionRegistration,
+        log_end: i64,
         partition_epoch: i32,
         members: Vec<i32>,
     ) {
-        let known = self.isr(state);
-        if known.0 == partition_epoch {
-            let removed: Vec<i32> = known.1.iter().copied().filter(|id| !members.contains(id)).collect();
+        if self.requested.partition_epoch == Some(partition_epoch) {
+            return self.requested.members.extend(members);
+        }
+        let (known_epoch, isr) = self.isr(state);
+        // A request can wait for the controller while the follower catches up.
+        let is_removed = |id: &i32| !members.contains(id) && self.fetched.get(id) != Some(&log_end);
+        if known_epoch == partition_epoch {
+            let removed: Vec<i32> = isr.iter().copied().filter(is_removed).collect();
             self.lagging.extend(removed);
         }
-        match self.requested.partition_epoch == Some(partition_epoch) {
-            true => self.requested.members.extend(members),
-            false => self.requested = Isr { partition_epoch: Some(partition_epoch), members },
-        }
+        self.requested = Isr { partition_epoch: Some(partition_epoch), members };
     }
 
     pub fn on_isr_accepted(&mut self, partition_epoch: i32, members: Vec<i32>) {

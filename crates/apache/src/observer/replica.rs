@@ -388,7 +388,7 @@ impl Replica {
 
     pub fn on_isr_requested(&mut self, broker: Broker<'_>, partition_epoch: i32, isr: Vec<i32>) {
         if let Some(state) = self.registration(broker.image) {
-            self.followers.on_isr_requested(state, partition_epoch, isr);
+            self.followers.on_isr_requested(state, self.log.end, partition_epoch, isr);
         }
     }
 
