@@ -8,8 +8,9 @@ use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
 /// The crates whose manifests and `src` directories are hashed.
-const CRATES: [&str; 22] = [
+const CRATES: [&str; 23] = [
     "crates/allocator",
+    "crates/apache",
     "broker-core",
     "crates/client",
     "crates/codecs",

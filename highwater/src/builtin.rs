@@ -4,7 +4,7 @@ use include_dir::{Dir, include_dir};
 
 /// The folders of `scenarios`, except `programs`: those scenarios need the files beside them, and its libraries and
 /// binaries must not be embedded.
-static FOLDERS: [(&str, Dir<'_>); 11] = [
+static FOLDERS: [(&str, Dir<'_>); 12] = [
     ("anomalies", include_dir!("$CARGO_MANIFEST_DIR/../scenarios/anomalies")),
     ("bench", include_dir!("$CARGO_MANIFEST_DIR/../scenarios/bench")),
     ("chaos", include_dir!("$CARGO_MANIFEST_DIR/../scenarios/chaos")),
@@ -16,6 +16,7 @@ static FOLDERS: [(&str, Dir<'_>); 11] = [
     ("labs", include_dir!("$CARGO_MANIFEST_DIR/../scenarios/labs")),
     ("matrix", include_dir!("$CARGO_MANIFEST_DIR/../scenarios/matrix")),
     ("single-faults", include_dir!("$CARGO_MANIFEST_DIR/../scenarios/single-faults")),
+    ("upgrades", include_dir!("$CARGO_MANIFEST_DIR/../scenarios/upgrades")),
 ];
 
 /// Looks up a scenario by name (`kill-broker-1`). Returns its path in the source tree and its text.

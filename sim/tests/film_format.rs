@@ -19,6 +19,8 @@ fn film_of(lab: &str) -> Value {
     let options = RunOptions::of_seed(7);
     let mut outcome = runner::run(&scenario, &RunOptions { film: true, ..options.clone() }).unwrap();
     search::explain::explain(&scenario, &options, &outcome.findings, &mut outcome.report, false).unwrap();
+    // A run on Apache Kafka needs Java, and its film differs only in this.
+    outcome.report.scope.kafka_version = (lab == "unclean-election").then(|| "4.3.1".to_owned());
     let about = FilmMetadata {
         program: "test",
         scenario: &scenario,

@@ -6,13 +6,14 @@ use std::path::Path;
 use crate::{builtin, source};
 
 /// Folders of `scenarios/` with their headings, in the order of the list.
-const GROUPS: [(&str, &str); 11] = [
+const GROUPS: [(&str, &str); 12] = [
     ("labs", "Labs: lessons for a class"),
     ("course", "Course: the exercises of docs/course, each checks its own result"),
     ("incidents", "Incidents: outages in production, each with a variant that repairs it"),
     ("anomalies", "Anomalies: what can go wrong, each with a variant that fixes it"),
     ("chaos", "Chaos: random faults, drawn from the seed"),
     ("single-faults", "Single faults: one kind of fault at a time"),
+    ("upgrades", "Upgrades: where releases of Apache Kafka differ, for `highwater compare`"),
     ("kills", "Kills: groups and transactions while processes are killed"),
     ("matrix", "Matrix: the workloads of `highwater matrix`"),
     ("explore", "Explore: the workloads in which mutants are searched"),

@@ -26,7 +26,7 @@ const EXAMPLES: &[(&str, &str, &str)] = &[
     ("audit", "Audit the cluster of a compose file", "docker-compose.yml"),
     ("audit", "Accept one risk, and allow outages of a minute", "kafka.yaml --skip wipe-controller-101 --max-outage 1m"),
     ("audit", "Show the run of one fault", "kafka.yaml --replay kill-broker-1"),
-    ("compare", "See what an upgrade changes", "last-replica.json --kafka 3.9.1 --kafka 4.3.1"),
+    ("compare", "See what an upgrade changes", "last-replica --kafka 3.9.1 --kafka 4.3.1"),
     ("matrix", "Compare acks=1 and acks=all on three replicas", "--replicas 3 --min-isr 2 --flush no --seeds 1..20"),
     ("check", "Check a history that `run --edn` or Jepsen wrote", "history.edn"),
     ("check", "Accept duplicates", "history.edn --allow duplicate"),
