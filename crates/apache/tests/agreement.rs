@@ -227,6 +227,14 @@ fn disagreements(events: &Events, agreed: &mut BTreeMap<&'static str, usize>) ->
     found
 }
 
+fn high_watermark_of(seen: &Seen) -> Option<((i32, &TopicPartition), i64)> {
+    match &seen.event {
+        Event::HighWatermarkAdvanced { partition, to, .. }
+        | Event::BecameLeader { partition, high_watermark: to, .. } => Some(((seen.node, partition), *to)),
+        _ => None,
+    }
+}
+
 /// Returns a leader's high watermark that was derived before the leader had reached it.
 fn early_high_watermark(events: &Events) -> Option<String> {
     // A node applies metadata a moment after it has received it, unless it ends or is paused just then.
@@ -235,21 +243,20 @@ fn early_high_watermark(events: &Events) -> Option<String> {
     let mut reported = events.reported.iter().peekable();
     for Seen { at, node, event } in &events.derived {
         let Event::HighWatermarkAdvanced { partition, to, as_leader: true, .. } = event else { continue };
-        while let Some(Seen { node, event, .. }) = reported.next_if(|seen| seen.at <= *at + moment) {
-            if let Event::HighWatermarkAdvanced { partition, to, .. }
-            | Event::BecameLeader { partition, high_watermark: to, .. } = event
-            {
-                reached.insert((*node, partition), *to);
-            }
+        while let Some(seen) = reported.next_if(|seen| seen.at < *at) {
+            reached.extend(high_watermark_of(seen));
         }
-        let known = reached.get(&(*node, partition));
+        // It falls again if the node follows a new leader that has a lower one.
+        let soon = reported.clone().take_while(|seen| seen.at <= *at + moment).filter_map(high_watermark_of);
+        let soon = soon.filter(|(replica, _)| *replica == (*node, partition)).map(|(_, offset)| offset);
+        let known = soon.chain(reached.get(&(*node, partition)).copied()).max();
         let goes_on = || {
             reported
                 .clone()
                 .take_while(|seen| seen.at <= *at + shortest_absence)
                 .any(|seen| seen.node == *node)
         };
-        if known.is_none_or(|known| known < to) && goes_on() {
+        if known.is_none_or(|known| known < *to) && goes_on() {
             return Some(format!(
                 "HighWatermarkAdvanced was early: at {at} on node {node}: {partition} {to}, not {known:?}"
             ));
