@@ -192,10 +192,20 @@ pub fn command() -> clap::Command {
 
 /// Formatting the help of all commands costs half as much as a short run, so only an error or `--help` pays for it.
 fn parse(arguments: &[OsString]) -> Result<Cli, clap::Error> {
+    if let Some(args) = parse_run(arguments) {
+        return Ok(Cli { command: Some(Command::Run(args)) });
+    }
     Cli::try_parse_from(arguments).or_else(|_| {
         let matches = command().try_get_matches_from(arguments)?;
         Cli::from_arg_matches(&matches)
     })
+}
+
+/// Returns the options of a valid `run`. Defining those of all other commands costs a tenth of a short run.
+fn parse_run(arguments: &[OsString]) -> Option<run::RunArgs> {
+    let words = arguments.get(1..).filter(|words| words.first().is_some_and(|name| name == "run"))?;
+    let command = <run::RunArgs as clap::Args>::augment_args(clap::Command::new("run"));
+    run::RunArgs::from_arg_matches(&command.try_get_matches_from(words).ok()?).ok()
 }
 
 /// Runs the command line of this process.
