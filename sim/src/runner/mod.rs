@@ -132,7 +132,7 @@ pub struct Outcome {
     pub steps: experiment::StepLog,
     /// The reason why the run ended early, or a final expectation that did not hold.
     pub failure: Option<RunFailure>,
-    /// What [`RunOptions::ignore_failed_expectations`] has let pass after the last step.
+    /// A failure after the last step that [`RunOptions::ignore_failed_expectations`] has suppressed.
     pub ignored_failure: Option<RunFailure>,
     /// Decides the verdict unless the run has a `failure`.
     pub mismatch: Option<Mismatch>,

@@ -55,7 +55,7 @@ pub struct ReleaseRun {
 #[derive(Clone, Debug, Serialize)]
 pub struct Difference {
     pub subject: String,
-    /// What the seeds of the core have.
+    /// The values seen in the core's seeds.
     pub core: String,
     /// In the order of [`Comparison::releases`].
     pub releases: Vec<Observed>,
@@ -108,7 +108,7 @@ pub fn compare(
 }
 
 fn run(scenario: &Scenario, seed: u64, options: &Options) -> Result<(RunReport, Outcomes), RunError> {
-    // What follows a failed expectation is worth comparing too.
+    // Continue after a failed expectation, so that later steps are compared too.
     let handle = Some(options.handle.clone());
     let run =
         RunOptions { film: true, ignore_failed_expectations: true, handle, ..RunOptions::of_seed(seed) };

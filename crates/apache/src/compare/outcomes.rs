@@ -102,7 +102,7 @@ impl fmt::Display for Sequence {
 
 #[derive(Clone, Debug, Default)]
 pub struct Outcomes {
-    /// What is compared, and the detail that is only shown.
+    /// The compared value, and a detail for display only.
     values: BTreeMap<Subject, (String, String)>,
     /// In seconds.
     outages: BTreeMap<String, f64>,
@@ -295,7 +295,7 @@ impl CoreOutcomes {
         sequences.filter(|sequence| sequence.first_replicas == other.first_replicas).collect()
     }
 
-    /// In a few seeds, what happens by chance cannot be told from what happens always or never.
+    /// Returns whether enough seeds have this placement. With too few, a chance transition would look mandatory.
     fn is_placed_often(&self, name: &str, other: &Sequence) -> bool {
         self.placed_like(name, other).len() >= MIN_PLACED_SEEDS.min(self.0.len())
     }

@@ -26,7 +26,7 @@ const DECODED: [ApiKey; 15] = [
     ApiKey::OffsetDelete,
 ];
 
-/// What a response does not repeat of its request.
+/// The fields of a request that are needed to interpret its response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Asked {
     #[default]

@@ -20,9 +20,9 @@ pub struct Followers {
     broker_epochs: SortedMap<i32, i64>,
     /// The replicas that are not caught up for certain, until their next fetch.
     lagging: BTreeSet<i32>,
-    /// What the leader has asked for. It waits for these members meanwhile.
+    /// The ISR of the pending AlterPartition request. The leader already waits for its members.
     requested: Isr,
-    /// What the controller has answered. That can arrive before the metadata.
+    /// The ISR of the last AlterPartition response, which can arrive before the metadata record.
     accepted: Isr,
 }
 

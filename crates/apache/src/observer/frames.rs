@@ -1,4 +1,4 @@
-//! What the requests and responses of a node say about it.
+//! Updates a node's observed state from its requests and responses.
 
 use broker_core::event::{Event, FenceReason, TopicPartition};
 use broker_core::raft::METADATA_TOPIC;

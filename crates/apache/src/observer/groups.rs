@@ -46,7 +46,7 @@ struct Group {
     is_deletion_requested: bool,
 }
 
-/// What one batch does to a group.
+/// The changes that one batch makes to a group.
 #[derive(Default)]
 struct Touched {
     has_group_record: bool,
@@ -242,7 +242,7 @@ impl Groups {
 
     pub fn on_joined(&mut self, step: &mut Step<'_>, id: &str, joined: &JoinGroupResponse<'_>) {
         let id = Arc::from(id);
-        // Only the leader is told the members.
+        // Only the group leader's response lists the members.
         let Some(group) =
             self.classic(&id).filter(|it| it.generation < joined.generation_id && !joined.members.is_empty())
         else {

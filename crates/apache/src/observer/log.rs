@@ -51,7 +51,7 @@ impl Segment {
     }
 }
 
-/// What has happened to a log since it was last read.
+/// The changes to a log since it was last read.
 #[derive(Debug, Default)]
 pub struct LogChange {
     /// The log end offset before and after a truncation, which precedes the appends.

@@ -18,7 +18,7 @@ use world::SimTime;
 
 use super::log::for_each_record;
 
-/// What a broker has asked of the controller last.
+/// Fields of a broker's last registration and heartbeat.
 #[derive(Clone, Copy, Debug)]
 pub struct BrokerWishes {
     /// The epoch of its previous process, if that has shut down cleanly.

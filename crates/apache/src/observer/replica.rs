@@ -19,7 +19,7 @@ use super::coordinator::Coordinator;
 use super::followers::Followers;
 use super::log::{BatchKind, Log, Stored};
 
-/// What a replica needs to know of its broker.
+/// The configuration and metadata of a replica's broker.
 #[derive(Clone, Copy)]
 pub struct Broker<'a> {
     pub config: &'a NodeConfig,

@@ -60,7 +60,7 @@ pub enum Source {
     Maven(String),
 }
 
-/// What loading a release needs from its caller.
+/// The caller's context for loading a release.
 pub struct Context<'a> {
     pub supervisor: SupervisorCommand,
     /// Stops the preparation.

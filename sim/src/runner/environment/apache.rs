@@ -1,4 +1,4 @@
-//! What a run on Apache Kafka's nodes in the simulator supports, and what it has to report about them.
+//! Capabilities, start-up errors, logs and warnings of Apache Kafka's nodes in the simulator.
 
 use std::fmt::Write;
 

@@ -48,7 +48,7 @@ pub struct LogLine {
     pub text: String,
 }
 
-/// What the processes of a node have printed. It is no part of the digest.
+/// The output of a node's processes. It is not part of the digest.
 #[derive(Clone, Debug, Default)]
 pub struct NodeLog {
     pub lines: Vec<LogLine>,
