@@ -2,8 +2,8 @@
 //! and the coordinator computes the assignment.
 //!
 //! [`state`] holds the persisted state and `heartbeat` updates it. [`assignor`] and [`reconcile`] are pure
-//! functions. `compat` supports classic members and migrates groups between the two types. Follows the
-//! consumer part of Kafka's `GroupMetadataManager`.
+//! functions. `compat` supports classic members, and `migration` converts groups between the two types. Follows
+//! the consumer part of Kafka's `GroupMetadataManager`.
 //!
 //! Each call produces records, and the state changes only by replaying them. One call therefore makes at most
 //! one write per group.
@@ -11,6 +11,7 @@
 pub mod assignor;
 mod compat;
 mod heartbeat;
+mod migration;
 pub mod reconcile;
 mod records;
 pub mod state;

@@ -24,10 +24,10 @@ use super::super::membership::Sender;
 use super::super::rebalance::map_append_error;
 use super::super::{GroupShard, classic};
 use super::assignor::Partitions;
-use super::compat;
 use super::records::*;
 use super::state::*;
 use super::{Cx, PendingWrite, assignors, session_timeout};
+use super::{compat, migration};
 use crate::config::GroupSetting;
 use crate::coordinator::runtime::Records;
 use crate::net::RequestToken;
@@ -240,7 +240,7 @@ impl GroupShard {
             known.and_then(|group| group.members.get(&heartbeat.member)).map(|m| m.assigned.clone());
         let id = group.id.clone();
         if upgrade {
-            let sessions = compat::classic_sessions(group);
+            let sessions = migration::classic_sessions(group);
             self.classic.fail_parked_requests(cx, &id, ErrorCode::REBALANCE_IN_PROGRESS);
             self.start_sessions(cx, &id, sessions);
         }
@@ -356,7 +356,7 @@ impl GroupShard {
         let leaving: Vec<Arc<str>> = removed.iter().map(|(member, _)| member.clone()).collect();
         let mut records = cx.records();
         if self.may_downgrade(cx, group, &leaving) {
-            compat::push_downgrade(cx, group, &leaving, None, &mut records);
+            migration::push_downgrade(cx, group, &leaving, None, &mut records);
             // The departing member also gets its response.
             let pending = PendingWrite { group: id.clone(), response, joined: Vec::new(), left: removed };
             self.write_consumer(cx, records, pending);
@@ -420,7 +420,7 @@ impl GroupShard {
             push_classic_tombstone(records, id);
             return Ok((Some(ConsumerGroup::new(Arc::from(id))), true));
         }
-        let group = compat::upgrade(cx, classic)?;
+        let group = migration::upgrade(cx, classic)?;
         push_classic_tombstone(records, id);
         push_group(records, &group);
         Ok((Some(group), true))
