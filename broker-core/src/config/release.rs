@@ -1,4 +1,4 @@
-//! What differs between the releases of Kafka in the features that decide durability and availability.
+//! The differences between the releases of Kafka in the features that decide durability and availability.
 //!
 //! A node always has the code of the newest release. [`RELEASES`] selects the feature levels with which a cluster is
 //! formatted, and the few rules and defaults that have changed. `tests/interop/releases` compares each row with that

@@ -60,7 +60,7 @@ impl Setting {
         }
     }
 
-    /// Sets the name by which the file knows the setting.
+    /// Sets the name that the setting has in the file.
     pub fn written_as(self, written: impl Into<String>) -> Setting {
         Setting { written: written.into(), ..self }
     }
@@ -95,7 +95,7 @@ pub struct Version {
     pub location: Location,
 }
 
-/// How a setting is added to a server's definition.
+/// The syntax that adds a setting to a server's definition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Spelling {
     /// Under Kafka's name.
@@ -131,7 +131,7 @@ pub struct Server {
     pub version: Option<Version>,
     /// The id with which its storage is formatted, if the files decide that.
     pub cluster_id: Option<Setting>,
-    /// The zone in which it runs, whether or not Kafka knows it.
+    /// The zone in which it runs, with or without `broker.rack`.
     pub zone: Option<String>,
     /// The place of a rule that spreads its pod over zones.
     pub spread_constraint: Option<Location>,
@@ -142,7 +142,7 @@ pub struct Server {
     /// True if only its id is known, so that an absent setting need not have Kafka's default.
     pub has_unknown_settings: bool,
     pub spelling: Spelling,
-    /// Where further settings go, if not at the start of its definition.
+    /// The place for further settings, if it is not the start of its definition.
     pub settings_location: Option<Location>,
 }
 
@@ -240,7 +240,7 @@ pub struct Topic {
     pub replication_factor: Option<u32>,
     /// Replicas of each partition, if given explicitly.
     pub assignment: Option<Vec<Vec<i32>>>,
-    /// Where the number or the assignment of the replicas is written.
+    /// The place of the replication factor or the replica assignment.
     pub replicas_source: Option<Setting>,
     pub config: Vec<Setting>,
     /// The address or the name of the server at which the topic is created.

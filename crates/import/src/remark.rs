@@ -1,10 +1,10 @@
-//! What the import has changed, and what it has found to be broken.
+//! Remarks on the changes that an import makes, and on the defects that it finds.
 
 use std::fmt;
 
 use crate::Location;
 
-/// What a remark means for a verdict on the scenario.
+/// The effect of a remark on the scenario's verdict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RemarkKind {
     /// A change that alters no verdict on durability or availability.

@@ -95,7 +95,7 @@ impl RunningCluster {
 
     /// Returns the newest release whose new clusters have no more features than this one. An upgrade enables none.
     fn version(&self, location: &Location) -> Option<Version> {
-        /// Stands for all releases before the oldest that the core knows.
+        /// Represents all releases before the oldest that the core supports.
         const OLDER: (u32, u32) = (3, 6);
         let (level, has_elr) = self.features?;
         let mut releases = RELEASES.into_iter().filter(|release| release.has_elr() == has_elr);

@@ -1,4 +1,4 @@
-//! Decides which version of Kafka a cluster runs as, and says where that is an assumption.
+//! Decides which version of Kafka a cluster runs as, and reports each assumption.
 
 use broker_core::config::Release;
 

@@ -1,4 +1,4 @@
-//! Where the values of a scenario's cluster are written, so that a remedy can name the line to change.
+//! The source lines of the values of a scenario's cluster, so that a remedy can name the line to change.
 
 use crate::syntax::tree::{self, Entry, Tree};
 

@@ -98,7 +98,7 @@ impl Draft {
         let reason = format!("{}{}", problem.text, help.map_or(String::new(), |help| format!("; {help}")));
         let describe = |setting: Setting| {
             let kind = settings::kind_of_rejection(&setting);
-            // A setting that Kafka does not know may be anything, also a password.
+            // A setting that Kafka lacks may be anything, even a password.
             let value =
                 if kind == RemarkKind::Harmless { String::new() } else { format!("={}", setting.value) };
             (kind, setting.location, setting.written + &value)

@@ -23,7 +23,7 @@ pub struct Command {
     pub words: Vec<String>,
     /// True if `&&` or `||` comes before it.
     pub is_chained: bool,
-    /// True if it stands within `$(…)`.
+    /// True if it is inside `$(…)`.
     pub is_nested: bool,
 }
 

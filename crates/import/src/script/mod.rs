@@ -23,7 +23,7 @@ pub use writes::WrittenFile;
 
 const NOT_FOLLOWED: &str = "this command was not followed; add what it does to \"topics\"";
 const CREATE: &str = "--create";
-/// Stands for a value that is assigned in a branch of `if` or `case`.
+/// The placeholder for a value that is assigned in a branch of `if` or `case`.
 const CONDITIONAL: &str = "$(depends on a condition)";
 
 /// Maximum number of commands to evaluate, counting each loop iteration.
@@ -55,7 +55,7 @@ const IMAGE_SCRIPTS: [&str; 7] = [
 /// Returns the place and the text of the file that is mounted at a path of a container, or why it cannot be read.
 pub type ReadMounted<'a> = &'a dyn Fn(&str) -> Option<(Passage, Result<String, String>)>;
 
-/// What a container's command does, apart from creating topics.
+/// The effects of a container's command, apart from creating topics.
 #[derive(Clone, Debug, Default)]
 pub struct Script {
     /// True if it runs `kafka-server-start`.
@@ -153,7 +153,7 @@ impl<'a> Reader<'a> {
         for Command { words, is_chained, is_nested } in commands(script, depth) {
             self.earlier_creates = creates;
             creates += words.iter().map(|word| word.matches(CREATE).count()).sum::<usize>();
-            // What a subshell assigns does not last either.
+            // The assignments of a subshell do not last either.
             let is_conditional = is_nested || is_chained && follows_test;
             if !is_nested {
                 follows_test = is_conditional || ["[", "[[", "test"].contains(&words[0].as_str());
@@ -228,7 +228,7 @@ impl<'a> Reader<'a> {
         loops.iter().for_each(|(name, _)| self.defer(name));
     }
 
-    /// Makes a loop's variable stand for itself, so that a value that is built from it is completed in each iteration.
+    /// Leaves a loop's variable unexpanded, so that a value that is built from it is completed in each iteration.
     fn defer(&mut self, name: &str) {
         self.variables.0.insert(name.to_owned(), format!("${{{name}}}"));
     }
@@ -404,7 +404,7 @@ fn tool_that_changes_topics(text: &str) -> Option<&'static str> {
 /// Options of Kafka's tools: `--topic orders` or `--topic=orders`.
 struct Arguments<'a> {
     options: Vec<(&'a str, Option<&'a str>)>,
-    /// True if a variable without a value stands where an option would.
+    /// True if a variable without a value is in the position of an option.
     has_unknown_options: bool,
 }
 

@@ -74,7 +74,7 @@ impl Reader<'_> {
         }
     }
 
-    /// `sed` is not run. That is harmless if it only tells a node who it is, and then those values in the file do not count.
+    /// `sed` is not run. That is harmless if it only sets a node's identity, and then those values in the file do not count.
     fn edited_by_sed(&self, mut file: WrittenFile, expressions: &[&String]) -> WrittenFile {
         for edit in
             expressions.iter().flat_map(|expression| expression.split([';', '\n'])).map(str::to_lowercase)

@@ -290,7 +290,7 @@ fn print_result(host: &mut Host, tool: &Tool, io: &Io, out: &str, err: &str, sta
     }
 }
 
-/// Says how to enable an authorizer, in the kind of file that defines the cluster.
+/// Describes how to enable an authorizer, in the kind of file that defines the cluster.
 fn authorizer_hint(host: &Host) -> String {
     const CLASS: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
     let project = &host.setup.project;

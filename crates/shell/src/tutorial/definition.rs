@@ -34,7 +34,7 @@ impl Format {
         let words = text.split(|c: char| !c.is_alphanumeric() && !"._-/~".contains(c));
         words.map(|word| word.trim_end_matches(['.', '_']).trim_start_matches('_')).filter(move |word| {
             let has_ending = |ending: &&str| word.ends_with(ending) && (word != ending || *word == ".env");
-            // What follows the colon of a URL, and options such as `--producer.config`.
+            // The rest of a URL after its colon, and options such as `--producer.config`.
             self.endings().iter().any(has_ending) && !word.starts_with("//") && !word.starts_with('-')
         })
     }
@@ -118,7 +118,7 @@ impl Definition {
         keys(&self.text).all(|key| old.contains(&key))
     }
 
-    /// True if `...` stands for lines that are left out.
+    /// True if `...` marks omitted lines.
     pub fn has_gaps(&self) -> bool {
         self.text.lines().any(|line| paste::is_ellipsis(line.trim_start().trim_start_matches('#')))
     }

@@ -127,7 +127,7 @@ pub fn is_output(line: &str) -> bool {
         || is_ellipsis(text)
 }
 
-/// True if the line stands for lines that are left out.
+/// True if the line marks omitted lines.
 pub fn is_ellipsis(line: &str) -> bool {
     line.contains(['.', '…']) && line.chars().all(|c| "([.…]) \t".contains(c))
 }

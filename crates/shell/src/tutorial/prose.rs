@@ -80,7 +80,7 @@ const HEDGES: [&str; 13] = [
     "9",
 ];
 const NEGATIONS: [&str; 9] = ["not", "no", "never", "without", "neither", "nor", "cannot", "dont", "avoid"];
-/// What "it" may stand for, apart from a consumer or a producer.
+/// The nouns to which "it" may refer, apart from a consumer or a producer.
 const OTHER_REFERENTS: [&str; 16] = [
     "broker",
     "server",
@@ -105,13 +105,13 @@ const UNREAD_AMOUNTS: [&str; 11] =
 const SAVE_VERBS: [&str; 8] = ["save", "create", "write", "put", "paste", "replace", "overwrite", "prepare"];
 const EDIT_VERBS: [&str; 9] =
     ["add", "append", "edit", "change", "modify", "update", "set", "extend", "insert"];
-/// Words that may stand between a verb and its object without narrowing it down.
+/// Words that may come between a verb and its object without narrowing it down.
 const DETERMINERS: [&str; 19] = [
     "the", "your", "our", "this", "that", "down", "out", "of", "running", "console", "kafka", "kcat",
     "kafkacat", "current", "old", "all", "both", "two", "three",
 ];
 
-/// What a sentence asks for.
+/// The instruction of a sentence.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Instruction {
     End(End),
@@ -130,7 +130,7 @@ pub enum Instruction {
 pub struct End {
     /// `C` or `D`, if the sentence names a key.
     pub key: Option<char>,
-    /// None stands for the command in the current terminal.
+    /// `None` means the command in the current terminal.
     pub roles: Vec<Role>,
     /// True if every command of these roles is meant.
     pub is_plural: bool,
@@ -139,11 +139,11 @@ pub struct End {
     pub is_clear: bool,
     /// True if the paragraph first asks to start something, which may be the next block's command.
     pub follows_start: bool,
-    /// True if only "it" or "them" says what to end.
+    /// True if the object is only "it" or "them".
     pub is_pronoun: bool,
 }
 
-/// What a text asks to do with a block and its file.
+/// The instruction of a text for a block and its file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Change {
     Unspecified,
@@ -222,7 +222,7 @@ pub fn asks_to_type(introduction: &str) -> bool {
     words.imperative(&["type", "enter", "send", "produce", "publish", "input"]).is_some()
 }
 
-/// True for "type some messages", which stands in the place of messages, but not for "send me some money".
+/// True for "type some messages", which is a placeholder for messages, but not for "send me some money".
 pub fn asks_for_messages(line: &str) -> bool {
     let words = Words::new(line);
     asks_to_type(line)
@@ -261,7 +261,7 @@ pub fn asks_to_edit(introduction: &str) -> bool {
     Words::new(introduction).imperative(&EDIT_VERBS).is_some()
 }
 
-/// Returns what the last sentence that says so asks to do with a block. `name` is the file's name in the text.
+/// Returns the last instruction that a text has for a block. `name` is the file's name in the text.
 pub fn change(introduction: &str, name: Option<&str>) -> Change {
     let text = name.map_or(introduction.to_owned(), |name| introduction.replace(name, "file"));
     let found = sentences(&text).into_iter().rev().find_map(|sentence| Words::new(sentence).change());
@@ -284,7 +284,7 @@ fn sentences(text: &str) -> Vec<&str> {
     all
 }
 
-/// A sentence in lower case. A comma stands for any punctuation between clauses, and `^c` or `^d` for a key.
+/// A sentence in lower case. A comma replaces any punctuation between clauses, and `^c` or `^d` a key.
 struct Words(Vec<String>);
 
 impl Words {
@@ -423,8 +423,8 @@ impl Words {
         Some(end)
     }
 
-    /// Returns what the pronoun after a verb stands for: the subject of the words before it, or nothing if the
-    /// paragraph starts with the verb. Returns `None` if it may stand for something else.
+    /// Resolves the pronoun after a verb to the subject of the words before it, or nothing if the
+    /// paragraph starts with the verb. Returns `None` if it may refer to something else.
     fn referents(&self, verb: usize, previous: Option<&Words>) -> Option<Vec<Role>> {
         let own = &self.0[..verb];
         let is_first =

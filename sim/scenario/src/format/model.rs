@@ -23,7 +23,7 @@ pub struct Scenario {
     pub from: Option<String>,
     /// The differences from the real cluster that can alter a verdict.
     pub differences: Vec<crate::Caveat>,
-    /// What is wrong with the real cluster, but not with the scenario.
+    /// The defects of the real cluster that the scenario does not have.
     pub defects: Vec<crate::Caveat>,
     /// The cluster from which the scenario is seen: the first one, unless [`Scenario::seen_from`] chose another.
     pub cluster: Cluster,

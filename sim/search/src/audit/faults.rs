@@ -14,7 +14,7 @@ const RESTART_TIME: &str = "5s";
 const RECOVERY_TIME: &str = "2m";
 /// How long all topics together get to catch up after the last start. One that never does would cost each run minutes.
 const CATCH_UP_MS: usize = 30_000;
-/// How long Kafka's clients can wait for a host that is silent, whatever the cluster does: `request.timeout.ms`, and then
+/// The longest time that Kafka's clients wait for a silent host, whatever the cluster does: `request.timeout.ms`, and then
 /// `socket.connection.setup.timeout.ms` with its jitter.
 pub const CLIENT_TIMEOUTS: Duration = Duration(42_000_000_000);
 
@@ -23,7 +23,7 @@ pub const CLIENT_TIMEOUTS: Duration = Duration(42_000_000_000);
 pub enum Fault {
     /// A node is killed, and stays away for longer than an outage may last.
     NodeDies(String),
-    /// The same happens to all nodes of a zone. It is a rack if Kafka knows it.
+    /// The same happens to all nodes of a zone. It is a rack if `broker.rack` names it.
     ZoneDies { is_rack: bool, zone: String, nodes: Vec<String> },
     /// A broker falls silent, and loses what it had not flushed.
     PowerIsLost(String),

@@ -38,7 +38,7 @@ pub struct Finding {
 /// All that an audit has found.
 #[derive(Clone, Debug)]
 pub struct Diagnosis {
-    /// What is broken without any fault.
+    /// The problems that need no fault.
     pub defects: Vec<Caveat>,
     /// Worst first.
     pub findings: Vec<Finding>,

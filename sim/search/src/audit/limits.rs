@@ -1,4 +1,4 @@
-//! What an audit has not tried, and which a reviewer of this cluster would ask about.
+//! The cases that an audit has not tried, although a reviewer of this cluster would ask about them.
 
 use std::collections::BTreeSet;
 

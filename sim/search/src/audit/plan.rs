@@ -60,7 +60,7 @@ impl Audit {
         }
         let mut base = file.document(None, overrides)?;
         retain(&mut base, |key| ["cluster", "differences", "defects"].contains(&key));
-        // Who may connect has no bearing on what survives a fault, and no supervisor revives a machine that has died.
+        // Authentication does not affect what survives a fault, and no supervisor restarts a machine that has died.
         retain(&mut base["cluster"], |key| !["security", "restart"].contains(&key));
         if scenario.cluster.nodes.iter().any(|node| node.restart.is_some()) {
             scenario.cluster.nodes.iter_mut().for_each(|node| node.restart = None);

@@ -28,7 +28,7 @@ impl Probe {
     }
 }
 
-/// A topic that stands for those that get the cluster's defaults.
+/// A topic that represents those that get the cluster's defaults.
 #[derive(Clone, Debug)]
 pub struct DefaultTopic {
     pub topic: Topic,

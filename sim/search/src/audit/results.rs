@@ -13,7 +13,7 @@ use crate::audit::measure::Measurement;
 use crate::audit::traffic::{TRANSACTIONAL, reader, writer};
 use crate::sweep::totals::severity;
 
-/// What a fault can harm.
+/// A part of the system that a fault can harm.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Subject {
     Cluster,
@@ -48,10 +48,10 @@ impl fmt::Display for Subject {
     }
 }
 
-/// What one fault did to one subject.
+/// The effect of one fault on one subject.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Impact {
-    /// What did not recover, or the guarantee that was violated.
+    /// The part that did not recover, or the guarantee that was violated.
     pub failure: Option<String>,
     /// True if the metadata of the cluster is gone, and with it every topic and group.
     pub loses_metadata: bool,

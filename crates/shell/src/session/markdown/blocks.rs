@@ -61,7 +61,7 @@ impl Sheet {
         shell.sheet.in_shell_block = self.is_markdown && block.is_shell() && !self.is_output;
         shell.file = None;
         self.lines = block.lines().map(|(number, line)| (number, line.to_owned())).collect();
-        // What precedes the first prompt is no message for the producer of an earlier block.
+        // Text before the first prompt is not a message for the producer of an earlier block.
         if shell.sheet.only_prompted && shell.is_reading_input() && !prose::asks_to_type(&block.introduction)
         {
             let count =
@@ -112,7 +112,7 @@ impl Sheet {
     }
 }
 
-/// True if the introduction or the prompts of a block without commands say that it is typed into a producer.
+/// True if the introduction or the prompts of a block without commands show that it is typed into a producer.
 fn is_input(block: &Block) -> bool {
     let is_marked = block.text.starts_with('>') && !prose::announces_output(&block.introduction);
     is_marked || (!block.is_shell() && prose::asks_to_type(&block.introduction))

@@ -12,7 +12,7 @@ use crate::tutorial::markdown::Block;
 use crate::tutorial::paste::{self, PastedFile};
 use crate::tutorial::prose::Change;
 
-/// How many blocks ahead a command may name the file of a block without a name.
+/// The greatest distance, in blocks, from an unnamed block to the command that names its file.
 const LOOKAHEAD_BLOCKS: usize = 2;
 
 #[derive(Debug, Default)]

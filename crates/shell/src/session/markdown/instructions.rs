@@ -18,7 +18,7 @@ const MAX_WAIT: Duration = Duration::from_secs(600);
 const MAX_LOOKAHEAD: usize = 8;
 const UNCLEAR: &str = "no command is ended, since it is unclear which or when; a line ^C in a block ends one";
 
-/// What comes after a text, and may be what it talks about.
+/// The item after a text, to which the text may refer.
 #[derive(Clone, Copy, Debug, Default)]
 struct Next {
     /// A command follows directly.
@@ -52,7 +52,7 @@ impl Sheet {
             }
             text.push('\n');
         }
-        // A heading says what its section is about, and the section says how.
+        // A heading only names the subject of its section, which has the instructions.
         let is_repeat = || prose::instructions(&text).contains(&(0, Instruction::Repeat));
         if paragraph.is_heading() && !prose::mentions_interrupt(&text) && !is_repeat() {
             return;

@@ -231,7 +231,7 @@ impl Sheet {
         self.report(shell, number, problem, &format!("this looks like a command, but is not run: {reason}"));
     }
 
-    /// Lists a line in the summary, and says why at once.
+    /// Lists a line in the summary, and prints the reason at once.
     fn report(&mut self, shell: &mut Shell, line: usize, problem: Problem, text: &str) {
         self.summary.add(line, problem);
         shell.host.note(&format!("line {line}: {text}"));

@@ -2,7 +2,7 @@
 
 use wire::sorted::SortedMap;
 
-/// What is wrong with a line. If several apply, the last one counts.
+/// The problem of a line. If several apply, the last one counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Problem {
     /// An instruction in the text was not followed. It may be optional.
