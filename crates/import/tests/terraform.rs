@@ -130,10 +130,25 @@ fn paths_begin_at_the_root_module_in_any_order_of_the_files() {
             ("envs/prod/main.tf", "module \"msk\" { source = \"../../modules/msk\" }"),
             // These two are named as from the first file's folder.
             ("../../envs/prod/server.properties", "min.insync.replicas=3"),
-            ("../../modules/msk/server.properties", "min.insync.replicas=1"),
+            ("server.properties", "min.insync.replicas=1"),
         ];
         let files = files.map(|(name, text)| Source { name, text }).to_vec();
         let result = import(&files[..2], &Options { files: &files, profiles: &[] }).unwrap();
         assert_eq!(document(&result)["cluster"]["config"]["min.insync.replicas"], expected, "{path}");
     }
+}
+
+#[test]
+fn a_file_of_values_is_not_the_root_module() {
+    let heredoc = &MSK[MSK.find("<<-EOT").unwrap()..MSK.rfind("EOT").unwrap() + 3];
+    let main = MSK.replace(heredoc, "file(\"${path.root}/server.properties\")");
+    let files = [
+        ("vars/prod.tfvars", ""),
+        ("main.tf", &*main),
+        ("../server.properties", "min.insync.replicas=1"),
+        ("server.properties", "min.insync.replicas=2"),
+    ];
+    let files = files.map(|(name, text)| Source { name, text }).to_vec();
+    let result = import(&files[..2], &Options { files: &files, profiles: &[] }).unwrap();
+    assert_eq!(document(&result)["cluster"]["config"]["min.insync.replicas"], 1);
 }

@@ -1,12 +1,10 @@
-//! Conditions and assignments. A variable that only one branch of an undecided condition sets is unknown afterwards.
+//! Conditions. A variable that only one branch of an undecided condition sets is unknown afterwards.
 
+use super::scopes::Scope;
 use super::{CONDITIONAL, Reader};
 use crate::files;
 
-/// Maximum length of a variable's value.
-const MAX_VALUE: usize = 8 << 10;
-
-/// An open `if` or `case`.
+/// An open `if`, `case`, group or subshell.
 pub enum Branch {
     Taken,
     /// `was_taken` is true if an earlier branch of the same `if` has run.
@@ -15,6 +13,7 @@ pub enum Branch {
     },
     /// With the variables that it has changed.
     Undecided(Vec<String>),
+    Scope(Scope),
 }
 
 impl Reader<'_> {
@@ -25,10 +24,6 @@ impl Reader<'_> {
             "if" => self.branches.push(self.branch_on(&words[1..])),
             "case" => self.branches.push(Branch::Undecided(Vec::new())),
             "fi" | "esac" => self.close_branch(),
-            // This may end a group within the function, so the outer values cannot be restored.
-            "}" => std::mem::take(&mut self.locals)
-                .iter()
-                .for_each(|name| self.set(name, CONDITIONAL.to_owned())),
             keyword @ ("else" | "elif") => {
                 let next = match self.branches.last() {
                     Some(Branch::Taken | Branch::Skipped { was_taken: true }) => {
@@ -80,8 +75,12 @@ impl Reader<'_> {
     }
 
     pub(super) fn close_branch(&mut self) {
-        if let Some(Branch::Undecided(changed)) = self.branches.pop() {
-            changed.iter().for_each(|name| self.set(name, CONDITIONAL.to_owned()));
+        match self.branches.pop() {
+            Some(Branch::Undecided(changed)) => {
+                changed.iter().for_each(|name| self.set(name, CONDITIONAL.to_owned()));
+            }
+            Some(Branch::Scope(scope)) => self.end_scope(scope),
+            _ => {}
         }
     }
 
@@ -91,48 +90,5 @@ impl Reader<'_> {
 
     pub(super) fn is_undecided(&self) -> bool {
         self.branches.iter().any(|branch| matches!(branch, Branch::Undecided(_)))
-    }
-
-    /// Evaluates the assignments with which a command begins, and returns the rest.
-    pub(super) fn assign<'w>(&mut self, mut words: &'w [String]) -> &'w [String] {
-        if words[0] == "unset" {
-            words[1..].iter().for_each(|name| self.set(name, String::new()));
-            return &[];
-        }
-        let keyword = words[0].as_str();
-        if keyword == "local" {
-            self.locals
-                .extend(words[1..].iter().filter_map(|word| word.split('=').next()).map(str::to_owned));
-        }
-        let is_keyword =
-            |word: &str| ["export", "env", "exec", "local", "readonly", "declare"].contains(&word);
-        while let [first, rest @ ..] = words {
-            let is_name =
-                |name: &str| !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
-            match first.split_once('=').filter(|(name, _)| is_name(name)) {
-                Some((name, text)) => self.set(name, self.variables.expand_known(text)),
-                None if is_keyword(first) || is_keyword(keyword) && first.starts_with('-') => {}
-                None => break,
-            }
-            words = rest;
-        }
-        words
-    }
-
-    fn set(&mut self, name: &str, value: String) {
-        let Some(budget) = self.budget.checked_sub(1) else { return };
-        self.budget = budget;
-        if self.variables.0.get(name) == Some(&value) {
-            return;
-        }
-        let innermost = self
-            .branches
-            .iter_mut()
-            .rev()
-            .find_map(|it| if let Branch::Undecided(changed) = it { Some(changed) } else { None });
-        innermost.into_iter().for_each(|changed| changed.push(name.to_owned()));
-        let value = if value.len() > MAX_VALUE { "$(too long)".to_owned() } else { value };
-        self.variables.0.insert(name.to_owned(), value);
-        self.assigned.insert(name.to_owned());
     }
 }

@@ -21,18 +21,18 @@ struct Pending {
 #[derive(Default)]
 pub struct Command {
     pub words: Vec<String>,
-    /// True if `&&` or `||` comes before it.
-    pub is_chained: bool,
+    /// The character of the `&&` or `||` that comes before it.
+    pub chain: Option<char>,
     /// True if it is inside `$(…)`.
     pub is_nested: bool,
 }
 
 /// Returns the commands. A literal `$` is escaped as `$$`, and `>` and `>>` are words of their own.
-/// The commands within `$(…)` follow the one that has it.
+/// `(`, `)` and `{` are commands of their own. The commands within `$(…)` follow the one that has it.
 pub fn commands(script: &str, depth: usize) -> Vec<Command> {
     let (mut all, mut words, mut word) = (Vec::new(), Vec::new(), None::<String>);
     let (mut quote, mut chars, mut pending) = (None, script.chars().peekable(), Vec::new());
-    let (mut is_chained, mut nested) = (false, Vec::new());
+    let (mut chain, mut nested) = (None, Vec::new());
     while let Some(c) = chars.next() {
         match (quote, c) {
             (Some(q), c) if q == c => quote = None,
@@ -47,13 +47,17 @@ pub fn commands(script: &str, depth: usize) -> Vec<Command> {
                 Some('$') => word.get_or_insert_default().push_str("$$"),
                 Some(c) => word.get_or_insert_default().push(c),
             },
-            (Some(_), c) => word.get_or_insert_default().push(c),
+            // It has quotes of its own. It stays in the word, which may be a script for another shell.
+            (Some(_), '$') if chars.next_if_eq(&'(').is_some() => {
+                word.get_or_insert_default().extend(["$(", &substitution(&mut chars), ")"]);
+            }
             (None, '$') if chars.next_if_eq(&'(').is_some() => {
                 word.get_or_insert_default().push_str("$(…)");
                 let inner = substitution(&mut chars);
                 let inner = if depth < MAX_DEPTH { commands(&inner, depth + 1) } else { Vec::new() };
                 nested.extend(inner.into_iter().map(|command| Command { is_nested: true, ..command }));
             }
+            (Some(_), c) => word.get_or_insert_default().push(c),
             (None, '#') if word.is_none() => while chars.next_if(|c| *c != '\n').is_some() {},
             (None, ' ' | '\t') => words.extend(word.take()),
             (None, '>') => {
@@ -68,10 +72,13 @@ pub fn commands(script: &str, depth: usize) -> Vec<Command> {
             (None, '\n' | '\r' | ';' | '&' | '|' | '(' | ')') => {
                 words.extend(word.take());
                 // The command after `&&` may begin on the next line.
-                let continues = is_chained && words.is_empty();
-                all.push(Command { words: std::mem::take(&mut words), is_chained, is_nested: false });
+                let continued = chain.filter(|_| words.is_empty());
+                all.push(Command { words: std::mem::take(&mut words), chain, is_nested: false });
                 all.append(&mut nested);
-                is_chained = continues || "&|".contains(c) && chars.next_if_eq(&c).is_some();
+                chain = chars.next_if(|next| *next == c && "&|".contains(c)).or(continued);
+                if "()".contains(c) {
+                    all.push(Command { words: vec![c.to_string()], chain: chain.take(), is_nested: false });
+                }
                 for document in pending.extract_if(.., |_| c == '\n') {
                     all[document.command].words[document.word] += &document.body(&mut chars);
                 }
@@ -82,26 +89,46 @@ pub fn commands(script: &str, depth: usize) -> Vec<Command> {
     // After a quote that is never closed, the rest of the script must not vanish as an argument of `echo`.
     let rest = word.take_if(|_| quote.is_some());
     words.extend(word);
-    all.push(Command { words, is_chained, is_nested: false });
+    all.push(Command { words, chain, is_nested: false });
     all.push(Command { words: rest.into_iter().collect(), ..Command::default() });
     all.append(&mut nested);
-    all.retain(|command| !command.words.is_empty());
-    all
+    all.into_iter().flat_map(Command::split_at_brace).filter(|command| !command.words.is_empty()).collect()
+}
+
+impl Command {
+    /// Separates the `{` that opens a group from the keyword before it and the command after it.
+    fn split_at_brace(self) -> Vec<Command> {
+        let words: Vec<&str> = self.words.iter().map(String::as_str).collect();
+        let at = match words[..] {
+            ["{", ..] => 0,
+            ["do" | "then" | "else", "{", ..] => 1,
+            ["function", _, "{", ..] => 2,
+            _ => return vec![self],
+        };
+        let part =
+            |words: &[String], chain| Command { words: words.to_vec(), chain, is_nested: self.is_nested };
+        let (before, rest) = self.words.split_at(at);
+        vec![part(before, None), part(&rest[..1], self.chain), part(&rest[1..], None)]
+    }
 }
 
 /// Reads up to the parenthesis that closes `$(`.
 fn substitution(chars: &mut Peekable<Chars<'_>>) -> String {
     let (mut open, mut quote, mut is_escaped) = (1, None, false);
+    let (mut is_comment, mut previous) = (false, ' ');
     let is_inside = |&c: &char| {
         match (quote, c) {
+            _ if is_comment => is_comment = c != '\n',
             _ if is_escaped => is_escaped = false,
             (Some(q), c) if q == c => quote = None,
             (None | Some('"'), '\\') => is_escaped = true,
             (None, '\'' | '"') => quote = Some(c),
+            (None, '#') if previous.is_whitespace() => is_comment = true,
             (None, '(') => open += 1,
             (None, ')') => open -= 1,
             _ => {}
         }
+        previous = c;
         open > 0
     };
     chars.take_while(is_inside).collect()

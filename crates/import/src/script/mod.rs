@@ -5,19 +5,19 @@
 //! evaluated. A value that depends on one keeps a `$`, by which it is recognised later.
 
 mod branches;
+mod hooks;
 mod lexer;
+mod scopes;
 mod writes;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::rc::Rc;
 
 use super::location::Passage;
 use super::model::{Inventory, Setting, Topic};
-use super::remark::Remarks;
 use super::variables::Variables;
-use super::yaml::Node;
 use super::{Location, files};
 use branches::Branch;
+pub use hooks::{check_hook, may_change_topics};
 use lexer::{Command, commands};
 pub use writes::WrittenFile;
 
@@ -87,8 +87,8 @@ pub struct Reader<'a> {
     branches: Vec<Branch>,
     /// The names of the variables that have been assigned.
     assigned: BTreeSet<String>,
-    /// The variables that the current function has declared as `local`.
-    locals: Vec<String>,
+    /// True after `exec`, with which an entry point starts a server by any name.
+    has_exec: bool,
     read_mounted: ReadMounted<'a>,
     /// Receives topics and remarks.
     inventory: &'a mut Inventory,
@@ -110,7 +110,7 @@ impl<'a> Reader<'a> {
             earlier_creates: 0,
             branches: Vec::new(),
             assigned: BTreeSet::new(),
-            locals: Vec::new(),
+            has_exec: false,
             read_mounted,
             inventory,
             result: Script::default(),
@@ -129,8 +129,7 @@ impl<'a> Reader<'a> {
                 "too long to be read to its end",
             );
         }
-        let of_image =
-            self.assigned.iter().filter(|name| name.starts_with("KAFKA_") || *name == "CLUSTER_ID");
+        let of_image = self.assigned.iter().filter(|name| is_image_variable(name));
         let setting =
             |name: &String| Setting::new(name, &self.variables.0[name], &self.passage.skip_to(name).start);
         self.result.assignments = of_image.take(MAX_ASSIGNMENTS).map(setting).collect();
@@ -140,8 +139,16 @@ impl<'a> Reader<'a> {
     /// Evaluates a container's command, which may be a shell with a script.
     fn words(&mut self, words: &[String], depth: usize) {
         match script_position(words).and_then(|index| words.get(index)) {
-            Some(script) if depth < MAX_DEPTH => self.script(script, depth + 1),
+            Some(script) if depth < MAX_DEPTH => self.child_script(script, depth),
             _ => self.command(words, depth),
+        }
+    }
+
+    /// Evaluates a script in a new shell. That of the container itself lasts to the end.
+    fn child_script(&mut self, script: &str, depth: usize) {
+        match depth {
+            0 => self.script(script, 1),
+            _ => self.in_subshell(|reader| reader.script(script, depth + 1)),
         }
     }
 
@@ -150,13 +157,16 @@ impl<'a> Reader<'a> {
         // Enclosing loops, each with its variable and values.
         let mut loops: Vec<(String, Vec<String>)> = Vec::new();
         let (mut creates, mut follows_test) = (self.earlier_creates, false);
-        for Command { words, is_chained, is_nested } in commands(script, depth) {
+        for Command { words, chain, is_nested } in commands(script, depth) {
             self.earlier_creates = creates;
             creates += words.iter().map(|word| word.matches(CREATE).count()).sum::<usize>();
             // The assignments of a subshell do not last either.
-            let is_conditional = is_nested || is_chained && follows_test;
+            let is_conditional = is_nested || chain == Some('|') || chain.is_some() && follows_test;
             if !is_nested {
                 follows_test = is_conditional || ["[", "[[", "test"].contains(&words[0].as_str());
+            }
+            if self.follow_brackets(&words, is_conditional) {
+                continue;
             }
             self.follow_branches(&words);
             self.branches.extend(is_conditional.then(|| Branch::Undecided(Vec::new())));
@@ -172,7 +182,7 @@ impl<'a> Reader<'a> {
             match word.as_str() {
                 // These loops also end with `done`.
                 "while" | "until" => loops.push((String::new(), vec![String::new()])),
-                word if COMMAND_PREFIXES.contains(&word) => {}
+                word if COMMAND_PREFIXES.contains(&word) => self.has_exec |= word == "exec",
                 _ => break,
             }
             words = rest;
@@ -188,8 +198,7 @@ impl<'a> Reader<'a> {
             }
             ["done", ..] => drop(loops.pop()),
             [_, ..] if !self.is_skipped() => {
-                let rest = self.assign(words);
-                self.run_in_loops(loops, rest, depth);
+                self.assign(words, |reader, rest| reader.run_in_loops(loops, rest, depth));
             }
             _ => {}
         }
@@ -272,7 +281,7 @@ impl<'a> Reader<'a> {
             word.starts_with('-') || ["bash", "sh", "source", "."].contains(&tool_name(word))
         };
         if let Some(program) = words.iter().find(|word| !is_shell(word)) {
-            self.script_file(program, depth);
+            self.script_file(program, ["source", "."].contains(&first.as_str()), depth);
         }
     }
 
@@ -297,7 +306,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Evaluates a program if it is a mounted script.
-    fn script_file(&mut self, program: &str, depth: usize) {
+    fn script_file(&mut self, program: &str, is_sourced: bool, depth: usize) {
         if self.is_image_script(program) {
             return;
         }
@@ -305,7 +314,10 @@ impl<'a> Reader<'a> {
             Some((passage, Ok(text))) if depth < MAX_DEPTH => {
                 let outer = std::mem::replace(&mut self.passage, passage);
                 self.earlier_creates = 0;
-                self.script(&text, depth + 1);
+                match is_sourced {
+                    true => self.script(&text, depth + 1),
+                    false => self.child_script(&text, depth),
+                }
                 self.passage = outer;
             }
             _ if !program.ends_with(".sh") || program.starts_with("/opt/bitnami/scripts/") => {}
@@ -357,6 +369,10 @@ impl<'a> Reader<'a> {
     }
 }
 
+fn is_image_variable(name: &str) -> bool {
+    name.starts_with("KAFKA_") || name == "CLUSTER_ID"
+}
+
 /// Returns the name of a program without its folder and `.sh`.
 fn tool_name(word: &str) -> &str {
     let name = word.rsplit('/').next().unwrap_or_default();
@@ -367,22 +383,6 @@ fn tool_name(word: &str) -> &str {
 fn script_position(words: &[String]) -> Option<usize> {
     let is_flag = |word: &String| word.starts_with('-') && !word.starts_with("--") && word.contains('c');
     words.iter().position(is_flag).map(|index| index + 1)
-}
-
-/// Adds a difference if a hook or a probe, which is not evaluated, looks like a change of topics.
-pub fn check_hook(words: &[Rc<Node>], name: &str, read_mounted: ReadMounted<'_>, remarks: &mut Remarks) {
-    let texts: Vec<&str> = words.iter().filter_map(|word| word.text()).collect();
-    if may_change_topics(&texts.join(" "), read_mounted) {
-        remarks.difference(&words[0].location(), name, NOT_FOLLOWED);
-    }
-}
-
-/// Returns true if a command, or a mounted script that it names, may create or change topics.
-pub fn may_change_topics(command: &str, read_mounted: ReadMounted<'_>) -> bool {
-    let paths = command.split_whitespace().filter(|word| word.ends_with(".sh") || word.starts_with('/'));
-    let mut scripts = paths.filter_map(|path| read_mounted(&files::join("/", path))?.1.ok());
-    let changes_topics = |text: &str| tool_that_changes_topics(text).is_some();
-    changes_topics(command) || scripts.any(|text| changes_topics(&text))
 }
 
 /// Returns the tool with which a text creates topics, or changes what they survive.
@@ -523,7 +523,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn script_parser_never_panics(script in "(for |in |do |done|;|a|'|\"|\\$|\\\\|\n|kafka-topics |--create |--topic|=| |<<|>|cat |sed |a\\.properties|if |fi){0,30}") {
+        fn script_parser_never_panics(script in "(for |in |do |done|;|a|'|\"|\\$|\\\\|\n|kafka-topics |--create |--topic|=| |<<|>|cat |sed |a\\.properties|if |fi|\\(|\\)|\\{ |\\}|local |&&){0,30}") {
             let _ = read(&script);
         }
     }

@@ -133,7 +133,8 @@ impl Module {
     fn root(&self) -> &str {
         let called: Vec<String> =
             self.blocks("module", &[]).into_iter().filter_map(In::called_folder).collect();
-        &self.0.iter().find(|file| !called.contains(&file.folder)).unwrap_or(&self.0[0]).folder
+        let is_root = |file: &&File| !file.has_values() && !called.contains(&file.folder);
+        &self.0.iter().find(is_root).unwrap_or(&self.0[0]).folder
     }
 
     /// Returns `path.module`, which begins at the root.
@@ -143,6 +144,9 @@ impl Module {
 
     /// Turns a path that begins at the root into one that begins at the first file's folder, as [`crate::Files`] needs.
     pub fn locate(&self, path: &str) -> Option<String> {
-        Some(files::join(&files::between(&self.0[0].folder, self.root())?, path))
+        match path.starts_with(['/', '~']) {
+            true => Some(path.to_owned()),
+            false => files::between(&self.0[0].folder, &files::join(self.root(), path)),
+        }
     }
 }
