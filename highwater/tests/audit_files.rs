@@ -223,3 +223,16 @@ fn automatically_created_topics_are_a_finding_beside_a_sound_one() {
     let dir = strimzi("4.1.0", "", &[nodes(), ("KafkaTopic", "replicas: 3".to_owned())]);
     assert_eq!(findings(dir.path(), ""), ["default.replication.factor is 1: line 4 to 3"]);
 }
+
+#[test]
+fn the_remedy_for_a_single_zookeeper_server_names_zookeeper() {
+    let dir = strimzi("3.8.0", SOUND, &[]);
+    let file = dir.path().join("k.yaml");
+    let servers = format!("zookeeper: {{ replicas: 1, {CLAIM} }}, kafka: {{ replicas: 3, {CLAIM},");
+    std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace("kafka: {", &servers)).unwrap();
+    let output = highwater(dir.path(), "audit k.yaml --max-outage 20s --json");
+    let report: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let finding = &report["findings"][0];
+    assert_eq!(finding["title"], "ZooKeeper has only 1 server, simulated as KRaft");
+    assert!(finding["remedy"].to_string().contains("(as ZooKeeper servers)"), "{finding:#}");
+}

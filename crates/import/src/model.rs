@@ -16,6 +16,8 @@ pub const SECURITY_REASON: &str =
     "connections are plaintext and unauthenticated; add \"security\" to the cluster for users and ACLs";
 
 pub const ZOOKEEPER_REASON: &str = "KRaft controllers replace ZooKeeper since Kafka 4.0";
+/// The key that a remedy names if no setting has this number.
+pub const ZOOKEEPER_COUNT: &str = "the number of ZooKeeper servers";
 /// The zones of nodes whose files do not name them.
 pub const UNNAMED_ZONES: [&str; 3] = ["zone-a", "zone-b", "zone-c"];
 

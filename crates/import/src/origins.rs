@@ -4,7 +4,7 @@ use scenario::origin::{Item, Origin};
 use wire::sorted::ColdSort;
 
 use crate::Location;
-use crate::model::{Inventory, Server, Setting, Spelling, Topic};
+use crate::model::{Inventory, Server, Setting, Spelling, Topic, ZOOKEEPER_COUNT};
 
 /// The places of the servers' and topics' values.
 #[derive(Clone, Debug, Default)]
@@ -40,11 +40,13 @@ impl Origins {
             _ if !keys.is_empty() => keys,
             Item::Brokers => at_first_server("the number of brokers"),
             Item::Controllers => {
-                let voters =
-                    self.servers.iter().find_map(|server| server.setting("controller.quorum.voters"));
-                let at_voters =
-                    voters.map(|voters| vec![absent("the number of controllers", &voters.location)]);
-                at_voters.unwrap_or_else(|| at_first_server("the number of controllers"))
+                let at = |setting: &str, key: &str| {
+                    self.servers.iter().find_map(|it| Some(vec![absent(key, &it.setting(setting)?.location)]))
+                };
+                let count = "the number of controllers";
+                let listed = at("controller.quorum.voters", count)
+                    .or_else(|| at("zookeeper.connect", ZOOKEEPER_COUNT));
+                listed.unwrap_or_else(|| at_first_server(count))
             }
             Item::Storage => at_first_server("the storage"),
             Item::Zones | Item::RackAwareness => self.setting("broker.rack"),

@@ -28,8 +28,10 @@ pub fn of_cluster(servers: &[Server], uses_zookeeper: bool, remarks: &mut Remark
                 "this version has no ZooKeeper mode, so its brokers do not start",
             );
         }
-        let reason =
-            "runs as Kafka 3.9, the nearest version, with a KRaft controller for each ZooKeeper server";
+        let reason = format!(
+            "runs as Kafka 3.9, the nearest version, with {}",
+            scenario::Caveat::ZOOKEEPER_REPLACEMENT
+        );
         remarks.difference(location, format!("{name} with ZooKeeper"), reason);
         return Some(LAST_WITH_ZOOKEEPER);
     }

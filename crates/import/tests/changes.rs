@@ -155,23 +155,20 @@ fn the_config_of_helm_replaces_its_extra_config() {
     assert_eq!(places(&result, setting("num.partitions")), ["v.yaml:1 num.partitions in config"]);
 }
 
+/// Returns the topics that a script creates, each with its replication factor, and the number of caveats.
+fn factors(script: &str) -> (String, usize) {
+    let script = json!(script.replace('$', "$$"));
+    let setup = format!("  setup:\n    image: apache/kafka:4.1.0\n    command: [sh, -c, {script}]\n");
+    let text = compose("apache/kafka:4.1.0", "KAFKA_DEFAULT_REPLICATION_FACTOR: 3") + &setup;
+    let result = imported(&[("a.yml", &text)]).unwrap();
+    let topics = document(&result)["topics"].as_array().cloned().unwrap_or_default();
+    let found =
+        topics.iter().map(|it| format!("{}:{}", it["name"].as_str().unwrap(), it["replication_factor"]));
+    (found.collect::<Vec<_>>().join(" "), result.caveats.len())
+}
+
 #[test]
 fn a_script_gives_its_topics_their_replicas_or_a_difference() {
-    let factors = |script: &str| {
-        let setup = format!(
-            "  setup:\n    image: apache/kafka:4.1.0\n    command: [sh, -c, '{}']\n",
-            script.replace('$', "$$")
-        );
-        let result = imported(&[(
-            "a.yml",
-            &(compose("apache/kafka:4.1.0", "KAFKA_DEFAULT_REPLICATION_FACTOR: 3") + &setup),
-        )])
-        .unwrap();
-        let topics = document(&result)["topics"].as_array().cloned().unwrap_or_default();
-        let found =
-            topics.iter().map(|it| format!("{}:{}", it["name"].as_str().unwrap(), it["replication_factor"]));
-        (found.collect::<Vec<_>>().join(" "), result.caveats.len())
-    };
     for (script, topics, differences) in [
         (
             r#"KT="kafka-topics --bootstrap-server k1"; $KT --create --topic a --replication-factor 1"#,
@@ -194,18 +191,65 @@ fn a_script_gives_its_topics_their_replicas_or_a_difference() {
         (r#"echo $(java | cut -d")" -f1); kafka-topics --create --topic a"#, "a:3", 0),
         (r#"echo "unclosed; kafka-topics --create --topic a"#, "a:3", 0),
         ("R=3; declare -r R=1; kafka-topics --create --topic a --replication-factor $R", "a:1", 0),
-        ("R=1; f() { local R=3; }; kafka-topics --create --topic a --replication-factor $R", "", 1),
-        ("R=1; X=$(R=3); kafka-topics --create --topic a --replication-factor $R", "", 1),
-        (
-            "R=1; [ $P ] && echo $(date) && R=3; kafka-topics --create --topic a --replication-factor $R",
-            "",
-            1,
-        ),
         ("declare -a T=(a b); for t in ${T[@]}; do kafka-topics --create --topic $t; done", "", 1),
         ("kafka-topics --create --topic a $UNSET", "", 1),
         (r#"kt() { kafka-topics "$@"; }; kt --create --topic a"#, "", 1),
     ] {
         assert_eq!(factors(script), (topics.to_owned(), differences), "{script}");
+    }
+}
+
+#[test]
+fn an_assignment_lasts_as_in_bash_or_is_a_difference() {
+    let after = |commands: &str| {
+        factors(&format!("R=1; {commands}\nkafka-topics --create --topic a --replication-factor ${{R:-2}}"))
+    };
+    for commands in [
+        "(R=3)",
+        "bash -c 'R=3'",
+        "R=3 true",
+        "env -i R=3 true",
+        "R=3; declare -r X R=1",
+        "R=3; { R=1; }",
+        "R=3; R=1 2>/dev/null",
+        "R=3; f() { local X R=1",
+        "R=3; f() { declare -g R=1; }",
+        "(case a in a) R=3;; esac; R=2)",
+        "X=$(\n# don't\ndate\n)",
+        r#"echo "$(echo "it's")""#,
+    ] {
+        assert_eq!(after(commands), ("a:1".to_owned(), 0), "{commands}");
+    }
+    assert_eq!(after("f() { local R"), ("a:2".to_owned(), 0));
+    for commands in [
+        "f() { local R=3; }",
+        "function f { declare -r R=3; }",
+        "f() { local R; true || { exit 1; }; R=3; }",
+        "X=$(R=3)",
+        "true || R=3",
+        "[ $P ] && echo $(date) && R=3",
+        "[ $P = x ] && { echo $(date); R=3; }",
+    ] {
+        assert_eq!(after(commands), (String::new(), 1), "{commands}");
+    }
+}
+
+#[test]
+fn the_server_gets_only_the_variables_of_its_own_shell() {
+    for (command, script, expected) in [
+        (". /a.sh; /etc/kafka/docker/run", "", 2),
+        ("/a.sh; /etc/kafka/docker/run", "", 1),
+        ("/a.sh", "/etc/kafka/docker/run", 2),
+        ("/a.sh", "exec /opt/start", 2),
+        ("KAFKA_MIN_INSYNC_REPLICAS=3 /etc/kafka/docker/run", "", 3),
+    ] {
+        let start = format!("    volumes: [./a.sh:/a.sh]\n    command: [sh, -c, '{command}']\n    image:");
+        let text =
+            compose("apache/kafka:4.1.0", "KAFKA_MIN_INSYNC_REPLICAS: 1").replace("    image:", &start);
+        let script = format!("export KAFKA_MIN_INSYNC_REPLICAS=2\n{script}");
+        let files = [("a.yml", &*text), ("a.sh", &*script)].map(|(name, text)| Source { name, text });
+        let result = import(&files[..1], &Options { files: &files.to_vec(), profiles: &[] }).unwrap();
+        assert_eq!(document(&result)["cluster"]["config"]["min.insync.replicas"], expected, "{command}");
     }
 }
 
@@ -223,11 +267,27 @@ fn more_than_three_brokers_that_are_spread_get_zones() {
 }
 
 #[test]
-fn a_hook_whose_mounted_script_creates_topics_is_a_difference() {
-    let hook = "    volumes: [./init.sh:/init.sh]\n    post_start: [{ command: /init.sh }]\n";
-    let text = compose("apache/kafka:4.1.0", "") + hook;
-    let files = [("a.yml", &*text), ("init.sh", "kafka-topics --create --topic a")];
-    let files = files.map(|(name, text)| Source { name, text });
-    let result = import(&files[..1], &Options { files: &files.to_vec(), profiles: &[] }).unwrap();
-    assert_caveats(&result, &[("Difference: a.yml:12", "was not followed")]);
+fn a_hook_whose_mounted_script_may_create_topics_is_a_difference() {
+    for (command, file) in
+        [("/init.sh", "init.sh"), ("'(sleep 9; /init.sh) &'", "init.sh"), ("/init.sh", "another.sh")]
+    {
+        let hook = format!("    volumes: [./init.sh:/init.sh]\n    post_start: [{{ command: {command} }}]\n");
+        let text = compose("apache/kafka:4.1.0", "") + &hook;
+        let files = [("a.yml", &*text), (file, "kafka-topics --create --topic a")];
+        let files = files.map(|(name, text)| Source { name, text });
+        let result = import(&files[..1], &Options { files: &files.to_vec(), profiles: &[] }).unwrap();
+        assert_caveats(&result, &[("Difference: a.yml:12", "was not followed")]);
+    }
+}
+
+#[test]
+fn the_number_of_zookeeper_servers_is_traced_to_their_service_or_address() {
+    let broker = "services:\n  k:\n    image: confluentinc/cp-kafka:7.5.0\n    environment:\n      KAFKA_ZOOKEEPER_CONNECT: z:2181\n";
+    for (more, line) in [("", 5), ("  z: { image: zookeeper }\n", 6)] {
+        let result = imported(&[("a.yml", &format!("{broker}{more}"))]).unwrap();
+        assert_eq!(
+            places(&result, Item::Controllers),
+            [format!("a.yml:{line} the number of ZooKeeper servers")]
+        );
+    }
 }

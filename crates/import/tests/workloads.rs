@@ -126,3 +126,26 @@ fn the_value_of_an_unknown_setting_appears_nowhere() {
     let text = SET.replace("    min.insync.replicas=2\n", "    admin.pass=hunter2\n");
     assert!(!imported(&[("k.yaml", &text)]).unwrap().scenario.contains("hunter2"));
 }
+
+#[test]
+fn an_id_that_needs_a_shell_is_a_defect() {
+    let set = |id: &str| {
+        let env =
+            format!("{{ name: KAFKA_ZOOKEEPER_CONNECT, value: 'a,b,c' }}, {{ name: KAFKA_BROKER_ID, {id} }}");
+        let pod = format!("{{ containers: [{{ image: confluentinc/cp-kafka:7.5.0, env: [{env}] }}] }}");
+        format!(
+            "apiVersion: apps/v1\nkind: StatefulSet\nmetadata: {{ name: k }}\nspec: {{ replicas: 3, template: {{ spec: {pod} }} }}"
+        )
+    };
+    for (id, is_defect) in [
+        ("value: '$(echo $POD | cut -d- -f2)'", true),
+        ("value: '${HOSTNAME##*-}'", true),
+        ("valueFrom: { fieldRef: { fieldPath: metadata.name } }", true),
+        ("valueFrom: { fieldRef: { fieldPath: \"metadata.labels['id']\" } }", false),
+        ("value: '-1'", false),
+    ] {
+        let result = imported(&[("k.yaml", &set(id))]).unwrap();
+        let defects = document(&result)["defects"].to_string();
+        assert_eq!(defects.contains("is not a number"), is_defect, "{id}: {defects}");
+    }
+}

@@ -7,7 +7,7 @@ use super::service::{Details, Mount, MountSource, Role, Service};
 use crate::files::{self, Files};
 use crate::image::{self, Image, Vendor};
 use crate::location::Passage;
-use crate::model::{Inventory, Server, Setting, ZOOKEEPER_REASON};
+use crate::model::{Inventory, Server, Setting, ZOOKEEPER_COUNT, ZOOKEEPER_REASON};
 use crate::script::check_hook;
 use crate::yaml::Node;
 use crate::{ImportError, Location};
@@ -46,6 +46,9 @@ impl Container<'_> {
         let role = match container.kind() {
             Image::ZooKeeper => {
                 self.inventory.zookeepers += self.details.replicas;
+                self.inventory
+                    .keys
+                    .push((Item::Controllers, Setting::new(ZOOKEEPER_COUNT, "", &node.location())));
                 remarks.harmless(&node.location(), &service.name, ZOOKEEPER_REASON);
                 Role::ZooKeeper
             }

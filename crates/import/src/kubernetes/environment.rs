@@ -159,6 +159,12 @@ impl Environment<'_> {
     }
 }
 
+/// Returns true if a value is one that [`Environment::variables`] could not know, rather than a shell's syntax.
+pub fn is_placeholder(value: &str) -> bool {
+    let Some(source) = value.strip_prefix("$(").and_then(|rest| rest.strip_suffix(')')) else { return false };
+    !source.contains([' ', '(']) || source.starts_with("key ") || source.starts_with("a secret")
+}
+
 /// Replaces `$(NAME)` as Kubernetes does, which leaves an unknown name as it is.
 fn expand(text: &str, variables: &[Variable]) -> String {
     /// A variable that repeats the previous one twice would otherwise grow without bound.

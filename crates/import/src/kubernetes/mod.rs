@@ -2,6 +2,7 @@
 
 mod environment;
 pub mod helm;
+mod identity;
 mod placement;
 mod strimzi;
 mod workload;

@@ -6,16 +6,16 @@ use std::rc::Rc;
 use scenario::origin::Item;
 
 use super::environment::Environment;
+use super::identity::{check_id, resolve_identity};
 use super::placement::{ZONE_LABELS, assumed_zones, next_zone, pinned_zones, spread_constraint};
 use super::{MAX_REPLICAS, at, key, kind, list, number, text};
-use crate::image::{Container, Image};
+use crate::image::{Container, Image, Vendor};
 use crate::model::{Inventory, Server, Setting};
-use crate::remark::{RemarkKind, Remarks};
+use crate::remark::RemarkKind;
 use crate::script::{WrittenFile, check_hook};
 use crate::yaml::Node;
 use crate::{ImportError, settings};
 
-const VOTERS: &str = "controller.quorum.voters";
 /// The size of a ZooKeeper ensemble that the files only name.
 const ASSUMED_ZOOKEEPERS: usize = 3;
 
@@ -116,7 +116,9 @@ impl Workload<'_> {
             missing: None.into(),
         };
         let read_mounted = |path: &str| environment.read_mounted(path);
-        for hook in ["lifecycle.postStart", "startupProbe", "readinessProbe", "livenessProbe"] {
+        for hook in ["startupProbe", "readinessProbe", "livenessProbe", "lifecycle.postStart"] {
+            // The ConfigMap of an earlier probe may be missing, as its script may be unreadable.
+            environment.missing.take();
             let command = list(node, &format!("{hook}.exec.command"));
             check_hook(&command, hook, &read_mounted, &mut self.inventory.remarks);
         }
@@ -147,6 +149,8 @@ impl Workload<'_> {
                         Server { names, service: Some(pod_name.to_owned()), location, ..Server::default() };
                     container.configure(vendor, &script, &mut server, self.inventory)?;
                     environment.missing.take().map_or(Ok(()), Err)?;
+                    let is_certain = vendor != Vendor::Unknown && !script.has_unread_script;
+                    check_id(&server, &variables, is_certain, &mut self.inventory.remarks);
                     self.add_server(server, &environment)?;
                 }
             }
@@ -270,29 +274,4 @@ impl Workload<'_> {
 fn is_persistent(volume: &Rc<Node>) -> bool {
     let ends_with_pod = ["emptyDir", "ephemeral", "configMap", "secret", "projected", "downwardAPI"];
     ends_with_pod.iter().all(|kind| volume.field(kind).is_none())
-}
-
-/// Removes an id and voters that a script computes. The id alters no verdict, as long as each pod has its own.
-fn resolve_identity(server: &mut Server, remarks: &mut Remarks) {
-    for name in ["node.id", "broker.id"] {
-        if server.setting(name).is_some_and(|id| id.value.trim().parse::<u32>().is_err()) {
-            server.settings.retain(|setting| setting.name != name);
-        }
-    }
-    let has_id = |voter: &str| voter.split_once('@').is_some_and(|(id, _)| id.trim().parse::<u32>().is_ok());
-    if let Some(voters) = server.setting(VOTERS).filter(|voters| !voters.value.split(',').all(has_id)) {
-        let reason = "known only at run time, so all controllers are taken to be voters";
-        remarks.difference(&voters.location, &voters.written, reason);
-        server.settings.retain(|setting| setting.name != VOTERS);
-    }
-    let voters = server.value(VOTERS).unwrap_or_default();
-    let is_own = |address: &str| address.split(['.', ':']).next() == Some(&server.names[0]);
-    let own = voters
-        .split(',')
-        .filter_map(|voter| voter.trim().split_once('@'))
-        .find(|(_, address)| is_own(address));
-    let id = own.map(|(id, _)| Setting::new("node.id", id, &server.location));
-    if server.value("node.id").is_none() {
-        server.settings.extend(id);
-    }
 }

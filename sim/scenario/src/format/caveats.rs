@@ -38,6 +38,18 @@ pub struct Caveat {
     pub line: Option<usize>,
 }
 
+impl Caveat {
+    /// The end of the difference with which the import replaces ZooKeeper.
+    pub const ZOOKEEPER_REPLACEMENT: &str = "a KRaft controller for each ZooKeeper server";
+}
+
+impl crate::Scenario {
+    /// Returns true if the real cluster has ZooKeeper servers in place of the controllers, so that advice must name those.
+    pub fn replaces_zookeeper(&self) -> bool {
+        self.differences.iter().any(|difference| difference.text.contains(Caveat::ZOOKEEPER_REPLACEMENT))
+    }
+}
+
 impl std::fmt::Display for Caveat {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match (&self.file, self.line) {

@@ -73,10 +73,11 @@ impl Weakness {
                 format!("the cluster has only {}", counted(cluster.initial_brokers().len() as u64, "broker"))
             }
             Weakness::SmallQuorum => {
-                format!(
-                    "the quorum has only {}",
-                    counted(cluster.nodes.iter().filter(|it| it.voter).count() as u64, "voter")
-                )
+                let voters = cluster.nodes.iter().filter(|it| it.voter).count() as u64;
+                match scenario.replaces_zookeeper() {
+                    true => format!("ZooKeeper has only {}, simulated as KRaft", counted(voters, "server")),
+                    false => format!("the quorum has only {}", counted(voters, "voter")),
+                }
             }
             Weakness::Zones => zones_title(scenario),
             Weakness::EphemeralStorage => {

@@ -175,7 +175,7 @@ impl Change {
         match self {
             Change::Set { scope, name, value } => set(scenario, scope, name, value.as_deref()),
             Change::Reassign { topic, count } => reassign(scenario, topic, *count),
-            Change::Controllers(count) => nodes::add_controllers(&mut scenario.cluster, *count),
+            Change::Controllers(count) => nodes::add_controllers(scenario, *count),
             Change::Brokers(count) => nodes::add_brokers(&mut scenario.cluster, *count),
             Change::SpreadOverZones => nodes::spread_over_zones(&mut scenario.cluster),
             Change::RackAwareness => nodes::enable_rack_awareness(&mut scenario.cluster),

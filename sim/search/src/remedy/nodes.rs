@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use scenario::{BOOTSTRAP_SERVERS, CONTROLLER_PORT, Cluster, NodeDef};
+use scenario::{BOOTSTRAP_SERVERS, CONTROLLER_PORT, Cluster, NodeDef, Scenario};
 
 use super::SAFE_REPLICAS;
 use super::change::Applied;
 
 /// Makes voters of observers, or of further brokers if some are, and otherwise adds separate controllers.
-pub fn add_controllers(cluster: &mut Cluster, count: usize) -> Option<Applied> {
+pub fn add_controllers(scenario: &mut Scenario, count: usize) -> Option<Applied> {
+    let (replaces_zookeeper, cluster) = (scenario.replaces_zookeeper(), &mut scenario.cluster);
     let old = cluster.nodes.iter().filter(|node| node.voter).count();
     let model =
         cluster.nodes.iter().find(|node| node.voter && !node.starts_later).filter(|_| old < count)?.clone();
@@ -21,6 +22,7 @@ pub fn add_controllers(cluster: &mut Cluster, count: usize) -> Option<Applied> {
         make_voter(cluster, index);
     }
     let method = match cluster.config.contains_key(BOOTSTRAP_SERVERS) {
+        _ if replaces_zookeeper => " (as ZooKeeper servers)",
         true => " (by kafka-metadata-quorum add-controller)",
         false => {
             " (by kafka-metadata-quorum add-controller, with kraft.version=1 and controller.quorum.bootstrap.servers)"

@@ -1,0 +1,51 @@
+//! The id of a pod's server, and the voters of its quorum.
+
+use super::environment::is_placeholder;
+use crate::image::Variable;
+use crate::model::{Server, Setting};
+use crate::remark::{RemarkKind, Remarks};
+
+const ID_SETTINGS: [&str; 2] = ["node.id", "broker.id"];
+const VOTERS: &str = "controller.quorum.voters";
+
+/// Reports an id that reaches the server as the manifest has it, and is no number. Without `is_certain`, the image or
+/// a script may still convert it.
+pub fn check_id(server: &Server, variables: &[Variable], is_certain: bool, remarks: &mut Remarks) {
+    for id in ID_SETTINGS.into_iter().filter_map(|name| server.setting(name)) {
+        let is_unchanged = variables.iter().any(|it| it.name == id.written && it.value == id.value);
+        let value = id.value.trim();
+        if is_unchanged && !value.is_empty() && value.parse::<i32>().is_err() && !is_placeholder(value) {
+            let kind = if is_certain { RemarkKind::Defect } else { RemarkKind::Difference };
+            let reason = format!(
+                "{value} is not a number, and Kubernetes runs no shell on it, so Kafka does not start; \
+                 in the scenario, each pod has its own id"
+            );
+            remarks.add(kind, &id.location, id.written.clone(), reason);
+        }
+    }
+}
+
+/// Removes an id and voters that a script computes. The id alters no verdict, as long as each pod has its own.
+pub fn resolve_identity(server: &mut Server, remarks: &mut Remarks) {
+    for name in ID_SETTINGS {
+        if server.setting(name).is_some_and(|id| id.value.trim().parse::<u32>().is_err()) {
+            server.settings.retain(|setting| setting.name != name);
+        }
+    }
+    let has_id = |voter: &str| voter.split_once('@').is_some_and(|(id, _)| id.trim().parse::<u32>().is_ok());
+    if let Some(voters) = server.setting(VOTERS).filter(|voters| !voters.value.split(',').all(has_id)) {
+        let reason = "known only at run time, so all controllers are taken to be voters";
+        remarks.difference(&voters.location, &voters.written, reason);
+        server.settings.retain(|setting| setting.name != VOTERS);
+    }
+    let voters = server.value(VOTERS).unwrap_or_default();
+    let is_own = |address: &str| address.split(['.', ':']).next() == Some(&server.names[0]);
+    let own = voters
+        .split(',')
+        .filter_map(|voter| voter.trim().split_once('@'))
+        .find(|(_, address)| is_own(address));
+    let id = own.map(|(id, _)| Setting::new("node.id", id, &server.location));
+    if server.value("node.id").is_none() {
+        server.settings.extend(id);
+    }
+}
