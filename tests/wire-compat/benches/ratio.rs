@@ -2,6 +2,7 @@
 //!
 //! The budget is a ratio of 1.0 for messages, 10 ns for a batch header and 1 µs for 100 records. Lines over
 //! budget are marked with `!`.
+#![expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "a benchmark reads the real clock")]
 
 use std::hint::black_box;
 use std::time::Instant;
