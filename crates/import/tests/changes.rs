@@ -211,6 +211,9 @@ fn an_assignment_lasts_as_in_bash_or_is_a_difference() {
         "env -i R=3 true",
         "R=3; declare -r X R=1",
         "R=3; { R=1; }",
+        "R=3; rm a || true && R=1",
+        "R=3; X=\"$(cat <<EOF\ndon't\nEOF\n)\"; R=1",
+        "R=3; X=$(echo ${X/ #/}); R=1",
         "R=3; R=1 2>/dev/null",
         "R=3; f() { local X R=1",
         "R=3; f() { declare -g R=1; }",
@@ -240,7 +243,7 @@ fn the_server_gets_only_the_variables_of_its_own_shell() {
         (". /a.sh; /etc/kafka/docker/run", "", 2),
         ("/a.sh; /etc/kafka/docker/run", "", 1),
         ("/a.sh", "/etc/kafka/docker/run", 2),
-        ("/a.sh", "exec /opt/start", 2),
+        ("/a.sh", "/opt/start", 2),
         ("KAFKA_MIN_INSYNC_REPLICAS=3 /etc/kafka/docker/run", "", 3),
     ] {
         let start = format!("    volumes: [./a.sh:/a.sh]\n    command: [sh, -c, '{command}']\n    image:");

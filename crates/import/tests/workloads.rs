@@ -143,6 +143,7 @@ fn an_id_that_needs_a_shell_is_a_defect() {
         ("valueFrom: { fieldRef: { fieldPath: metadata.name } }", true),
         ("valueFrom: { fieldRef: { fieldPath: \"metadata.labels['id']\" } }", false),
         ("value: '-1'", false),
+        ("value: '10$(INDEX)'", false),
     ] {
         let result = imported(&[("k.yaml", &set(id))]).unwrap();
         let defects = document(&result)["defects"].to_string();

@@ -159,10 +159,10 @@ impl Environment<'_> {
     }
 }
 
-/// Returns true if a value is one that [`Environment::variables`] could not know, rather than a shell's syntax.
-pub fn is_placeholder(value: &str) -> bool {
-    let Some(source) = value.strip_prefix("$(").and_then(|rest| rest.strip_suffix(')')) else { return false };
-    !source.contains([' ', '(']) || source.starts_with("key ") || source.starts_with("a secret")
+/// Returns true if a value has a part that [`Environment::variables`] could not know, rather than a shell's syntax.
+pub fn has_placeholder(value: &str) -> bool {
+    let mut sources = value.split("$(").skip(1).filter_map(|rest| Some(rest.split_once(')')?.0));
+    sources.any(|it| !it.contains([' ', '(']) || it.starts_with("key ") || it.starts_with("a secret"))
 }
 
 /// Replaces `$(NAME)` as Kubernetes does, which leaves an unknown name as it is.

@@ -1,6 +1,6 @@
 //! The id of a pod's server, and the voters of its quorum.
 
-use super::environment::is_placeholder;
+use super::environment::has_placeholder;
 use crate::image::Variable;
 use crate::model::{Server, Setting};
 use crate::remark::{RemarkKind, Remarks};
@@ -14,12 +14,14 @@ pub fn check_id(server: &Server, variables: &[Variable], is_certain: bool, remar
     for id in ID_SETTINGS.into_iter().filter_map(|name| server.setting(name)) {
         let is_unchanged = variables.iter().any(|it| it.name == id.written && it.value == id.value);
         let value = id.value.trim();
-        if is_unchanged && !value.is_empty() && value.parse::<i32>().is_err() && !is_placeholder(value) {
-            let kind = if is_certain { RemarkKind::Defect } else { RemarkKind::Difference };
-            let reason = format!(
-                "{value} is not a number, and Kubernetes runs no shell on it, so Kafka does not start; \
-                 in the scenario, each pod has its own id"
-            );
+        if is_unchanged && !value.is_empty() && value.parse::<i32>().is_err() && !has_placeholder(value) {
+            let (kind, result) = match is_certain {
+                true => (RemarkKind::Defect, "so Kafka does not start"),
+                false => {
+                    (RemarkKind::Difference, "so the image or a script is taken to compute each pod's id")
+                }
+            };
+            let reason = format!("it is not a number, and Kubernetes runs no shell on it, {result}");
             remarks.add(kind, &id.location, id.written.clone(), reason);
         }
     }

@@ -149,7 +149,7 @@ impl Workload<'_> {
                         Server { names, service: Some(pod_name.to_owned()), location, ..Server::default() };
                     container.configure(vendor, &script, &mut server, self.inventory)?;
                     environment.missing.take().map_or(Ok(()), Err)?;
-                    let is_certain = vendor != Vendor::Unknown && !script.has_unread_script;
+                    let is_certain = vendor != Vendor::Unknown && words.is_empty();
                     check_id(&server, &variables, is_certain, &mut self.inventory.remarks);
                     self.add_server(server, &environment)?;
                 }

@@ -33,6 +33,8 @@ pub fn commands(script: &str, depth: usize) -> Vec<Command> {
     let (mut all, mut words, mut word) = (Vec::new(), Vec::new(), None::<String>);
     let (mut quote, mut chars, mut pending) = (None, script.chars().peekable(), Vec::new());
     let (mut chain, mut nested) = (None, Vec::new());
+    // After one quoted `$(` without an end, the others are plain text too, so that the time stays linear.
+    let mut are_closed = true;
     while let Some(c) = chars.next() {
         match (quote, c) {
             (Some(q), c) if q == c => quote = None,
@@ -48,12 +50,19 @@ pub fn commands(script: &str, depth: usize) -> Vec<Command> {
                 Some(c) => word.get_or_insert_default().push(c),
             },
             // It has quotes of its own. It stays in the word, which may be a script for another shell.
-            (Some(_), '$') if chars.next_if_eq(&'(').is_some() => {
-                word.get_or_insert_default().extend(["$(", &substitution(&mut chars), ")"]);
+            (Some(_), '$') if are_closed && chars.next_if_eq(&'(').is_some() => {
+                let mut ahead = chars.clone();
+                let (inner, is_closed) = substitution(&mut ahead);
+                word.get_or_insert_default().push_str("$(");
+                if is_closed {
+                    word.get_or_insert_default().extend([&inner, ")"]);
+                    chars = ahead;
+                }
+                are_closed = is_closed;
             }
             (None, '$') if chars.next_if_eq(&'(').is_some() => {
                 word.get_or_insert_default().push_str("$(…)");
-                let inner = substitution(&mut chars);
+                let (inner, _) = substitution(&mut chars);
                 let inner = if depth < MAX_DEPTH { commands(&inner, depth + 1) } else { Vec::new() };
                 nested.extend(inner.into_iter().map(|command| Command { is_nested: true, ..command }));
             }
@@ -112,10 +121,10 @@ impl Command {
     }
 }
 
-/// Reads up to the parenthesis that closes `$(`.
-fn substitution(chars: &mut Peekable<Chars<'_>>) -> String {
+/// Reads up to the parenthesis that closes `$(`. Returns the text before it, and false if there is none.
+fn substitution(chars: &mut Peekable<Chars<'_>>) -> (String, bool) {
     let (mut open, mut quote, mut is_escaped) = (1, None, false);
-    let (mut is_comment, mut previous) = (false, ' ');
+    let (mut is_comment, mut is_line_start) = (false, true);
     let is_inside = |&c: &char| {
         match (quote, c) {
             _ if is_comment => is_comment = c != '\n',
@@ -123,15 +132,16 @@ fn substitution(chars: &mut Peekable<Chars<'_>>) -> String {
             (Some(q), c) if q == c => quote = None,
             (None | Some('"'), '\\') => is_escaped = true,
             (None, '\'' | '"') => quote = Some(c),
-            (None, '#') if previous.is_whitespace() => is_comment = true,
+            (None, '#') if is_line_start => is_comment = true,
             (None, '(') => open += 1,
             (None, ')') => open -= 1,
             _ => {}
         }
-        previous = c;
+        is_line_start = c == '\n' || is_line_start && c.is_whitespace();
         open > 0
     };
-    chars.take_while(is_inside).collect()
+    let inner = chars.take_while(is_inside).collect();
+    (inner, open == 0)
 }
 
 impl Pending {

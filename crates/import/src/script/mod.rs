@@ -87,8 +87,8 @@ pub struct Reader<'a> {
     branches: Vec<Branch>,
     /// The names of the variables that have been assigned.
     assigned: BTreeSet<String>,
-    /// True after `exec`, with which an entry point starts a server by any name.
-    has_exec: bool,
+    /// The variables of an image that have ended with a subshell, with their last values there.
+    ended: BTreeMap<String, String>,
     read_mounted: ReadMounted<'a>,
     /// Receives topics and remarks.
     inventory: &'a mut Inventory,
@@ -110,7 +110,7 @@ impl<'a> Reader<'a> {
             earlier_creates: 0,
             branches: Vec::new(),
             assigned: BTreeSet::new(),
-            has_exec: false,
+            ended: BTreeMap::new(),
             read_mounted,
             inventory,
             result: Script::default(),
@@ -129,11 +129,20 @@ impl<'a> Reader<'a> {
                 "too long to be read to its end",
             );
         }
+        // Any program that has got them may be the one that starts the server.
+        if !self.has_started_server() {
+            self.assigned.extend(self.ended.keys().cloned());
+            self.variables.0.append(&mut self.ended);
+        }
         let of_image = self.assigned.iter().filter(|name| is_image_variable(name));
         let setting =
             |name: &String| Setting::new(name, &self.variables.0[name], &self.passage.skip_to(name).start);
         self.result.assignments = of_image.take(MAX_ASSIGNMENTS).map(setting).collect();
         self.result
+    }
+
+    fn has_started_server(&self) -> bool {
+        self.result.runs_image_script || self.result.starts_server
     }
 
     /// Evaluates a container's command, which may be a shell with a script.
@@ -163,7 +172,8 @@ impl<'a> Reader<'a> {
             // The assignments of a subshell do not last either.
             let is_conditional = is_nested || chain == Some('|') || chain.is_some() && follows_test;
             if !is_nested {
-                follows_test = is_conditional || ["[", "[[", "test"].contains(&words[0].as_str());
+                follows_test =
+                    chain.is_some() && follows_test || ["[", "[[", "test"].contains(&words[0].as_str());
             }
             if self.follow_brackets(&words, is_conditional) {
                 continue;
@@ -182,7 +192,7 @@ impl<'a> Reader<'a> {
             match word.as_str() {
                 // These loops also end with `done`.
                 "while" | "until" => loops.push((String::new(), vec![String::new()])),
-                word if COMMAND_PREFIXES.contains(&word) => self.has_exec |= word == "exec",
+                word if COMMAND_PREFIXES.contains(&word) => {}
                 _ => break,
             }
             words = rest;
@@ -511,6 +521,14 @@ mod tests {
         assert_eq!(topics[2..8], ["x-1:4:-", "y-1:4:-", "z-1:4:-", "x-2:4:-", "y-2:4:-", "z-2:4:-"]);
         assert_eq!(topics[8], "inner:-:-");
         assert_eq!((topics.len(), remarks), (9, 2), "{topics:?}");
+    }
+
+    #[test]
+    fn the_budget_may_end_within_a_subshell() {
+        let values = "x ".repeat(110);
+        let script =
+            format!("docker/run & for a in {values}; do for b in {values}; do KAFKA_OPTS=a true; done; done");
+        assert_eq!(read(&script).2, 1);
     }
 
     #[test]

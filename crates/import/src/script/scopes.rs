@@ -62,23 +62,18 @@ impl Reader<'_> {
     pub(super) fn end_scope(&mut self, scope: Scope) {
         // Functions are evaluated where they are defined, so the outer value is not certain for those that follow.
         scope.locals.iter().for_each(|name| self.set(name, CONDITIONAL.to_owned()));
-        // The server has got its variables by now, and they are read when the whole command has ended.
-        let has_started = self.result.runs_image_script || self.result.starts_server || self.has_exec;
         for (name, saved) in scope.saved {
-            if has_started && is_image_variable(&name) {
-                let value = self.variables.0.remove(&name).unwrap_or_default();
-                // An undecided branch around the subshell must still get this change.
-                self.variables.0.extend(saved.value.map(|old| (name.clone(), old)));
-                self.set(&name, value);
-                continue;
-            }
+            let last = self.variables.0.remove(&name).filter(|_| is_image_variable(&name));
+            self.variables.0.extend(saved.value.map(|value| (name.clone(), value)));
             if !saved.was_assigned {
                 self.assigned.remove(&name);
             }
-            match saved.value {
-                Some(value) => self.variables.0.insert(name, value),
-                None => self.variables.0.remove(&name),
-            };
+            match last {
+                // The server has got this value, which is read when the whole command has ended.
+                Some(value) if self.has_started_server() => self.store(&name, value),
+                Some(value) => drop(self.ended.insert(name, value)),
+                None => {}
+            }
         }
         if scope.is_conditional {
             self.close_branch();
@@ -110,14 +105,12 @@ impl Reader<'_> {
     fn declare(&mut self, keyword: &str, words: &[String]) {
         let is_global = words.iter().any(|word| word.starts_with('-') && word.contains('g'));
         let is_local = keyword == "local" || keyword == "declare" && !is_global;
+        let is_group = |branch: &Branch| matches!(branch, Branch::Scope(scope) if !scope.is_subshell);
+        let group = self.branches.iter().rposition(is_group).filter(|_| is_local);
         for word in words.iter().filter(|word| !word.starts_with('-')) {
             let name = assignment(word).map_or(word.as_str(), |(name, _)| name);
-            let group = self.branches.iter_mut().rev().find_map(|branch| match branch {
-                Branch::Scope(scope) if is_local && !scope.is_subshell => Some(scope),
-                _ => None,
-            });
-            if let Some(group) = group {
-                group.locals.push(name.to_owned());
+            if let Some(Branch::Scope(scope)) = group.map(|index| &mut self.branches[index]) {
+                scope.locals.push(name.to_owned());
                 if name == word {
                     self.set(name, String::new());
                 }
@@ -135,6 +128,11 @@ impl Reader<'_> {
     pub(super) fn set(&mut self, name: &str, value: String) {
         let Some(budget) = self.budget.checked_sub(1) else { return };
         self.budget = budget;
+        self.ended.remove(name);
+        self.store(name, value);
+    }
+
+    fn store(&mut self, name: &str, value: String) {
         let old = self.variables.0.get(name);
         if old == Some(&value) {
             return;
