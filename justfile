@@ -22,7 +22,7 @@ explore SEEDS="1..1000000":
 
 # Measure speed, as ratios to baselines of the same run
 bench:
-    cargo bench
+    cargo bench --bench '*'
 
 # Check formatting and lints
 check:
