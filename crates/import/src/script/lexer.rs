@@ -49,7 +49,7 @@ pub fn commands(script: &str, depth: usize) -> Vec<Command> {
                 Some('$') => word.get_or_insert_default().push_str("$$"),
                 Some(c) => word.get_or_insert_default().push(c),
             },
-            // It has quotes of its own. It stays in the word, which may be a script for another shell.
+            // A quoted `$(…)` has its own quoting. Its text is kept, since the word may be a script for `sh -c`.
             (Some(_), '$') if are_closed && chars.next_if_eq(&'(').is_some() => {
                 let mut ahead = chars.clone();
                 let (inner, is_closed) = substitution(&mut ahead);

@@ -23,7 +23,7 @@ pub const CLIENT_TIMEOUTS: Duration = Duration(42_000_000_000);
 pub enum Fault {
     /// A node is killed, and stays away for longer than an outage may last.
     NodeDies(String),
-    /// The same happens to all nodes of a zone. It is a rack if `broker.rack` names it.
+    /// All nodes of a zone are killed for that long. `is_rack` is true if `broker.rack` names the zone.
     ZoneDies { is_rack: bool, zone: String, nodes: Vec<String> },
     /// A broker falls silent, and loses what it had not flushed.
     PowerIsLost(String),
