@@ -136,6 +136,8 @@ impl Tracer {
                 self.blocked_ticks = 0;
                 return Ok(Some(stop));
             }
+            // SIGCONT from outside stops every traced thread, and ends its wait for a response like any signal.
+            Stop::Interrupted if self.notified.contains_key(&pid) => ptrace::resume(pid, Until::Trap, 0)?,
             Stop::Interrupted => self.early_child = Some(pid),
             // A signal from outside has ended a wait for a response. Without the signal, the thread repeats its call.
             Stop::Signal(_) => ptrace::resume(pid, Until::Trap, 0)?,

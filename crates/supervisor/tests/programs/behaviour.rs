@@ -127,3 +127,33 @@ fn the_state_directory_has_a_fixed_name_and_new_temporary_files_are_private() {
     assert_eq!(std::fs::read_to_string(world.state_dir.path().join("file")).unwrap(), "kept\n");
     assert!(!std::path::Path::new("/tmp/highwater-private").exists());
 }
+
+/// Sends a signal of the host to every process whose command line has `marker`. Returns their number.
+fn signal_from_outside(marker: &str, signal: i32) -> usize {
+    let marked = std::fs::read_dir("/proc").unwrap().flatten().filter_map(|entry| {
+        let pid: i32 = entry.file_name().to_str()?.parse().ok()?;
+        let command = std::fs::read_to_string(entry.path().join("cmdline")).ok()?;
+        command.contains(marker).then_some(pid)
+    });
+    // SAFETY: kill takes two integers.
+    marked.filter(|pid| unsafe { libc::kill(*pid, signal) } == 0).count()
+}
+
+#[test]
+fn a_program_that_the_host_suspends_and_continues_runs_as_before() {
+    let marker = format!("suspended-by-{}", std::process::id());
+    for name in ["timers", "signals", "processes", "readiness"] {
+        let run = |signals: &[i32]| {
+            let mut world = World::start([case(name), vec![marker.clone()]].concat(), 1).unwrap();
+            let status = loop {
+                if let Some(status) = world.run(world.now + SECOND / 2).unwrap() {
+                    break status;
+                }
+                signals.iter().for_each(|signal| assert_ne!(signal_from_outside(&marker, *signal), 0));
+            };
+            assert_eq!(status, ExitStatus::Code(0), "{name}: {}", world.printed);
+            world.trace
+        };
+        assert_eq!(run(&[libc::SIGSTOP, libc::SIGCONT]), run(&[]), "{name}");
+    }
+}
