@@ -26,7 +26,19 @@ fn variables_locals_and_the_defaults_of_msk_make_the_cluster() {
     );
     assert_eq!(file["topics"][1], json!({ "name": "clicks", "partitions": 2, "replication_factor": 1 }));
     assert_eq!(places(&result, setting("min.insync.replicas")), ["msk.tf:27 min.insync.replicas"]);
-    assert_eq!(places(&result, Item::Replicas("clicks".to_owned())), ["msk.tf:6 replication_factor"]);
+    assert_eq!(places(&result, Item::Replicas("clicks".to_owned())), ["msk.tf:6 replicas"]);
+    assert_eq!(places(&result, Item::Brokers), ["msk.tf:5 brokers"]);
+}
+
+#[test]
+fn a_value_is_named_as_on_the_line_that_defines_it() {
+    let text = MSK.replace("each.value.replicas", "var.per_zone");
+    for (values, expected) in
+        [("", "msk.tf:2 the default of var.per_zone"), ("per_zone = 2", "a.tfvars:1 per_zone")]
+    {
+        let result = imported(&[("msk.tf", &text), ("a.tfvars", values)]).unwrap();
+        assert_eq!(places(&result, Item::Replicas("clicks".to_owned())), [expected]);
+    }
 }
 
 #[test]

@@ -78,7 +78,7 @@ impl<'a> Evaluator<'a> {
 
     pub fn value(&self, expression: &Expression, outer: Scope<'_>) -> Value {
         let scope = Scope { depth: outer.depth + 1, ..outer };
-        let here = |kind: Kind| Value { kind, at: scope.file.at(expression) };
+        let here = |kind: Kind| Value::new(kind, scope.file.at(expression));
         if scope.depth > MAX_DEPTH || self.charge(1).is_err() {
             return here(Kind::unknown("expressions that are circular or too large"));
         }
@@ -125,7 +125,8 @@ impl<'a> Evaluator<'a> {
                         ObjectKey::Ident(name) => name.as_str().to_owned(),
                         ObjectKey::Expression(key) => self.value(key, scope).text()?.to_owned(),
                     };
-                    entries.push((key, self.value(value.expr(), scope)));
+                    let value = self.value(value.expr(), scope).defined_as(&key);
+                    entries.push((key, value));
                 }
                 Kind::Map(entries.into())
             }
@@ -317,7 +318,10 @@ impl<'a> Evaluator<'a> {
     fn reference(&self, root: &str, name: &str, scope: Scope<'_>) -> Result<Value, Rc<str>> {
         let found = match root {
             "var" => {
-                let value = self.definition(self.module.variable(scope.file, name)?, scope);
+                let source = self.module.variable(scope.file, name)?;
+                let is_default = source.item.key.as_str() != name;
+                let written = if is_default { format!("the default of var.{name}") } else { name.to_owned() };
+                let value = self.definition(source, scope).defined_as(&written);
                 let of_type = self
                     .module
                     .block_beside(scope.file, "variable", &[name])
@@ -329,11 +333,14 @@ impl<'a> Evaluator<'a> {
                     None => value,
                 })
             }
-            "local" => self.module.local(scope.file, name).map(|local| self.definition(local, scope)),
+            "local" => self
+                .module
+                .local(scope.file, name)
+                .map(|local| self.definition(local, scope).defined_as(name)),
             "path" => {
                 let folder =
                     if name == "module" { self.module.path_of(scope.file) } else { Some(String::new()) };
-                folder.map(|folder| Value { kind: Kind::text(format!("./{folder}")), at: Default::default() })
+                folder.map(|folder| Value::new(Kind::text(format!("./{folder}")), Default::default()))
             }
             _ => self
                 .module
@@ -346,7 +353,7 @@ impl<'a> Evaluator<'a> {
 
     /// Of a resource, only the number of instances is known. Its `arn` is its address, by which it can be found again.
     fn resource(&self, block: In<'_, Block>, scope: Scope<'_>) -> Result<Value, Rc<str>> {
-        let value = |kind: Kind| Value { kind, at: block.at() };
+        let value = |kind: Kind| Value::new(kind, block.at());
         let address = block.item.labels.iter().map(|label| label.as_str()).collect::<Vec<_>>().join(".");
         let attributes = [
             ("arn", Kind::text(&address)),
@@ -376,6 +383,6 @@ fn attribute_name(operator: &TraversalOperator) -> Option<&str> {
 }
 
 pub fn unknown_items(count: usize, source: Value) -> Value {
-    let item = Value { kind: Kind::unknown("a resource"), at: source.at.clone() };
+    let item = Value::new(Kind::unknown("a resource"), source.at.clone());
     Value { kind: Kind::List(vec![item; count.min(MAX_ITEMS)].into()), ..source }
 }

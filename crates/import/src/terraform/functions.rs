@@ -105,10 +105,10 @@ fn read(
     let text =
         evaluator.files.read(&path).map_err(|reason| format!("{path}, which was not read: {reason}"))?;
     let at = Passage::whole_file(&evaluator.files.display_name(&path), &text);
-    let Some(variables) = variables else { return Ok(Value { kind: Kind::text(text), at }) };
+    let Some(variables) = variables else { return Ok(Value::new(Kind::text(text), at)) };
     let template =
         hcl_edit::parser::parse_template(&text).map_err(|error| format!("{path}: {}", error.message()))?;
     let bound = variables.entries()?;
     let kind = evaluator.template(template.iter(), scope.with(&bound))?;
-    Ok(Value { kind, at })
+    Ok(Value::new(kind, at))
 }

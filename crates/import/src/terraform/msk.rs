@@ -163,7 +163,7 @@ impl<'a> Cluster<'a> {
             (None, Some(zones)) if self.arguments.counts_per_zone => {
                 let zones =
                     zones.clone().map_err(|(subnets, reason)| subnets.unresolved("subnet_ids", &reason))?;
-                let one = Value { kind: Kind::text(1), at: self.block.at() };
+                let one = Value::new(Kind::text(1), self.block.at());
                 (self.optional("broker_per_zone").unwrap_or(one), "broker_per_zone", zones)
             }
             _ => (self.required("number_of_broker_nodes")?, "number_of_broker_nodes", 1),
@@ -174,7 +174,7 @@ impl<'a> Cluster<'a> {
             let message = format!("{key}: found {number}, expected 1 to {MAX_SERVERS} brokers");
             return Err(ImportError::new(count.location().clone(), message, "correct the value"));
         }
-        let name = if factor == 1 { key } else { "the number of brokers" };
+        let name = if factor == 1 { count.name.as_deref().unwrap_or(key) } else { "the number of brokers" };
         inventory.keys.push((Item::Brokers, Setting::new(name, &brokers.to_string(), count.location())));
         let place = subnets.as_ref().map_or(self.location(), |subnets| subnets.location().clone());
         inventory.keys.push((Item::Zones, Setting::new("the subnets", "", &place)));
@@ -289,8 +289,7 @@ fn settings_of(value: &Value, argument: &str) -> Result<Vec<Setting>, ImportErro
         return properties::settings_at(&value.at, text);
     }
     let setting = |(name, value): (String, Value)| {
-        let text = value.text().map_err(|reason| value.unresolved(&name, &reason))?;
-        Ok(Setting::new(&name, text, value.location()))
+        value.setting(&name).map_err(|reason| value.unresolved(&name, &reason))
     };
     value.entries().map_err(|reason| value.unresolved(argument, &reason))?.into_iter().map(setting).collect()
 }

@@ -7,7 +7,7 @@ use hcl_edit::structure::Block;
 use super::evaluate::Evaluator;
 use super::module::In;
 use super::value::{Kind, Value};
-use crate::model::{Inventory, Setting, Topic};
+use crate::model::{Inventory, Topic};
 
 /// Each type of resource, with its arguments for the partitions and the settings.
 const RESOURCES: [(&str, &str, &str); 2] =
@@ -36,7 +36,7 @@ pub fn read(evaluator: &Evaluator<'_>, inventory: &mut Inventory) {
 
 /// Returns `each` or `count` for each instance of a resource.
 fn instances(evaluator: &Evaluator<'_>, block: In<'_, Block>) -> Result<Vec<Vec<(String, Value)>>, Rc<str>> {
-    let value = |kind: Kind| Value { kind, at: block.at() };
+    let value = |kind: Kind| Value::new(kind, block.at());
     let object = |name: &str, entries: Vec<(&str, Value)>| {
         let entries = entries.into_iter().map(|(key, value)| (key.to_owned(), value)).collect();
         vec![(name.to_owned(), value(Kind::Map(entries)))]
@@ -69,12 +69,12 @@ fn topic(
         |name: &str| block.argument(name).map(|it| evaluator.argument(it, bound)).filter(|it| !it.is_null());
     let required = |name: &str| optional(name).ok_or_else(|| Rc::from(format!("{name}, which is missing")));
     let replicas = required("replication_factor")?;
-    let setting = |(name, value): (String, Value)| Ok(Setting::new(&name, value.text()?, value.location()));
+    let setting = |(name, value): (String, Value)| value.setting(&name);
     let config = optional(config).map_or(Ok(Vec::new()), |map| map.entries())?;
     Ok(Topic {
         partitions: Some(required(partitions)?.number()? as u32),
         replication_factor: Some(replicas.number()? as u32),
-        replicas_source: Some(Setting::new("replication_factor", replicas.text()?, replicas.location())),
+        replicas_source: Some(replicas.setting("replication_factor")?),
         config: config.into_iter().map(setting).collect::<Result<_, Rc<str>>>()?,
         ..Topic::new(required("name")?.text()?, block.at().start)
     })

@@ -3,6 +3,7 @@
 use std::rc::Rc;
 
 use crate::location::Passage;
+use crate::model::Setting;
 use crate::{ImportError, Location};
 
 /// A value, with the place where it is written.
@@ -10,6 +11,8 @@ use crate::{ImportError, Location};
 pub struct Value {
     pub kind: Kind,
     pub at: Passage,
+    /// The variable, local or key that is defined at that place, if any.
+    pub name: Option<Rc<str>>,
 }
 
 #[derive(Clone, Debug)]
@@ -36,6 +39,21 @@ impl Kind {
 }
 
 impl Value {
+    pub fn new(kind: Kind, at: Passage) -> Value {
+        Value { kind, at, name: None }
+    }
+
+    /// Gives it the name of a definition, unless that only refers to another one.
+    pub fn defined_as(self, name: &str) -> Value {
+        Value { name: self.name.or_else(|| Some(name.into())), ..self }
+    }
+
+    /// Returns it as a setting, which is spelled as on the line to change.
+    pub fn setting(&self, name: &str) -> Result<Setting, Rc<str>> {
+        let written = self.name.as_deref().unwrap_or(name);
+        Ok(Setting::new(name, self.text()?, self.location()).written_as(written))
+    }
+
     pub fn location(&self) -> &Location {
         &self.at.start
     }
