@@ -122,6 +122,20 @@ fn each_weakness_is_one_finding_at_its_line() {
 }
 
 #[test]
+fn a_finding_does_not_give_the_cause_of_another_as_its_reason() {
+    let single = "offsets.topic.replication.factor: 1, transaction.state.log.replication.factor: 1, \
+                  transaction.state.log.min.isr: 1";
+    let dir = strimzi("4.1.0", &format!("{SOUND}, {single}"), &[nodes()]);
+    let printed = String::from_utf8(highwater(dir.path(), "audit k.yaml --max-outage 20s").stdout).unwrap();
+    let finding = |title: &str| printed.split("\n\n").find(|part| part.contains(title)).expect(&printed);
+    assert!(finding(". offsets.topic.replication.factor is 1").contains("Why: "), "{printed}");
+    assert!(
+        !finding(". transaction.state.log.replication.factor is 1").contains("offsets.topic"),
+        "{printed}"
+    );
+}
+
+#[test]
 fn many_topics_with_one_cause_are_one_result_in_sarif() {
     let topics = (0..20).map(|_| ("KafkaTopic", "partitions: 1, replicas: 1".to_owned()));
     let dir = strimzi("4.1.0", SOUND, &[nodes()].into_iter().chain(topics).collect::<Vec<_>>());

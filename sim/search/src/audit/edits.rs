@@ -86,7 +86,7 @@ impl fmt::Display for Edit {
             write!(f, "{}{line}", if index == 0 { ':' } else { ',' })?;
         }
         if self.lines.len() > MAX_LINES {
-            write!(f, " and {} more lines", self.lines.len() - MAX_LINES)?;
+            write!(f, " and {} more", self.lines.len() - MAX_LINES)?;
         }
         // A key that is described in words, such as "the number of brokers", cannot be added.
         match self.old.is_none() && !self.key.starts_with("the ") {

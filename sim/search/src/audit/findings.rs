@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::mem::discriminant;
 
-use reports::Verdict;
+use reports::{Cause, Verdict};
 use scenario::Caveat;
 use scenario::origin::Item;
 use wire::sorted::ColdSort;
@@ -54,6 +54,17 @@ impl Finding {
 
     pub fn subjects(&self) -> impl Iterator<Item = &Subject> {
         self.runs.iter().map(|run| &run.subject).chain(&self.dependents)
+    }
+
+    /// Returns true if the causes of an outage name the setting that is this finding's weakness.
+    fn is_named_in(&self, causes: &[Cause]) -> bool {
+        let Some(Weakness::Replicas { setting: Some(own), .. } | Weakness::MinIsr { setting: Some(own), .. }) =
+            self.weakness()
+        else {
+            return false;
+        };
+        let mut settings = causes.iter().filter_map(|cause| cause.setting.as_ref()?.split_once('='));
+        settings.any(|(name, _)| name == *own)
     }
 
     fn new(run: Run, faults: BTreeSet<usize>, repair: Option<Repair>) -> Finding {
@@ -188,6 +199,12 @@ impl Diagnosis {
         let texts: Vec<&str> = own.filter_map(|finding| finding.remedy.as_deref()).collect();
         let after = worst(self.repaired.as_ref()?.of(subject)).filter(|_| !texts.is_empty())?;
         Some((texts.join(" and "), &after.impact))
+    }
+
+    /// Returns true if the outage of a finding's worst run is explained by another finding. One fault can show both.
+    pub(super) fn has_foreign_causes(&self, finding: &Finding) -> bool {
+        let causes = &finding.worst().impact.causes;
+        !finding.is_named_in(causes) && self.findings.iter().any(|other| other.is_named_in(causes))
     }
 
     pub fn count(&self) -> usize {

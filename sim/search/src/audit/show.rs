@@ -128,7 +128,7 @@ impl Summary<'_> {
             }.to_owned());
         }
         lines.extend(impact.failure.iter().chain(&impact.unavailable).take(1).cloned());
-        if impact.lost == 0 && impact.failure.is_none() {
+        if impact.lost == 0 && impact.failure.is_none() && !self.diagnosis.has_foreign_causes(finding) {
             lines.extend(cause(impact).map(|cause| format!("Why: {cause}.")));
             lines.extend(impact.error.iter().map(|error| format!("The producer's last error is {error}.")));
         }

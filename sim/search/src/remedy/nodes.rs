@@ -25,7 +25,7 @@ pub fn add_controllers(scenario: &mut Scenario, count: usize) -> Option<Applied>
         _ if replaces_zookeeper => " (as ZooKeeper servers)",
         true => " (by kafka-metadata-quorum add-controller)",
         false => {
-            " (by kafka-metadata-quorum add-controller, with kraft.version=1 and controller.quorum.bootstrap.servers)"
+            " (in a new cluster, or by kafka-metadata-quorum add-controller, with kraft.version=1 and controller.quorum.bootstrap.servers)"
         }
     };
     Some(Applied {
