@@ -103,7 +103,9 @@ impl Variables {
                 rest = after;
             } else {
                 let end = rest.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(rest.len());
-                match rest[..end].starts_with(|c: char| c.is_ascii_alphabetic() || c == '_') {
+                // `$1` is a variable only in a script.
+                let is_name = rest[..end].starts_with(|c: char| c.is_ascii_alphabetic() || c == '_');
+                match is_name || end > 0 && self.0.contains_key(&rest[..end]) {
                     true => self.expand_plain(&rest[..end], result),
                     false => result.text.push_str(&format!("${}", &rest[..end])),
                 }
@@ -131,15 +133,16 @@ impl Variables {
         let value = self.0.get(name).filter(|value| empty_is_set || !value.is_empty());
         match (rest.chars().next(), value) {
             (Some('+'), None) => {}
-            (Some('+'), Some(_)) | (Some('-'), None) if depth < MAX_DEPTH => {
+            (Some('+'), Some(_)) | (Some('-' | '='), None) if depth < MAX_DEPTH => {
                 self.interpolate_into(&rest[1..], result, depth + 1);
             }
             // `${HOSTNAME##*-}` is how a pod of a StatefulSet finds its ordinal.
             (Some('#'), Some(value)) if rest.starts_with("##*") => {
                 result.text.push_str(value.rsplit(&rest[3..]).next().unwrap_or(value));
             }
-            (_, Some(value)) => result.text.push_str(value),
-            (_, None) => result.missing.push(name.to_owned()),
+            (None | Some('-' | '=' | '?'), Some(value)) => result.text.push_str(value),
+            // The other operators, such as `%` and `/`, are not evaluated.
+            _ => result.missing.push(name.to_owned()),
         }
     }
 }

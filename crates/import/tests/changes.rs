@@ -7,7 +7,7 @@ use serde_json::json;
 use crate::common::{assert_caveats, document, imported, places, setting};
 
 /// Returns a compose file of three nodes with both roles. Each has the `more` variables, in which `#` is its id.
-fn compose(image: &str, more: &str) -> String {
+pub fn compose(image: &str, more: &str) -> String {
     let node = |id: u32| {
         let voters = "KAFKA_CONTROLLER_QUORUM_VOTERS: '1@k1:9093,2@k2:9093,3@k3:9093'";
         let more = more.replace('#', &id.to_string());
@@ -153,107 +153,6 @@ fn the_config_of_helm_replaces_its_extra_config() {
     let result = imported(&[("v.yaml", values)]).unwrap();
     assert_eq!(document(&result)["cluster"]["config"]["min.insync.replicas"], 3);
     assert_eq!(places(&result, setting("num.partitions")), ["v.yaml:1 num.partitions in config"]);
-}
-
-/// Returns the topics that a script creates, each with its replication factor, and the number of caveats.
-fn factors(script: &str) -> (String, usize) {
-    let script = json!(script.replace('$', "$$"));
-    let setup = format!("  setup:\n    image: apache/kafka:4.1.0\n    command: [sh, -c, {script}]\n");
-    let text = compose("apache/kafka:4.1.0", "KAFKA_DEFAULT_REPLICATION_FACTOR: 3") + &setup;
-    let result = imported(&[("a.yml", &text)]).unwrap();
-    let topics = document(&result)["topics"].as_array().cloned().unwrap_or_default();
-    let found =
-        topics.iter().map(|it| format!("{}:{}", it["name"].as_str().unwrap(), it["replication_factor"]));
-    (found.collect::<Vec<_>>().join(" "), result.caveats.len())
-}
-
-#[test]
-fn a_script_gives_its_topics_their_replicas_or_a_difference() {
-    for (script, topics, differences) in [
-        (
-            r#"KT="kafka-topics --bootstrap-server k1"; $KT --create --topic a --replication-factor 1"#,
-            "a:1",
-            0,
-        ),
-        (r#"O="--replication-factor 1"; kafka-topics --create --topic a $O"#, "a:1", 0),
-        (
-            "kafka-topics --bootstrap-server $(hostname):1 --create --topic a --partitions $((2*3)) --replication-factor 1",
-            "a:1",
-            0,
-        ),
-        ("out=$(kafka-topics --create --topic a --replication-factor 2)", "a:2", 0),
-        (
-            r#"for t in a b; do n=x.$t; if [ -n "$t" ]; then kafka-topics --create --topic $n; fi; done"#,
-            "x.a:3 x.b:3",
-            0,
-        ),
-        (r#"K=/opt; bash -c "$K/kafka-topics.sh --create --topic a --replication-factor 1""#, "a:1", 0),
-        (r#"echo $(java | cut -d")" -f1); kafka-topics --create --topic a"#, "a:3", 0),
-        (r#"echo "unclosed; kafka-topics --create --topic a"#, "a:3", 0),
-        ("R=3; declare -r R=1; kafka-topics --create --topic a --replication-factor $R", "a:1", 0),
-        ("declare -a T=(a b); for t in ${T[@]}; do kafka-topics --create --topic $t; done", "", 1),
-        ("kafka-topics --create --topic a $UNSET", "", 1),
-        (r#"kt() { kafka-topics "$@"; }; kt --create --topic a"#, "", 1),
-    ] {
-        assert_eq!(factors(script), (topics.to_owned(), differences), "{script}");
-    }
-}
-
-#[test]
-fn an_assignment_lasts_as_in_bash_or_is_a_difference() {
-    let after = |commands: &str| {
-        factors(&format!("R=1; {commands}\nkafka-topics --create --topic a --replication-factor ${{R:-2}}"))
-    };
-    for commands in [
-        "(R=3)",
-        "bash -c 'R=3'",
-        "R=3 true",
-        "env -i R=3 true",
-        "R=3; declare -r X R=1",
-        "R=3; { R=1; }",
-        "R=3; rm a || true && R=1",
-        "R=3; X=\"$(cat <<EOF\ndon't\nEOF\n)\"; R=1",
-        "R=3; X=$(echo ${X/ #/}); R=1",
-        "R=3; R=1 2>/dev/null",
-        "R=3; f() { local X R=1",
-        "R=3; f() { declare -g R=1; }",
-        "(case a in a) R=3;; esac; R=2)",
-        "X=$(\n# don't\ndate\n)",
-        r#"echo "$(echo "it's")""#,
-    ] {
-        assert_eq!(after(commands), ("a:1".to_owned(), 0), "{commands}");
-    }
-    assert_eq!(after("f() { local R"), ("a:2".to_owned(), 0));
-    for commands in [
-        "f() { local R=3; }",
-        "function f { declare -r R=3; }",
-        "f() { local R; true || { exit 1; }; R=3; }",
-        "X=$(R=3)",
-        "true || R=3",
-        "[ $P ] && echo $(date) && R=3",
-        "[ $P = x ] && { echo $(date); R=3; }",
-    ] {
-        assert_eq!(after(commands), (String::new(), 1), "{commands}");
-    }
-}
-
-#[test]
-fn the_server_gets_only_the_variables_of_its_own_shell() {
-    for (command, script, expected) in [
-        (". /a.sh; /etc/kafka/docker/run", "", 2),
-        ("/a.sh; /etc/kafka/docker/run", "", 1),
-        ("/a.sh", "/etc/kafka/docker/run", 2),
-        ("/a.sh", "/opt/start", 2),
-        ("KAFKA_MIN_INSYNC_REPLICAS=3 /etc/kafka/docker/run", "", 3),
-    ] {
-        let start = format!("    volumes: [./a.sh:/a.sh]\n    command: [sh, -c, '{command}']\n    image:");
-        let text =
-            compose("apache/kafka:4.1.0", "KAFKA_MIN_INSYNC_REPLICAS: 1").replace("    image:", &start);
-        let script = format!("export KAFKA_MIN_INSYNC_REPLICAS=2\n{script}");
-        let files = [("a.yml", &*text), ("a.sh", &*script)].map(|(name, text)| Source { name, text });
-        let result = import(&files[..1], &Options { files: &files.to_vec(), profiles: &[] }).unwrap();
-        assert_eq!(document(&result)["cluster"]["config"]["min.insync.replicas"], expected, "{command}");
-    }
 }
 
 #[test]

@@ -6,5 +6,6 @@ mod courses;
 mod damaged;
 mod operators;
 mod rules;
+mod scripts;
 mod terraform;
 mod workloads;

@@ -88,6 +88,15 @@ fn conditions_are_decided_or_leave_no_value() {
 }
 
 #[test]
+fn a_block_that_writes_the_properties_is_a_difference() {
+    for block in ["{ echo a=1; }", "( echo a=1 )", "for a in b; do echo $a=1; done"] {
+        let script = format!("{block} 2>&1 >> /tmp/server.properties; exec ");
+        let result = imported(&[("k.yaml", &SET.replace("exec ", &script))]).unwrap();
+        assert_caveats(&result, &[("Difference", "edits of a properties file")]);
+    }
+}
+
+#[test]
 fn an_init_container_passes_on_its_files_and_edits() {
     let with_init = |script: &str| {
         let init = format!(
@@ -139,6 +148,7 @@ fn an_id_that_needs_a_shell_is_a_defect() {
     };
     for (id, is_defect) in [
         ("value: '$(echo $POD | cut -d- -f2)'", true),
+        ("value: '$(echo $(hostname) | cut -d- -f2)'", true),
         ("value: '${HOSTNAME##*-}'", true),
         ("valueFrom: { fieldRef: { fieldPath: metadata.name } }", true),
         ("valueFrom: { fieldRef: { fieldPath: \"metadata.labels['id']\" } }", false),

@@ -161,8 +161,10 @@ impl Environment<'_> {
 
 /// Returns true if a value has a part that [`Environment::variables`] could not know, rather than a shell's syntax.
 pub fn has_placeholder(value: &str) -> bool {
-    let mut sources = value.split("$(").skip(1).filter_map(|rest| Some(rest.split_once(')')?.0));
-    sources.any(|it| !it.contains([' ', '(']) || it.starts_with("key ") || it.starts_with("a secret"))
+    let is_source =
+        |it: &str| !it.contains([' ', '(']) || it.starts_with("key ") || it.starts_with("a secret");
+    let mut parts = value.split("$(").skip(1);
+    value.contains("$(") && parts.all(|part| part.split_once(')').is_some_and(|(inner, _)| is_source(inner)))
 }
 
 /// Replaces `$(NAME)` as Kubernetes does, which leaves an unknown name as it is.

@@ -1,6 +1,7 @@
 //! Splits a shell script into commands and words.
 
 use std::iter::Peekable;
+use std::mem::take;
 use std::str::Chars;
 
 use super::MAX_DEPTH;
@@ -17,22 +18,29 @@ struct Pending {
     is_literal: bool,
 }
 
+/// The operator between a command and the one before it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Link {
+    And,
+    Or,
+    Pipe,
+}
+
 /// A simple command.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Command {
     pub words: Vec<String>,
-    /// The character of the `&&` or `||` that comes before it.
-    pub chain: Option<char>,
-    /// True if it is inside `$(…)`.
-    pub is_nested: bool,
+    pub link: Option<Link>,
+    /// The commands within its `$(…)`.
+    pub nested: Vec<Command>,
 }
 
 /// Returns the commands. A literal `$` is escaped as `$$`, and `>` and `>>` are words of their own.
-/// `(`, `)` and `{` are commands of their own. The commands within `$(…)` follow the one that has it.
+/// `(`, `)`, `{`, `;;`, `do`, `then`, `else` and `function NAME` are commands of their own.
 pub fn commands(script: &str, depth: usize) -> Vec<Command> {
     let (mut all, mut words, mut word) = (Vec::new(), Vec::new(), None::<String>);
     let (mut quote, mut chars, mut pending) = (None, script.chars().peekable(), Vec::new());
-    let (mut chain, mut nested) = (None, Vec::new());
+    let (mut link, mut nested) = (None, Vec::new());
     // After one quoted `$(` without an end, the others are plain text too, so that the time stays linear.
     let mut are_closed = true;
     while let Some(c) = chars.next() {
@@ -63,12 +71,20 @@ pub fn commands(script: &str, depth: usize) -> Vec<Command> {
             (None, '$') if chars.next_if_eq(&'(').is_some() => {
                 word.get_or_insert_default().push_str("$(…)");
                 let (inner, _) = substitution(&mut chars);
-                let inner = if depth < MAX_DEPTH { commands(&inner, depth + 1) } else { Vec::new() };
-                nested.extend(inner.into_iter().map(|command| Command { is_nested: true, ..command }));
+                nested.extend(if depth < MAX_DEPTH { commands(&inner, depth + 1) } else { Vec::new() });
             }
             (Some(_), c) => word.get_or_insert_default().push(c),
             (None, '#') if word.is_none() => while chars.next_if(|c| *c != '\n').is_some() {},
             (None, ' ' | '\t') => words.extend(word.take()),
+            (None, '&' | '|' | '(' | ')') if is_in_test(&words, word.as_deref()) => {
+                word.get_or_insert_default().push(c)
+            }
+            (None, '&') if chars.peek() == Some(&'>') => {}
+            // `2>&1` neither names a file nor ends the command.
+            (None, '>') if chars.next_if_eq(&'&').is_some() => {
+                words.extend(word.take().filter(|word| word.parse::<u8>().is_err()));
+                chars.next_if(|next| next.is_ascii_digit() || *next == '-');
+            }
             (None, '>') => {
                 words.extend(word.take());
                 words.push(if chars.next_if_eq(&'>').is_some() { ">>" } else { ">" }.to_owned());
@@ -81,12 +97,13 @@ pub fn commands(script: &str, depth: usize) -> Vec<Command> {
             (None, '\n' | '\r' | ';' | '&' | '|' | '(' | ')') => {
                 words.extend(word.take());
                 // The command after `&&` may begin on the next line.
-                let continued = chain.filter(|_| words.is_empty());
-                all.push(Command { words: std::mem::take(&mut words), chain, is_nested: false });
-                all.append(&mut nested);
-                chain = chars.next_if(|next| *next == c && "&|".contains(c)).or(continued);
-                if "()".contains(c) {
-                    all.push(Command { words: vec![c.to_string()], chain: chain.take(), is_nested: false });
+                let continued = link.filter(|_| words.is_empty());
+                all.push(Command { words: take(&mut words), link, nested: take(&mut nested) });
+                link = link_at(c, &mut chars).or(continued);
+                let ends_arm = c == ';' && chars.next_if_eq(&';').is_some();
+                if ends_arm || "()".contains(c) {
+                    let word = if ends_arm { ";;".to_owned() } else { c.to_string() };
+                    all.push(Command { words: vec![word], link: link.take(), nested: Vec::new() });
                 }
                 for document in pending.extract_if(.., |_| c == '\n') {
                     all[document.command].words[document.word] += &document.body(&mut chars);
@@ -98,33 +115,79 @@ pub fn commands(script: &str, depth: usize) -> Vec<Command> {
     // After a quote that is never closed, the rest of the script must not vanish as an argument of `echo`.
     let rest = word.take_if(|_| quote.is_some());
     words.extend(word);
-    all.push(Command { words, chain, is_nested: false });
+    all.push(Command { words, link, nested });
     all.push(Command { words: rest.into_iter().collect(), ..Command::default() });
-    all.append(&mut nested);
-    all.into_iter().flat_map(Command::split_at_brace).filter(|command| !command.words.is_empty()).collect()
+    let all = all.into_iter().flat_map(Command::split_at_openers);
+    without_patterns(all.filter(|command| !command.words.is_empty()))
+}
+
+/// Removes the patterns of `case`, which look like commands and the ends of subshells.
+fn without_patterns(commands: impl Iterator<Item = Command>) -> Vec<Command> {
+    let mut is_in_pattern = false;
+    let is_kept = |command: &Command| {
+        let (word, was_in_pattern) = (command.words[0].as_str(), is_in_pattern);
+        is_in_pattern = match word {
+            "case" | ";;" => true,
+            ")" | "esac" => false,
+            _ => was_in_pattern,
+        };
+        !was_in_pattern || word == "esac"
+    };
+    commands.filter(is_kept).collect()
+}
+
+/// Returns true inside `[[ … ]]`, where parentheses, `&` and `|` belong to the test.
+fn is_in_test(words: &[String], word: Option<&str>) -> bool {
+    let has_begun = words.iter().take(3).any(|word| word == "[[");
+    has_begun && word != Some("]]") && words.last().is_some_and(|last| last != "]]")
+}
+
+/// Reads the rest of the operator that begins with `first`.
+fn link_at(first: char, chars: &mut Peekable<Chars<'_>>) -> Option<Link> {
+    match (first, chars.next_if(|next| *next == first && "&|".contains(first))) {
+        ('&', Some(_)) => Some(Link::And),
+        ('|', Some(_)) => Some(Link::Or),
+        ('|', None) => Some(Link::Pipe),
+        _ => None,
+    }
 }
 
 impl Command {
-    /// Separates the `{` that opens a group from the keyword before it and the command after it.
-    fn split_at_brace(self) -> Vec<Command> {
-        let words: Vec<&str> = self.words.iter().map(String::as_str).collect();
-        let at = match words[..] {
-            ["{", ..] => 0,
-            ["do" | "then" | "else", "{", ..] => 1,
-            ["function", _, "{", ..] => 2,
-            _ => return vec![self],
+    /// Separates the words that only open a block from the command after them.
+    fn split_at_openers(mut self) -> Vec<Command> {
+        let opener = |rest: &[String]| match rest.first()?.as_str() {
+            "{" | "do" | "then" | "else" => Some(1),
+            "function" => Some(rest.len().min(2)),
+            _ => None,
         };
-        let part =
-            |words: &[String], chain| Command { words: words.to_vec(), chain, is_nested: self.is_nested };
-        let (before, rest) = self.words.split_at(at);
-        vec![part(before, None), part(&rest[..1], self.chain), part(&rest[1..], None)]
+        let (mut parts, mut start) = (Vec::new(), 0);
+        while let Some(length) = opener(&self.words[start..]) {
+            let words = self.words[start..start + length].to_vec();
+            parts.push(Command { words, link: self.link.take(), nested: Vec::new() });
+            start += length;
+        }
+        self.words.drain(..start);
+        parts.push(self);
+        parts
+    }
+
+    /// Returns how often a text occurs in the command, with its `$(…)`.
+    pub fn count(&self, text: &str) -> usize {
+        let own: usize = self.words.iter().map(|word| word.matches(text).count()).sum();
+        own + self.nested.iter().map(|command| command.count(text)).sum::<usize>()
+    }
+
+    /// Returns the words, followed by those within `$(…)`.
+    pub fn text(&self) -> String {
+        let nested = self.nested.iter().map(Command::text);
+        self.words.iter().cloned().chain(nested).collect::<Vec<_>>().join(" ")
     }
 }
 
 /// Reads up to the parenthesis that closes `$(`. Returns the text before it, and false if there is none.
 fn substitution(chars: &mut Peekable<Chars<'_>>) -> (String, bool) {
     let (mut open, mut quote, mut is_escaped) = (1, None, false);
-    let (mut is_comment, mut is_line_start) = (false, true);
+    let (mut is_comment, mut is_in_braces, mut previous) = (false, false, ' ');
     let is_inside = |&c: &char| {
         match (quote, c) {
             _ if is_comment => is_comment = c != '\n',
@@ -132,12 +195,13 @@ fn substitution(chars: &mut Peekable<Chars<'_>>) -> (String, bool) {
             (Some(q), c) if q == c => quote = None,
             (None | Some('"'), '\\') => is_escaped = true,
             (None, '\'' | '"') => quote = Some(c),
-            (None, '#') if is_line_start => is_comment = true,
+            (None, '#') if previous.is_whitespace() && !is_in_braces => is_comment = true,
+            (None, '{' | '}') => is_in_braces = (previous, c) == ('$', '{'),
             (None, '(') => open += 1,
             (None, ')') => open -= 1,
             _ => {}
         }
-        is_line_start = c == '\n' || is_line_start && c.is_whitespace();
+        previous = c;
         open > 0
     };
     let inner = chars.take_while(is_inside).collect();

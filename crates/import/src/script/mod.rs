@@ -1,24 +1,32 @@
 //! Finds out what a container's command does: which topics it creates, and how it starts a server.
 //!
 //! The parser covers what such scripts typically use: quotes, `\` at the end of a line, `;`, `&&`, `||`, `|`, `&`,
-//! variables, here-documents, and `for NAME in …; do … done`. `$(…)` and most conditions are not
-//! evaluated. A value that depends on one keeps a `$`, by which it is recognised later.
+//! variables, here-documents, functions, and `for NAME in …; do … done`. The output of `$(…)` and most conditions are
+//! not evaluated. A value that depends on one keeps a `$`, by which it is recognised later.
 
 mod branches;
+mod functions;
 mod hooks;
 mod lexer;
 mod scopes;
+mod start;
+mod tools;
 mod writes;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::files;
 use super::location::Passage;
-use super::model::{Inventory, Setting, Topic};
+use super::model::{Inventory, Setting};
 use super::variables::Variables;
-use super::{Location, files};
 use branches::Branch;
+use functions::Function;
 pub use hooks::{check_hook, may_change_topics};
 use lexer::{Command, commands};
+use scopes::{Export, Extent};
+use start::{Certainty, Start};
+pub use tools::parse_topic_list;
+use tools::{Arguments, tool_that_changes_topics};
 pub use writes::WrittenFile;
 
 const NOT_FOLLOWED: &str = "this command was not followed; add what it does to \"topics\"";
@@ -30,27 +38,15 @@ const CONDITIONAL: &str = "$(depends on a condition)";
 const MAX_COMMANDS: usize = 10_000;
 /// A long command counts as one more for each so many bytes, since variables can multiply its length.
 const BYTES_PER_COMMAND: usize = 1 << 10;
-/// Maximum number of assignments that become settings. Kafka has fewer.
-const MAX_ASSIGNMENTS: usize = 500;
 /// Maximum nesting of scripts, as in `sh -c "bash -c '…'"`.
 const MAX_DEPTH: usize = 4;
 
 /// Words that may precede a command.
-const COMMAND_PREFIXES: [&str; 10] = ["do", "then", "else", "elif", "if", "{", "!", "exec", "time", "nohup"];
+const COMMAND_PREFIXES: [&str; 11] =
+    ["do", "then", "else", "elif", "if", "while", "until", "!", "exec", "time", "nohup"];
 
 /// Prefixes of scripts that create no topics: Kafka's own, and those of its images.
 const KNOWN_SCRIPTS: [&str; 5] = ["kafka-", "zookeeper-", "start-kafka", "wait-for", "__cacert_entrypoint"];
-
-/// Ends of the paths of the images' scripts that turn variables into settings.
-const IMAGE_SCRIPTS: [&str; 7] = [
-    "docker/run",
-    "docker/configure",
-    "docker/launch",
-    "kafka/run.sh",
-    "kafka/setup.sh",
-    "start-kafka.sh",
-    "docker-entrypoint.sh",
-];
 
 /// Returns the place and the text of the file that is mounted at a path of a container, or why it cannot be read.
 pub type ReadMounted<'a> = &'a dyn Fn(&str) -> Option<(Passage, Result<String, String>)>;
@@ -70,7 +66,7 @@ pub struct Script {
     pub has_unread_script: bool,
     /// The properties files that it writes, by path.
     pub files: BTreeMap<String, WrittenFile>,
-    /// The variables of an image that it assigns, with their last values.
+    /// The variables of an image that it changes, with the values that the server gets.
     pub assignments: Vec<Setting>,
     /// The variables that it refers to.
     pub used_variables: BTreeSet<String>,
@@ -85,10 +81,18 @@ pub struct Reader<'a> {
     /// The number of times that `--create` occurs in that passage before the current command.
     earlier_creates: usize,
     branches: Vec<Branch>,
-    /// The names of the variables that have been assigned.
-    assigned: BTreeSet<String>,
-    /// The variables of an image that have ended with a subshell, with their last values there.
-    ended: BTreeMap<String, String>,
+    /// The variables that programs get.
+    exported: BTreeMap<String, Export>,
+    /// True after `set -a`.
+    exports_all: bool,
+    /// What `$@` stands for.
+    arguments: Vec<String>,
+    functions: BTreeMap<String, Function>,
+    /// True if the last command was a test, so that one after `&&` may not run.
+    may_have_failed: bool,
+    /// True if the current command has `exec`.
+    is_exec: bool,
+    start: Option<Start>,
     read_mounted: ReadMounted<'a>,
     /// Receives topics and remarks.
     inventory: &'a mut Inventory,
@@ -105,12 +109,17 @@ impl<'a> Reader<'a> {
         inventory: &'a mut Inventory,
     ) -> Reader<'a> {
         Reader {
+            exported: variables.0.keys().map(|name| (name.clone(), Export::Certain)).collect(),
             variables,
             passage,
             earlier_creates: 0,
             branches: Vec::new(),
-            assigned: BTreeSet::new(),
-            ended: BTreeMap::new(),
+            exports_all: false,
+            arguments: Vec::new(),
+            functions: BTreeMap::new(),
+            may_have_failed: false,
+            is_exec: false,
+            start: None,
             read_mounted,
             inventory,
             result: Script::default(),
@@ -121,7 +130,11 @@ impl<'a> Reader<'a> {
     /// Evaluates a command, which finds the `files` that earlier containers have written.
     pub fn run(mut self, words: &[String], files: BTreeMap<String, WrittenFile>) -> Script {
         self.result.files = files;
-        self.checked(words, |reader| reader.words(words, 0));
+        let given = self.variables.clone();
+        self.checked(words, |reader| {
+            reader.words(words, 0);
+            reader.report_uncalled_functions();
+        });
         if self.budget == 0 {
             self.inventory.remarks.difference(
                 &self.passage.start,
@@ -129,26 +142,22 @@ impl<'a> Reader<'a> {
                 "too long to be read to its end",
             );
         }
-        // Any program that has got them may be the one that starts the server.
-        if !self.has_started_server() {
-            self.assigned.extend(self.ended.keys().cloned());
-            self.variables.0.append(&mut self.ended);
-        }
-        let of_image = self.assigned.iter().filter(|name| is_image_variable(name));
-        let setting =
-            |name: &String| Setting::new(name, &self.variables.0[name], &self.passage.skip_to(name).start);
-        self.result.assignments = of_image.take(MAX_ASSIGNMENTS).map(setting).collect();
+        self.result.assignments = self.assignments(&given);
         self.result
     }
 
-    fn has_started_server(&self) -> bool {
-        self.result.runs_image_script || self.result.starts_server
+    fn charge(&mut self, commands: usize) {
+        self.budget = self.budget.saturating_sub(commands);
     }
 
     /// Evaluates a container's command, which may be a shell with a script.
     fn words(&mut self, words: &[String], depth: usize) {
-        match script_position(words).and_then(|index| words.get(index)) {
-            Some(script) if depth < MAX_DEPTH => self.child_script(script, depth),
+        match script_position(words).and_then(|index| words.get(index..)) {
+            // The word after the script becomes `$0`.
+            Some([script, rest @ ..]) if depth < MAX_DEPTH => {
+                let arguments = rest.get(1..).unwrap_or_default();
+                self.with_arguments(arguments, |reader| reader.child_script(script, depth));
+            }
             _ => self.command(words, depth),
         }
     }
@@ -157,75 +166,96 @@ impl<'a> Reader<'a> {
     fn child_script(&mut self, script: &str, depth: usize) {
         match depth {
             0 => self.script(script, 1),
-            _ => self.in_subshell(|reader| reader.script(script, depth + 1)),
+            _ => self.in_scope(Extent::Subshell, |reader| reader.script(script, depth + 1)),
         }
     }
 
     fn script(&mut self, script: &str, depth: usize) {
         self.result.used_variables.extend(Variables::default().interpolate(script).missing);
-        // Enclosing loops, each with its variable and values.
-        let mut loops: Vec<(String, Vec<String>)> = Vec::new();
-        let (mut creates, mut follows_test) = (self.earlier_creates, false);
-        for Command { words, chain, is_nested } in commands(script, depth) {
-            self.earlier_creates = creates;
-            creates += words.iter().map(|word| word.matches(CREATE).count()).sum::<usize>();
-            // The assignments of a subshell do not last either.
-            let is_conditional = is_nested || chain == Some('|') || chain.is_some() && follows_test;
-            if !is_nested {
-                follows_test =
-                    chain.is_some() && follows_test || ["[", "[[", "test"].contains(&words[0].as_str());
-            }
-            if self.follow_brackets(&words, is_conditional) {
-                continue;
-            }
-            self.follow_branches(&words);
-            self.branches.extend(is_conditional.then(|| Branch::Undecided(Vec::new())));
-            self.checked(&words, |reader| reader.statement(&words, &mut loops, depth));
-            if is_conditional {
-                self.close_branch();
-            }
-        }
+        self.sequence(&commands(script, depth), depth);
     }
 
-    fn statement(&mut self, mut words: &[String], loops: &mut Vec<(String, Vec<String>)>, depth: usize) {
-        while let [word, rest @ ..] = words {
-            match word.as_str() {
-                // These loops also end with `done`.
-                "while" | "until" => loops.push((String::new(), vec![String::new()])),
-                word if COMMAND_PREFIXES.contains(&word) => {}
-                _ => break,
-            }
-            words = rest;
+    fn sequence(&mut self, mut commands: &[Command], depth: usize) {
+        // Enclosing loops, each with its variable and values.
+        let mut loops: Vec<(String, Vec<String>)> = Vec::new();
+        let mut creates = self.earlier_creates;
+        while let [first, rest @ ..] = commands {
+            self.earlier_creates = creates;
+            self.follow_link(first.link);
+            let length = self.define_function(commands).unwrap_or_else(|| {
+                self.substitutions(&first.nested, depth);
+                self.follow_brackets(&first.words[0], rest.first());
+                self.follow_keyword(&first.words, rest.first().is_some_and(|next| next.link.is_some()));
+                self.checked(&first.words, |reader| reader.statement(&first.words, &mut loops, depth));
+                1
+            });
+            creates += commands[..length].iter().map(|command| command.count(CREATE)).sum::<usize>();
+            commands = &commands[length..];
         }
+        self.follow_link(None);
+    }
+
+    /// Evaluates the commands within `$(…)`, which may create topics, but start no server.
+    fn substitutions(&mut self, commands: &[Command], depth: usize) {
+        if commands.is_empty() {
+            return;
+        }
+        let (start, creates) = (self.start.take(), self.earlier_creates);
+        self.in_scope(Extent::Subshell, |reader| reader.sequence(commands, depth));
+        (self.start, self.earlier_creates) = (start, creates);
+    }
+
+    fn statement(&mut self, all: &[String], loops: &mut Vec<(String, Vec<String>)>, depth: usize) {
+        let prefixes = all.iter().take_while(|word| COMMAND_PREFIXES.contains(&word.as_str())).count();
+        let words = &all[prefixes..];
+        // Every loop ends with `done`.
+        let once = (String::new(), vec![String::new()]);
+        loops.extend(["while", "until"].contains(&all[0].as_str()).then(|| once.clone()));
         match words.iter().map(String::as_str).collect::<Vec<_>>()[..] {
-            ["for", name, "in", ref values @ ..] => {
-                let values = values.iter().flat_map(|v| {
-                    let filled = self.variables.expand_known(v);
-                    filled.split_whitespace().map(str::to_owned).collect::<Vec<_>>()
-                });
+            ["for", name, "in", ..] => {
+                let filled = self.expand(&words[3..], false);
+                let values = filled.iter().flat_map(|value| value.split_whitespace()).map(str::to_owned);
                 loops.push((name.to_owned(), values.take(MAX_COMMANDS).collect()));
                 self.defer(name);
             }
-            ["done", ..] => drop(loops.pop()),
-            [_, ..] if !self.is_skipped() => {
-                self.assign(words, |reader, rest| reader.run_in_loops(loops, rest, depth));
+            ["for", ..] => loops.push(once),
+            [] | ["(" | "{" | "case" | ";;", ..] => {}
+            [end @ (")" | "}" | "fi" | "esac" | "done"), ..] => {
+                if end == "done" {
+                    loops.pop();
+                }
+                // The output of a whole block may be redirected.
+                if !self.is_skipped() {
+                    self.follow_writes(&self.expand(words, false));
+                }
             }
-            _ => {}
+            [name, ..] if self.is_skipped() => self.count_as_called(name),
+            [name, ..] => {
+                let is_assignment = name.contains('=');
+                self.may_have_failed = !is_assignment && branches::is_test(name);
+                self.is_exec = all.iter().any(|word| word == "exec");
+                self.assign(words, |reader, rest| reader.run_in_loops(loops, rest, depth));
+                self.may_have_failed |= all[0] == "!";
+            }
         }
     }
 
     /// Evaluates a command, and adds a difference if it looks like a change of topics but has had no result.
     fn checked(&mut self, words: &[String], evaluate: impl FnOnce(&mut Self)) {
-        let results = |inventory: &Inventory| (inventory.topics.len(), inventory.remarks.additions);
-        let before = results(self.inventory);
+        let before = self.results();
         evaluate(self);
         let is_printed = words.iter().take(2).any(|word| word == "echo");
         if !is_printed
-            && results(self.inventory) == before
+            && self.results() == before
             && let Some(tool) = tool_that_changes_topics(&words.join(" "))
         {
             self.inventory.remarks.difference(&self.passage.skip_to(tool).start, tool, NOT_FOLLOWED);
         }
+    }
+
+    /// Returns the numbers of topics and remarks.
+    fn results(&self) -> (usize, usize) {
+        (self.inventory.topics.len(), self.inventory.remarks.additions)
     }
 
     /// Evaluates a command once for each iteration of its enclosing loops.
@@ -241,7 +271,7 @@ impl<'a> Reader<'a> {
             }
             let filled = self.expand(words, !loops.is_empty());
             let bytes: usize = filled.iter().map(String::len).sum();
-            self.budget = self.budget.saturating_sub(bytes / BYTES_PER_COMMAND);
+            self.charge(bytes / BYTES_PER_COMMAND);
             self.checked(&filled, |reader| reader.words(&filled, depth));
         }
         loops.iter().for_each(|(name, _)| self.defer(name));
@@ -255,6 +285,9 @@ impl<'a> Reader<'a> {
     fn expand(&self, words: &[String], is_in_loop: bool) -> Vec<String> {
         let script = script_position(words);
         let expand = |(index, word): (usize, &String)| {
+            if ["$@", "${@}", "$*"].contains(&word.as_str()) {
+                return self.arguments.clone();
+            }
             let text = self.variables.expand_known(word);
             let text = if is_in_loop { self.variables.expand_known(&text) } else { text };
             // Quotes are gone by now, but a variable that holds options is used within them only as a script.
@@ -277,110 +310,79 @@ impl<'a> Reader<'a> {
         if ["echo", "sed", "chmod"].contains(&first.as_str()) {
             return;
         }
+        let is_shell = |word: &&String| {
+            word.starts_with('-') || ["bash", "sh", "source", "."].contains(&tool_name(word))
+        };
+        let (shell, command) = words.split_at(words.iter().take_while(is_shell).count());
+        let Some((program, arguments)) = command.split_first() else { return };
+        let is_sourced = shell.first().is_some_and(|word| ["source", "."].contains(&word.as_str()));
+        let (results, had_server) = (self.results(), self.result.starts_server);
+        let is_followed =
+            self.call(program, arguments, depth) || self.script_file(program, arguments, is_sourced, depth);
+        // A wrapper may run its arguments in a way that is not followed.
+        if self.results() == results && self.result.starts_server == had_server {
+            self.find_tool(command, is_followed);
+        }
+    }
+
+    /// Evaluates a known program at any position, as in `timeout 5 kafka-topics`. If the first word `is_followed`, its
+    /// own commands have shown which variables a server gets.
+    fn find_tool(&mut self, words: &[String], is_followed: bool) {
+        let mut certainty = if self.is_exec { Certainty::Exec } else { Certainty::UnknownProgram };
+        let mut may_start = start::may_start_server(&words[0]);
         for (index, word) in words.iter().enumerate() {
             let rest = &words[index + 1..];
             match tool_name(word) {
                 "kafka-topics" if Arguments::parse(rest).has("create") => {
                     return self.topic(&Arguments::parse(rest));
                 }
-                "kafka-server-start" => return self.start_server(rest),
-                _ => self.result.runs_image_script |= self.is_image_script(word),
-            }
-        }
-        let is_shell = |word: &&String| {
-            word.starts_with('-') || ["bash", "sh", "source", "."].contains(&tool_name(word))
-        };
-        if let Some(program) = words.iter().find(|word| !is_shell(word)) {
-            self.script_file(program, ["source", "."].contains(&first.as_str()), depth);
-        }
-    }
-
-    fn is_image_script(&self, path: &str) -> bool {
-        // Bitnami's have names that anyone might choose.
-        let is_bitnami = ["/entrypoint.sh", "/run.sh"].contains(&path) && (self.read_mounted)(path).is_none();
-        is_bitnami || IMAGE_SCRIPTS.iter().any(|script| path.ends_with(script))
-    }
-
-    fn start_server(&mut self, words: &[String]) {
-        if self.result.starts_server {
-            let reason = "the script starts it in several ways, and the last one was taken";
-            self.inventory.remarks.difference(&self.passage.start, "kafka-server-start", reason);
-            self.result.overrides.clear();
-        }
-        for (name, value) in Arguments::parse(words).all("override").filter_map(|text| text.split_once('=')) {
-            let setting = Setting::new(name, value, &self.passage.skip_to(name).start);
-            self.result.overrides.push(setting.written_as(format!("--override {name}")));
-        }
-        self.result.config_file = words.iter().find(|word| !word.starts_with('-')).cloned();
-        self.result.starts_server = true;
-    }
-
-    /// Evaluates a program if it is a mounted script.
-    fn script_file(&mut self, program: &str, is_sourced: bool, depth: usize) {
-        if self.is_image_script(program) {
-            return;
-        }
-        match (self.read_mounted)(&files::join("/", program)) {
-            Some((passage, Ok(text))) if depth < MAX_DEPTH => {
-                let outer = std::mem::replace(&mut self.passage, passage);
-                self.earlier_creates = 0;
-                match is_sourced {
-                    true => self.script(&text, depth + 1),
-                    false => self.child_script(&text, depth),
+                "kafka-server-start" => {
+                    self.start_server(rest);
+                    (certainty, may_start) = (Certainty::KnownScript, true);
+                    break;
                 }
-                self.passage = outer;
+                _ if self.is_image_script(word) => {
+                    self.result.runs_image_script = true;
+                    certainty = Certainty::KnownScript;
+                }
+                _ if !is_followed && index == 0 => self.report_unread_script(word),
+                _ => {}
             }
-            _ if !program.ends_with(".sh") || program.starts_with("/opt/bitnami/scripts/") => {}
-            _ if KNOWN_SCRIPTS.iter().any(|known| tool_name(program).starts_with(known)) => {}
-            _ => {
-                self.result.has_unread_script = true;
-                let reason = "this script was not read; add the topics that it creates to \"topics\"";
-                self.inventory.remarks.difference(&self.passage.start, program, reason);
-            }
+        }
+        if may_start && !is_followed {
+            self.note_start(certainty);
         }
     }
 
-    fn topic(&mut self, arguments: &Arguments<'_>) {
-        let name = arguments.last("topic").unwrap_or_default().trim();
-        let number = |option: &str| arguments.last(option).and_then(|value| value.trim().parse().ok());
-        let has_factor = number("replication-factor").is_some()
-            || arguments.last("replication-factor").is_none_or(|it| it == "-1");
-        if name.is_empty() || name.contains('$') || !has_factor || arguments.has_unknown_options {
-            let reason =
-                "the topic's name or replicas are known only at run time; add it to \"topics\" by hand";
-            return self.inventory.remarks.difference(&self.passage.start, "kafka-topics --create", reason);
+    /// Evaluates a program if it is a mounted script, and returns true if so.
+    fn script_file(&mut self, program: &str, arguments: &[String], is_sourced: bool, depth: usize) -> bool {
+        if self.is_image_script(program) || depth >= MAX_DEPTH {
+            return false;
         }
-        let replicas = |list: &str| list.split(':').map(|id| id.trim().parse().ok()).collect();
-        let command =
-            self.passage.skip_to_nth(CREATE, self.earlier_creates).back_to("kafka-topics", &self.passage);
-        let written = |option: &str, value: &str| Setting::new(option, value, &command.skip_to(option).start);
-        let source = |option: &str| Some(written(&format!("--{option}"), arguments.last(option)?));
-        let topic = Topic {
-            name: name.to_owned(),
-            replicas_source: source("replica-assignment").or_else(|| source("replication-factor")),
-            partitions: number("partitions"),
-            replication_factor: number("replication-factor"),
-            assignment: arguments
-                .last("replica-assignment")
-                .and_then(|a| a.split(',').map(replicas).collect()),
-            config: arguments
-                .all("config")
-                .filter_map(|c| c.split_once('='))
-                .map(|(name, value)| written(name, value))
-                .collect(),
-            created_at: arguments
-                .last("bootstrap-server")
-                .or(arguments.last("zookeeper"))
-                .unwrap_or_default()
-                .to_owned(),
-            location: command.start.clone(),
+        let Some((passage, Ok(text))) = (self.read_mounted)(&files::join("/", program)) else { return false };
+        let outer = std::mem::replace(&mut self.passage, passage);
+        self.earlier_creates = 0;
+        let evaluate = |reader: &mut Self| match is_sourced {
+            true => reader.in_scope(Extent::Sourced, |reader| reader.script(&text, depth + 1)),
+            false => reader.child_script(&text, depth),
         };
-        self.inventory.topics.push(topic);
+        match is_sourced && arguments.is_empty() {
+            true => evaluate(self),
+            false => self.with_arguments(arguments, evaluate),
+        }
+        self.passage = outer;
+        true
     }
-}
 
-fn is_image_variable(name: &str) -> bool {
-    name.starts_with("KAFKA_") || name == "CLUSTER_ID"
+    fn report_unread_script(&mut self, program: &str) {
+        let is_known = program.starts_with("/opt/bitnami/scripts/")
+            || KNOWN_SCRIPTS.iter().any(|known| tool_name(program).starts_with(known));
+        if program.ends_with(".sh") && !is_known {
+            self.result.has_unread_script = true;
+            let reason = "this script was not read; add the topics that it creates to \"topics\"";
+            self.inventory.remarks.difference(&self.passage.start, program, reason);
+        }
+    }
 }
 
 /// Returns the name of a program without its folder and `.sh`.
@@ -393,89 +395,6 @@ fn tool_name(word: &str) -> &str {
 fn script_position(words: &[String]) -> Option<usize> {
     let is_flag = |word: &String| word.starts_with('-') && !word.starts_with("--") && word.contains('c');
     words.iter().position(is_flag).map(|index| index + 1)
-}
-
-/// Returns the tool with which a text creates topics, or changes what they survive.
-fn tool_that_changes_topics(text: &str) -> Option<&'static str> {
-    let has_any = |words: &[&str]| words.iter().any(|word| text.contains(word));
-    // The tool's own name may be hidden in a variable or a function.
-    if text.contains(CREATE) && has_any(&["kafka-topics", "--topic"]) {
-        return Some("kafka-topics");
-    }
-    if has_any(&["kafka-configs", "--alter"])
-        && has_any(&["min.insync.replicas", "unclean.leader", "--add-config-file"])
-    {
-        return Some("kafka-configs");
-    }
-    (text.contains("kafka-reassign-partitions") && text.contains("--execute"))
-        .then_some("kafka-reassign-partitions")
-}
-
-/// Options of Kafka's tools: `--topic orders` or `--topic=orders`.
-struct Arguments<'a> {
-    options: Vec<(&'a str, Option<&'a str>)>,
-    /// True if a variable without a value is in the position of an option.
-    has_unknown_options: bool,
-}
-
-impl<'a> Arguments<'a> {
-    fn parse(words: &'a [String]) -> Arguments<'a> {
-        let mut all: Vec<(&str, Option<&str>)> = Vec::new();
-        for word in words {
-            match (word.strip_prefix("--"), all.last_mut()) {
-                (Some(option), _) => all.push(match option.split_once('=') {
-                    Some((name, value)) => (name, Some(value)),
-                    None => (option, None),
-                }),
-                (None, Some((_, value @ None))) => *value = Some(word),
-                _ => {}
-            }
-        }
-        let takes_value = |word: &str| {
-            word.starts_with("--") && ![CREATE, "--if-not-exists"].contains(&word) && !word.contains('=')
-        };
-        let is_unknown =
-            |pair: &[String]| pair[1].starts_with('$') && !takes_value(&pair[0]) && !pair[0].starts_with('>');
-        let has_unknown_options =
-            words.first().is_some_and(|it| it.starts_with('$')) || words.windows(2).any(is_unknown);
-        Arguments { options: all, has_unknown_options }
-    }
-
-    fn has(&self, option: &str) -> bool {
-        self.options.iter().any(|(name, _)| *name == option)
-    }
-
-    fn all(&self, option: &str) -> impl Iterator<Item = &'a str> {
-        self.options.iter().filter(move |(name, _)| *name == option).filter_map(|(_, value)| *value)
-    }
-
-    fn last(&self, option: &str) -> Option<&'a str> {
-        self.all(option).last()
-    }
-}
-
-/// Parses wurstmeister's `KAFKA_CREATE_TOPICS`: comma-separated `NAME:PARTITIONS:REPLICAS[:CLEANUP_POLICY]`.
-pub fn parse_topic_list(list: &str, location: &Location, server: &str, inventory: &mut Inventory) {
-    for item in list.split([',', ';', '\n']).map(str::trim).filter(|item| !item.is_empty()) {
-        let parts: Vec<&str> = item.split(':').map(str::trim).collect();
-        let number = |index: usize| parts.get(index).and_then(|n| n.parse().ok());
-        let policy = parts.get(3).filter(|policy| !policy.is_empty());
-        inventory.topics.push(Topic {
-            name: parts[0].to_owned(),
-            partitions: number(1),
-            replication_factor: number(2),
-            assignment: None,
-            replicas_source: parts
-                .get(2)
-                .map(|count| Setting::new(&format!("the replicas of {}", parts[0]), count, location)),
-            config: policy
-                .map(|policy| Setting::new("cleanup.policy", policy, location))
-                .into_iter()
-                .collect(),
-            created_at: server.to_owned(),
-            location: location.clone(),
-        });
-    }
 }
 
 #[cfg(test)]
@@ -541,7 +460,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn script_parser_never_panics(script in "(for |in |do |done|;|a|'|\"|\\$|\\\\|\n|kafka-topics |--create |--topic|=| |<<|>|cat |sed |a\\.properties|if |fi|\\(|\\)|\\{ |\\}|local |&&){0,30}") {
+        fn script_parser_never_panics(script in "(for |in |do |done|;|a|'|\"|\\$|\\\\|\n|kafka-topics |--create |--topic|=| |<<|>|cat |sed |a\\.properties|if |fi|\\(|\\)|\\{ |\\}|local |&&|\\|\\||f\\(\\)|return|\\[\\[ ){0,30}") {
             let _ = read(&script);
         }
     }

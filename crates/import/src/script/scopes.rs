@@ -1,167 +1,289 @@
-//! Assignments, and the groups and subshells that limit how long they last.
+//! Assignments, and the scopes that limit how long they last.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use super::Reader;
 use super::branches::Branch;
-use super::{CONDITIONAL, Reader, is_image_variable};
+use super::functions::Function;
+use super::lexer::Command;
+use super::start::is_image_variable;
 
 /// Maximum length of a variable's value.
 const MAX_VALUE: usize = 8 << 10;
 
-const DECLARATIONS: [&str; 4] = ["export", "local", "readonly", "declare"];
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Extent {
+    /// `{ … }`
+    Group,
+    Subshell,
+    Function,
+    /// A script that `source` reads.
+    Sourced,
+    /// A command with assignments before it.
+    Command,
+}
 
-/// `{ … }`, which is also the body of a function, or a subshell.
-#[derive(Default)]
+/// Whether programs get a variable.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Export {
+    Certain,
+    /// An undecided branch has exported or unset it.
+    Conditional,
+}
+
 pub struct Scope {
-    is_subshell: bool,
-    /// True if it is the only content of an undecided branch, which ends with it.
-    is_conditional: bool,
-    /// The earlier state of each variable that a subshell has changed.
+    extent: Extent,
+    /// The variables that end with it. In a subshell, all do.
+    locals: BTreeSet<String>,
+    /// The earlier state of those that have changed.
     saved: BTreeMap<String, Saved>,
-    /// The variables that a group has declared as local.
-    locals: Vec<String>,
+    /// The functions that a subshell has replaced.
+    hidden: BTreeMap<String, Function>,
+    /// Whether `set -a` was on at its start.
+    exported_all: bool,
 }
 
 struct Saved {
     value: Option<String>,
-    was_assigned: bool,
+    export: Option<Export>,
+}
+
+impl Scope {
+    /// Keeps a function until the end of this subshell.
+    pub fn hide(&mut self, name: &str, function: Function) {
+        self.hidden.entry(name.to_owned()).or_insert(function);
+    }
+}
+
+impl Branch {
+    pub fn is_scope_of(&self, extents: &[Extent]) -> bool {
+        matches!(self, Branch::Scope(scope) if extents.contains(&scope.extent))
+    }
 }
 
 impl Reader<'_> {
-    /// Opens or closes a scope, and returns true if the command is such a bracket.
-    pub(super) fn follow_brackets(&mut self, words: &[String], is_conditional: bool) -> bool {
-        let bracket = words[0].as_str();
-        let is_subshell = ["(", ")"].contains(&bracket);
-        match bracket {
-            "(" | "{" => {
-                self.branches.extend(is_conditional.then(|| Branch::Undecided(Vec::new())));
-                self.branches.push(Branch::Scope(Scope { is_subshell, is_conditional, ..Scope::default() }));
+    /// Opens or closes a scope if a word is such a bracket.
+    pub(super) fn follow_brackets(&mut self, word: &str, next: Option<&Command>) {
+        let extent = if ["(", ")"].contains(&word) { Extent::Subshell } else { Extent::Group };
+        match word {
+            "(" | "{" => self.open_scope(extent),
+            ")" | "}" if self.branches.last().is_some_and(|open| open.is_scope_of(&[extent])) => {
+                self.close_branch();
             }
-            ")" | "}" => {
-                // A pattern of `case` also ends with `)`.
-                if matches!(self.branches.last(), Some(Branch::Scope(open)) if open.is_subshell == is_subshell)
-                {
-                    self.close_branch();
-                }
-            }
-            _ => return false,
+            _ => {}
         }
-        words.len() == 1
+        // `(( … ))` is a test.
+        self.may_have_failed |= word == ")" && next.is_some_and(|next| next.words[0] == ")");
     }
 
-    /// Evaluates something whose assignments and open branches end with it.
-    pub(super) fn in_subshell(&mut self, evaluate: impl FnOnce(&mut Self)) {
-        let outer = self.branches.len();
-        self.branches.push(Branch::Scope(Scope { is_subshell: true, ..Scope::default() }));
+    /// Evaluates something whose open branches end with it.
+    pub(super) fn in_scope(&mut self, extent: Extent, evaluate: impl FnOnce(&mut Self)) {
+        // A `return` inserts a branch further out, so the number of branches would not tell where this scope is.
+        let count = |reader: &Self| reader.branches.iter().filter(|it| it.is_scope_of(&[extent])).count();
+        let outer = count(self);
+        self.open_scope(extent);
         evaluate(self);
-        while self.branches.len() > outer {
+        let mut open = count(self);
+        while open > outer {
+            open -= usize::from(self.branches.last().is_some_and(|last| last.is_scope_of(&[extent])));
             self.close_branch();
         }
+    }
+
+    fn open_scope(&mut self, extent: Extent) {
+        self.branches.push(Branch::Scope(Scope {
+            extent,
+            locals: BTreeSet::new(),
+            saved: BTreeMap::new(),
+            hidden: BTreeMap::new(),
+            exported_all: self.exports_all,
+        }));
     }
 
     pub(super) fn end_scope(&mut self, scope: Scope) {
-        // Functions are evaluated where they are defined, so the outer value is not certain for those that follow.
-        scope.locals.iter().for_each(|name| self.set(name, CONDITIONAL.to_owned()));
-        for (name, saved) in scope.saved {
-            let last = self.variables.0.remove(&name).filter(|_| is_image_variable(&name));
-            self.variables.0.extend(saved.value.map(|value| (name.clone(), value)));
-            if !saved.was_assigned {
-                self.assigned.remove(&name);
-            }
-            match last {
-                // The server has got this value, which is read when the whole command has ended.
-                Some(value) if self.has_started_server() => self.store(&name, value),
-                Some(value) => drop(self.ended.insert(name, value)),
-                None => {}
-            }
+        if scope.extent == Extent::Subshell {
+            self.exports_all = scope.exported_all;
+            self.functions.extend(scope.hidden);
         }
-        if scope.is_conditional {
-            self.close_branch();
+        for (name, saved) in scope.saved {
+            match saved.export {
+                Some(export) => self.exported.insert(name.clone(), export),
+                None => self.exported.remove(&name),
+            };
+            match saved.value {
+                Some(value) => self.variables.0.insert(name, value),
+                None => self.variables.0.remove(&name),
+            };
         }
     }
 
-    /// Evaluates a command's assignments, and passes the rest of it to `run`.
+    /// Evaluates the commands that change the shell itself, and passes any other to `run`.
     pub(super) fn assign(&mut self, words: &[String], run: impl FnOnce(&mut Self, &[String])) {
-        let keyword = words[0].as_str();
-        if keyword == "unset" {
-            return words[1..].iter().for_each(|name| self.set(name, String::new()));
+        let (keyword, arguments) = (words[0].as_str(), &words[1..]);
+        words.iter().for_each(|word| self.assign_default(word));
+        match keyword {
+            "unset" => arguments.iter().for_each(|name| self.unset(name)),
+            "export" | "local" | "readonly" | "declare" => self.declare(keyword, arguments),
+            "set" => self.set_options(arguments),
+            "shift" => self.forget_arguments(),
+            "return" => self.leave(),
+            _ => self.assign_before_command(words, run),
         }
-        if DECLARATIONS.contains(&keyword) {
-            return self.declare(keyword, &words[1..]);
-        }
-        let is_prefix = |word: &&String| {
-            let is_wrapper = |word: &str| ["env", "exec"].contains(&word);
-            assignment(word).is_some() || is_wrapper(word) || is_wrapper(keyword) && word.starts_with('-')
+    }
+
+    fn assign_before_command(&mut self, words: &[String], run: impl FnOnce(&mut Self, &[String])) {
+        let is_wrapper = |word: &str| ["env", "exec"].contains(&word);
+        let is_unset = |index: usize| index > 0 && words[index - 1] == "-u";
+        let is_prefix = |(index, word): &(usize, &String)| {
+            let is_option = is_wrapper(&words[0]) && (word.starts_with('-') || is_unset(*index));
+            assignment(word).is_some() || is_wrapper(word) || is_option
         };
-        let (prefix, rest) = words.split_at(words.iter().take_while(is_prefix).count());
+        let (prefix, rest) = words.split_at(words.iter().enumerate().take_while(is_prefix).count());
         let has_program = rest.first().is_some_and(|word| !["2", ">", ">>"].contains(&word.as_str()));
-        let evaluate = |reader: &mut Self| {
-            prefix.iter().for_each(|word| reader.evaluate_assignment(word));
+        if !has_program || prefix.is_empty() {
+            prefix.iter().for_each(|word| self.evaluate_assignment(word));
+            return run(self, rest);
+        }
+        self.in_scope(Extent::Command, |reader| {
+            for (index, word) in prefix.iter().enumerate() {
+                match assignment(word) {
+                    Some((name, text)) => reader.set_for_command(name, reader.variables.expand_known(text)),
+                    None if is_unset(index) => reader.set_for_command(word, String::new()),
+                    None if word == "-i" => {
+                        let names = Vec::from_iter(
+                            reader.exported.keys().filter(|it| is_image_variable(it)).cloned(),
+                        );
+                        names.iter().for_each(|name| reader.set_for_command(name, String::new()));
+                    }
+                    None => {}
+                }
+            }
             run(reader, rest);
-        };
-        if has_program && !prefix.is_empty() { self.in_subshell(evaluate) } else { evaluate(self) }
+        });
+    }
+
+    fn set_for_command(&mut self, name: &str, value: String) {
+        self.make_local(Extent::Command, name);
+        self.set(name, value);
+        self.export(name);
+    }
+
+    /// Evaluates `${NAME:=DEFAULT}`.
+    fn assign_default(&mut self, word: &str) {
+        let parts = word.strip_prefix("${").and_then(|inner| inner.split_once(":="));
+        if let Some((name, _)) = parts.filter(|(name, _)| is_name(name)) {
+            self.set(name, self.variables.expand_known(word));
+        }
+    }
+
+    fn set_options(&mut self, words: &[String]) {
+        for (index, word) in words.iter().enumerate() {
+            let is_named = words.get(index + 1).is_some_and(|next| next == "allexport");
+            match word.starts_with(['-', '+']) {
+                _ if word == "--" => return self.forget_arguments(),
+                true if is_named || word.contains('a') => self.exports_all = word.starts_with('-'),
+                _ => {}
+            }
+        }
     }
 
     fn declare(&mut self, keyword: &str, words: &[String]) {
-        let is_global = words.iter().any(|word| word.starts_with('-') && word.contains('g'));
-        let is_local = keyword == "local" || keyword == "declare" && !is_global;
-        let is_group = |branch: &Branch| matches!(branch, Branch::Scope(scope) if !scope.is_subshell);
-        let group = self.branches.iter().rposition(is_group).filter(|_| is_local);
-        for word in words.iter().filter(|word| !word.starts_with('-')) {
+        let has_option =
+            |letter: char| words.iter().any(|word| word.starts_with('-') && word.contains(letter));
+        let is_local = keyword == "local" || keyword == "declare" && !has_option('g');
+        for written in words.iter().filter(|word| !word.starts_with('-')) {
+            let word =
+                if assignment(written).is_some() { written } else { &self.variables.expand_known(written) };
             let name = assignment(word).map_or(word.as_str(), |(name, _)| name);
-            if let Some(Branch::Scope(scope)) = group.map(|index| &mut self.branches[index]) {
-                scope.locals.push(name.to_owned());
-                if name == word {
-                    self.set(name, String::new());
-                }
+            if name.split('=').next().is_some_and(|name| name.contains('$')) {
+                let reason =
+                    "the names of its variables are known only at run time; add their settings to \"config\"";
+                self.inventory.remarks.difference(&self.passage.start, keyword, reason);
+            }
+            if is_local && self.make_local(Extent::Function, name) && name == word {
+                self.set(name, String::new());
             }
             self.evaluate_assignment(word);
+            if keyword == "export" || has_option('x') {
+                self.export(name);
+            }
         }
+    }
+
+    /// Lets a variable end with the innermost scope of an extent. Returns false if none is open.
+    fn make_local(&mut self, extent: Extent, name: &str) -> bool {
+        let innermost = self.branches.iter_mut().rfind(|branch| branch.is_scope_of(&[extent]));
+        let Some(Branch::Scope(scope)) = innermost else { return false };
+        scope.locals.insert(name.to_owned());
+        true
     }
 
     fn evaluate_assignment(&mut self, word: &str) {
         if let Some((name, text)) = assignment(word) {
             self.set(name, self.variables.expand_known(text));
+            if self.exports_all {
+                self.export(name);
+            }
         }
     }
 
     pub(super) fn set(&mut self, name: &str, value: String) {
-        let Some(budget) = self.budget.checked_sub(1) else { return };
-        self.budget = budget;
-        self.ended.remove(name);
-        self.store(name, value);
-    }
-
-    fn store(&mut self, name: &str, value: String) {
-        let old = self.variables.0.get(name);
-        if old == Some(&value) {
+        if self.budget == 0 || self.variables.0.get(name) == Some(&value) {
             return;
         }
+        self.before_change(name);
+        let value = if value.len() > MAX_VALUE { "$(too long)".to_owned() } else { value };
+        self.variables.0.insert(name.to_owned(), value);
+    }
+
+    fn export(&mut self, name: &str) {
+        self.set_export(name, Some(Export::Certain));
+    }
+
+    pub(super) fn set_export(&mut self, name: &str, export: Option<Export>) {
+        if self.budget == 0 || self.exported.get(name) == export.as_ref() {
+            return;
+        }
+        self.before_change(name);
+        match export {
+            Some(export) => self.exported.insert(name.to_owned(), export),
+            None => self.exported.remove(name),
+        };
+    }
+
+    fn unset(&mut self, name: &str) {
+        self.set(name, String::new());
+        self.set_export(name, None);
+    }
+
+    /// Tells the open branches that a variable is about to change.
+    fn before_change(&mut self, name: &str) {
+        self.charge(1);
+        let export = self.exported.get(name).copied();
         // An undecided branch passes its changes on to the next one when it ends.
         let mut is_noted = false;
         for branch in self.branches.iter_mut().rev() {
             match branch {
-                Branch::Undecided(changed) if !is_noted => {
-                    changed.push(name.to_owned());
+                Branch::Undecided { changed, .. } if !is_noted => {
+                    changed.push((name.to_owned(), export));
                     is_noted = true;
                 }
-                Branch::Scope(scope) if scope.is_subshell => {
-                    let saved = || Saved { value: old.cloned(), was_assigned: self.assigned.contains(name) };
+                Branch::Scope(scope) if scope.extent == Extent::Subshell || scope.locals.contains(name) => {
+                    let saved = || Saved { value: self.variables.0.get(name).cloned(), export };
                     scope.saved.entry(name.to_owned()).or_insert_with(saved);
                     break;
                 }
                 _ => {}
             }
         }
-        let value = if value.len() > MAX_VALUE { "$(too long)".to_owned() } else { value };
-        self.variables.0.insert(name.to_owned(), value);
-        self.assigned.insert(name.to_owned());
     }
+}
+
+fn is_name(name: &str) -> bool {
+    !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
 }
 
 /// Splits `NAME=VALUE`.
 fn assignment(word: &str) -> Option<(&str, &str)> {
-    let is_name =
-        |name: &str| !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
     word.split_once('=').filter(|(name, _)| is_name(name))
 }

@@ -1,0 +1,215 @@
+//! A container's script has the same effect as in bash, or the import says that it does not know.
+
+use std::process::Command;
+
+use import::{Options, Source, import};
+use proptest::prelude::*;
+use serde_json::json;
+
+use crate::changes::compose;
+use crate::common::{document, imported};
+
+/// Returns the topics that a script creates, each with its replication factor, and the number of caveats.
+fn factors(script: &str) -> (String, usize) {
+    let script = json!(script.replace('$', "$$"));
+    let setup = format!("  setup:\n    image: apache/kafka:4.1.0\n    command: [sh, -c, {script}]\n");
+    let text = compose("apache/kafka:4.1.0", "KAFKA_DEFAULT_REPLICATION_FACTOR: 3") + &setup;
+    let result = imported(&[("a.yml", &text)]).unwrap();
+    let topics = document(&result)["topics"].as_array().cloned().unwrap_or_default();
+    let found =
+        topics.iter().map(|it| format!("{}:{}", it["name"].as_str().unwrap(), it["replication_factor"]));
+    (found.collect::<Vec<_>>().join(" "), result.caveats.len())
+}
+
+#[test]
+fn a_script_gives_its_topics_their_replicas_or_a_difference() {
+    for (script, topics, differences) in [
+        (
+            r#"KT="kafka-topics --bootstrap-server k1"; $KT --create --topic a --replication-factor 1"#,
+            "a:1",
+            0,
+        ),
+        (r#"O="--replication-factor 1"; kafka-topics --create --topic a $O"#, "a:1", 0),
+        (
+            "kafka-topics --bootstrap-server $(hostname):1 --create --topic a --partitions $((2*3)) --replication-factor 1",
+            "a:1",
+            0,
+        ),
+        ("out=$(kafka-topics --create --topic a --replication-factor 2)", "a:2", 0),
+        (
+            r#"for t in a b; do n=x.$t; if [ -n "$t" ]; then kafka-topics --create --topic $n; fi; done"#,
+            "x.a:3 x.b:3",
+            0,
+        ),
+        (r#"K=/opt; bash -c "$K/kafka-topics.sh --create --topic a --replication-factor 1""#, "a:1", 0),
+        (r#"echo $(java | cut -d")" -f1); kafka-topics --create --topic a"#, "a:3", 0),
+        (r#"echo "unclosed; kafka-topics --create --topic a"#, "a:3", 0),
+        ("R=3; declare -r R=1; kafka-topics --create --topic a --replication-factor $R", "a:1", 0),
+        ("declare -a T=(a b); for t in ${T[@]}; do kafka-topics --create --topic $t; done", "", 1),
+        ("kafka-topics --create --topic a $UNSET", "", 1),
+        (r#"kt() { kafka-topics "$@"; }; kt --create --topic a"#, "a:3", 0),
+        (
+            "t() { local n=$1; kafka-topics --create --topic $n --replication-factor ${2:-2}; }; t a 1; t b",
+            "a:1 b:2",
+            0,
+        ),
+        (r#"retry() { shift; until "$@"; do :; done; }; retry 5 kafka-topics --create --topic a"#, "a:3", 0),
+        ("t() { kafka-topics --create --topic a; }; trap t EXIT", "", 1),
+        ("for t in a:1; do kafka-topics --create --topic ${t%%:*}; done", "", 1),
+    ] {
+        assert_eq!(factors(script), (topics.to_owned(), differences), "{script}");
+    }
+}
+
+#[test]
+fn an_assignment_lasts_as_in_bash_or_is_a_difference() {
+    let after = |commands: &str| {
+        factors(&format!("R=1; {commands}\nkafka-topics --create --topic a --replication-factor ${{R:-2}}"))
+    };
+    for commands in [
+        "(R=3)",
+        "bash -c 'R=3'",
+        "R=3 true",
+        "env -i R=3 true",
+        "R=3; declare -r X R=1",
+        "R=3; { R=1; }",
+        "R=3; rm a || true && R=1",
+        "R=3; X=\"$(cat <<EOF\ndon't\nEOF\n)\"; R=1",
+        "R=3; X=$(echo ${X/ #/}); R=1",
+        "R=3; R=1 2>/dev/null",
+        "R=3; f() { declare -g R=1; }; f",
+        "f() { R=3; }",
+        "f() { local R=3; }; f",
+        "function f { declare -r R=3; }; f",
+        "f() { local R; true || { exit 1; }; R=3; }; f",
+        "X=$(R=3)",
+        "(case a in a) R=3;; esac; R=2)",
+        "X=$(\n# don't\ndate\n)",
+        r#"echo "$(echo "it's")""#,
+    ] {
+        assert_eq!(after(commands), ("a:1".to_owned(), 0), "{commands}");
+    }
+    for commands in ["true || R=3", "[ $P ] && echo $(date) && R=3", "[ $P = x ] && { echo $(date); R=3; }"] {
+        assert_eq!(after(commands), (String::new(), 1), "{commands}");
+    }
+}
+
+/// Writes out the short names of the scripts below: the variable `V`, and the programs `RUN` and `OTHER`.
+fn in_full(script: &str, run: &str, other: &str) -> String {
+    script.replace('V', "KAFKA_NUM_PARTITIONS").replace("RUN", run).replace("OTHER", other)
+}
+
+/// Returns the value of `V` that the server gets, or `None` if the import is refused or has a caveat. The container has
+/// `V=1`, and its entry point has `RUN` as its argument. `child` is mounted at `/child.sh`.
+fn imported_value(entry_point: &str, child: &str) -> Option<String> {
+    let start = "    volumes: [./e.sh:/e.sh, ./child.sh:/child.sh]\n    entrypoint: /e.sh\n    \
+                 command: /etc/kafka/docker/run\n    image:";
+    let text = compose("apache/kafka:4.1.0", "KAFKA_NUM_PARTITIONS: 1").replace("    image:", start);
+    let [entry_point, child] =
+        [entry_point, child].map(|it| in_full(it, "/etc/kafka/docker/run", "/opt/start"));
+    let files = [("a.yml", &*text), ("e.sh", &*entry_point), ("child.sh", &*child)];
+    let files = files.map(|(name, text)| Source { name, text });
+    let result = import(&files[..1], &Options { files: &files.to_vec(), profiles: &[] }).ok()?;
+    let value = document(&result)["cluster"]["config"].get("num.partitions").map(ToString::to_string);
+    result.caveats.is_empty().then(|| value.unwrap_or_default())
+}
+
+#[test]
+fn the_server_gets_the_variables_that_are_exported_when_it_starts() {
+    for (script, child, expected) in [
+        (". /child.sh; RUN", "export V=2", "2"),
+        ("/child.sh; exec \"$@\"", "export V=2; tool", "1"),
+        ("/child.sh", "export V=2; RUN", "2"),
+        ("/child.sh", "export V=2; V=3 exec OTHER", "3"),
+        ("/child.sh 2; exec OTHER", "export V=$1; tool", "1"),
+        ("mkdir -p /a; V=2; OTHER", "", "2"),
+        ("V=3 RUN", "", "3"),
+        ("(unset V; tool); exec \"$@\"", "", "1"),
+        ("RUN &\nexport V=2; tool; wait", "", "1"),
+        ("exec env -u V RUN", "", ""),
+        ("a() { export V=2; }; b() { V=$1; }; b 3; a; RUN", "", "2"),
+        ("f() { V=2; }; /child.sh; f; RUN", "f() { V=3; }; f", "2"),
+        ("main() { exec \"$@\"; }; V=2; main \"$@\"", "", "2"),
+        ("V=; : \"${V:=2}\"; RUN", "", "2"),
+        ("[ -d /a ] && V=2 && exec RUN", "", "2"),
+        ("mkdir /a >/dev/null 2>&1 && V=2; RUN", "", "2"),
+        ("ID=\"$(\nhostname | # the pod's name\ncut -c1\n)\"; V=2\n# Don't wait: 1) start\nRUN", "", "2"),
+    ] {
+        assert_eq!(imported_value(script, child).as_deref(), Some(expected), "{script}");
+    }
+    for script in [
+        "if [ $P = a ]; then V=2 exec OTHER; fi; exec OTHER",
+        "if [ $P = a ]; then exec RUN; fi; V=2; exec RUN",
+        "if [ -z \"$P\" ] && [ $Q = a ]; then V=2; fi; RUN",
+        "(( ID > 2 )) && V=2; RUN",
+        "[[ $HOSTNAME =~ -(3|4)$ ]] && V=2; RUN",
+        "hostname | grep -q a 2>&1 && V=2; RUN",
+        "[ $P = a ] && { echo; } && V=2; RUN",
+        "f() { [ $P = a ] && return; V=2; }; f; RUN",
+        "f() { V=2; }; set_$P; RUN",
+        "f() { f \"$@\" \"$@\"; f; }; f a; RUN",
+        "export $(cat /a.env); RUN",
+    ] {
+        assert_eq!(imported_value(script, ""), None, "{script}");
+    }
+}
+
+#[test]
+fn a_variable_that_is_not_exported_is_no_setting() {
+    let has_setting = |script: &str| {
+        let start = format!("    command: [sh, -c, '{script}; exec /etc/kafka/docker/run']\n    image:");
+        let text = compose("apache/kafka:4.1.0", "").replace("    image:", &start);
+        document(&imported(&[("a.yml", &text)]).unwrap())["cluster"]["config"]["num.partitions"] == 2
+    };
+    for (script, expected) in [("V=2", false), ("V=2; export V", true), ("set -ea; V=2", true)] {
+        assert_eq!(has_setting(&in_full(script, "", "")), expected, "{script}");
+    }
+}
+
+/// Draws commands that change `V`, directly or through `R`, and that may start the server.
+fn commands() -> impl Strategy<Value = String> {
+    let simple = "export V=[2-5]|V=[2-5]|R=[6-9]|V=\\$R|unset V|V=[2-5] true|exec RUN|V=[2-5] exec RUN|\
+                  : \"\\$\\{V:=6\\}\"|true|X=\\$\\(V=7\\)";
+    let test = "\\[ -d /(none)? \\]|\\[\\[ a =~ \\((a|b)\\) \\]\\]|\\(\\( [01] \\)\\)|echo a \\| grep -q (a|b) 2>&1|\
+                \\[ -[zn] \"\\$R\" \\]|true";
+    let forms = [
+        "A; B",
+        "A\nB",
+        "T && { A; }",
+        "T || { A; }",
+        "T && { A; } || { B; }",
+        "T || U && { A; }",
+        "if T; then A; fi",
+        "if T && U; then A; else B; fi",
+        "if T; then A; elif U; then B; fi",
+        "T && if U; then A; fi",
+        "for i in 1 2; do T && { A; }; done",
+        "case a in b) A;; *) B;; esac",
+        "f() { A; }; B; f",
+        "function g { local R=8; A; }; g",
+        "h() { T && return; A; }; h; B",
+        "k() { V=$1; A; }; T && k 4",
+    ];
+    let forms = prop::sample::select(forms.to_vec());
+    let leaves = prop::string::string_regex(simple).unwrap();
+    leaves.prop_recursive(3, 12, 2, move |inner| {
+        (forms.clone(), [inner.clone(), inner], [test, test]).prop_map(|(form, [a, b], [t, u])| {
+            let part =
+                |c: char| "ABTU".find(c).map_or(c.to_string(), |index| [&a, &b, &t, &u][index].clone());
+            form.chars().map(part).collect()
+        })
+    })
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
+
+    #[test]
+    fn a_value_without_a_caveat_is_the_one_of_bash(first in commands(), second in commands()) {
+        let script = format!("R=6; {first}\n( {} )\n{second}\nexec RUN", first.replace("exec RUN", "true"));
+        let Some(found) = imported_value(&script, "") else { return Ok(()) };
+        let script = in_full(&script, "printenv KAFKA_NUM_PARTITIONS", "");
+        let bash = Command::new("bash").args(["-c", &script]).env("KAFKA_NUM_PARTITIONS", "1").output().unwrap();
+        prop_assert_eq!(found, String::from_utf8_lossy(&bash.stdout).trim().to_owned(), "{}", script);
+    }
+}
