@@ -38,6 +38,8 @@ const CONDITIONAL: &str = "$(depends on a condition)";
 const MAX_COMMANDS: usize = 10_000;
 /// A long command counts as one more for each so many bytes, since variables can multiply its length.
 const BYTES_PER_COMMAND: usize = 1 << 10;
+/// Maximum nesting of conditions and scopes, which each command looks through.
+const MAX_BRANCHES: usize = 200;
 /// Maximum nesting of scripts, as in `sh -c "bash -c '…'"`.
 const MAX_DEPTH: usize = 4;
 
@@ -180,6 +182,10 @@ impl<'a> Reader<'a> {
         let mut loops: Vec<(String, Vec<String>)> = Vec::new();
         let mut creates = self.earlier_creates;
         while let [first, rest @ ..] = commands {
+            if self.branches.len() > MAX_BRANCHES {
+                self.budget = 0;
+                return;
+            }
             self.earlier_creates = creates;
             self.follow_link(first.link);
             let length = self.define_function(commands).unwrap_or_else(|| {
@@ -448,6 +454,12 @@ mod tests {
         let script =
             format!("docker/run & for a in {values}; do for b in {values}; do KAFKA_OPTS=a true; done; done");
         assert_eq!(read(&script).2, 1);
+    }
+
+    #[test]
+    fn deep_nesting_ends_the_reading_with_a_remark() {
+        let remarks = |depth: usize| read(&"{ ".repeat(depth)).2;
+        assert_eq!((remarks(MAX_BRANCHES), remarks(MAX_BRANCHES + 2)), (0, 1));
     }
 
     #[test]
