@@ -62,6 +62,25 @@ fn a_script_gives_its_topics_their_replicas_or_a_difference() {
 }
 
 #[test]
+fn a_function_gets_the_arguments_of_bash_or_is_a_difference() {
+    let function = "t() { kafka-topics --create --topic $1 --replication-factor ${2:-3} ${3:+--config $3}; }";
+    for (calls, topics, differences) in [
+        ("t a 2>/dev/null; t b </dev/null; t c &>/dev/null", "a:3 b:3 c:3", 0),
+        (r#"for s in "a 1" "b 2"; do t $s; done"#, "a:1 b:2", 0),
+        (r#"E=; t a $E 1; t b "$E""#, "a:1 b:3", 0),
+        (r#"retry() { shift; "$@"; }; retry 5 t a 1; eval t b 2"#, "a:1 b:2", 0),
+        ("S=a; S+=' 1'; t $S", "a:1", 0),
+        (r#"t a; out="$(t b 1)""#, "a:3", 1),
+        ("t a; all() { t b 1; }; timeout 5 all", "a:3", 1),
+        ("t a 3 $(cat setting)", "", 1),
+        ("R=3; IFS=: read -r R <<< 1; t a $R", "", 1),
+        ("if [ $P = a ]; then t a 3; else t a 1; fi", "a:3", 1),
+    ] {
+        assert_eq!(factors(&format!("{function}; {calls}")), (topics.to_owned(), differences), "{calls}");
+    }
+}
+
+#[test]
 fn an_assignment_lasts_as_in_bash_or_is_a_difference() {
     let after = |commands: &str| {
         factors(&format!("R=1; {commands}\nkafka-topics --create --topic a --replication-factor ${{R:-2}}"))
@@ -129,6 +148,8 @@ fn the_server_gets_the_variables_that_are_exported_when_it_starts() {
         ("exec env -u V RUN", "", ""),
         ("a() { export V=2; }; b() { V=$1; }; b 3; a; RUN", "", "2"),
         ("f() { V=2; }; /child.sh; f; RUN", "f() { V=3; }; f", "2"),
+        ("f() { V=2; }; f | cat; f & { V=3; } & RUN", "", "1"),
+        ("eval 'typeset -x V=2'; RUN", "", "2"),
         ("main() { exec \"$@\"; }; V=2; main \"$@\"", "", "2"),
         ("V=; : \"${V:=2}\"; RUN", "", "2"),
         ("[ -d /a ] && V=2 && exec RUN", "", "2"),
@@ -148,6 +169,7 @@ fn the_server_gets_the_variables_that_are_exported_when_it_starts() {
         "f() { [ $P = a ] && return; V=2; }; f; RUN",
         "f() { V=2; }; set_$P; RUN",
         "f() { f \"$@\" \"$@\"; f; }; f a; RUN",
+        "N=V; if [ -z \"${!N}\" ]; then V=2; fi; RUN",
         "export $(cat /a.env); RUN",
     ] {
         assert_eq!(imported_value(script, ""), None, "{script}");

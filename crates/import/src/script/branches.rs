@@ -1,9 +1,10 @@
 //! Conditions. A variable that only one branch of an undecided condition sets is unknown afterwards.
 
-use super::lexer::Link;
+use super::lexer::{Link, unmarked};
 use super::scopes::{Export, Scope};
 use super::{CONDITIONAL, Reader};
 use crate::files;
+use crate::variables::Interpolated;
 
 /// The commands whose purpose is their exit code. Any other program is taken to succeed.
 const TESTS: &str = "[ [[ test ! false grep egrep fgrep cmp diff expr ls stat command type which hash \
@@ -91,8 +92,12 @@ impl Reader<'_> {
             .collect();
         let (is_negated, words) =
             if let ["!", rest @ ..] = &words[..] { (true, rest) } else { (false, &words[..]) };
-        let value =
-            |text: &str| Some(self.variables.interpolate(text).text).filter(|value| !value.contains('$'));
+        let value = |word: &str| {
+            let Interpolated { text, missing } = self.variables.interpolate(unmarked(word));
+            // A variable is also missing if its operator is not evaluated, as in `${!NAME}` or `${NAME%.*}`.
+            let is_unset = |name: &String| !name.is_empty() && !self.variables.0.contains_key(name);
+            (missing.iter().all(is_unset) && !text.contains('$')).then_some(text)
+        };
         let exists = |path: String| {
             let path = files::join("/", &path);
             self.result.files.contains_key(&path) || (self.read_mounted)(&path).is_some()

@@ -3,10 +3,10 @@
 use std::rc::Rc;
 
 use super::branches::Branch;
-use super::lexer::Command;
+use super::lexer::{Command, before_redirections};
 use super::scopes::Extent;
 use super::tools::tool_that_changes_topics;
-use super::{BYTES_PER_COMMAND, Reader};
+use super::{BYTES_PER_COMMAND, NOT_FOLLOWED, Reader};
 use crate::location::Passage;
 
 /// Maximum nesting of calls. A function can call itself.
@@ -25,6 +25,8 @@ pub struct Function {
     passage: Passage,
     /// The number of times that `--create` occurs in that passage before the body.
     earlier_creates: usize,
+    /// True if it may change topics or settings.
+    may_matter: bool,
     is_called: bool,
 }
 
@@ -42,7 +44,7 @@ fn heading(commands: &[Command]) -> Option<(&str, usize)> {
 }
 
 /// Returns the index of the `}` that closes the first command.
-fn closing_brace(commands: &[Command]) -> Option<usize> {
+pub fn closing_brace(commands: &[Command]) -> Option<usize> {
     let mut open = 0;
     commands.iter().position(|command| {
         open += i32::from(command.words[0] == "{") - i32::from(command.words[0] == "}");
@@ -66,12 +68,42 @@ impl Reader<'_> {
             text: body.iter().map(Command::text).collect::<Vec<_>>().join("\n").into(),
             passage: self.passage.clone(),
             earlier_creates: self.earlier_creates,
+            may_matter: body.iter().any(|command| self.may_matter(command)),
             is_called: false,
         };
         if !self.is_skipped() {
             self.add_function(name, function);
         }
         Some(close? + 1)
+    }
+
+    fn may_matter(&self, command: &Command) -> bool {
+        let text = command.text();
+        let is_assignment = |word: &str| word.starts_with("KAFKA_") && word.contains('=');
+        let is_message = command.words[0] == "echo" && before_redirections(&command.words) == command.words;
+        let changes_settings = |word: &str| is_assignment(word) || word.ends_with(".properties");
+        let changes =
+            tool_that_changes_topics(&text).is_some() || text.split_whitespace().any(changes_settings);
+        changes && !is_message || self.named_function(&command.words).is_some()
+    }
+
+    /// Returns a function that may matter, and whose name begins a word or a substitution in one.
+    fn named_function<'w>(&self, words: &'w [String]) -> Option<&'w str> {
+        let parts = words.iter().flat_map(|word| word.split(['(', '`']));
+        let mut names = parts.filter_map(|part| part.trim_start().split([' ', ')', ';']).next());
+        names.find(|name| self.functions.get(*name).is_some_and(|function| function.may_matter))
+    }
+
+    /// Adds a difference if a command that has had no result passes on a function, or calls one within quotes.
+    pub(super) fn report_indirect_call(&mut self, words: &[String]) {
+        let program = words.iter().position(|word| !word.contains('=')).unwrap_or(words.len());
+        let (assignments, arguments) = (&words[..program], words.get(program + 1..).unwrap_or_default());
+        let name = self.named_function(assignments).or_else(|| self.named_function(arguments));
+        let only_exports = words.get(1).is_some_and(|option| option == "-f");
+        if let Some(name) = name.filter(|_| !only_exports) {
+            self.count_as_called(name);
+            self.inventory.remarks.difference(&self.passage.skip_to(name).start, name, NOT_FOLLOWED);
+        }
     }
 
     fn add_function(&mut self, name: &str, function: Function) {
@@ -124,9 +156,9 @@ impl Reader<'_> {
         }
     }
 
-    /// `trap`, `xargs`, `eval` or a computed name may still call such a function.
+    /// A computed name may still call such a function.
     pub(super) fn report_uncalled_functions(&mut self) {
-        for (name, function) in self.functions.iter().filter(|(_, it)| !it.is_called && it.may_matter()) {
+        for (name, function) in self.functions.iter().filter(|(_, it)| !it.is_called && it.may_matter) {
             let reason = "no call of this function was found, so it was not followed";
             self.inventory.remarks.difference(&function.passage.skip_to(name).start, name, reason);
         }
@@ -135,7 +167,7 @@ impl Reader<'_> {
     /// Evaluates something that has its own `$@` and `$1` to `$9`.
     pub(super) fn with_arguments(&mut self, arguments: &[String], evaluate: impl FnOnce(&mut Self)) {
         // Redirections are among the words.
-        let own: Vec<String> = arguments.iter().take_while(|word| !word.starts_with('>')).cloned().collect();
+        let own = before_redirections(arguments).to_vec();
         let bytes: usize = own.iter().map(|word| word.len() + size_of::<String>()).sum();
         let outer =
             self.replace_arguments(if bytes <= MAX_ARGUMENT_BYTES { own } else { unknown_arguments() });
@@ -143,7 +175,17 @@ impl Reader<'_> {
         self.replace_arguments(outer);
     }
 
-    /// Makes the arguments unknown, because `shift` and `set --` usually stand in loops and conditions.
+    /// Evaluates `shift`, unless it stands in a loop or a condition.
+    pub(super) fn shift(&mut self, count: Option<usize>) {
+        let is_certain =
+            self.branches.last().is_none_or(|open| open.is_scope_of(&[Extent::Function, Extent::Subshell]));
+        let rest = count.and_then(|count| self.arguments.get(count..));
+        match rest.filter(|_| is_certain && self.arguments != unknown_arguments()) {
+            Some(rest) => _ = self.replace_arguments(rest.to_vec()),
+            None => self.forget_arguments(),
+        }
+    }
+
     pub(super) fn forget_arguments(&mut self) {
         self.replace_arguments(unknown_arguments());
     }
@@ -154,14 +196,5 @@ impl Reader<'_> {
             self.variables.0.insert((index + 1).to_string(), value);
         }
         std::mem::replace(&mut self.arguments, arguments)
-    }
-}
-
-impl Function {
-    /// Returns true if the body may change topics or settings.
-    fn may_matter(&self) -> bool {
-        let is_assignment = |word: &str| word.starts_with("KAFKA_") && word.contains('=');
-        let changes_settings = |word: &str| is_assignment(word) || word.ends_with(".properties");
-        tool_that_changes_topics(&self.text).is_some() || self.text.split_whitespace().any(changes_settings)
     }
 }

@@ -22,7 +22,7 @@ use super::variables::Variables;
 use branches::Branch;
 use functions::Function;
 pub use hooks::{check_hook, may_change_topics};
-use lexer::{Command, commands};
+use lexer::{Command, UNQUOTED, commands, unmarked};
 use scopes::{Export, Extent};
 use start::{Certainty, Start};
 pub use tools::parse_topic_list;
@@ -36,8 +36,9 @@ const CONDITIONAL: &str = "$(depends on a condition)";
 
 /// Maximum number of commands to evaluate, counting each loop iteration.
 const MAX_COMMANDS: usize = 10_000;
-/// A long command counts as one more for each so many bytes, since variables can multiply its length.
+/// A long command counts as one more for each so many bytes or words, since variables can multiply its length.
 const BYTES_PER_COMMAND: usize = 1 << 10;
+const WORDS_PER_COMMAND: usize = 16;
 /// Maximum nesting of conditions and scopes, which each command looks through.
 const MAX_BRANCHES: usize = 200;
 /// Maximum nesting of scripts, as in `sh -c "bash -c '…'"`.
@@ -49,6 +50,9 @@ const COMMAND_PREFIXES: [&str; 11] =
 
 /// Prefixes of scripts that create no topics: Kafka's own, and those of its images.
 const KNOWN_SCRIPTS: [&str; 5] = ["kafka-", "zookeeper-", "start-kafka", "wait-for", "__cacert_entrypoint"];
+
+/// The variable of an open loop, and its values.
+type Loop = (String, Vec<String>);
 
 /// Returns the place and the text of the file that is mounted at a path of a container, or why it cannot be read.
 pub type ReadMounted<'a> = &'a dyn Fn(&str) -> Option<(Passage, Result<String, String>)>;
@@ -178,27 +182,36 @@ impl<'a> Reader<'a> {
     }
 
     fn sequence(&mut self, mut commands: &[Command], depth: usize) {
-        // Enclosing loops, each with its variable and values.
-        let mut loops: Vec<(String, Vec<String>)> = Vec::new();
+        let mut loops: Vec<Loop> = Vec::new();
         let mut creates = self.earlier_creates;
-        while let [first, rest @ ..] = commands {
-            if self.branches.len() > MAX_BRANCHES {
+        while let [first, ..] = commands {
+            if self.budget == 0 || self.branches.len() > MAX_BRANCHES {
                 self.budget = 0;
                 return;
             }
             self.earlier_creates = creates;
             self.follow_link(first.link);
-            let length = self.define_function(commands).unwrap_or_else(|| {
-                self.substitutions(&first.nested, depth);
-                self.follow_brackets(&first.words[0], rest.first());
-                self.follow_keyword(&first.words, rest.first().is_some_and(|next| next.link.is_some()));
-                self.checked(&first.words, |reader| reader.statement(&first.words, &mut loops, depth));
-                1
-            });
+            let definition = self.define_function(commands);
+            if definition.is_none() {
+                self.first_command(commands, &mut loops, depth);
+            }
+            let length = definition.unwrap_or(1);
             creates += commands[..length].iter().map(|command| command.count(CREATE)).sum::<usize>();
             commands = &commands[length..];
         }
         self.follow_link(None);
+    }
+
+    /// Evaluates one command. Those after it tell how it ends.
+    fn first_command(&mut self, commands: &[Command], loops: &mut Vec<Loop>, depth: usize) {
+        let Command { words, is_forked, nested, .. } = &commands[0];
+        self.charge(words.len() / WORDS_PER_COMMAND);
+        self.substitutions(nested, depth);
+        self.follow_brackets(commands);
+        self.follow_keyword(words, commands.get(1).is_some_and(|next| next.link.is_some()));
+        let mut evaluate =
+            |reader: &mut Self| reader.checked(words, |reader| reader.statement(words, loops, depth));
+        if *is_forked { self.in_scope(Extent::Subshell, evaluate) } else { evaluate(self) }
     }
 
     /// Evaluates the commands within `$(…)`, which may create topics, but start no server.
@@ -211,7 +224,7 @@ impl<'a> Reader<'a> {
         (self.start, self.earlier_creates) = (start, creates);
     }
 
-    fn statement(&mut self, all: &[String], loops: &mut Vec<(String, Vec<String>)>, depth: usize) {
+    fn statement(&mut self, all: &[String], loops: &mut Vec<Loop>, depth: usize) {
         let prefixes = all.iter().take_while(|word| COMMAND_PREFIXES.contains(&word.as_str())).count();
         let words = &all[prefixes..];
         // Every loop ends with `done`.
@@ -219,9 +232,7 @@ impl<'a> Reader<'a> {
         loops.extend(["while", "until"].contains(&all[0].as_str()).then(|| once.clone()));
         match words.iter().map(String::as_str).collect::<Vec<_>>()[..] {
             ["for", name, "in", ..] => {
-                let filled = self.expand(&words[3..], false);
-                let values = filled.iter().flat_map(|value| value.split_whitespace()).map(str::to_owned);
-                loops.push((name.to_owned(), values.take(MAX_COMMANDS).collect()));
+                loops.push((name.to_owned(), self.expand(&words[3..], false)));
                 self.defer(name);
             }
             ["for", ..] => loops.push(once),
@@ -232,7 +243,8 @@ impl<'a> Reader<'a> {
                 }
                 // The output of a whole block may be redirected.
                 if !self.is_skipped() {
-                    self.follow_writes(&self.expand(words, false));
+                    let filled = self.expand(words, false);
+                    self.follow_writes(&filled);
                 }
             }
             [name, ..] if self.is_skipped() => self.count_as_called(name),
@@ -240,7 +252,11 @@ impl<'a> Reader<'a> {
                 let is_assignment = name.contains('=');
                 self.may_have_failed = !is_assignment && branches::is_test(name);
                 self.is_exec = all.iter().any(|word| word == "exec");
+                let before = self.results();
                 self.assign(words, |reader, rest| reader.run_in_loops(loops, rest, depth));
+                if self.results() == before {
+                    self.report_indirect_call(words);
+                }
                 self.may_have_failed |= all[0] == "!";
             }
         }
@@ -265,7 +281,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Evaluates a command once for each iteration of its enclosing loops.
-    fn run_in_loops(&mut self, loops: &[(String, Vec<String>)], words: &[String], depth: usize) {
+    fn run_in_loops(&mut self, loops: &[Loop], words: &[String], depth: usize) {
         let times = loops.iter().map(|(_, values)| values.len()).fold(1, usize::saturating_mul);
         for number in 0..times {
             let Some(budget) = self.budget.checked_sub(1) else { return };
@@ -276,8 +292,6 @@ impl<'a> Reader<'a> {
                 rest /= values.len();
             }
             let filled = self.expand(words, !loops.is_empty());
-            let bytes: usize = filled.iter().map(String::len).sum();
-            self.charge(bytes / BYTES_PER_COMMAND);
             self.checked(&filled, |reader| reader.words(&filled, depth));
         }
         loops.iter().for_each(|(name, _)| self.defer(name));
@@ -288,21 +302,29 @@ impl<'a> Reader<'a> {
         self.variables.0.insert(name.to_owned(), format!("${{{name}}}"));
     }
 
-    fn expand(&self, words: &[String], is_in_loop: bool) -> Vec<String> {
-        let script = script_position(words);
-        let expand = |(index, word): (usize, &String)| {
-            if ["$@", "${@}", "$*"].contains(&word.as_str()) {
-                return self.arguments.clone();
+    fn expand(&mut self, words: &[String], is_in_loop: bool) -> Vec<String> {
+        let (mut all, mut bytes) = (Vec::new(), 0);
+        for word in words {
+            let expanded = self.expand_word(word, is_in_loop);
+            bytes += expanded.iter().map(|text| text.len() + size_of::<String>()).sum::<usize>();
+            if bytes / BYTES_PER_COMMAND > self.budget {
+                break;
             }
-            let text = self.variables.expand_known(word);
-            let text = if is_in_loop { self.variables.expand_known(&text) } else { text };
-            // Quotes are gone by now, but a variable that holds options is used within them only as a script.
-            let holds_options = word.starts_with('$')
-                && script != Some(index)
-                && text.split_whitespace().any(|part| part.starts_with("--"));
-            if holds_options { text.split_whitespace().map(str::to_owned).collect() } else { vec![text] }
-        };
-        words.iter().enumerate().flat_map(expand).collect()
+            all.extend(expanded);
+        }
+        self.charge(bytes / BYTES_PER_COMMAND);
+        all
+    }
+
+    fn expand_word(&self, word: &str, is_in_loop: bool) -> Vec<String> {
+        if ["$@", "${@}", "$*"].contains(&unmarked(word)) {
+            return self.arguments.clone();
+        }
+        let text = self.variables.expand_known(unmarked(word));
+        let text = if is_in_loop { self.variables.expand_known(&text) } else { text };
+        // The placeholder for an unknown value has spaces.
+        let is_split = word.starts_with(UNQUOTED) && !text.starts_with("$(");
+        if is_split { text.split_whitespace().map(str::to_owned).collect() } else { vec![text] }
     }
 
     fn command(&mut self, words: &[String], depth: usize) {
@@ -313,8 +335,11 @@ impl<'a> Reader<'a> {
         }
         self.follow_writes(words);
         // `echo kafka-topics --create …` only prints the command.
-        if ["echo", "sed", "chmod"].contains(&first.as_str()) {
-            return;
+        match first.as_str() {
+            "echo" | "sed" | "chmod" => return,
+            "read" => return self.read_into(&words[1..]),
+            "eval" if depth < MAX_DEPTH => return self.script(&words[1..].join(" "), depth + 1),
+            _ => {}
         }
         let is_shell = |word: &&String| {
             word.starts_with('-') || ["bash", "sh", "source", "."].contains(&tool_name(word))
@@ -435,7 +460,7 @@ mod tests {
             while ! nc -z kafka 9092; do sleep 1; done
             (sleep 5 && kafka-topics --create --topic "a.b") &
             N=4
-            for t in x "y z"; do for s in 1 2; do kafka-topics --create --topic $t-$s --partitions $N; done; done
+            L="y z"; for t in x $L; do for s in 1 2; do kafka-topics --create --topic $t-$s --partitions $N; done; done
             sh -c "kafka-topics --create --topic inner"
             kafka-topics --create --topic $(date)
             bash ./more-topics.sh

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Reader;
 use super::branches::Branch;
-use super::functions::Function;
-use super::lexer::Command;
+use super::functions::{Function, closing_brace};
+use super::lexer::{Command, before_redirections, unmarked};
 use super::start::is_image_variable;
+use super::{BYTES_PER_COMMAND, Reader};
 
 /// Maximum length of a variable's value.
 const MAX_VALUE: usize = 8 << 10;
@@ -62,18 +62,21 @@ impl Branch {
 }
 
 impl Reader<'_> {
-    /// Opens or closes a scope if a word is such a bracket.
-    pub(super) fn follow_brackets(&mut self, word: &str, next: Option<&Command>) {
-        let extent = if ["(", ")"].contains(&word) { Extent::Subshell } else { Extent::Group };
+    /// Opens or closes a scope if the first of these commands is such a bracket.
+    pub(super) fn follow_brackets(&mut self, commands: &[Command]) {
+        let word = commands[0].words[0].as_str();
+        let is_open =
+            self.branches.last().is_some_and(|open| open.is_scope_of(&[Extent::Group, Extent::Subshell]));
         match word {
-            "(" | "{" => self.open_scope(extent),
-            ")" | "}" if self.branches.last().is_some_and(|open| open.is_scope_of(&[extent])) => {
-                self.close_branch();
+            "{" if closing_brace(commands).is_none_or(|end| !commands[end].is_forked) => {
+                self.open_scope(Extent::Group)
             }
+            "(" | "{" => self.open_scope(Extent::Subshell),
+            ")" | "}" if is_open => self.close_branch(),
             _ => {}
         }
         // `(( … ))` is a test.
-        self.may_have_failed |= word == ")" && next.is_some_and(|next| next.words[0] == ")");
+        self.may_have_failed |= word == ")" && commands.get(1).is_some_and(|next| next.words[0] == ")");
     }
 
     /// Evaluates something whose open branches end with it.
@@ -120,12 +123,12 @@ impl Reader<'_> {
     /// Evaluates the commands that change the shell itself, and passes any other to `run`.
     pub(super) fn assign(&mut self, words: &[String], run: impl FnOnce(&mut Self, &[String])) {
         let (keyword, arguments) = (words[0].as_str(), &words[1..]);
-        words.iter().for_each(|word| self.assign_default(word));
+        words.iter().for_each(|word| self.assign_default(unmarked(word)));
         match keyword {
             "unset" => arguments.iter().for_each(|name| self.unset(name)),
-            "export" | "local" | "readonly" | "declare" => self.declare(keyword, arguments),
+            "export" | "local" | "readonly" | "declare" | "typeset" => self.declare(keyword, arguments),
             "set" => self.set_options(arguments),
-            "shift" => self.forget_arguments(),
+            "shift" => self.shift(arguments.first().map_or(Some(1), |count| count.parse().ok())),
             "return" => self.leave(),
             _ => self.assign_before_command(words, run),
         }
@@ -139,7 +142,7 @@ impl Reader<'_> {
             assignment(word).is_some() || is_wrapper(word) || is_option
         };
         let (prefix, rest) = words.split_at(words.iter().enumerate().take_while(is_prefix).count());
-        let has_program = rest.first().is_some_and(|word| !["2", ">", ">>"].contains(&word.as_str()));
+        let has_program = !before_redirections(rest).is_empty();
         if !has_program || prefix.is_empty() {
             prefix.iter().for_each(|word| self.evaluate_assignment(word));
             return run(self, rest);
@@ -149,7 +152,8 @@ impl Reader<'_> {
                 match assignment(word) {
                     Some((name, text)) => reader.set_for_command(name, reader.variables.expand_known(text)),
                     None if is_unset(index) => reader.set_for_command(word, String::new()),
-                    None if word == "-i" => {
+                    None if word == "-i" && reader.budget > 0 => {
+                        reader.charge(reader.exported.len());
                         let names = Vec::from_iter(
                             reader.exported.keys().filter(|it| is_image_variable(it)).cloned(),
                         );
@@ -190,10 +194,15 @@ impl Reader<'_> {
     fn declare(&mut self, keyword: &str, words: &[String]) {
         let has_option =
             |letter: char| words.iter().any(|word| word.starts_with('-') && word.contains(letter));
-        let is_local = keyword == "local" || keyword == "declare" && !has_option('g');
-        for written in words.iter().filter(|word| !word.starts_with('-')) {
-            let word =
-                if assignment(written).is_some() { written } else { &self.variables.expand_known(written) };
+        let is_local = keyword == "local" || ["declare", "typeset"].contains(&keyword) && !has_option('g');
+        let exports = keyword == "export" || has_option('x');
+        for written in words.iter().filter(|word| !word.starts_with('-')).take(self.budget) {
+            self.charge(usize::from(written.contains('$')));
+            let word = if assignment(written).is_some() {
+                written
+            } else {
+                &self.variables.expand_known(unmarked(written))
+            };
             let name = assignment(word).map_or(word.as_str(), |(name, _)| name);
             if name.split('=').next().is_some_and(|name| name.contains('$')) {
                 let reason =
@@ -204,7 +213,7 @@ impl Reader<'_> {
                 self.set(name, String::new());
             }
             self.evaluate_assignment(word);
-            if keyword == "export" || has_option('x') {
+            if exports {
                 self.export(name);
             }
         }
@@ -219,15 +228,27 @@ impl Reader<'_> {
     }
 
     fn evaluate_assignment(&mut self, word: &str) {
-        if let Some((name, text)) = assignment(word) {
-            self.set(name, self.variables.expand_known(text));
-            if self.exports_all {
-                self.export(name);
-            }
+        let Some((name, text)) = assignment(word) else { return };
+        let appends = word[name.len()..].starts_with('+');
+        let old = self.variables.0.get(name).filter(|_| appends).cloned().unwrap_or_default();
+        if self.budget == 0 {
+            return;
+        }
+        self.set(name, old + &self.variables.expand_known(text));
+        if self.exports_all {
+            self.export(name);
+        }
+    }
+
+    /// Evaluates `read`, whose input is not known.
+    pub(super) fn read_into(&mut self, words: &[String]) {
+        for name in before_redirections(words).iter().filter(|word| is_name(word)) {
+            self.set(name, "$(read at run time)".to_owned());
         }
     }
 
     pub(super) fn set(&mut self, name: &str, value: String) {
+        self.charge(value.len() / BYTES_PER_COMMAND);
         if self.budget == 0 || self.variables.0.get(name) == Some(&value) {
             return;
         }
@@ -283,7 +304,9 @@ fn is_name(name: &str) -> bool {
     !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
 }
 
-/// Splits `NAME=VALUE`.
+/// Splits `NAME=VALUE` or `NAME+=VALUE`.
 fn assignment(word: &str) -> Option<(&str, &str)> {
-    word.split_once('=').filter(|(name, _)| is_name(name))
+    let (left, value) = word.split_once('=')?;
+    let name = left.strip_suffix('+').unwrap_or(left);
+    is_name(name).then_some((name, value))
 }

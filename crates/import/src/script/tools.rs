@@ -9,11 +9,8 @@ impl Reader<'_> {
     pub(super) fn topic(&mut self, arguments: &Arguments<'_>) {
         let name = arguments.last("topic").unwrap_or_default().trim();
         let number = |option: &str| arguments.last(option).and_then(|value| value.trim().parse().ok());
-        let has_factor = number("replication-factor").is_some()
-            || arguments.last("replication-factor").is_none_or(|it| it == "-1");
-        if name.is_empty() || name.contains('$') || !has_factor || arguments.has_unknown_options {
-            let reason =
-                "the topic's name or replicas are known only at run time; add it to \"topics\" by hand";
+        if name.is_empty() || name.contains('$') || !arguments.describe_a_topic() {
+            let reason = "the topic's name, replicas or settings are known only at run time; add it to \"topics\" by hand";
             return self.inventory.remarks.difference(&self.passage.start, "kafka-topics --create", reason);
         }
         let replicas = |list: &str| list.split(':').map(|id| id.trim().parse().ok()).collect();
@@ -41,6 +38,23 @@ impl Reader<'_> {
                 .to_owned(),
             location: command.start.clone(),
         };
+        if arguments.last("partitions").is_some_and(|count| count.contains('$')) {
+            let reason = "the number of partitions is known only at run time, so the default is taken";
+            self.inventory.remarks.harmless(&topic.location, name, reason);
+        }
+        self.add_topic(topic);
+    }
+
+    fn add_topic(&mut self, topic: Topic) {
+        let shape = |topic: &Topic| {
+            let config = Vec::from_iter(topic.config.iter().map(|it| (it.name.clone(), it.value.clone())));
+            (topic.replication_factor, topic.assignment.clone(), config)
+        };
+        let contradicts = |known: &Topic| known.name == topic.name && shape(known) != shape(&topic);
+        if self.is_undecided() && self.inventory.topics.iter().any(contradicts) {
+            let reason = "a condition decides how this topic is created, and the first way was taken";
+            self.inventory.remarks.difference(&topic.location, topic.name.clone(), reason);
+        }
         self.inventory.topics.push(topic);
     }
 }
@@ -89,6 +103,18 @@ impl<'a> Arguments<'a> {
         let has_unknown_options =
             words.first().is_some_and(|it| it.starts_with('$')) || words.windows(2).any(is_unknown);
         Arguments { options: all, has_unknown_options }
+    }
+
+    /// Returns true if everything that decides what a new topic survives is known.
+    fn describe_a_topic(&self) -> bool {
+        let is_known =
+            |(option, value): &(&str, Option<&str>)| match (*option, value.unwrap_or_default().trim()) {
+                ("replication-factor", count) => count == "-1" || count.parse::<u32>().is_ok(),
+                ("replica-assignment", lists) => !lists.contains('$'),
+                ("config", setting) => setting.split('=').next().is_some_and(|name| !name.contains('$')),
+                _ => true,
+            };
+        !self.has_unknown_options && self.options.iter().all(is_known)
     }
 
     pub fn has(&self, option: &str) -> bool {

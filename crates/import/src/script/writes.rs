@@ -27,7 +27,7 @@ impl Reader<'_> {
         let is_operand = |word: &&String| !word.starts_with(['-', HERE_DOCUMENT]) && *word != "<";
         let operands: Vec<&String> =
             words[..redirection.unwrap_or(words.len())].iter().skip(1).filter(is_operand).collect();
-        let program = words[0].as_str();
+        let Some(program) = words.first().map(String::as_str) else { return };
         let is_in_place = program == "sed" && words.iter().any(|word| word.starts_with("-i"));
         let target = match program {
             _ if is_in_place || ["cp", "mv", "tee"].contains(&program) => operands.last().copied(),
@@ -63,7 +63,7 @@ impl Reader<'_> {
                 Some(WrittenFile { is_edited: file.is_edited || self.is_undecided(), ..file })
             }
             ("envsubst", [.., source], _) => {
-                let mut file = self.file_at(source.trim_start_matches('<'));
+                let mut file = self.file_at(source);
                 file.parts.iter_mut().for_each(|(_, text)| *text = self.variables.expand_known(text));
                 Some(file)
             }
