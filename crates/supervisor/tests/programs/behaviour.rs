@@ -141,7 +141,9 @@ fn signal_from_outside(marker: &str, signal: i32) -> usize {
 
 #[test]
 fn a_program_that_the_host_suspends_and_continues_runs_as_before() {
-    let marker = format!("suspended-by-{}", std::process::id());
+    // No process of another test has this name among its arguments.
+    let unique = tempfile::tempdir().unwrap();
+    let marker = unique.path().display().to_string();
     for name in ["timers", "signals", "processes", "readiness"] {
         let run = |signals: &[i32]| {
             let mut world = World::start([case(name), vec![marker.clone()]].concat(), 1).unwrap();
