@@ -108,6 +108,9 @@ fn an_assignment_lasts_as_in_bash_or_is_a_difference() {
     ] {
         assert_eq!(after(commands), ("a:1".to_owned(), 0), "{commands}");
     }
+    let unset_local =
+        "R=1; f() { local R; kafka-topics --create --topic a --replication-factor ${R:-2}; }; f";
+    assert_eq!(factors(unset_local), ("a:2".to_owned(), 0));
     for commands in ["true || R=3", "[ $P ] && echo $(date) && R=3", "[ $P = x ] && { echo $(date); R=3; }"] {
         assert_eq!(after(commands), (String::new(), 1), "{commands}");
     }
@@ -139,6 +142,8 @@ fn the_server_gets_the_variables_that_are_exported_when_it_starts() {
         (". /child.sh; RUN", "export V=2", "2"),
         ("/child.sh; exec \"$@\"", "export V=2; tool", "1"),
         ("/child.sh", "export V=2; RUN", "2"),
+        ("/child.sh", "export V=2; OTHER", "2"),
+        ("/child.sh; RUN", "export V=2", "1"),
         ("/child.sh", "export V=2; V=3 exec OTHER", "3"),
         ("/child.sh 2; exec OTHER", "export V=$1; tool", "1"),
         ("mkdir -p /a; V=2; OTHER", "", "2"),

@@ -166,7 +166,6 @@ impl Reader<'_> {
 
     /// Evaluates something that has its own `$@` and `$1` to `$9`.
     pub(super) fn with_arguments(&mut self, arguments: &[String], evaluate: impl FnOnce(&mut Self)) {
-        // Redirections are among the words.
         let own = before_redirections(arguments).to_vec();
         let bytes: usize = own.iter().map(|word| word.len() + size_of::<String>()).sum();
         let outer =
@@ -175,7 +174,7 @@ impl Reader<'_> {
         self.replace_arguments(outer);
     }
 
-    /// Evaluates `shift`, unless it stands in a loop or a condition.
+    /// Evaluates `shift`. Inside a loop or a condition, the arguments become unknown instead.
     pub(super) fn shift(&mut self, count: Option<usize>) {
         let is_certain =
             self.branches.last().is_none_or(|open| open.is_scope_of(&[Extent::Function, Extent::Subshell]));

@@ -4,6 +4,7 @@
 //! variables, here-documents, functions, and `for NAME in …; do … done`. The output of `$(…)` and most conditions are
 //! not evaluated. A value that depends on one keeps a `$`, by which it is recognised later.
 
+mod assignments;
 mod branches;
 mod functions;
 mod hooks;
@@ -91,7 +92,7 @@ pub struct Reader<'a> {
     exported: BTreeMap<String, Export>,
     /// True after `set -a`.
     exports_all: bool,
-    /// What `$@` stands for.
+    /// The positional parameters (`$@`).
     arguments: Vec<String>,
     functions: BTreeMap<String, Function>,
     /// True if the last command was a test, so that one after `&&` may not run.
@@ -202,7 +203,7 @@ impl<'a> Reader<'a> {
         self.follow_link(None);
     }
 
-    /// Evaluates one command. Those after it tell how it ends.
+    /// Evaluates the first command. The others are only used for lookahead.
     fn first_command(&mut self, commands: &[Command], loops: &mut Vec<Loop>, depth: usize) {
         let Command { words, is_forked, nested, .. } = &commands[0];
         self.charge(words.len() / WORDS_PER_COMMAND);
@@ -322,7 +323,7 @@ impl<'a> Reader<'a> {
         }
         let text = self.variables.expand_known(unmarked(word));
         let text = if is_in_loop { self.variables.expand_known(&text) } else { text };
-        // The placeholder for an unknown value has spaces.
+        // An unknown value, such as `$(depends on a condition)`, must stay one word.
         let is_split = word.starts_with(UNQUOTED) && !text.starts_with("$(");
         if is_split { text.split_whitespace().map(str::to_owned).collect() } else { vec![text] }
     }

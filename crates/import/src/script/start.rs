@@ -28,7 +28,7 @@ const IMAGE_SCRIPTS: [&str; 7] = [
 const UTILITIES: &str = ": . source set shift trap true wait sleep echo printf cat tee tail head sed awk cut tr \
                          read cd mkdir rm cp mv ln touch chmod chown hostname date curl envsubst cub dub";
 
-/// How sure it is that a command starts the server. Only the commands of the highest kind count.
+/// The confidence that a command starts the server. Only the commands with the highest are used.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Certainty {
     UnknownProgram,
@@ -53,7 +53,7 @@ pub fn may_start_server(program: &str) -> bool {
     let name = tool_name(program);
     let is_tool = ["kafka-", "zookeeper-", "wait-for"].iter().any(|prefix| name.starts_with(prefix));
     let is_utility = is_tool || branches::is_test(name) || UTILITIES.split_whitespace().any(|it| it == name);
-    // What is left of a redirection, such as `exec 3> log`, has no letter.
+    // Brackets and redirection operators, as in `exec > log`, are not programs.
     program.contains('$') || !is_utility && name.contains(char::is_alphabetic)
 }
 
@@ -106,7 +106,7 @@ impl Reader<'_> {
         self.exported.iter().filter_map(with_value).collect()
     }
 
-    /// Returns the variables that the server gets otherwise than the container has `given` them. An unset one is empty.
+    /// Returns the server's variables that differ from the container's `given` ones. An unset one is empty.
     pub(super) fn assignments(&mut self, given: &Variables) -> Vec<Setting> {
         let mut last = self.start.take().map_or_else(|| self.image_variables(), |start| start.variables);
         for name in given.0.keys().filter(|name| is_image_variable(name)) {
