@@ -5,7 +5,6 @@ use alloc::vec::Vec;
 use wire::error::ErrorCode;
 use wire::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use wire::messages::{ApiVersionsRequest, ApiVersionsResponse};
-use wire::sorted::ColdSort;
 use wire::{ApiKey, VersionRange};
 
 use super::View;
@@ -48,7 +47,7 @@ pub fn handle<'a>(
         // The connection's authenticator answers these.
         let sasl = [ApiKey::SaslHandshake, ApiKey::SaslAuthenticate].into_iter();
         api_keys.extend(sasl.filter_map(|key| Some(api(key, key.info().stable()?))));
-        api_keys.cold_sort_by_key(|api| api.api_key);
+        api_keys.sort_by_key(|api| api.api_key);
     }
     ApiVersionsResponse {
         api_keys,

@@ -12,7 +12,6 @@ use wire::messages::describe_topic_partitions_request::{Cursor, TopicRequest};
 use wire::messages::describe_topic_partitions_response::DescribeTopicPartitionsResponseTopic;
 use wire::messages::metadata_response::MetadataResponseTopic;
 use wire::messages::*;
-use wire::sorted::ColdSort;
 use wire::topic_name::{self, is_internal};
 use wire::{ErrorCode, Uuid};
 
@@ -92,7 +91,7 @@ pub(super) fn metadata(check: &mut Check<'_>, request: &mut MetadataRequest<'_>)
     if denied.is_empty() && !wants_operations {
         return Ok(Outcome::Allowed);
     }
-    denied.cold_sort_by(|a, b| (&a.name, a.topic_id).cmp(&(&b.name, b.topic_id)));
+    denied.sort_by(|a, b| (&a.name, a.topic_id).cmp(&(&b.name, b.topic_id)));
     denied.dedup();
     let denied = AnyResponse::Metadata(MetadataResponse { topics: denied, ..Default::default() });
     Ok(Outcome::Amended(Changes {
@@ -151,7 +150,7 @@ pub(super) fn describe_topic_partitions(
         request.topics = visible.map(|name| TopicRequest { name: owned(name) }).collect();
     } else {
         request.topics.retain(|topic| *topic.name >= *from);
-        request.topics.cold_sort_by(|a, b| a.name.cmp(&b.name));
+        request.topics.sort_by(|a, b| a.name.cmp(&b.name));
         request.topics.dedup();
         denied = take_denied(&mut request.topics, |topic| check.allows_on_topic(Describe, &topic.name));
     }

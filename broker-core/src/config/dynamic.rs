@@ -10,7 +10,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use wire::Compression;
-use wire::sorted::{ColdSort, SortedMap};
+use wire::sorted::SortedMap;
 
 use super::{
     BROKER_QUOTA_KEYS, ConfigKey, Kind, NODE_KEYS, NodeConfig, TOPIC_KEYS, Update, Value, broker_key,
@@ -289,7 +289,7 @@ impl NodeConfig {
         let quotas = BROKER_QUOTA_KEYS.iter().filter(set);
         let mut described: Vec<_> =
             all.chain(quotas).map(|key| self.describe_node_key(key, dynamic)).collect();
-        described.cold_sort_by_key(|d| d.name);
+        described.sort_by_key(|d| d.name);
         described
     }
 

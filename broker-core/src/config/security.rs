@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 use wire::sans_io::Nanos;
 use wire::security::scram::{Credential, Hash};
 use wire::security::{Login, Mechanism, Secret, SecurityProtocol, TlsSettings, jaas};
-use wire::sorted::{ColdSort, SortedMap};
+use wire::sorted::SortedMap;
 
 use super::listeners::protocols;
 use super::{ConfigError, NodeConfig, conflict, node_key};
@@ -244,7 +244,7 @@ impl<'a> ListenerSettings<'a> {
             return Err(conflict(MECHANISMS, "No SASL mechanisms are enabled"));
         }
         // Kafka keeps them in a hash set, where the other two share the first bucket.
-        mechanisms.cold_sort_by_key(|(mechanism, _)| *mechanism == Mechanism::Scram(Hash::Sha256));
+        mechanisms.sort_by_key(|(mechanism, _)| *mechanism == Mechanism::Scram(Hash::Sha256));
         Ok(SaslConfig {
             mechanisms,
             plain_users,

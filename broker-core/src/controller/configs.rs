@@ -11,7 +11,7 @@ use alloc::vec::Vec;
 use wire::ErrorCode;
 use wire::messages::*;
 use wire::records::{ClearElrRecord, ConfigRecord, MetadataRecord};
-use wire::sorted::{ColdSort, SortedMap, SortedSet};
+use wire::sorted::{SortedMap, SortedSet};
 
 use super::ControllerResult;
 use super::state::{Env, State};
@@ -263,7 +263,7 @@ impl State {
                 // Report unknown settings first, because Kafka checks names before values.
                 let known_first = |&(name, _): &(&&str, _)| topic_key(name).is_some();
                 let mut all: Vec<_> = after.iter().collect();
-                all.cold_sort_by_key(known_first);
+                all.sort_by_key(known_first);
                 for (name, value) in all {
                     validate_topic(name, value)
                         .map_err(|reason| ApiError::new(ErrorCode::INVALID_CONFIG, reason))?;

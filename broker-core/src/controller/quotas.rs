@@ -11,7 +11,7 @@ use wire::messages::alter_client_quotas_request::{EntityData, EntryData, OpData}
 use wire::messages::*;
 use wire::records::client_quota_record;
 use wire::records::{ClientQuotaRecord, MetadataRecord};
-use wire::sorted::{ColdSort, SortedMap};
+use wire::sorted::SortedMap;
 
 use super::ControllerResult;
 use super::state::State;
@@ -110,7 +110,7 @@ fn parse_entity(parts: &[EntityData<'_>]) -> Result<(QuotaEntity, Keys), ApiErro
         }
         entity.push((Arc::from(kind), part.entity_name.as_deref().map(Arc::from)));
     }
-    entity.cold_sort_by(Ord::cmp);
+    entity.sort_by(Ord::cmp);
     let is_ip = entity.iter().any(|(kind, _)| &**kind == "ip");
     if is_ip && entity.len() > 1 {
         return Err(invalid(

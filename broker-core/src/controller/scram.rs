@@ -12,7 +12,6 @@ use wire::messages::alter_user_scram_credentials_response::AlterUserScramCredent
 use wire::messages::{AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, AnyResponse};
 use wire::records::{MetadataRecord, RemoveUserScramCredentialRecord};
 use wire::security::scram::{Credential, Hash, MAX_ITERATIONS, MIN_ITERATIONS};
-use wire::sorted::ColdSort;
 
 use super::ControllerResult;
 use super::state::State;
@@ -30,7 +29,7 @@ impl State {
         let deletions = request.deletions.iter().map(|d| (&*d.name, self.delete_credential(d)));
         let upsertions = request.upsertions.iter().map(|u| (&*u.name, self.upsert_credential(u)));
         let mut changes: Vec<_> = deletions.chain(upsertions).collect();
-        changes.cold_sort_by_key(|(user, _)| *user);
+        changes.sort_by_key(|(user, _)| *user);
         let mut records = Vec::new();
         let mut response = AlterUserScramCredentialsResponse::default();
         for same_user in changes.chunk_by(|a, b| a.0 == b.0) {

@@ -6,7 +6,7 @@ use wire::records::client_quota_record::EntityData;
 use wire::records::{
     ClientQuotaRecord, DelegationTokenRecord, RemoveUserScramCredentialRecord, UserScramCredentialRecord,
 };
-use wire::sorted::{ColdSort, SortedMap};
+use wire::sorted::SortedMap;
 
 use super::AclImage;
 
@@ -26,7 +26,7 @@ impl ClientQuotasImage {
         let entity = record.entity.iter();
         let entity = entity.map(|e| (Arc::from(&*e.entity_type), e.entity_name.as_deref().map(Arc::from)));
         let mut entity: QuotaEntity = entity.collect();
-        entity.cold_sort_by(Ord::cmp);
+        entity.sort_by(Ord::cmp);
         if record.remove {
             if let Some(quotas) = self.entities.get_mut(&entity) {
                 quotas.remove(&*record.key);

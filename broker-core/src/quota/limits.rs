@@ -19,8 +19,6 @@ use core::cmp::Ordering;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use wire::sorted::ColdSort;
-
 use super::rate::Bound;
 use crate::metadata::{ClientQuotasImage, QuotaEntity};
 
@@ -92,7 +90,7 @@ impl Limits {
             };
             limits.limits.push(Limit { user, client_id, bound: Bound::from_double_bits(bits) });
         }
-        limits.limits.cold_sort_by(|a, b| a.cmp_entity(b.user.as_ref(), b.client_id.as_ref()));
+        limits.limits.sort_by(|a, b| a.cmp_entity(b.user.as_ref(), b.client_id.as_ref()));
         limits
     }
 
@@ -174,7 +172,7 @@ mod tests {
                 let (kind, name) = word.split_once('=').expect("a part of an entity is kind=name");
                 parts.push((kind.into(), (name != "*").then(|| name.into())));
             }
-            parts.cold_sort_by(Ord::cmp);
+            parts.sort_by(Ord::cmp);
             let value = f64::from(value).to_bits();
             image.entities.entry(parts).or_default().insert("producer_byte_rate".into(), value);
         }

@@ -23,7 +23,6 @@ use wire::batch::control_batch;
 use wire::error::ErrorCode;
 use wire::messages as m;
 use wire::sans_io::Instant;
-use wire::sorted::ColdSort;
 
 use super::change_rpc::{self, AddVoter, Listeners, RemoveVoter, SupportedVersions, UpdateVoter};
 use super::records::voters_record;
@@ -570,7 +569,7 @@ fn format_keys(voters: &VoterSet) -> String {
         (hash ^ (hash >> 16)) & (capacity - 1)
     };
     let mut keys: Vec<_> = voters.nodes().iter().map(|node| node.key).collect();
-    keys.cold_sort_by_key(bucket);
+    keys.sort_by_key(bucket);
     format!("[{}]", keys.into_iter().map(format_key).collect::<Vec<_>>().join(", "))
 }
 

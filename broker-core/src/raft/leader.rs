@@ -10,7 +10,7 @@ use crate::mutant::{Mutant, Mutants};
 use alloc::vec::Vec;
 use smallvec::SmallVec;
 use wire::sans_io::{Instant, Nanos, Now};
-use wire::sorted::{ColdSort, SortedMap};
+use wire::sorted::SortedMap;
 
 use super::accumulator::BatchAccumulator;
 use super::voters::{ReplicaKey, VoterSet};
@@ -186,7 +186,7 @@ impl LeaderState {
     /// Returns the other voters by descending log end offset: the order in which they should run for leader.
     pub(super) fn preferred_successors(&self) -> Vec<ReplicaKey> {
         let mut others: Vec<_> = self.voters.iter().filter(|voter| voter.key.id != self.local.id).collect();
-        others.cold_sort_by_key(|voter| (core::cmp::Reverse(voter.end_offset), voter.key));
+        others.sort_by_key(|voter| (core::cmp::Reverse(voter.end_offset), voter.key));
         others.into_iter().map(|voter| voter.key).collect()
     }
 

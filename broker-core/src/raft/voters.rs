@@ -10,7 +10,6 @@ use core::fmt;
 use wire::Uuid;
 use wire::batch::ControlRecord;
 use wire::sans_io::Endpoint;
-use wire::sorted::ColdSort;
 
 use super::records::voter_set;
 
@@ -62,7 +61,7 @@ pub struct VoterSet {
 impl VoterSet {
     /// Creates a set. Of two voters with the same id, the first is kept.
     pub fn new(mut nodes: Vec<VoterNode>) -> VoterSet {
-        nodes.cold_sort_by_key(|node| node.key.id);
+        nodes.sort_by_key(|node| node.key.id);
         nodes.dedup_by_key(|node| node.key.id);
         VoterSet { nodes }
     }

@@ -13,7 +13,6 @@ use wire::messages::describe_log_dirs_response::{
 use wire::messages::{
     AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse, DescribeLogDirsRequest, DescribeLogDirsResponse,
 };
-use wire::sorted::ColdSort;
 
 use super::ReplicaManager;
 use super::partition::Partition;
@@ -90,7 +89,7 @@ impl ReplicaManager {
                     self.log_move(ix).filter(|active| active.dir == dir).map(|active| &active.future);
                 logs.extend((p.dir == dir || future.is_some()).then_some((p, future)));
             }
-            logs.cold_sort_by(|(a, _), (b, _)| (&a.topic, a.index).cmp(&(&b.topic, b.index)));
+            logs.sort_by(|(a, _), (b, _)| (&a.topic, a.index).cmp(&(&b.topic, b.index)));
             for (p, future) in logs {
                 let described = DescribeLogDirsPartition {
                     partition_index: p.index,

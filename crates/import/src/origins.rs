@@ -1,7 +1,6 @@
 //! Finds the lines of the imported files that an audit's remedies would change.
 
 use scenario::origin::{Item, Origin};
-use wire::sorted::ColdSort;
 
 use crate::Location;
 use crate::model::{Inventory, Server, Setting, Spelling, Topic, ZOOKEEPER_COUNT};
@@ -26,7 +25,7 @@ impl Origins {
         for origin in self.places(item) {
             all.extend((!all.contains(&origin)).then_some(origin));
         }
-        all.cold_sort_by_key(|origin| origin.value.is_none());
+        all.sort_by_key(|origin| origin.value.is_none());
         all
     }
 

@@ -187,7 +187,7 @@ fn imports_are_found_only_within_the_allowed_folder() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), cases: 64, ..Default::default() })]
+    #![proptest_config(ProptestConfig { cases: 64, ..Default::default() })]
 
     #[test]
     fn values_survive_encoding(id: i64, note: String, counts: Vec<i32>) {

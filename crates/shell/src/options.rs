@@ -278,11 +278,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig {
-            rng_seed: proptest::test_runner::RngSeed::Fixed(1),
-            ..ProptestConfig::default()
-        })]
-
         #[test]
         fn no_word_is_dropped(word in "-{0,2}[aqniz5é=-]{0,4}") {
             if let Ok(args) = SPEC.parse(&[word.as_str()]) {

@@ -1,7 +1,6 @@
 //! The parser of Java properties.
 
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 use wire::properties::{LoadError, MalformedEscape, load, parse};
 
 fn pairs(text: &str) -> Vec<(String, String)> {
@@ -77,8 +76,6 @@ fn stored(text: &str, is_key: bool) -> String {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(7), ..Default::default() })]
-
     #[test]
     fn java_store_output_round_trips(all in proptest::collection::vec(("\\PC{1,8}[ \t\n=:#!\\\\]?", "[ -~\t\r\näé漢😀\\\\]{0,20}"), 0..6)) {
         let text: String =

@@ -17,7 +17,6 @@ use std::sync::{Arc, LazyLock};
 use regex::Regex;
 use reports::RunReport;
 use wire::security::{HIDDEN, secret_ranges};
-use wire::sorted::ColdSort;
 
 use crate::text::shell_quote;
 
@@ -192,7 +191,7 @@ fn continues_word(mut beside: impl Iterator<Item = char>) -> bool {
 }
 
 fn merged(mut found: Vec<Range<usize>>) -> Vec<Range<usize>> {
-    found.cold_sort_by_key(|range| range.start);
+    found.sort_by_key(|range| range.start);
     found.dedup_by(|next, last| {
         let overlaps = next.start <= last.end;
         last.end = if overlaps { last.end.max(next.end) } else { last.end };
@@ -324,7 +323,6 @@ fn quoted_len(text: &str, quote: char) -> usize {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use proptest::test_runner::RngSeed;
 
     use super::*;
 
@@ -423,8 +421,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
         #[test]
         fn any_text_can_be_scanned(text in "security(\"users\"|/users|password|\"program\"|\"env\"|\"command\"|--token|://|@|[=:,{}\\[\\]\"'\\\\/ \né1])*") {
             prop_assert!(hide(&text).starts_with("security"));

@@ -1,7 +1,6 @@
 //! Halts a simulated run at given instants, so that a test can inspect its state there. A halt can delay a polled
 //! expectation by one interval, so the test must compare the digest with that of a plain run.
 
-use wire::sorted::ColdSort;
 use world::{SimTime, Simulation, World};
 
 use super::environment::{ConditionInputs, Environment};
@@ -40,7 +39,7 @@ impl ScenarioRunner {
         mut instants: Vec<SimTime>,
         inspect: impl FnMut(&ScenarioRunner, &World) + Send + Sync + 'static,
     ) {
-        instants.cold_sort_by_key(|instant| std::cmp::Reverse(*instant));
+        instants.sort_by_key(|instant| std::cmp::Reverse(*instant));
         self.halts = Halts(Some(Box::new(Pending { instants, inspect: Box::new(inspect) })));
     }
 }

@@ -1,7 +1,5 @@
 //! Numbers that change too often for a claim of their own for each value.
 
-use wire::sorted::ColdSort;
-
 use crate::spans::{Micros, Span};
 
 /// A number over time, as pairs of a time and the value from then on. It is 0 before the first pair.
@@ -26,7 +24,7 @@ impl Curve {
     /// Adds up changes, which may be in any order.
     pub fn sum(changes: impl IntoIterator<Item = (Micros, i64)>) -> Curve {
         let mut changes: Vec<(Micros, i64)> = changes.into_iter().collect();
-        changes.cold_sort_by_key(|(at, _)| *at);
+        changes.sort_by_key(|(at, _)| *at);
         let mut total: i64 = 0;
         Curve::of_values(changes.into_iter().map(|(at, change)| {
             total = total.saturating_add(change);

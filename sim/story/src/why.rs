@@ -6,7 +6,6 @@ use std::cmp::Reverse;
 use history::film::format::{Fact, Kind};
 use reports::Cause;
 use serde_json::Value;
-use wire::sorted::ColdSort;
 
 use crate::Subject;
 use crate::headline::finding_claims;
@@ -151,13 +150,13 @@ pub(crate) fn chains(run: &Run, subject: Subject) -> Vec<Chain> {
     };
     for chain in &mut chains {
         let causes = &mut chain.links[1..];
-        causes.cold_sort_by_key(|link| Reverse(link.at));
+        causes.sort_by_key(|link| Reverse(link.at));
         // A further cause interrupts the sequence.
         causes.iter_mut().skip_while(|link| !link.is_further).for_each(|link| link.is_further = true);
     }
     // Of the chains of one instant, the last is the most complete.
     chains.retain(|chain| chain.from > 0);
-    chains.cold_sort_by_key(|chain| chain.from);
+    chains.sort_by_key(|chain| chain.from);
     chains.reverse();
     chains.dedup_by_key(|chain| chain.from);
     chains.reverse();
@@ -171,7 +170,7 @@ pub(crate) fn finding_chain(run: &Run, violation: usize, at: Micros) -> Option<C
     let [finding, _] = finding_claims(&run.findings[violation]);
     chain.links[0].cause.text = finding.text(run, at);
     chain.links.retain(|link| link.at <= at);
-    chain.links.cold_sort_by_key(|link| Reverse(link.at));
+    chain.links.sort_by_key(|link| Reverse(link.at));
     Some(chain)
 }
 
@@ -320,7 +319,7 @@ fn partition_chains(run: &Run, partition: &Partition) -> Vec<Chain> {
     }
     // A loss stays the headline, so it stays the question.
     let mut losses: Vec<&Message> = own().filter(|message| message.lost.is_some()).collect();
-    losses.cold_sort_by_key(|message| (message.lost, message.made));
+    losses.sort_by_key(|message| (message.lost, message.made));
     losses.dedup_by(|next, first| {
         next.lost.zip(first.lost).is_some_and(|(next, first)| next - first < 1_000_000)
     });

@@ -3,8 +3,6 @@
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use wire::sorted::ColdSort;
-
 use super::GroupCoordinator;
 use super::classic::{ClassicGroup, State};
 use super::consumer::state::{ConsumerGroup, MemberState};
@@ -87,6 +85,6 @@ fn consumer_group_wait(group: &ConsumerGroup) -> Option<RebalanceWait> {
     }
     let mut behind: Vec<_> = group.members.values().filter(|m| !m.is_reconciled_to(group.epoch)).collect();
     // A member that waits for partitions is not the reason why others still have them.
-    behind.cold_sort_by_key(|member| member.state == MemberState::Unreleased);
+    behind.sort_by_key(|member| member.state == MemberState::Unreleased);
     (!behind.is_empty()).then(|| RebalanceWait::Heartbeat(behind.into_iter().map(awaited).collect()))
 }

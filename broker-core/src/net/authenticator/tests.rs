@@ -6,7 +6,6 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 use rand_core::SeedableRng;
 use wire::frame::{decode_response, encode_request};
 use wire::messages::*;
@@ -373,7 +372,7 @@ fn tls_settings_follow_the_listener_prefix() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(43), failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     /// Frames are valid requests in any order, some with a changed byte. None has the right password.
     #[test]

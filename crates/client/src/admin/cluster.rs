@@ -17,7 +17,7 @@ use wire::messages::describe_quorum_response::ReplicaState;
 use wire::messages::unregister_broker_request::UnregisterBrokerRequest;
 use wire::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
 use wire::sans_io::{Endpoint, Now};
-use wire::sorted::{ColdSort, SortedMap};
+use wire::sorted::SortedMap;
 
 use super::{
     Admin, AdminResult, CallId, ClusterDescription, FeatureMetadata, LogDirDescription, NextRequest,
@@ -114,7 +114,7 @@ impl Op for DescribeCluster {
                 fenced: broker.is_fenced,
             })
             .collect();
-        nodes.cold_sort_by_key(|node| node.id);
+        nodes.sort_by_key(|node| node.id);
         Ok(Step::Done(AdminResult::Cluster(Ok(ClusterDescription {
             cluster_id: response.cluster_id.to_string(),
             controller: (response.controller_id >= 0).then_some(response.controller_id),

@@ -22,7 +22,7 @@ use wire::messages::describe_topic_partitions_request::{
 use wire::messages::describe_topic_partitions_response::DescribeTopicPartitionsResponsePartition;
 use wire::messages::metadata_request::MetadataRequest;
 use wire::sans_io::Now;
-use wire::sorted::{ColdSort, SortedMap};
+use wire::sorted::SortedMap;
 
 use super::{
     Admin, AdminResult, CallId, CreatedTopic, NewPartitions, NewTopic, NextRequest, Op, PartitionDescription,
@@ -174,7 +174,7 @@ impl Op for ListTopics {
                 internal: topic.is_internal,
             })
             .collect();
-        topics.cold_sort_by(|a, b| a.name.cmp(&b.name));
+        topics.sort_by(|a, b| a.name.cmp(&b.name));
         Ok(Step::Done(AdminResult::Topics(Ok(topics))))
     }
 
@@ -310,7 +310,7 @@ impl Op for DescribeTopicsByMetadata {
                 };
             let description = to_result(topic.error_code, None, || {
                 let mut partitions: Vec<_> = topic.partitions.iter().map(partition).collect();
-                partitions.cold_sort_by_key(|p| p.partition);
+                partitions.sort_by_key(|p| p.partition);
                 TopicDescription {
                     name: name.clone(),
                     id: topic.topic_id,

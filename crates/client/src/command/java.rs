@@ -9,7 +9,6 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use wire::calendar::{DateTime, days_since_1970};
-use wire::sorted::ColdSort;
 
 use super::session::Exception;
 use crate::event::TopicPartition;
@@ -67,7 +66,7 @@ pub(super) fn scala_set_order(keys: impl IntoIterator<Item = String>) -> Vec<Str
             return ordered.extend(keys.into_iter().map(|(_, key)| key));
         }
         let slot = |key: &(u32, String)| key.0 >> shift & 31;
-        keys.cold_sort_by_key(slot);
+        keys.sort_by_key(slot);
         let slots = || keys.chunk_by(|a, b| slot(a) == slot(b));
         ordered.extend(slots().filter(|same| same.len() == 1).map(|same| same[0].1.clone()));
         slots().filter(|same| same.len() > 1).for_each(|same| visit(same.to_vec(), shift + 5, ordered));

@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 use wire::Uuid;
 use wire::config::TOPIC_KEYS;
 use wire::error::ErrorCode;
-use wire::sorted::{ColdSort, SortedMap, SortedSet};
+use wire::sorted::{SortedMap, SortedSet};
 use wire::topic_name::is_internal;
 
 use super::java::{DEFAULT_CAPACITY, describe_topics_order, hash_order, string_hash_code};
@@ -468,7 +468,7 @@ impl<'a> Report<'a> {
             return Ok(());
         }
         let mut partitions: Vec<&PartitionDescription> = topic.partitions.iter().collect();
-        partitions.cold_sort_by_key(|partition| partition.partition);
+        partitions.sort_by_key(|partition| partition.partition);
         for partition in partitions {
             let key = TopicPartition::new(&*topic.name, partition.partition);
             let reassignment = self.reassignments.get(&key);

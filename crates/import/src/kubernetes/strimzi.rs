@@ -5,7 +5,6 @@ use std::rc::Rc;
 
 use broker_core::config::Release;
 use scenario::origin::Item;
-use wire::sorted::ColdSort;
 
 use super::placement::{ZONE_LABELS, assumed_zones, next_zone, pinned_zones, spread_constraint};
 use super::{MAX_REPLICAS, at, key, kind, list, number, pod, remark_on_other_keys, settings, text};
@@ -151,7 +150,7 @@ impl Cluster<'_> {
             return self.add_pods_without_pools();
         }
         // The operator gives out ids in the order in which Kubernetes lists the pools.
-        pools.cold_sort_by_key(|pool| text(pool, "metadata.name").ok());
+        pools.sort_by_key(|pool| text(pool, "metadata.name").ok());
         self.taken.extend(pools.iter().flat_map(|pool| current_ids(pool)));
         for pool in pools {
             remark_on_other_keys(

@@ -5,7 +5,7 @@ use scenario::{
 };
 use server::{Cluster, ClusterSpec, PATH_SETTINGS};
 use wire::security::{Secret, SecurityProtocol};
-use wire::sorted::{ColdSort, SortedMap};
+use wire::sorted::SortedMap;
 
 use super::SessionError;
 use crate::highwater::with_nodes_of;
@@ -120,7 +120,7 @@ impl SessionSpec {
             declared.filter(|(name, _)| is_kept(name)).map(|(name, it)| (name.to_owned(), it.clone()));
         let mut users: Vec<_> = declared.chain(given.iter().cloned()).collect();
         if self.security().is_some() {
-            users.cold_sort_by_key(|(name, _)| name != ADMIN_USER);
+            users.sort_by_key(|(name, _)| name != ADMIN_USER);
         }
         users
     }

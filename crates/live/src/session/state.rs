@@ -4,7 +4,7 @@ use broker_core::coordinator::group::GroupView;
 use broker_core::event::GroupAssignment;
 use broker_core::metadata::TopicImage;
 use serde::{Deserialize, Serialize};
-use wire::sorted::{ColdSort, SortedSet};
+use wire::sorted::SortedSet;
 use world::ProcId;
 
 use super::engine::Engine;
@@ -106,7 +106,7 @@ pub(super) fn read(engine: &Engine, bootstrap: &str) -> State {
     let snapshot = engine.nodes.inspect(true, Groups::All);
     let mut topics: Vec<TopicState> =
         snapshot.image.topics.iter().map(|image| topic(image, &snapshot)).collect();
-    topics.cold_sort_by(|a, b| a.name.cmp(&b.name));
+    topics.sort_by(|a, b| a.name.cmp(&b.name));
     let (groups, links) = (groups(&snapshot), links(engine));
     let core = engine.real.current_core();
     let nodes = (0..).zip(engine.cluster.nodes()).map(|(proc, (node, ports))| {

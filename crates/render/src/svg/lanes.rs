@@ -4,7 +4,6 @@ use story::Link;
 use story::run::{Quorum, Run, Status};
 use story::spans::Micros;
 use story::words::short_list;
-use wire::sorted::ColdSort;
 
 use super::layout::Layout;
 use super::svg_writer::{BAD, FOREGROUND, Font, SYNC, SvgWriter, coord, first_fitting, width};
@@ -69,7 +68,7 @@ pub fn other_faults(run: &Run, with_controllers: bool) -> Vec<Fault> {
             faults.push(fault(span.from, until, &node.name, span.value.label()));
         }
     }
-    faults.cold_sort_by_key(|fault| fault.from);
+    faults.sort_by_key(|fault| fault.from);
     faults
 }
 

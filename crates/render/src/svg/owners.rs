@@ -3,7 +3,6 @@
 use story::run::{Group, Owner, Run, Status};
 use story::spans::{self, Span};
 use story::words::count;
-use wire::sorted::ColdSort;
 
 use super::layout::Layout;
 use super::svg_writer::{
@@ -20,7 +19,7 @@ pub fn draw(svg: &mut SvgWriter, run: &Run, group: &Group, layout: &Layout, top:
     let (head, height) = (top + em, if many { 2.4 } else { 3.6 } * em);
     let mut rows: Vec<_> = group.rows.iter().collect();
     if rows.len() > MAX_ROWS {
-        rows.cold_sort_by_key(|(_, owners)| !spans::at(owners, layout.at).value.idle);
+        rows.sort_by_key(|(_, owners)| !spans::at(owners, layout.at).value.idle);
         rows.truncate(MAX_ROWS);
     }
     for (index, (partition, owners)) in rows.iter().enumerate() {

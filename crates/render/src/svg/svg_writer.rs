@@ -4,7 +4,6 @@
 use std::fmt::Write;
 
 use reports::plain;
-use wire::sorted::ColdSort;
 
 /// A colour of the page's light scheme.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -163,7 +162,7 @@ impl SvgWriter {
     pub fn around_texts(&self, x: f64, top: f64, bottom: f64) -> String {
         let mut crossed = self.texts.clone();
         crossed.retain(|[left, upper, right, _]| (*left..*right).contains(&x) && *upper < bottom);
-        crossed.cold_sort_by_key(|[_, upper, ..]| *upper as i64);
+        crossed.sort_by_key(|[_, upper, ..]| *upper as i64);
         let (mut data, mut from) = (String::new(), top);
         for [_, upper, _, lower] in crossed.into_iter().chain([[bottom; 4]]) {
             if from < upper {

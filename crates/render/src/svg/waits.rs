@@ -7,7 +7,6 @@ use story::curve::Curve;
 use story::run::{Message, Run, Topic};
 use story::spans::Micros;
 use story::words::{count, duration};
-use wire::sorted::ColdSort;
 
 use super::layout::Layout;
 use super::svg_writer::{self, BAD, BAD_BACKGROUND, Font, SvgWriter, coord, first_fitting};
@@ -34,7 +33,7 @@ pub fn writers<'a>(run: &'a Run, topic: &'a Topic) -> Vec<Writer<'a>> {
     };
     let mut writers: Vec<_> =
         topic.messages.chunk_by(|one, next| one.producer == next.producer).map(writer).collect();
-    writers.cold_sort_by_key(|writer| std::cmp::Reverse(writer.curve.max()));
+    writers.sort_by_key(|writer| std::cmp::Reverse(writer.curve.max()));
     writers
 }
 

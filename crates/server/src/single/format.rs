@@ -152,7 +152,6 @@ const MAX_HOST_LEN: usize = 253;
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use proptest::test_runner::RngSeed;
 
     use super::*;
     use crate::single::random_id;
@@ -217,8 +216,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
         #[test]
         fn voters_are_parsed_or_refused(id in 0..i32::MAX, port: u16, ipv6: bool, cut in 1..40usize) {
             let (written, host) = if ipv6 { ("[::1]", "::1") } else { ("one", "one") };

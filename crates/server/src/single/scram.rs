@@ -95,7 +95,6 @@ fn iterations(hash: Hash, text: &str) -> Result<i32, ScramError> {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use proptest::test_runner::RngSeed;
 
     use super::*;
 
@@ -134,8 +133,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
         #[test]
         fn any_name_is_kept_and_a_cut_value_is_refused(name in "[^,\"\\]]+", cut in 1..50usize) {
             let text = format!("SCRAM-SHA-256=[name={name},salt=YQ,saltedpassword=YQ==]");

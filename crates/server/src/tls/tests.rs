@@ -2,7 +2,6 @@
 
 use bytes::{Bytes, BytesMut};
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 
@@ -284,8 +283,6 @@ fn unusable_settings_are_refused_with_a_remedy() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
     #[test]
     fn any_replacement_is_refused_or_expanded(replacement in r"[$\\{}/,LU019aé]{0,12}") {
         if let Ok(mapper) = PrincipalMapper::parse(&format!("RULE:CN=(.*)/{replacement}/")) {

@@ -1,7 +1,6 @@
 //! Operations on nodes that take several steps: starting with other settings, holding back, and erasing.
 
 use sim::runner::steps::evaluate::View;
-use wire::sorted::ColdSort;
 
 use super::containers::Kind;
 use super::lab::{Lab, Watch};
@@ -91,7 +90,7 @@ impl Lab {
     pub fn hold_back(&mut self, names: &[String]) -> Result<(), String> {
         let mut nodes: Vec<_> =
             self.nodes().into_iter().filter(|n| names.contains(&n.name)).cloned().collect();
-        nodes.cold_sort_by_key(|node| node.controller);
+        nodes.sort_by_key(|node| node.controller);
         for node in nodes {
             let Some(cluster) = self.cluster_of(&node.name).cloned() else { continue };
             let has_topics =

@@ -244,8 +244,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(7), ..Default::default() })]
-
         #[test]
         fn output_does_not_depend_on_chunk_boundaries(
             line in prop::sample::select(vec!["grep -n -A1 ab", "sed $d", "uniq", "tr -s a", "head -2", "cat -n", "wc"]),

@@ -1,7 +1,6 @@
 //! A session behind the page: it is filmed, and takes clicks as well as lines.
 
 use serde_json::Value;
-use wire::sorted::ColdSort;
 
 use super::sheet::SheetStyle;
 use super::{Reply, Shell};
@@ -41,7 +40,7 @@ impl Shell {
         let Some(lab) = &self.host.lab else { return self.host.addresses().join(",") };
         let mut brokers = lab.brokers();
         brokers.retain(|name| lab.cluster_of(name).map(|c| c.id) == lab.clusters().next().map(|c| c.id));
-        brokers.cold_sort_by_key(|name| !lab.is_ready(name));
+        brokers.sort_by_key(|name| !lab.is_ready(name));
         let is_cut = lab.has_cut_links() || !lab.opening_steps().is_empty();
         brokers
             .iter()

@@ -2,7 +2,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 
 use proptest::prelude::*;
-use proptest::test_runner::{Config, RngSeed};
+use proptest::test_runner::Config;
 
 use super::scram::{Client, Credential, Hash, ScramError, Server};
 use super::*;
@@ -170,7 +170,7 @@ fn secrets_in_text_are_hidden() {
 }
 
 proptest! {
-    #![proptest_config(Config { rng_seed: RngSeed::Fixed(5802), failure_persistence: None, ..Config::default() })]
+    #![proptest_config(Config { failure_persistence: None, ..Config::default() })]
 
     #[test]
     fn any_option_survives_a_jaas_entry_and_is_hidden_in_it(name in "\\PC{1,8}", value in "[\\PC\\\\\"'\n]{0,8}") {

@@ -5,12 +5,10 @@
 //! search takes a few hundred bytes. Inserting or removing an entry shifts all later ones, so use a
 //! `BTreeMap` for a map that grows without bound or whose first entry is removed repeatedly.
 
-mod cold;
 mod due;
 mod map;
 mod set;
 
-pub use cold::ColdSort;
 pub use due::DueSet;
 pub use map::{Cursor, Entry, Iter, IterMut, SortedMap};
 pub use set::SortedSet;

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 
 use proptest::prelude::*;
 
-use super::{ColdSort, Cursor, DueSet, SortedMap, SortedSet};
+use super::{Cursor, DueSet, SortedMap, SortedSet};
 
 #[test]
 fn ascending_keys_beyond_the_queue_stay_in_order_and_unique() {
@@ -17,16 +17,6 @@ fn ascending_keys_beyond_the_queue_stay_in_order_and_unique() {
 }
 
 proptest! {
-    #[test]
-    fn cold_sort_matches_the_stable_sort(mut items in prop::collection::vec((0..8u8, any::<u8>()), 0..60)) {
-        let mut expected = items.clone();
-        expected.sort_by_key(|item| item.0);
-        for _ in 0..2 {
-            items.cold_sort_by_key(|item| item.0);
-            prop_assert_eq!(&items, &expected);
-        }
-    }
-
     #[test]
     fn due_set_matches_btree_set(steps in prop::collection::vec((0..6u8, 0..40u8), 0..200)) {
         let (mut due, mut tree) = (DueSet::default(), BTreeSet::new());

@@ -184,8 +184,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..Default::default() })]
-
         #[test]
         fn the_words_of_a_result_are_its_inputs(
             inputs in proptest::collection::btree_set("[ab1]{1,4}", 1..20),

@@ -410,8 +410,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..Default::default() })]
-
         #[test]
         fn an_id_is_found_whatever_surrounds_it(text in "[{}.:é a-c]{0,12}", before: Vec<u8>, after: Vec<u8>, n in 0..999u32) {
             let names = names(&format!("{text}{{number}}{text}"), FIRST, json!({}));

@@ -342,8 +342,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..Default::default() })]
-
         #[test]
         fn a_quoted_name_is_found_among_arbitrary_bytes(before: Vec<u8>, number: u32, after: Vec<u8>) {
             let name = format!("shop-{number}");

@@ -6,7 +6,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use wire::TopicPartition;
-use wire::sorted::ColdSort;
 use world::SimTime;
 
 use super::case::{Case, ProgramFinding};
@@ -76,7 +75,7 @@ pub fn for_each_anomaly(cases: &[Case<'_>], report: &mut dyn FnMut(ReadAnomaly))
     for ((_, window), responses) in windows {
         let statements = responses.iter().flat_map(|(case, response)| case.statements(*response));
         let mut statements: Vec<_> = statements.filter(|(_, offset, _)| offset / WINDOW == window).collect();
-        statements.cold_sort_by_key(|(_, offset, statement)| (*offset, statement.at));
+        statements.sort_by_key(|(_, offset, statement)| (*offset, statement.at));
         let by_offset = statements.chunk_by(|one, next| one.1 == next.1);
         by_offset.filter_map(|same| cases[0].inconsistent_offset(same)).for_each(&mut *report);
     }

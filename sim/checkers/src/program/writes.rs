@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use wire::TopicPartition;
-use wire::sorted::ColdSort;
 use world::SimTime;
 
 use super::case::{Case, Explanation, ProgramFinding};
@@ -96,7 +95,7 @@ impl<'a> Case<'a> {
         let Case { index, journal, .. } = *self;
         let mut attempts = Vec::from_iter(0..journal.output.attempts.len());
         // The latest of many retries takes the index of an earlier one.
-        attempts.cold_sort_by_key(|number| journal.output.attempts[*number].act.at);
+        attempts.sort_by_key(|number| journal.output.attempts[*number].act.at);
         let sends = attempts.into_iter().flat_map(move |number| sends_of(index, journal, number));
         // The next attempt of each send that was retried.
         let mut retries: BTreeMap<SendId, SendId> = BTreeMap::new();
@@ -162,7 +161,7 @@ impl<'a> Case<'a> {
                 anomalies.push(Anomaly::Overtaken { first_try: older_try, older, newer });
             }
         }
-        anomalies.cold_sort_by_key(|anomaly| anomaly.send());
+        anomalies.sort_by_key(|anomaly| anomaly.send());
         anomalies
     }
 

@@ -12,7 +12,6 @@ use reports::VerbKind;
 use scenario::ClusterId;
 use wire::ApiKey;
 use wire::sans_io::Nanos;
-use wire::sorted::ColdSort;
 use world::{ProcId, SimTime};
 
 use super::fact::Fact;
@@ -306,7 +305,7 @@ impl<'a> Linker<'a> {
         let (film, mut terms) = (self.film, BTreeSet::new());
         let mut lost: Vec<&Message> =
             film.messages.values().flatten().filter(|it| it.fate == Fate::Lost).collect();
-        lost.cold_sort_by_key(|message| message.completed);
+        lost.sort_by_key(|message| message.completed);
         let loss = |message: &Message| {
             let index = message
                 .partition

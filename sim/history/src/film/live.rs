@@ -8,7 +8,6 @@ use checkers::program::{Operations, Outcome};
 use reports::{Tone, VerbKind};
 use scenario::{BROKER_PORT, ClusterId};
 use wire::sans_io::ConnId;
-use wire::sorted::ColdSort;
 use wire::{Reader, Rope};
 use world::{CapturedFrame, ProgramEvent, SimEvent, SimEventKind, SimTime};
 
@@ -148,7 +147,7 @@ impl LiveFilm {
             self.builder.messages.0.entry(proc).or_default().push(message);
         }
         let mut polls: Vec<_> = operations.polls.iter().collect();
-        polls.cold_sort_by_key(|poll| poll.received);
+        polls.sort_by_key(|poll| poll.received);
         for poll in polls {
             let (at, proc) = (poll.received.0 as i64, self.process(&poll.process).into());
             let Some(partition) = self.builder.partition_index(&poll.partition) else { continue };

@@ -1,6 +1,5 @@
 //! Finds producer stalls: periods of a second or more without a response while messages were in flight.
 
-use wire::sorted::ColdSort;
 use world::SimTime;
 
 use super::fact::Fact;
@@ -35,7 +34,7 @@ impl Film {
                 self.facts.push(Fact { cluster, ..Fact::new(SimTime(stall.until), Some(*proc), kind) });
             }
         }
-        self.facts.cold_sort_by_key(|fact| fact.at);
+        self.facts.sort_by_key(|fact| fact.at);
     }
 }
 

@@ -4,7 +4,6 @@ use client::{FailureOutcome, ReportedError, TopicPartition};
 use reports::{Cause, OutageKind, OutagePhase, OutageReport};
 use wire::ErrorCode;
 use wire::sans_io::Nanos;
-use wire::sorted::ColdSort;
 use world::SimTime;
 
 use super::MIN_OUTAGE;
@@ -250,7 +249,7 @@ impl Log {
     pub fn add(&mut self, outage: Option<OutageReport>) {
         self.0.extend(outage);
         if self.0.len() > MAX_OUTAGES {
-            self.0.cold_sort_by(|a, b| b.seconds().total_cmp(&a.seconds()));
+            self.0.sort_by(|a, b| b.seconds().total_cmp(&a.seconds()));
             self.0.truncate(MAX_OUTAGES * 3 / 4);
         }
     }
@@ -274,7 +273,7 @@ impl Log {
     pub fn reports(&self, open: Vec<OutageReport>, origin: SimTime) -> Vec<OutageReport> {
         let shift = |at: &mut f64| *at = (*at - seconds(origin)).max(0.0);
         let mut all: Vec<OutageReport> = self.0.iter().cloned().chain(open).collect();
-        all.cold_sort_by(|a, b| a.from_seconds.total_cmp(&b.from_seconds));
+        all.sort_by(|a, b| a.from_seconds.total_cmp(&b.from_seconds));
         for outage in &mut all {
             shift(&mut outage.from_seconds);
             shift(&mut outage.to_seconds);

@@ -4,7 +4,6 @@ use broker_core::event::{ChangeReason, Event};
 use checkers::program::Acknowledgement;
 use scenario::ClusterId;
 use wire::ApiKey;
-use wire::sorted::ColdSort;
 use world::{ProcId, SimTime};
 
 use super::{Fault, Period, RunHistory, before};
@@ -119,7 +118,7 @@ impl RunHistory {
             let deposition = leaders.elections.iter().find(|it| Some(it.epoch) > epoch);
             faults.extend(deposition.and_then(|it| self.behind_deposition(cluster, it)));
         }
-        faults.cold_sort_by_key(|fault| (fault.from, fault.step, fault.proc));
+        faults.sort_by_key(|fault| (fault.from, fault.step, fault.proc));
         faults.dedup();
         faults
     }

@@ -26,7 +26,7 @@ mod unseen;
 
 use std::collections::BTreeSet;
 
-use wire::sorted::{ColdSort, SortedMap};
+use wire::sorted::SortedMap;
 
 pub use analysis::Analysis;
 pub use ops::{F, History, Key, KeyName, Kind, Mop, Op};
@@ -152,7 +152,7 @@ pub fn check(history: &History, options: &Options) -> Verdict {
             }
         }
     }
-    found.cold_sort_by_key(|found| (found.allowed.is_some(), found.name));
+    found.sort_by_key(|found| (found.allowed.is_some(), found.name));
     Verdict { found, unknown: analysis.unknown }
 }
 
@@ -171,7 +171,7 @@ fn add_anomaly(
         _ if options.strict => None,
         _ => allowed,
     };
-    cases.cold_sort_by(|a, b| a.ops.cmp(&b.ops));
+    cases.sort_by(|a, b| a.ops.cmp(&b.ops));
     found.push(FoundAnomaly { name, allowed, cases });
 }
 

@@ -328,7 +328,6 @@ pub(super) fn check_deliveries(root: &Tree, clients: &[Client]) -> Result<(), Di
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use proptest::test_runner::RngSeed;
 
     use super::*;
 
@@ -355,8 +354,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
         #[test]
         fn a_printed_url_parses_to_itself(text in "(http://)?[a.é]{0,2}(:[0-9]{1,5})?[a:/?@{é]{0,6}") {
             if let Ok(url) = text.parse::<Url>() {

@@ -6,7 +6,6 @@ use std::mem::discriminant;
 use reports::{Cause, Verdict};
 use scenario::Caveat;
 use scenario::origin::Item;
-use wire::sorted::ColdSort;
 
 use crate::audit::edits::{self, Edit, Origins};
 use crate::audit::faults::Fault;
@@ -93,17 +92,17 @@ impl Diagnosis {
             repairs.into_iter().for_each(|repair| diagnosis.add(audit, subject, repair));
         }
         // A subject comes after those on which it depends.
-        unexplained.cold_sort_by(|a, b| a.subject.cmp(&b.subject));
+        unexplained.sort_by(|a, b| a.subject.cmp(&b.subject));
         unexplained.into_iter().for_each(|run| diagnosis.add_dependent(audit, run));
         for finding in &mut diagnosis.findings {
-            finding.runs.cold_sort_by(Run::rank);
+            finding.runs.sort_by(Run::rank);
             let Some(repair) = &finding.repair else { continue };
             let subjects: Vec<Subject> = finding.runs.iter().map(|run| run.subject.clone()).collect();
             finding.title = Some(repair.weakness.title(&audit.scenario, &subjects));
             finding.edits = edits::resolve(&repair.values, origins);
             finding.remedy = describe(audit, &repair.changes);
         }
-        diagnosis.findings.cold_sort_by(|a, b| a.worst().rank(b.worst()));
+        diagnosis.findings.sort_by(|a, b| a.worst().rank(b.worst()));
         diagnosis
     }
 
@@ -172,7 +171,7 @@ impl Diagnosis {
         let repairable = || self.findings.iter().filter(|finding| finding.remedy.is_some());
         let mut changes: Vec<Change> =
             repairable().flat_map(|it| &it.repair).flat_map(|it| it.changes.clone()).collect();
-        changes.cold_sort_by_key(rank);
+        changes.sort_by_key(rank);
         let subjects: BTreeSet<&Subject> = repairable().flat_map(Finding::subjects).collect();
         let faults: BTreeSet<usize> =
             subjects.iter().flat_map(|it| self.results.failing(it)).map(|run| run.fault).collect();
@@ -239,7 +238,7 @@ fn rank(change: &Change) -> u8 {
 fn describe(audit: &Audit, changes: &[Change]) -> Option<String> {
     let (mut scenario, mut phrases) = (audit.scenario.clone(), Vec::new());
     let mut changes = changes.to_vec();
-    changes.cold_sort_by_key(rank);
+    changes.sort_by_key(rank);
     for change in &changes {
         let Some(Applied { new, place, old, method, .. }) = change.apply(&mut scenario) else { continue };
         let is_declared = |name: &String| scenario.topics.iter().any(|topic| topic.name == *name);

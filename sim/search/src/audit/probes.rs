@@ -1,7 +1,6 @@
 //! The topics that an audit adds: one with the cluster's defaults, and two for transactions.
 
 use scenario::{Caveat, Scenario, Topic};
-use wire::sorted::ColdSort;
 
 use crate::audit::settings::{self, DEFAULT_REPLICAS, Role, UNCLEAN};
 use crate::remedy::{MIN_ISR, SAFE_REPLICAS};
@@ -94,7 +93,7 @@ pub fn transaction_topics(scenario: &Scenario) -> [Topic; 2] {
     let earlier_in_zone =
         |id: i32, zone| brokers.iter().filter(|it| it.id < id && cluster.zone_of(it) == zone).count();
     let mut spread = brokers.clone();
-    spread.cold_sort_by_key(|node| earlier_in_zone(node.id, cluster.zone_of(node)));
+    spread.sort_by_key(|node| earlier_in_zone(node.id, cluster.zone_of(node)));
     let replicas: Vec<i32> = spread.iter().take(SAFE_REPLICAS).map(|node| node.id).collect();
     ["transactions-in", "transactions-out"].map(|name| Topic {
         name: unused_name(scenario, name),

@@ -7,7 +7,6 @@ use std::fmt;
 use history::film::format::{Focus, FocusKind, Harm};
 use reports::{Cause, Verdict};
 use sim::runner::Outcome;
-use wire::sorted::ColdSort;
 
 use crate::audit::measure::Measurement;
 use crate::audit::traffic::{TRANSACTIONAL, reader, writer};
@@ -176,7 +175,7 @@ impl Results {
     /// Returns the worst run of each subject, worst first.
     pub fn worst_runs(&self) -> Vec<&Run> {
         let mut all: Vec<&Run> = self.subjects.values().filter_map(|runs| worst(runs.values())).collect();
-        all.cold_sort_by(|a, b| b.impact.compare(&a.impact));
+        all.sort_by(|a, b| b.impact.compare(&a.impact));
         all
     }
 }

@@ -7,7 +7,7 @@ use history::run::Fault;
 use reports::{KeyEventRow, condense};
 use sim::observer::recording::{Fact, FactKind, MAX_FACTS, Recording};
 use wire::TopicPartition;
-use wire::sorted::{ColdSort, SortedSet};
+use wire::sorted::SortedSet;
 use world::{ProcId, SimTime};
 
 const MAX_SENTENCES: usize = 5;
@@ -47,7 +47,7 @@ pub fn build(context: &Context<'_>) -> Explanation {
             faults.filter(|it| it.from <= context.found_at && (it.is_harmful() || it.destroys_data()));
         let shown = facts.iter().filter(|it| it.at >= context.origin || violation.subject == Subject::Quorum);
         let mut faults: Vec<Fault> = faults.collect();
-        faults.cold_sort_by_key(|fault| fault.from);
+        faults.sort_by_key(|fault| fault.from);
         let sequel = match violation.checker {
             // With `acks=0`, no broker may ever have appended the message.
             Checker::LostWrite => context.describe(&faults),
@@ -77,7 +77,7 @@ pub fn build(context: &Context<'_>) -> Explanation {
     let mut shown =
         [single.into_iter().flatten().collect(), life.copies, life.removals, life.changes].concat();
     shown.retain(|fact| fact.at <= context.found_at);
-    shown.cold_sort_by_key(|fact| fact.at);
+    shown.sort_by_key(|fact| fact.at);
     Explanation { text: sentences.join(" "), rows: context.rows(shown, faults, MAX_ROWS / 2) }
 }
 
@@ -287,7 +287,7 @@ impl Context<'_> {
         });
         let facts = facts.iter().map(|it| row(it.at, self.name(it), it.text.clone(), it.offsets.clone()));
         let mut rows: Vec<KeyEventRow> = faults.chain(facts).collect();
-        rows.cold_sort_by(|one, other| one.at_seconds.total_cmp(&other.at_seconds));
+        rows.sort_by(|one, other| one.at_seconds.total_cmp(&other.at_seconds));
         rows.dedup();
         if rows.len() > MAX_ROWS {
             rows.drain(head..rows.len() - (MAX_ROWS - head));

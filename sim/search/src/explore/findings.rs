@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex};
 
 use reports::{OutageReport, Verdict};
 use sim::runner::{self, RunError, RunFailure, RunOptions};
-use wire::sorted::{ColdSort, SortedMap, SortedSet};
+use wire::sorted::{SortedMap, SortedSet};
 
 use super::liveness::{ExecutedSteps, LivenessPhase};
 use super::{generate, name};
@@ -163,7 +163,7 @@ impl Findings {
     pub fn all(&self) -> Vec<(&str, &Finding)> {
         let mut all: Vec<(&str, &Finding)> =
             self.0.iter().map(|(cause, found)| (cause.as_str(), found)).collect();
-        all.cold_sort_by_key(|(_, found)| found.first.seed);
+        all.sort_by_key(|(_, found)| found.first.seed);
         all
     }
 }

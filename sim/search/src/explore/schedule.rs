@@ -10,7 +10,6 @@ use std::collections::BTreeMap;
 use scenario::VerbKind;
 use scenario::schema::ObjectId;
 use serde_json::{Map, Value, json};
-use wire::sorted::ColdSort;
 
 use super::commands;
 use super::generator::{Client, ScenarioGenerator};
@@ -34,7 +33,7 @@ impl Schedule {
 
     /// Returns the steps in chronological order, with waits between them.
     fn into_steps(mut self) -> Vec<Value> {
-        self.steps.cold_sort_by_key(|(at, _)| *at);
+        self.steps.sort_by_key(|(at, _)| *at);
         let (mut steps, mut now) = (Vec::new(), 0);
         for (at, step) in self.steps {
             if at > now {

@@ -5,7 +5,6 @@ use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC};
 use client::config::ClientKind::{Consumer, Producer};
 use scenario::mutants::Mutant;
 use scenario::{Cluster, NodeDef, RollUntil, Scenario, Step, Verb};
-use wire::sorted::ColdSort;
 
 use super::nodes;
 
@@ -122,7 +121,7 @@ impl Scope {
             }
         };
         let mut nodes = Vec::from_iter(&scenario.cluster.nodes);
-        nodes.cold_sort_by_key(|node| !node.broker);
+        nodes.sort_by_key(|node| !node.broker);
         nodes
             .into_iter()
             .map(|node| on(node).or_else(|| self.kafka_default(name).map(str::to_owned)))
@@ -284,7 +283,7 @@ fn spread(cluster: &Cluster, old: &[i32], count: usize) -> Vec<i32> {
         let next = free.min_by_key(|id| (chosen.iter().filter(|it| rack(it) == rack(id)).count(), rank(id)));
         chosen.extend(next);
     }
-    chosen.cold_sort_by_key(rank);
+    chosen.sort_by_key(rank);
     chosen
 }
 

@@ -2,7 +2,6 @@
 
 use reports::{Cause, CausingStep, OutageReport};
 use scenario::{BROKER_PORT, Client, ClientKind, Scenario, Step, Verb};
-use wire::sorted::ColdSort;
 
 use super::change::StepEdit;
 use super::{Change, MIN_ISR, SAFE_REPLICAS, Scope, finding, remedy, replicas};
@@ -25,7 +24,7 @@ pub fn candidates(scenario: &Scenario, outage: &OutageReport) -> Vec<Remedy> {
     all.extend(edit_root(StepEdit::AwaitIsr));
     let own = outage.partitions.first().map(|partition| scenario.split_name(partition).0);
     let mut views: Vec<Scenario> = scenario.clusters().map(|it| scenario.seen_from(it.id)).collect();
-    views.cold_sort_by_key(|view| Some(view.cluster.id) != own);
+    views.sort_by_key(|view| Some(view.cluster.id) != own);
     for view in &views {
         // A change near the root removes more of the chain.
         let rules = causes.iter().rev().map(|cause| (cause, for_cause(view, cause)));

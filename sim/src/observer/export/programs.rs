@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use checkers::program::{Operations, Outcome, RecordId, SendOperation};
 use client::MessageId;
 use jepsen::{F, Kind};
-use wire::sorted::{ColdSort, SortedMap};
+use wire::sorted::SortedMap;
 
 use super::{Export, Mop, Payload, Process, Value};
 
@@ -47,7 +47,7 @@ impl Export {
             polls.into_iter().for_each(|index| self.add_poll(operations, index, &ids));
             self.program_processes.push((name.to_owned(), (first..self.processes).collect()));
         }
-        self.entries.cold_sort_by_key(|entry| entry.at);
+        self.entries.sort_by_key(|entry| entry.at);
     }
 
     /// Makes each process of a program a producer, and numbers its records.

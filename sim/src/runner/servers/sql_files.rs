@@ -3,8 +3,6 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use wire::sorted::ColdSort;
-
 use super::{ServerError, numbers_in};
 
 #[derive(Clone, Debug, PartialEq)]
@@ -45,7 +43,7 @@ fn migrations(dir: &Path, folder: &Path) -> io::Result<Vec<PathBuf>> {
         return Err(io::Error::other("the folder has no *.sql file"));
     }
     // Flyway's version ends at two underscores, and its files without one come last.
-    names.cold_sort_by_key(|name| {
+    names.sort_by_key(|name| {
         let version = numbers_in(name.split("__").next().unwrap_or_default());
         (version.is_empty(), version, name.clone())
     });

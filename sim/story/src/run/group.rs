@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use history::film::Fate;
 use history::film::format::{Document, FilmError, Kind};
-use wire::sorted::ColdSort;
 
 use super::{Owner, Run};
 use crate::curve::{Count, Curve};
@@ -91,7 +90,7 @@ impl Run {
         };
         let mut groups: Vec<Group> = facts.into_iter().map(group).collect();
         groups.retain(|group| !group.rows.is_empty());
-        groups.cold_sort_by_key(|group| group.facts[0]);
+        groups.sort_by_key(|group| group.facts[0]);
         let batches = batches(document)?;
         let commits = document.rows(&document.commits, ["at", "group", "partition", "offset"])?;
         let compactions = document.rows(&document.compactions, ["at", "partition", "first", "last"])?;
@@ -174,7 +173,7 @@ impl Run {
                 }
             }
         }
-        done.cold_sort_by_key(|(time, ..)| *time);
+        done.sort_by_key(|(time, ..)| *time);
         let (mut repeats, mut ended, mut all_ended) = (Vec::new(), BTreeSet::new(), true);
         for (time, process, record) in done {
             let handling = handled.entry(record).or_default();

@@ -1,7 +1,5 @@
 //! Reconstructs the log of a replica at any time from its appends and truncations.
 
-use wire::sorted::ColdSort;
-
 use crate::curve::{Curve, Episodes};
 use crate::spans::Micros;
 
@@ -64,7 +62,7 @@ pub struct Log {
 impl Log {
     /// Builds a log from changes in any order.
     pub fn new(mut changes: Vec<Change>) -> Log {
-        changes.cold_sort_by_key(|change| change.at);
+        changes.sort_by_key(|change| change.at);
         let (mut log, mut pieces) = (Log::default(), Vec::<Piece>::new());
         for Change { at, first, next, epoch } in changes.iter().copied() {
             let mut removed = Vec::new();

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use broker_core::event::ConfigResource;
 use history::film::format::{Document, FilmError, Kind, Reason};
-use wire::sorted::ColdSort;
 
 use super::log::{Change, Log, compare};
 use super::{Run, Status, Transactions};
@@ -327,7 +326,7 @@ impl Run {
         for partition in partitions {
             for broker in &partition.brokers {
                 let mut rows = logs.remove(&(partition.index as i64, Some(*broker))).unwrap_or_default();
-                rows.watermarks.cold_sort_by_key(|(at, _)| *at);
+                rows.watermarks.sort_by_key(|(at, _)| *at);
                 let mut log = Log::new(rows.changes);
                 log.start = Curve::of_values(rows.starts);
                 log.watermark = Curve::of_values(rows.watermarks);
@@ -360,7 +359,7 @@ impl Run {
         let mut changes: Vec<(Micros, i64)> = [(0, CLOSED)].into_iter().chain(roles).collect();
         changes.extend(failures.iter().map(|at| (*at, OFFLINE)));
         changes.extend(process.exits.iter().chain(&partition.deletions).map(|at| (*at, CLOSED)));
-        changes.cold_sort_by_key(|(at, _)| *at);
+        changes.sort_by_key(|(at, _)| *at);
         let states = Curve::of_values(changes);
         (states.positive(), states.episodes(CLOSED, CLOSED, 0))
     }
@@ -399,7 +398,7 @@ impl Run {
         });
         let ends = process.exits.iter().copied().chain(partition.log(broker).offline.starts());
         let mut roles: Vec<(Micros, i64)> = roles.chain(ends.map(|at| (at, 0))).collect();
-        roles.cold_sort_by_key(|(at, _)| *at);
+        roles.sort_by_key(|(at, _)| *at);
         let leads = Curve::of_values(roles);
         let times = leads.times().chain(partition.changes()).chain(process.changes());
         let is_stale = |at| {
@@ -427,7 +426,7 @@ fn read_progress(document: &Document, partitions: &mut [Partition]) -> Result<()
     let removed = document.rows(&document.removed_commits, ["at", "group", "partition"])?;
     let mut changes: Vec<[i64; 4]> = removed.into_iter().map(|[at, group, of]| [at, group, of, 0]).collect();
     changes.extend(commits);
-    changes.cold_sort_by_key(|[at, ..]| *at);
+    changes.sort_by_key(|[at, ..]| *at);
     for [at, group, index, offset] in changes {
         // A group that is deleted loses the offsets of all partitions.
         let range = usize::try_from(index).map_or(0..partitions.len(), |index| index..index + 1);

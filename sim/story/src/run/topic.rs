@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use history::film::Fate;
 use history::film::format::{Document, Fact, FilmError, Kind};
-use wire::sorted::ColdSort;
 
 use super::{Finding, Partition, Run};
 use crate::curve::{Count, Curve, Episodes};
@@ -239,7 +238,7 @@ impl Run {
             }
         }
         for (index, mut own) in by_partition {
-            own.cold_sort_by_key(|(at, _)| *at);
+            own.sort_by_key(|(at, _)| *at);
             let mut seen = BTreeSet::new();
             let keys = own.iter().filter_map(|(at, message)| Some((*at, message.key?)));
             self.partitions[index].keys = keys.filter(|(_, key)| seen.insert(*key)).collect();

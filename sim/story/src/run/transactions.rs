@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use history::film::Fate;
 use history::film::format::{Document, FilmError};
-use wire::sorted::ColdSort;
 
 use super::log::Log;
 use super::{Partition, Run};
@@ -59,7 +58,7 @@ fn replay(mut entries: Vec<(Micros, Entry)>, log: &Log) -> [Curve; 4] {
     let truncations =
         log.removals.iter().map(|removal| (removal.at, Entry::Truncation { to: removal.pieces[0].first }));
     entries.extend(truncations);
-    entries.cold_sort_by_key(|(at, entry)| match entry {
+    entries.sort_by_key(|(at, entry)| match entry {
         Entry::Truncation { .. } => (*at, -1),
         Entry::Records { first: offset, .. } | Entry::Marker { offset, .. } => (*at, *offset),
     });

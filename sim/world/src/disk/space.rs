@@ -3,7 +3,6 @@
 //! A volume holds the files that have a name in it, so removing or truncating a file frees its space at once.
 
 use broker_core::disk::DiskSpace;
-use wire::sorted::ColdSort;
 
 use super::fault::is_below;
 use super::{Body, InodeId, SimDisk};
@@ -23,7 +22,7 @@ impl SimDisk {
         self.volumes.retain(|volume| volume.path != path);
         self.volumes.push(Volume { path: path.to_owned(), size, room: 0 });
         // The innermost of nested volumes must match first.
-        self.volumes.cold_sort_by_key(|volume| std::cmp::Reverse(volume.path.len()));
+        self.volumes.sort_by_key(|volume| std::cmp::Reverse(volume.path.len()));
     }
 
     /// Returns the size and the free space of the volume that holds `path`, or `None` if it is unlimited.

@@ -10,7 +10,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use wire::acl::{AclBinding, AclEntry, AclFilter, PatternType, ResourcePattern};
-use wire::sorted::{ColdSort, SortedMap, SortedSet};
+use wire::sorted::{SortedMap, SortedSet};
 
 use super::options::{Help, Options};
 use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get};
@@ -119,7 +119,7 @@ fn list(s: &mut Session<'_>, options: &Options) -> ToolResult {
     for pattern in &patterns {
         acls.extend(describe(s, AclFilter::for_pattern(pattern))?);
     }
-    acls.cold_sort_by(Ord::cmp);
+    acls.sort_by(Ord::cmp);
     acls.dedup();
     if principals.is_empty() {
         print_acls(s, &acls);

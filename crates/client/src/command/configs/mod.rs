@@ -10,7 +10,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use wire::security::redact;
-use wire::sorted::{ColdSort, SortedMap, SortedSet};
+use wire::sorted::{SortedMap, SortedSet};
 
 use super::java::{DEFAULT_CAPACITY, hash_order, scala_set_order, string_hash_code};
 use super::options::{Help, Options};
@@ -355,7 +355,7 @@ fn entries(
     let mut entries =
         future_get(result_of!(response, Configs).remove(&resource).expect("every resource has a result"))?;
     entries.retain(|entry| all || source.is_none_or(|source| entry.source == source));
-    entries.cold_sort_by(|a, b| a.name.cmp(&b.name));
+    entries.sort_by(|a, b| a.name.cmp(&b.name));
     Ok(entries)
 }
 

@@ -4,7 +4,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use wire::sorted::{ColdSort, SortedMap, SortedSet};
+use wire::sorted::{SortedMap, SortedSet};
 
 use super::{MISSING, future_get_unchecked, group_ids, print_error};
 use crate::admin::{CommittedOffset, GroupDescription, MemberDescription, result_of};
@@ -64,7 +64,7 @@ fn offset_rows(s: &mut Session<'_>, id: &str, group: &GroupDescription) -> ToolR
     )?;
     let mut members: Vec<&MemberDescription> =
         group.members.iter().filter(|m| !m.assignment.is_empty()).collect();
-    members.cold_sort_by_key(|m| core::cmp::Reverse(m.assignment.len()));
+    members.sort_by_key(|m| core::cmp::Reverse(m.assignment.len()));
     let mut offset_rows = Vec::new();
     for member in &members {
         let member_info = (member.id.clone(), member.host.clone(), member.client_id.clone());

@@ -4,7 +4,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use wire::sorted::{ColdSort, SortedMap};
+use wire::sorted::SortedMap;
 
 use super::{Arguments, Mode, UNREACHABLE, describe, json_string, unsupported};
 use crate::admin::{ClusterDescription, NodeInfo, PartitionDescription, result_of};
@@ -50,7 +50,7 @@ pub(super) fn run(s: &mut Session<'_>) -> ToolResult {
     if args.mode == Mode::Query {
         return query(s, queries(&args).unwrap_or_default());
     }
-    cluster.nodes.cold_sort_by_key(|node| node.id);
+    cluster.nodes.sort_by_key(|node| node.id);
     let names: Vec<String> = match args.value('t') {
         Some(name) => [name.into()].into(),
         None => {

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 
 use wire::error::ErrorCode;
 use wire::sans_io::Nanos;
-use wire::sorted::{ColdSort, SortedMap, SortedSet};
+use wire::sorted::{SortedMap, SortedSet};
 
 use super::super::session::{Console, Exception, Session, ToolResult, future_get};
 use super::plan::{Dirs, failed};
@@ -51,7 +51,7 @@ fn brokers(requested: &Dirs) -> Vec<i32> {
 /// Returns the entries in the order in which the tool prints them.
 fn by_broker(dirs: &Dirs) -> Vec<(&Replica, &String)> {
     let mut entries: Vec<_> = dirs.iter().collect();
-    entries.cold_sort_by_key(|((partition, broker), _)| (*broker, partition));
+    entries.sort_by_key(|((partition, broker), _)| (*broker, partition));
     entries
 }
 

@@ -6,7 +6,7 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use wire::schema::json::quote;
-use wire::sorted::{ColdSort, SortedMap, SortedSet};
+use wire::sorted::{SortedMap, SortedSet};
 
 use super::super::delete_records::{bad_data, check_version, field, malformed};
 use super::super::json::{self, Value};
@@ -237,7 +237,7 @@ fn alternate_racks(brokers: &[Candidate]) -> Vec<Candidate> {
     for broker in brokers {
         racks.entry(&broker.rack).or_default().push(broker);
     }
-    racks.values_mut().for_each(|rack| rack.cold_sort_by_key(|broker| broker.id));
+    racks.values_mut().for_each(|rack| rack.sort_by_key(|broker| broker.id));
     let largest_rack = racks.values().map(Vec::len).max().unwrap_or(0);
     (0..largest_rack)
         .flat_map(|round| racks.values().filter_map(move |rack| rack.get(round)))

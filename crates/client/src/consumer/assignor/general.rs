@@ -8,8 +8,6 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec;
 use alloc::vec::Vec;
 
-use wire::sorted::ColdSort;
-
 use super::sticky::{AssignmentInput, DEFAULT_GENERATION, PartitionIndex};
 
 struct Builder<'a> {
@@ -45,7 +43,7 @@ pub(super) fn assign(input: &AssignmentInput<'_>) -> Vec<Vec<PartitionIndex>> {
     let revoked = builder.keep_owned();
     // Topics that fewer members can read come first.
     let mut order: Vec<usize> = (0..topics).collect();
-    order.cold_sort_by_key(|&topic| builder.consumers[topic].len());
+    order.sort_by_key(|&topic| builder.consumers[topic].len());
     let all: Vec<PartitionIndex> = order.iter().flat_map(|&topic| input.partitions_of(topic)).collect();
     let unassigned: Vec<PartitionIndex> =
         all.iter().copied().filter(|&p| builder.owner[p].is_none()).collect();

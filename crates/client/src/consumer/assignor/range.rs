@@ -7,8 +7,6 @@ use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
 
-use wire::sorted::ColdSort;
-
 use super::{Assignment, Member, Topics, use_rack_aware_assignment};
 use crate::event::TopicPartition;
 
@@ -92,7 +90,7 @@ impl<'a> TopicState<'a> {
 pub(super) fn assign(topics: &Topics, members: &[Member]) -> Assignment {
     let mut assignment: Assignment = members.iter().map(|member| (member.id.clone(), Vec::new())).collect();
     let mut order: Vec<&Member> = members.iter().collect();
-    order.cold_sort_by(|a, b| a.order(b));
+    order.sort_by(|a, b| a.order(b));
     let mut states: Vec<TopicState<'_>> =
         topics.iter().map(|(topic, racks)| TopicState::new(topic, racks, &order)).collect();
     let by_racks = states.iter().any(|state| state.needs_racks);

@@ -3,15 +3,13 @@
 
 use alloc::vec::Vec;
 
-use wire::sorted::ColdSort;
-
 use super::{Assignment, Member, Topics};
 use crate::event::TopicPartition;
 
 pub(super) fn assign(topics: &Topics, members: &[Member]) -> Assignment {
     let mut assignment: Assignment = members.iter().map(|member| (member.id.clone(), Vec::new())).collect();
     let mut order: Vec<&Member> = members.iter().collect();
-    order.cold_sort_by(|a, b| a.order(b));
+    order.sort_by(|a, b| a.order(b));
     let mut cursor = 0;
     for (topic, partitions) in topics {
         for partition in 0..partitions.len() as i32 {

@@ -10,7 +10,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use wire::codec::{DecodeError, Reader, Writer};
-use wire::sorted::{ColdSort, SortedMap, SortedSet};
+use wire::sorted::{SortedMap, SortedSet};
 
 use super::{Assignment, Member, Topics, constrained, general, use_rack_aware_assignment};
 use crate::event::TopicPartition;
@@ -83,7 +83,7 @@ pub(super) fn assign(
     protocol: RebalanceProtocol,
 ) -> (Assignment, Vec<(TopicPartition, Arc<str>)>) {
     let mut sorted: Vec<&Member> = members.iter().collect();
-    sorted.cold_sort_by(|a, b| a.id.cmp(&b.id));
+    sorted.sort_by(|a, b| a.id.cmp(&b.id));
     let names: Vec<&Arc<str>> = topics.keys().collect();
     let (input, equal) = AssignmentInput::new(topics, &names, sorted, protocol);
     let (assigned, moving) = if input.members.is_empty() {

@@ -11,7 +11,6 @@ use reports::{KeyEventRow, condense};
 use scenario::{ClusterId, Scenario};
 use server::tap;
 use wire::sans_io::Nanos;
-use wire::sorted::ColdSort;
 use world::{Direction, ProcId, SimEventKind, SimTime};
 
 use super::history::ClusterHistory;
@@ -174,7 +173,7 @@ impl ClusterHistory {
                 add(*again, &display_name(client), "sends it again".to_owned(), String::new());
             }
         }
-        rows.cold_sort_by(|one, other| one.at_seconds.total_cmp(&other.at_seconds));
+        rows.sort_by(|one, other| one.at_seconds.total_cmp(&other.at_seconds));
         rows
     }
 }

@@ -1,7 +1,6 @@
 //! The docker commands that only look: `ps`, `inspect` and `logs`.
 
 use regex::Regex;
-use wire::sorted::ColdSort;
 use world::ProcState;
 
 use super::{Docker, check_exists, template};
@@ -229,7 +228,7 @@ pub(super) fn logs(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, 
         let shown = entries.into_iter().rev().take(tail).rev();
         lines.extend(shown.map(|(at, text)| (at, format!("{prefix}{at:8.3}s  {text}\n"))));
     }
-    lines.cold_sort_by(|one, other| one.0.total_cmp(&other.0));
+    lines.sort_by(|one, other| one.0.total_cmp(&other.0));
     let outcome = docker.print(&lines.into_iter().map(|(_, line)| line).collect::<String>());
     let follows = if args.has("--follow") { ", up to now: -f does not wait for more" } else { "" };
     docker.note(&format!("these are the simulator's events, not Kafka's log lines{follows}"));

@@ -263,8 +263,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(7), ..Default::default() })]
-
         #[test]
         fn no_text_panics(text in r"(export |\$\(A\)|\\\n|\n\t|[$(){}:=?+#\n\\ Aé.@]){0,30}") {
             if let Ok(file) = read(&text) {

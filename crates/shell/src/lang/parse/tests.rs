@@ -115,8 +115,6 @@ fn piece() -> impl Strategy<Value = String> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(7), ..Default::default() })]
-
     #[test]
     fn parse_never_panics(pieces in prop::collection::vec(piece(), 0..12)) {
         let _ = parse(&pieces.concat());

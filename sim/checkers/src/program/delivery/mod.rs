@@ -20,7 +20,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use reports::{DeliveryReport, InputOutcome, Outcomes};
 use scenario::program::Delivery;
 use wire::TopicPartition;
-use wire::sorted::ColdSort;
 
 use super::case::{Case, ProgramFinding};
 use super::catch_up::Ending;
@@ -115,7 +114,7 @@ impl<'a> Case<'a> {
             }
         };
         judgement.findings.iter_mut().for_each(|finding| self.allow_for_library(finding));
-        judgement.findings.cold_sort_by_key(|finding| (finding.violation.checker, finding.mistake()));
+        judgement.findings.sort_by_key(|finding| (finding.violation.checker, finding.mistake()));
         judgement
     }
 

@@ -6,7 +6,6 @@
 use std::collections::BTreeMap;
 
 use scenario::program::Delivery;
-use wire::sorted::ColdSort;
 
 use super::{Judgement, Trace};
 use crate::Checker;
@@ -87,7 +86,7 @@ impl Case<'_> {
         let traces =
             self.traces(topic, &|fingerprint, _| named.get(&fingerprint).cloned().unwrap_or_default());
         let mut stated: Vec<(usize, (&String, &Act))> = output.stated.iter().enumerate().collect();
-        stated.cold_sort_by_key(|(_, (_, act))| act.at);
+        stated.sort_by_key(|(_, (_, act))| act.at);
         let mut judgement = Judgement { inputs: stated.len() as u64, ..Judgement::default() };
         if let Some(((_, (id, _)), sample)) =
             stated.first().zip(output.sample.as_ref()).filter(|_| traces.is_empty())

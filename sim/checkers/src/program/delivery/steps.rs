@@ -2,7 +2,6 @@
 
 use scenario::program::Sink;
 use wire::TopicPartition;
-use wire::sorted::ColdSort;
 
 use super::results::Assessment;
 use super::{Input, Trace};
@@ -85,7 +84,7 @@ impl Case<'_> {
                 .steps
                 .extend(requests.map(|request| (request.at.time, stub.as_str().into(), Action::Called)));
         }
-        handling.steps.cold_sort_by_key(|(at, ..)| *at);
+        handling.steps.sort_by_key(|(at, ..)| *at);
         Handling { message: Some(self.names.name(message)), ..handling }
     }
 
@@ -120,7 +119,7 @@ impl Case<'_> {
             let action = end.exit_code.map_or(Action::Killed, |code| Action::Exited { code });
             steps.push((Act { run: id, at: end.at }, action));
         }
-        steps.cold_sort_by_key(|(act, _)| act.at);
+        steps.sort_by_key(|(act, _)| act.at);
         steps.dedup();
         if steps.len() > 2 * KEPT_AT_EACH_END {
             steps.drain(KEPT_AT_EACH_END..steps.len() - KEPT_AT_EACH_END);

@@ -6,7 +6,6 @@
 use std::collections::BTreeSet;
 
 use wire::TopicPartition;
-use wire::sorted::ColdSort;
 
 use crate::history::Message;
 use crate::program::case::Case;
@@ -164,9 +163,9 @@ impl<'a, K: Ord> Traces<'a, K> {
         trace.count = trace.results.len() as u64;
         trace.is_uncertain =
             trace.sends.iter().chain(&trace.relayed).any(|id| case.placement.fate(*id) == Fate::Unknown);
-        trace.results.cold_sort_by_key(|result| result.at);
-        trace.relayed.cold_sort_by_key(|id| case.attempt(*id).act.at);
-        trace.sends.cold_sort_by_key(|id| case.attempt(*id).act.at);
+        trace.results.sort_by_key(|result| result.at);
+        trace.relayed.sort_by_key(|id| case.attempt(*id).act.at);
+        trace.sends.sort_by_key(|id| case.attempt(*id).act.at);
         trace
     }
 }

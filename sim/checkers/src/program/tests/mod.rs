@@ -705,8 +705,6 @@ fn repetitions_take_no_memory() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..Default::default() })]
-
     #[test]
     fn damaged_frames_do_not_panic(
         case in 0..MISTAKES.len(),

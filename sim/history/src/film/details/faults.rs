@@ -5,7 +5,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use wire::sorted::ColdSort;
 use world::{FaultKind, SimTime, World};
 
 use crate::film::format::{Fault, HostFault, Link};
@@ -109,7 +108,7 @@ impl Faults {
             until: until.map(&micros),
         });
         let mut faults: Vec<_> = faults.collect();
-        faults.cold_sort_by_key(|fault| fault.since);
+        faults.sort_by_key(|fault| fault.since);
         faults
     }
 }

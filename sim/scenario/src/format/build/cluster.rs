@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use broker_core::config::Release;
-use wire::sorted::{ColdSort, SortedMap};
+use wire::sorted::SortedMap;
 
 use super::clients::restart_delay;
 use crate::diagnostic::Diagnostic;
@@ -48,7 +48,7 @@ pub(super) fn cluster(tree: &Tree, id: ClusterId, name: &str) -> Result<Cluster,
             push_node(&mut nodes, id, span, def, false, true)?;
         }
     }
-    nodes.cold_sort_by_key(|n| n.id);
+    nodes.sort_by_key(|n| n.id);
     let restart = tree.optional("restart", restart_delay)?;
     nodes.iter_mut().for_each(|node| node.restart = node.restart.or(restart));
     if !name.is_empty() {

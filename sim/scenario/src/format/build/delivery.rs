@@ -275,8 +275,6 @@ mod tests {
     use proptest::prelude::*;
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..Default::default() })]
-
         #[test]
         fn a_rule_matches_the_numbers_in_its_ranges(single in 0..20u32, first in 0..20u32, last in 0..20u32, open in 0..20u32) {
             let ranges = super::parse_ranges(&format!("{single}, {first}..{last},{open}.."));

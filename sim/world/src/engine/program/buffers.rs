@@ -92,7 +92,6 @@ impl FrameBuffer {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use proptest::test_runner::RngSeed;
 
     use super::*;
 
@@ -117,8 +116,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
         #[test]
         fn the_size_of_writes_does_not_matter(
             bytes in prop::collection::vec(prop_oneof![6 => Just(0_u8), 2 => 0_u8..12, 1 => any::<u8>()], 0..200),

@@ -1,5 +1,4 @@
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 
 use super::sql::{Statement, statements};
 use super::*;
@@ -183,8 +182,6 @@ fn fragments() -> impl Strategy<Value = Vec<u8>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
     #[test]
     fn a_hold_loses_no_byte(is_http: bool, requests in fragments(), responses in fragments(), size in 1_usize..40) {
         let (api, first) = if is_http { (Api::HttpRequest, GET) } else { (Api::SqlCommit, STARTUP) };

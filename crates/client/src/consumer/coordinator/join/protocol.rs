@@ -9,7 +9,7 @@ use wire::DecodeError;
 use wire::framing::decode_versioned_or_later;
 use wire::records::protocol::{consumer_protocol_assignment, consumer_protocol_subscription};
 use wire::records::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
-use wire::sorted::{ColdSort, SortedSet};
+use wire::sorted::SortedSet;
 
 use crate::consumer::assignor::Member;
 use crate::error::ClientError;
@@ -43,7 +43,7 @@ pub(super) fn build_subscription(
 pub(super) fn build_assignment(partitions: Vec<TopicPartition>) -> ConsumerProtocolAssignment {
     let mut topics: Vec<consumer_protocol_assignment::TopicPartition> = Vec::new();
     let mut partitions = partitions;
-    partitions.cold_sort_by(|a, b| a.topic.cmp(&b.topic));
+    partitions.sort_by(|a, b| a.topic.cmp(&b.topic));
     for partition in partitions {
         match topics.last_mut().filter(|last| *last.topic == *partition.topic) {
             Some(last) => last.partitions.push(partition.partition),
