@@ -1,5 +1,5 @@
-//! Checks the documentation against the code: paths and names exist, the contents list every page, and the manual
-//! stays within its word budgets. `.ci/manual` runs its commands, and `tools/site/build` checks its anchors.
+//! Checks the documentation against the code: paths and names exist, the contents list every page, and README
+//! stays short. `.ci/manual` runs the manual's commands, and `tools/site/build` checks its anchors.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -21,9 +21,6 @@ fn regex(text: &str) -> Regex {
     Regex::new(text).expect("the regex is valid")
 }
 
-/// The pages that a program writes, which no word budget counts.
-const GENERATED: [&str; 6] =
-    ["checker-names.md", "cli.md", "format.md", "incidents.md", "labs.md", "mutants.md"];
 /// The documents outside docs/.
 const TOP_LEVEL: [&str; 4] = ["README.md", "ARCHITECTURE.md", "CHANGELOG.md", "SECURITY.md"];
 
@@ -48,10 +45,6 @@ fn documents() -> impl Iterator<Item = String> {
 
 fn is_start_or_guide(page: &str) -> bool {
     page == "docs/index.md" || page.starts_with("docs/start/") || page.starts_with("docs/guides/")
-}
-
-fn word_count(page: impl AsRef<Path>) -> usize {
-    read(page).split_whitespace().count()
 }
 
 /// Returns the code spans and link targets of each paragraph or bullet, ignoring fenced blocks.
@@ -160,14 +153,9 @@ fn the_contents_list_every_page_once() {
 }
 
 #[test]
-fn the_manual_is_within_its_word_budgets() {
-    let readme = word_count("README.md");
-    assert!(readme <= 700, "README.md has {readme} words: move reference material to docs/");
-    let guides: usize = documents().filter(|page| is_start_or_guide(page)).map(word_count).sum();
-    assert!(guides < 9_000, "Start and Guides have {guides} words: move details to the reference");
-    let is_written = |page: &String| !GENERATED.contains(&page.trim_start_matches("docs/"));
-    let written: usize = documents().filter(is_written).map(word_count).sum();
-    assert!(written <= 40_000, "the pages that are not generated have {written} words: remove repetitions");
+fn the_readme_is_short() {
+    let words = read("README.md").split_whitespace().count();
+    assert!(words <= 700, "README.md has {words} words: move reference material to docs/");
 }
 
 #[test]

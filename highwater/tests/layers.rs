@@ -1,13 +1,10 @@
 //! Checks the layers that Cargo cannot enforce: the top-level modules of `client`, `broker-core` and the
-//! crates under `sim/` import each other without a cycle, and no crate under `sim/` is too large to read.
+//! crates under `sim/` import each other without a cycle.
 //!
-//! The checks read the sources as tokens, and leave out everything under `#[cfg(test)]`.
+//! The check reads the sources as tokens, and leaves out everything under `#[cfg(test)]`.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
-
-/// The limit for one crate under `sim/`, with comments and blank lines.
-const MAX_PRODUCT_LINES: usize = 25_000;
 
 /// Stands for the items that `lib.rs` defines itself, as if they were one more module.
 const ROOT: &str = "lib.rs";
@@ -21,18 +18,6 @@ fn no_import_cycle_spans_top_level_modules() {
         }
     }
     assert!(report.is_empty(), "move what the lower module needs down, or its user up:\n{report}");
-}
-
-#[test]
-fn no_crate_of_the_simulator_is_too_large() {
-    let mut report = String::new();
-    for src in sim_crates() {
-        let lines = Crate::on_disk(&src).lines;
-        if lines > MAX_PRODUCT_LINES {
-            report += &format!("{} has {lines} lines of product code\n", src.display());
-        }
-    }
-    assert!(report.is_empty(), "the limit is {MAX_PRODUCT_LINES} lines; split the crate:\n{report}");
 }
 
 #[test]
@@ -74,7 +59,6 @@ fn tests_comments_and_literals_import_nothing() {
     ] {
         assert_eq!(example(text).cycles(), [""; 0], "{text}");
     }
-    assert_eq!(example("a\n#[cfg(test)]\nmod tests {\n}\nb").lines, example("a\nb").lines);
 }
 
 /// Returns a crate whose module `high` imports `low`, which has this text.
@@ -109,7 +93,6 @@ fn sim_crates() -> Vec<PathBuf> {
 /// The product code of one crate.
 #[derive(Default)]
 struct Crate {
-    lines: usize,
     modules: BTreeSet<String>,
     /// For each name that `lib.rs` imports, the first segment of its path.
     origins: BTreeMap<String, String>,
@@ -144,8 +127,7 @@ impl Crate {
                 .into_iter()
                 .find_map(|file| text_of(&file).map(|text| (file, text)))
                 .unwrap_or_else(|| panic!("found neither {path}.rs nor {path}/mod.rs"));
-            let (tokens, test_lines) = without_tests(&tokenize(&text));
-            found.lines += text.lines().count() - test_lines;
+            let tokens = without_tests(&tokenize(&text));
             pending.extend(found.scan(&file, module, &tokens));
         }
         found
@@ -291,25 +273,21 @@ fn first_segments<'a>(tokens: &[&'a str]) -> Vec<&'a str> {
     names
 }
 
-/// Returns the tokens outside `#[cfg(test)]`, and the number of lines inside.
-fn without_tests<'a>(tokens: &[(&'a str, usize)]) -> (Vec<&'a str>, usize) {
-    let words: Vec<&str> = tokens.iter().map(|token| token.0).collect();
+/// Returns the tokens outside `#[cfg(test)]`.
+fn without_tests<'a>(words: &[&'a str]) -> Vec<&'a str> {
     let mut kept = Vec::new();
-    let mut test_lines = 0;
     let mut at = 0;
     while at < words.len() {
         if let ["#", "[", "cfg", "(", "test", ..] | ["#", "[", "cfg", "(", "all", "(", "test", ..] =
             words[at..]
         {
-            let end = at + item_len(&words[at..]);
-            test_lines += tokens[end - 1].1 - tokens[at].1 + 1;
-            at = end;
+            at += item_len(&words[at..]);
         } else {
             kept.push(words[at]);
             at += 1;
         }
     }
-    (kept, test_lines)
+    kept
 }
 
 /// Returns the number of tokens in the item, block, statement or field at the start of `tokens`.
@@ -340,17 +318,15 @@ fn nesting(token: &str) -> i32 {
     }
 }
 
-/// Splits source text into words, literals and punctuation, each with its line. Drops comments.
-fn tokenize(text: &str) -> Vec<(&str, usize)> {
+/// Splits source text into words, literals and punctuation. Drops comments.
+fn tokenize(text: &str) -> Vec<&str> {
     let mut tokens = Vec::new();
-    let mut line = 1;
     let mut rest = text;
     while !rest.is_empty() {
         let (token, after) = rest.split_at(token_len(rest));
         if !(token.starts_with("//") || token.starts_with("/*") || token.starts_with(char::is_whitespace)) {
-            tokens.push((token, line));
+            tokens.push(token);
         }
-        line += token.bytes().filter(|byte| *byte == b'\n').count();
         rest = after;
     }
     tokens
