@@ -8,7 +8,7 @@ use reports::{CHECKER, Tone};
 use world::{ProcId, SimEvent, SimEventKind, SimTime, World};
 
 use super::subscriber::{Observed, Subscriber, for_each_subscriber};
-use super::{Observer, ProcessInfo, Role};
+use super::{EventListener, Observer, ProcessInfo, Role};
 
 impl Observer {
     /// Dispatches the world's pending events. Returns true if there was one besides traffic.
@@ -82,6 +82,9 @@ impl Observer {
             }
             _ => return false,
         }
+        if let Some(listener) = &self.listener {
+            report_traffic(listener, world, proc, at);
+        }
         true
     }
 
@@ -110,6 +113,10 @@ impl Observer {
 
     #[inline(never)]
     pub(super) fn dispatch(&mut self, world: Option<&World>, sim_event: &SimEvent) {
+        if let Some((listener, world)) = self.listener.as_ref().zip(world) {
+            listener(world, sim_event);
+        }
+
         let at = sim_event.at;
         self.checkers.set_time(at);
         if let Some((builder, world)) = self.recorder.builder().zip(world) {
@@ -216,5 +223,18 @@ impl Observer {
                 reel.violation(at, index, None);
             }
         }
+    }
+}
+
+/// Passes the pending traffic to a listener as ordinary events.
+#[cold]
+#[inline(never)]
+fn report_traffic(listener: &EventListener, world: &World, proc: ProcId, at: SimTime) {
+    let report = |kind| listener(world, &SimEvent { at, proc: Some(proc), frame: None, kind });
+    // The list of the other kind of process still has the events of an earlier step.
+    if world.node_view(proc).is_some() {
+        world.traffic().node_events().cloned().map(SimEventKind::Node).for_each(report);
+    } else {
+        world.traffic().client_events().cloned().map(SimEventKind::Client).for_each(report);
     }
 }

@@ -128,6 +128,9 @@ pub struct Console {
     pub stderr: String,
 }
 
+/// Receives every event of a simulated run as the world emitted it, with the world just after that step.
+pub type EventListener = Arc<dyn Fn(&World, &SimEvent) + Send + Sync>;
+
 /// The state of the cluster, and the subscribers to the events of a run.
 #[derive(Clone)]
 pub struct Observer {
@@ -181,6 +184,9 @@ pub struct Observer {
     recordings: Vec<Recording>,
     /// Collects warnings and rates for the interactive shell.
     pub session_log: Option<Box<SessionLog>>,
+    /// For tests that judge the report. Unlike a subscriber that needs traffic, it leaves the fast path on, so the
+    /// report is made in the usual way.
+    pub listener: Option<EventListener>,
 }
 
 impl Observer {
@@ -218,6 +224,7 @@ impl Observer {
             recorder: Recorder::default(),
             recordings: Vec::new(),
             session_log: None,
+            listener: None,
         }
     }
 
