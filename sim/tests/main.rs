@@ -16,6 +16,7 @@ mod film_format;
 mod first_positions;
 mod incidents;
 mod intercepts;
+mod judge_of_counts;
 mod lab_sensitivity;
 mod labs;
 mod large_clusters;

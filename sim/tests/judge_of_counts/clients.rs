@@ -1,0 +1,126 @@
+//! What the clients have been told: each acknowledgement, and each record of a poll.
+
+use std::collections::BTreeMap;
+
+use client::ClientEvent;
+use client::event::mirror::MirrorEventKind;
+use client::event::{Polled, Receipt, TransactionEnd};
+use wire::TopicPartition;
+use world::{SimTime, World};
+
+use super::logs::{Logs, RecordId};
+
+/// A message that its producer takes for written.
+pub struct Acknowledged {
+    pub producer: String,
+    pub topic: String,
+    /// The value of a plain producer's message. Other producers copy values, which may be equal.
+    pub value: Option<String>,
+    /// The record at the acknowledged offset. `None` with `acks=0`.
+    pub record: Option<RecordId>,
+}
+
+/// A record that a poll has returned.
+pub struct Processing {
+    pub process: String,
+    pub record: RecordId,
+    pub done_at: SimTime,
+}
+
+#[derive(Default)]
+pub struct Clients {
+    /// The plain producers, in the order by which polls refer to them.
+    pub producers: Vec<String>,
+    pub acknowledged: Vec<Acknowledged>,
+    /// By producer and number. They count from the commit of their transaction.
+    uncommitted: BTreeMap<(String, u64), Acknowledged>,
+    /// Without those that the end of their process has interrupted.
+    pub processings: Vec<Processing>,
+    /// The highest position that the mirror has ever had on its source, in any topic of that name.
+    pub mirror_positions: BTreeMap<TopicPartition, i64>,
+}
+
+impl Clients {
+    pub fn on_event(&mut self, world: &World, logs: &Logs, process: &str, event: &ClientEvent) {
+        match event {
+            ClientEvent::BatchAcked { partition, base_offset, receipt, records } => {
+                let is_plain = self.producers.iter().any(|name| name == process);
+                for (index, message) in (0..).zip(records.iter()) {
+                    let acknowledged = Acknowledged {
+                        producer: process.to_owned(),
+                        topic: partition.topic.to_string(),
+                        value: is_plain.then(|| format!("{process}-{}", message.number)),
+                        record: (*base_offset >= 0).then(|| {
+                            acknowledged_record(world, logs, partition, base_offset + index, receipt)
+                        }),
+                    };
+                    if receipt.is_transactional {
+                        self.uncommitted.insert((process.to_owned(), message.number), acknowledged);
+                    } else {
+                        self.acknowledged.push(acknowledged);
+                    }
+                }
+            }
+            ClientEvent::TransactionEnded { end: TransactionEnd::Committed, messages, .. } => {
+                for number in messages {
+                    let message = self.uncommitted.remove(&(process.to_owned(), *number));
+                    self.acknowledged.push(message.expect("a commit follows all acknowledgements"));
+                }
+            }
+            ClientEvent::Polled(polled) => self.on_poll(logs, process, polled),
+            ClientEvent::Mirror(event) => self.on_mirror_event(world, logs, process, &event.kind),
+            _ => {}
+        }
+    }
+
+    pub fn on_exit(&mut self, process: &str, at: SimTime) {
+        self.processings.retain(|it| it.process != process || it.done_at <= at);
+    }
+
+    fn on_poll(&mut self, logs: &Logs, process: &str, polled: &Polled) {
+        for (count, record) in (1..).zip(&polled.records) {
+            let value =
+                format!("{}-{}", self.producers[record.message.client as usize], record.message.number);
+            self.processings.push(Processing {
+                process: process.to_owned(),
+                record: logs.latest_at(&polled.partition, record.offset, |it| it.value == value),
+                done_at: SimTime(polled.processing_from.0 + count * polled.per_record.0),
+            });
+        }
+    }
+
+    fn on_mirror_event(&mut self, world: &World, logs: &Logs, process: &str, event: &MirrorEventKind) {
+        match event {
+            MirrorEventKind::Copied { source, target, base_offset, receipt, records } => {
+                for (offset, message) in (*base_offset..).zip(records.iter()) {
+                    self.acknowledged.push(Acknowledged {
+                        producer: process.to_owned(),
+                        topic: target.topic.to_string(),
+                        value: None,
+                        record: Some(acknowledged_record(world, logs, target, offset, receipt)),
+                    });
+                    self.reach(source, message.number as i64 + 1);
+                }
+            }
+            MirrorEventKind::SourceReset { source, to, .. } => self.reach(source, *to),
+            _ => {}
+        }
+    }
+
+    fn reach(&mut self, source: &TopicPartition, position: i64) {
+        let highest = self.mirror_positions.entry(source.clone()).or_default();
+        *highest = position.max(*highest);
+    }
+}
+
+/// Returns the record that the acknowledging broker has at an offset, or had there last.
+fn acknowledged_record(
+    world: &World,
+    logs: &Logs,
+    partition: &TopicPartition,
+    offset: i64,
+    receipt: &Receipt,
+) -> RecordId {
+    let name = format!("broker-{}", receipt.broker);
+    logs.latest_at(partition, offset, |it| it.nodes.iter().any(|node| world.name(*node).ends_with(&name)))
+}

@@ -1,0 +1,248 @@
+//! A naive judge of the counts in a run's report.
+//!
+//! It shares no code with the checkers or the observer. `logs` reads the brokers' files and keeps every record, and
+//! `clients` keeps every acknowledgement and poll. `truth` counts them one by one, and lists what it cannot decide.
+//! The numbers of the JSON report must agree, for each scenario that `generator` draws.
+//!
+//! `COUNT_DRAWS` is the number of draws, or a range such as `17..18`. The totals are printed with `--nocapture`.
+
+mod clients;
+mod generator;
+mod logs;
+mod reported;
+mod truth;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+
+use rayon::prelude::*;
+use serde_json::Value;
+use sim::runner::script::Script;
+use sim::runner::{self, RunOptions, ScenarioRunner};
+use wire::TopicPartition;
+use world::{ProcEvent, SimEvent, SimEventKind, World};
+
+use clients::Clients;
+use generator::Plan;
+use logs::Logs;
+use reported::Reported;
+use truth::{Doubt, Evidence, Key, Truth};
+
+const DEFAULT_DRAWS: Range<u64> = 0..64;
+
+/// Each of these must be above 0 for certain in [`MIN_OCCURRENCES`] draws, or the generator has stopped reaching it.
+const MUST_OCCUR: [&str; 13] = [
+    "ledger.present",
+    "ledger.lost",
+    "ledger.removed.retention",
+    "ledger.removed.compaction",
+    "ledger.removed.deletion",
+    "ledger.unread.skipped",
+    "ledger.unread.expired",
+    "ledger.unread.deleted",
+    "clients.duplicated",
+    "group.reprocessed",
+    "mirror.copied",
+    "mirror.behind",
+    "mirror.duplicated",
+];
+
+const MIN_OCCURRENCES: usize = 2;
+
+/// The share of all numbers that must have exactly one right value.
+const MIN_DECIDED_PERCENT: usize = 85;
+
+/// What the judge has seen of a run.
+#[derive(Default)]
+struct Witness {
+    logs: Logs,
+    clients: Clients,
+    committed: BTreeMap<String, BTreeMap<TopicPartition, i64>>,
+}
+
+impl Witness {
+    fn on_event(&mut self, world: &World, event: &SimEvent) {
+        let Some(proc) = event.proc else { return };
+        let name = world.name(proc);
+        match &event.kind {
+            SimEventKind::Node(event) => self.logs.on_event(world, proc, event),
+            SimEventKind::Client(event) => self.clients.on_event(world, &self.logs, name, event),
+            SimEventKind::Proc(ProcEvent::Wiped) => self.logs.on_wipe(proc),
+            SimEventKind::Proc(change) if change.ends_client() => self.clients.on_exit(name, event.at),
+            _ => {}
+        }
+    }
+
+    fn finish(&mut self, world: &World, groups: &[&str]) {
+        self.logs.finish(world);
+        self.clients.processings.retain(|processing| processing.done_at <= world.now());
+
+        for group in groups {
+            let coordinators = world.procs().filter_map(|proc| world.node_view(proc)?.group(group));
+            if let Some((_, view)) = coordinators.max_by_key(|(epoch, _)| *epoch) {
+                let offsets = view.committed.iter().map(|(partition, offset)| (partition.clone(), *offset));
+                self.committed.insert(group.to_string(), offsets.collect());
+            }
+        }
+    }
+}
+
+/// Connects a [`Witness`] to a run, and adds no steps.
+struct Watch {
+    witness: Arc<Mutex<Witness>>,
+    groups: Vec<&'static str>,
+}
+
+impl Script for Watch {
+    fn before_run(&mut self, runner: &mut ScenarioRunner) {
+        self.witness.lock().unwrap().clients.producers = runner.scenario.producer_names();
+        let witness = self.witness.clone();
+        runner.observer.listener =
+            Some(Arc::new(move |world, event| witness.lock().unwrap().on_event(world, event)));
+    }
+
+    fn after_run(&mut self, _: &ScenarioRunner, world: &World) {
+        self.witness.lock().unwrap().finish(world, &self.groups);
+    }
+}
+
+/// Runs a scenario. Returns its JSON report, and the right counts.
+fn run(plan: &Plan, seed: u64) -> Result<(Value, Truth), String> {
+    let file = scenario::parse(Path::new("draw.json"), plan.document.to_string());
+    let scenario = file.and_then(|file| file.variant(None)).map_err(|error| error.to_string())?;
+    let witness = Arc::new(Mutex::new(Witness::default()));
+    let watch =
+        Watch { witness: witness.clone(), groups: plan.groups.iter().map(|group| group.name).collect() };
+    let options = RunOptions { script: Some(Arc::new(Mutex::new(watch))), ..RunOptions::of_seed(seed) };
+    let outcome = runner::run(&scenario, &options).map_err(|error| error.to_string())?;
+
+    let Witness { logs, clients, committed } = &*witness.lock().unwrap();
+    let truth = Truth::of(&Evidence { plan, logs, clients, committed });
+    Ok((reports::json::document(&outcome.report), truth))
+}
+
+/// The result of one draw.
+#[derive(Default)]
+struct Judgement {
+    /// The kind of each wrong number, and a line about it.
+    errors: Vec<(String, String)>,
+    doubts: BTreeSet<Doubt>,
+    /// The kinds of numbers that are above 0 for certain.
+    occurred: BTreeSet<String>,
+    numbers: usize,
+    decided: usize,
+}
+
+impl Judgement {
+    fn of(plan: &Plan, report: &Value, truth: &Truth) -> Judgement {
+        let reported = Reported::of(report);
+        let partitions = report["partitions"].as_object().unwrap();
+        let has_all_leaders = !partitions.is_empty() && partitions.values().all(|it| it["log_end"].is_i64());
+        let mut judgement = Judgement::default();
+        let keys: BTreeSet<&Key> = truth.0.keys().chain(reported.0.keys()).collect();
+        for key @ (kind, subject) in keys {
+            let count = truth.0.get(key).cloned().unwrap_or_default();
+            let range = count.certain..=count.certain + count.doubts.len() as u64;
+            judgement.numbers += 1;
+            judgement.decided += usize::from(count.doubts.is_empty());
+            judgement.doubts.extend(&count.doubts);
+            judgement.occurred.extend((count.certain > 0).then(|| kind.clone()));
+
+            let is_reported = !kind.starts_with("ledger.unread.") || report["ledger"]["unread"].is_array();
+            match reported.number(kind, subject) {
+                Some(number) if is_reported && !range.contains(&number) => {
+                    judgement
+                        .errors
+                        .push((kind.clone(), format!("{subject}: reported {number}, counted {range:?}")));
+                }
+                Some(_) => {}
+                None if has_all_leaders => {
+                    judgement
+                        .errors
+                        .push((kind.clone(), format!("{subject}: not reported, counted {range:?}")));
+                }
+                None => {
+                    judgement.doubts.insert(Doubt::NoLeader);
+                }
+            }
+        }
+
+        // Where the judge allows a range, the report must still choose one value.
+        for group in &plan.groups {
+            let in_ledger =
+                reported.number("ledger.missed", &format!("group {} of {}", group.name, group.topic));
+            let in_group = reported.number("group.missed", group.name);
+            if let Some((in_ledger, in_group)) = in_ledger.zip(in_group).filter(|(one, other)| one != other) {
+                let line = format!("{}: {in_ledger} in the ledger, {in_group} in the group", group.name);
+                judgement.errors.push(("two counts of missed".to_owned(), line));
+            }
+        }
+        judgement
+    }
+}
+
+/// Judges a draw, whose number is also its seed. Prints it if it is rejected.
+fn judge(number: u64) -> Judgement {
+    let plan = generator::draw(number);
+    let judgement = match run(&plan, number) {
+        Ok((report, truth)) => Judgement::of(&plan, &report, &truth),
+        Err(error) => Judgement { errors: vec![("no report".to_owned(), error)], ..Judgement::default() },
+    };
+
+    if !judgement.errors.is_empty() {
+        let lines: Vec<String> =
+            judgement.errors.iter().map(|(kind, line)| format!("  {kind}, {line}")).collect();
+        let repeat = format!("`highwater run draw.json --seed {number} --json` repeats it with this file:");
+        eprintln!("draw {number} is rejected:\n{}\n{repeat}\n{}", lines.join("\n"), plan.document);
+    }
+    judgement
+}
+
+fn numbers() -> Range<u64> {
+    let Some(text) = std::env::var_os("COUNT_DRAWS") else { return DEFAULT_DRAWS };
+    let text = text.to_str().unwrap();
+    let (first, end) = text.split_once("..").unwrap_or(("0", text));
+    first.parse().unwrap()..end.parse().unwrap()
+}
+
+/// Returns in how many of the sets each item is.
+fn tally<T: Ord>(sets: impl Iterator<Item = BTreeSet<T>>) -> BTreeMap<T, usize> {
+    let mut counts = BTreeMap::new();
+    sets.flatten().for_each(|item| *counts.entry(item).or_default() += 1);
+    counts
+}
+
+#[test]
+fn reports_agree_with_the_judge() {
+    let judgements: Vec<Judgement> = numbers().into_par_iter().map(judge).collect();
+
+    let rejected: Vec<u64> = numbers()
+        .zip(&judgements)
+        .filter(|(_, it)| !it.errors.is_empty())
+        .map(|(number, _)| number)
+        .collect();
+    let errors = tally(judgements.iter().map(|it| it.errors.iter().map(|(kind, _)| kind).collect()));
+    let doubts = tally(judgements.iter().map(|it| it.doubts.clone()));
+    let occurred = tally(judgements.iter().map(|it| it.occurred.clone()));
+    let with_doubt = judgements.iter().filter(|it| !it.doubts.is_empty()).count();
+    let all: usize = judgements.iter().map(|it| it.numbers).sum();
+    let decided: usize = judgements.iter().map(|it| it.decided).sum();
+    eprintln!(
+        "{} draws, with {all} numbers, of which {decided} have exactly one right value",
+        judgements.len()
+    );
+    eprintln!("{} draws are rejected: {errors:#?}", rejected.len());
+    eprintln!("{with_doubt} draws have an undecided number: {doubts:#?}");
+    eprintln!("draws in which a number is above 0: {occurred:#?}");
+
+    // A short range of draws serves to repeat a rejection, and need not reach everything.
+    if numbers().start == 0 && numbers().end >= DEFAULT_DRAWS.end {
+        let is_rare = |kind: &&str| occurred.get(*kind).is_none_or(|draws| *draws < MIN_OCCURRENCES);
+        let rare: Vec<&str> = MUST_OCCUR.into_iter().filter(is_rare).collect();
+        assert!(rare.is_empty(), "too few draws have {rare:?}");
+        assert!(decided * 100 >= all * MIN_DECIDED_PERCENT, "too few numbers are decided");
+    }
+    assert!(rejected.is_empty(), "these draws are rejected: {rejected:?}");
+}

@@ -1,0 +1,297 @@
+//! The right counts of a run, from the records and from what the clients were told.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use wire::TopicPartition;
+
+use super::clients::{Acknowledged, Clients};
+use super::generator::{COPIER, COPY, GroupPlan, INPUT, MIRROR, OUTPUT, Plan};
+use super::logs::{Fate, Logs, RecordId, Stored, Visibility};
+
+const DELETED: &str = "ledger.removed.deletion";
+const LOST: &str = "ledger.lost";
+const UNCHECKED: &str = "ledger.unchecked";
+
+/// The cases that the judge cannot decide. Each widens a count by the messages that it concerns, and no further.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Doubt {
+    /// No broker has confirmed a message's offset, as with `acks=0`. The ledger need not check the message if its
+    /// topic has removed records, and a mirror's `missing` need not include it.
+    NoOffset,
+    /// The partition has no leader at the end. A disk has its records, but Kafka may never serve them again.
+    NoLeader,
+    /// Compaction took a record, and then a deletion or an election took its offset. Only a read in between could tell.
+    CompactedThenGone,
+    /// One of two equal records has left the log, perhaps before anybody compared them.
+    DuplicateIsGone,
+    /// A copy is matched by value, and its source has two records with that value.
+    EqualSources,
+    /// A record's transaction has no marker.
+    OpenTransaction,
+    /// A record had a copy on the mirror's target, and the record or the copy is gone.
+    MirroredRecordIsGone,
+    /// The mirror has been beyond this offset, in records that are gone. Its next fetch decides where it goes on.
+    MirrorPosition,
+}
+
+/// The kind of a number, such as `ledger.lost`, and whom it is about.
+pub type Key = (String, String);
+
+/// The range in which a number of the report must be.
+#[derive(Clone, Debug, Default)]
+pub struct Count {
+    pub certain: u64,
+    /// One entry for each further message that the number may include.
+    pub doubts: Vec<Doubt>,
+}
+
+/// A number without an entry must be 0.
+#[derive(Default)]
+pub struct Truth(pub BTreeMap<Key, Count>);
+
+/// Everything that is known at the end of a run.
+pub struct Evidence<'a> {
+    pub plan: &'a Plan,
+    pub logs: &'a Logs,
+    pub clients: &'a Clients,
+    /// The offsets that the coordinator has for each group, if it runs.
+    pub committed: &'a BTreeMap<String, BTreeMap<TopicPartition, i64>>,
+}
+
+impl Truth {
+    pub fn of(evidence: &Evidence<'_>) -> Truth {
+        let mut truth = Truth::default();
+        for message in &evidence.clients.acknowledged {
+            truth.count_message(evidence, message);
+        }
+        truth.count_duplicates(evidence);
+        for group in &evidence.plan.groups {
+            truth.count_group(evidence, group);
+        }
+        if evidence.plan.has_mirror {
+            for (id, record) in evidence.logs.of_topic(INPUT) {
+                truth.count_mirrored(evidence, id, record);
+            }
+        }
+        truth
+    }
+
+    /// Adds one to a number: for certain, or perhaps if there is a doubt.
+    fn add(&mut self, kind: &str, subject: &str, doubt: Option<Doubt>) {
+        let count = self.0.entry((kind.to_owned(), subject.to_owned())).or_default();
+        match doubt {
+            None => count.certain += 1,
+            Some(doubt) => count.doubts.push(doubt),
+        }
+    }
+
+    fn count_message(&mut self, evidence: &Evidence<'_>, message: &Acknowledged) {
+        let logs = evidence.logs;
+
+        // Any record with the value makes a message present. Otherwise it shares the fate of its acknowledged record.
+        let with_value: Vec<&Stored> = logs
+            .of_topic(&message.topic)
+            .map(|(_, record)| record)
+            .filter(|record| Some(&record.value) == message.value.as_ref())
+            .collect();
+        let present = with_value.iter().copied().find(|record| record.fate == Fate::Present);
+        let record = present.or(message.record.map(|id| &logs.records[id])).or(with_value.last().copied());
+        let fate = record.map_or(Fate::Lost, |record| record.fate);
+
+        let state = match fate {
+            Fate::Present => "ledger.present",
+            Fate::Expired => "ledger.removed.retention",
+            Fate::Compacted => "ledger.removed.compaction",
+            Fate::Deleted => DELETED,
+            Fate::Lost => LOST,
+        };
+        let in_topic = |has: &dyn Fn(&Stored) -> bool| logs.of_topic(&message.topic).any(|(_, it)| has(it));
+        let may_be_removed = |it: &Stored| evidence.plan.has_compaction || it.fate == Fate::Expired;
+        let is_absent_without_offset = message.record.is_none() && fate != Fate::Present;
+        let (states, doubt) = match record {
+            Some(record) if is_leaderless(logs, record) => (vec![UNCHECKED, LOST], Some(Doubt::NoLeader)),
+            _ if is_absent_without_offset && in_topic(&|it| it.fate == Fate::Deleted) => {
+                (vec![state, UNCHECKED, DELETED], Some(Doubt::NoOffset))
+            }
+            _ if is_absent_without_offset
+                && in_topic(&|it| may_be_removed(it) || is_leaderless(logs, it)) =>
+            {
+                (vec![state, UNCHECKED], Some(Doubt::NoOffset))
+            }
+            Some(record) if fate == Fate::Compacted => {
+                let is_cut_off = logs.is_cut_off(record);
+                let has_no_leader = !is_cut_off && !logs.led.contains(&record.partition_id());
+                let others = [(DELETED, is_cut_off), (LOST, record.is_disowned), (UNCHECKED, has_no_leader)];
+                let others: Vec<&str> =
+                    others.into_iter().filter(|(_, applies)| *applies).map(|(it, _)| it).collect();
+                let doubt = if has_no_leader { Doubt::NoLeader } else { Doubt::CompactedThenGone };
+                ([&[state], &others[..]].concat(), (!others.is_empty()).then_some(doubt))
+            }
+            _ => (vec![state], None),
+        };
+        // `state` may be one of the alternatives too.
+        let states = BTreeSet::from_iter(states);
+
+        let account = format!("{} to {}", message.producer, message.topic);
+        for subject in [account.as_str(), "total"] {
+            self.add("ledger.acknowledged", subject, None);
+            states.iter().for_each(|state| self.add(state, subject, doubt));
+        }
+    }
+
+    /// Counts the copies beyond the first, for the plain producers, the copier and the mirror.
+    fn count_duplicates(&mut self, evidence: &Evidence<'_>) {
+        let logs = evidence.logs;
+        for topic in [INPUT, OUTPUT, COPY] {
+            let mut by_value: BTreeMap<&str, Vec<&Stored>> = BTreeMap::new();
+            for (_, record) in
+                logs.of_topic(topic).filter(|(_, it)| logs.visibility(it) != Visibility::Aborted)
+            {
+                by_value.entry(&record.value).or_default().push(record);
+            }
+
+            for (value, records) in by_value.into_iter().filter(|(_, records)| records.len() > 1) {
+                let producer = value.split_once('-').unwrap().0;
+                let (kind, subject) = match topic {
+                    INPUT => ("clients.duplicated", producer),
+                    OUTPUT => ("clients.duplicated", COPIER),
+                    _ => ("mirror.duplicated", MIRROR),
+                };
+                let is_readable = |it: &&&Stored| {
+                    it.fate == Fate::Present
+                        && !is_leaderless(logs, it)
+                        && logs.visibility(it) == Visibility::Committed
+                };
+                let in_log = records.iter().filter(is_readable).count().saturating_sub(1);
+                let ever = records.iter().filter(|it| it.is_repeat).count().min(records.len() - 1);
+                let has_equal_sources =
+                    topic != INPUT && logs.of_topic(INPUT).filter(|(_, it)| it.value == value).count() > 1;
+
+                (0..in_log)
+                    .for_each(|_| self.add(kind, subject, has_equal_sources.then_some(Doubt::EqualSources)));
+                (in_log..ever).for_each(|_| self.add(kind, subject, Some(Doubt::DuplicateIsGone)));
+                if topic == OUTPUT && has_equal_sources {
+                    // The copier has passed the producer's duplicate on, so the output has extra copies of its message too.
+                    (0..ever).for_each(|_| self.add(kind, producer, Some(Doubt::EqualSources)));
+                }
+            }
+        }
+    }
+
+    fn count_group(&mut self, evidence: &Evidence<'_>, group: &GroupPlan) {
+        let mut times_processed: BTreeMap<RecordId, u64> = BTreeMap::new();
+        let is_member = |process: &str| process.split('.').next() == Some(group.client);
+        for processing in evidence.clients.processings.iter().filter(|it| is_member(&it.process)) {
+            *times_processed.entry(processing.record).or_default() += 1;
+        }
+        for times in times_processed.values() {
+            (0..*times).for_each(|_| self.add("group.processed", group.name, None));
+            (1..*times).for_each(|_| self.add("group.reprocessed", group.name, None));
+        }
+
+        let logs = evidence.logs;
+        let committed = evidence.committed.get(group.name);
+        for (_, record) in logs.of_topic(group.topic).filter(|(id, _)| !times_processed.contains_key(id)) {
+            let mut doubt = match logs.visibility(record) {
+                Visibility::Committed => None,
+                Visibility::Aborted => continue,
+                Visibility::Open => Some(Doubt::OpenTransaction),
+            };
+            let is_passed =
+                committed.and_then(|it| it.get(&record.partition)).is_some_and(|it| record.offset < *it);
+            let reason = match record.fate {
+                Fate::Present if committed.is_none() || is_passed && is_leaderless(logs, record) => {
+                    doubt = Some(Doubt::NoLeader);
+                    "skipped"
+                }
+                Fate::Present if is_passed => "skipped",
+                Fate::Expired => "expired",
+                Fate::Deleted => "deleted",
+                Fate::Compacted if logs.is_cut_off(record) => {
+                    doubt = Some(Doubt::CompactedThenGone);
+                    "deleted"
+                }
+                Fate::Present | Fate::Compacted | Fate::Lost => continue,
+            };
+
+            let reader = format!("group {} of {}", group.name, group.topic);
+            self.add(&format!("ledger.unread.{reason}"), &reader, doubt);
+            if reason != "deleted" {
+                self.add("group.missed", group.name, doubt);
+                self.add("ledger.missed", &reader, doubt);
+            }
+        }
+    }
+
+    /// Counts one record of the mirror's source.
+    fn count_mirrored(&mut self, evidence: &Evidence<'_>, id: RecordId, record: &Stored) {
+        let logs = evidence.logs;
+        let copies = copies_of(logs, record);
+        let is_acknowledged = evidence.clients.acknowledged.iter().any(|it| it.record == Some(id));
+        let mut add_all = |kinds: &[&str], doubt: Option<Doubt>| {
+            for kind in kinds {
+                match *kind {
+                    "mirror.missing" if !is_acknowledged => self.add(kind, MIRROR, Some(Doubt::NoOffset)),
+                    _ if kind.starts_with("mirror.") => self.add(kind, MIRROR, doubt),
+                    _ => self.add(kind, &format!("mirror {MIRROR} of {INPUT}"), doubt),
+                }
+            }
+        };
+        let deleted = &["mirror.missing", "mirror.missed", "ledger.missed", "ledger.unread.deleted"];
+        let uncopied: &[&str] = match record.fate {
+            Fate::Present => &["mirror.missing", "mirror.behind", "ledger.unread.skipped"],
+            Fate::Expired => &["mirror.missing", "mirror.missed", "ledger.missed", "ledger.unread.expired"],
+            Fate::Deleted => deleted,
+            Fate::Compacted if logs.is_cut_off(record) => deleted,
+            Fate::Compacted | Fate::Lost => &[],
+        };
+
+        let has_equal = logs.of_topic(INPUT).any(|(other, it)| other != id && it.value == record.value);
+        let is_open = copies.iter().any(|copy| logs.visibility(copy) == Visibility::Open);
+        let has_copy = copies.iter().any(|copy| copy.fate == Fate::Present);
+        if has_equal && !copies.is_empty() || is_open {
+            let doubt = Some(if is_open { Doubt::OpenTransaction } else { Doubt::EqualSources });
+            add_all(&["mirror.copied"], doubt);
+            add_all(uncopied, doubt);
+        } else if has_copy {
+            add_all(
+                &["mirror.copied"],
+                (record.fate != Fate::Present).then_some(Doubt::MirroredRecordIsGone),
+            );
+        } else if copies.iter().any(|copy| copy.fate != Fate::Lost) {
+            // The target has removed the copy on purpose, so the record was not "never copied".
+            add_all(&["mirror.copied", "mirror.missing"], Some(Doubt::MirroredRecordIsGone));
+        } else if !copies.is_empty() {
+            add_all(&["mirror.copied"], Some(Doubt::MirroredRecordIsGone));
+            add_all(uncopied, Some(Doubt::MirroredRecordIsGone));
+        } else if record.fate != Fate::Present {
+            add_all(uncopied, (record.fate == Fate::Compacted).then_some(Doubt::CompactedThenGone));
+        } else {
+            // A mirror copies in order, so it has skipped a record for good if it has copied a later one.
+            let is_later =
+                |it: &Stored| it.partition_id() == record.partition_id() && it.offset > record.offset;
+            let is_skipped = logs
+                .of_topic(INPUT)
+                .any(|(_, it)| is_later(it) && it.fate == Fate::Present && !copies_of(logs, it).is_empty());
+            let furthest = evidence.clients.mirror_positions.get(&record.partition);
+            add_all(&["mirror.missing"], None);
+            if is_skipped {
+                add_all(&["ledger.unread.skipped"], None);
+            } else if furthest.is_none_or(|position| *position <= record.offset) {
+                add_all(&["mirror.behind"], None);
+            } else {
+                add_all(&["mirror.behind", "ledger.unread.skipped"], Some(Doubt::MirrorPosition));
+            }
+        }
+    }
+}
+
+/// Returns the records of the mirror's target that have the value of a record, and are not aborted.
+fn copies_of<'a>(logs: &'a Logs, record: &Stored) -> Vec<&'a Stored> {
+    let copies = logs.of_topic(COPY).map(|(_, copy)| copy);
+    copies.filter(|copy| copy.value == record.value && logs.visibility(copy) != Visibility::Aborted).collect()
+}
+
+fn is_leaderless(logs: &Logs, record: &Stored) -> bool {
+    record.fate == Fate::Present && !logs.led.contains(&record.partition_id())
+}
