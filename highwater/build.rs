@@ -7,34 +7,10 @@
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
-/// The crates whose manifests and `src` directories are hashed.
-const CRATES: [&str; 23] = [
-    "crates/allocator",
-    "crates/apache",
-    "broker-core",
-    "crates/client",
-    "crates/codecs",
-    "crates/control",
-    "highwater",
-    "crates/import",
-    "crates/live",
-    "crates/play",
-    "crates/render",
-    "reports",
-    "crates/server",
-    "crates/shell",
-    "sim",
-    "sim/checkers",
-    "sim/history",
-    "sim/scenario",
-    "sim/search",
-    "sim/story",
-    "sim/world",
-    "crates/supervisor",
-    "crates/wire",
-];
+/// The folders whose crates belong to the workspace, but not to the program.
+const NOT_IN_THE_PROGRAM: [&str; 2] = ["examples/", "tests/"];
 /// Files with other extensions, such as editor backups, are ignored.
-const EXTENSIONS: [&str; 4] = ["rs", "txt", "toml", "lock"];
+const EXTENSIONS: [&str; 5] = ["rs", "txt", "json", "toml", "lock"];
 
 fn main() -> io::Result<()> {
     let package = PathBuf::from(
@@ -44,7 +20,9 @@ fn main() -> io::Result<()> {
         .ancestors()
         .find(|dir| dir.join("broker-core").is_dir())
         .expect("the package is inside the workspace");
-    let crate_paths = CRATES.iter().flat_map(|name| [format!("{name}/Cargo.toml"), format!("{name}/src")]);
+
+    let crates = crates(root)?;
+    let crate_paths = crates.iter().flat_map(|name| [format!("{name}/Cargo.toml"), format!("{name}/src")]);
     let mut files = Vec::new();
     for name in crate_paths.chain(["Cargo.toml".to_owned(), "Cargo.lock".to_owned()]) {
         // Cargo resolves this from the package, so a copy of the checkout keeps its cache.
@@ -53,6 +31,7 @@ fn main() -> io::Result<()> {
         collect(root, name, &mut files)?;
     }
     files.sort();
+
     // FNV-1a. Carriage returns are left out, since git may add them in a checkout.
     let mut hash = 0xcbf2_9ce4_8422_2325_u64;
     for name in &files {
@@ -65,6 +44,29 @@ fn main() -> io::Result<()> {
     }
     println!("cargo::rustc-env=HIGHWATER_BUILD={hash:016x}");
     Ok(())
+}
+
+/// Returns the folders of the program's crates, from `members` in the workspace's manifest.
+fn crates(root: &Path) -> io::Result<Vec<String>> {
+    let manifest = fs::read_to_string(root.join("Cargo.toml"))?;
+    let (_, rest) = manifest.split_once("\nmembers = [").expect("the workspace lists its members");
+    let (list, _) = rest.split_once(']').expect("the list of members ends");
+    let members = list.split('"').skip(1).step_by(2);
+
+    let mut folders = Vec::new();
+    for member in members.filter(|member| !NOT_IN_THE_PROGRAM.iter().any(|it| member.starts_with(it))) {
+        let Some(parent) = member.strip_suffix("/*") else {
+            folders.push(member.to_owned());
+            continue;
+        };
+        for entry in fs::read_dir(root.join(parent))? {
+            let folder = format!("{parent}/{}", entry?.file_name().to_string_lossy());
+            if root.join(&folder).join("Cargo.toml").is_file() {
+                folders.push(folder);
+            }
+        }
+    }
+    Ok(folders)
 }
 
 /// Adds the source files at or below `name`, a path relative to `root`.
