@@ -183,6 +183,29 @@ fn a_page_has_the_films_of_all_its_runs() {
     assert_eq!(std::fs::read_to_string(folder.join("lab.json")).unwrap(), LAB);
 }
 
+/// The films of the page's tests were written by earlier builds.
+#[test]
+fn stored_films_are_read_with_all_keys_of_their_facts() {
+    let mut facts = 0;
+    for entry in Path::new(env!("CARGO_MANIFEST_DIR")).join("../page/test/films").read_dir().unwrap() {
+        let packed = std::fs::read(entry.unwrap().path()).unwrap();
+        let bytes = codecs::StdCodecs.decompress(Compression::Gzip, &packed, 1 << 28).unwrap();
+        let text = String::from_utf8(bytes).unwrap();
+        let stored: Value = serde_json::from_str(&text).unwrap();
+        let read = history::film::format::Document::parse(&text).unwrap().facts;
+
+        for (stored, read) in stored["facts"].as_array().unwrap().iter().zip(read) {
+            let read = serde_json::to_value(read).unwrap();
+            let is_for_the_page = |key: &str| matches!(key, "frame" | "tone");
+            for (key, value) in stored.as_object().unwrap().iter().filter(|(key, _)| !is_for_the_page(key)) {
+                assert_eq!(&read[key], value, "{key} of {stored}");
+            }
+            facts += 1;
+        }
+    }
+    assert!(facts > 500, "only {facts} facts were compared");
+}
+
 #[test]
 fn a_film_of_an_earlier_build_becomes_a_page() {
     let folder = folder("old-film");

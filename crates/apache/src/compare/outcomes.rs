@@ -155,7 +155,9 @@ impl Outcomes {
 
     fn add_halts(&mut self, film: &Film) {
         for fact in &film.facts {
-            if let (Kind::Process { event, state: "halted" }, Some(proc)) = (&fact.kind, fact.proc) {
+            if let (Kind::Process { event, state }, Some(proc)) = (&fact.kind, fact.proc)
+                && state == "halted"
+            {
                 self.set(Subject::Halt(film.processes[proc as usize].to_string()), "halts", event);
             }
         }

@@ -159,17 +159,15 @@ impl Film {
             (None, Some(proc)) => self.processes.get(proc as usize).map(|name| &**name),
             (None, None) => None,
         };
-        let kind = fact.kind.clone();
         format::Fact {
             at: self.micros(fact.at),
-            kind_name: (&kind).into(),
             who: source.unwrap_or_default().to_owned(),
             cluster: self.cluster_name(fact.cluster),
             cause: fact.cause,
             frame: fact.frame,
             text: line.map(|line| line.text.clone()),
             tone: line.and_then(|line| tone(line.tone)),
-            kind,
+            kind: fact.kind.clone(),
         }
     }
 

@@ -156,5 +156,5 @@ pub(super) fn process(event: &ProcEvent) -> Kind {
         ProcEvent::Wiped => ("wiped", "down"),
         ProcEvent::Restored { .. } => ("restored", "down"),
     };
-    Kind::Process { event: event.to_owned(), state }
+    Kind::Process { event: event.to_owned(), state: state.to_owned() }
 }

@@ -1,6 +1,6 @@
 //! The document of a film, for writing and for reading. `docs/film.md` describes it, and `page/src/film/format.ts` reads it.
 //!
-//! The names and the order of the fields are a public interface. `None` is written as `null` unless a field says otherwise.
+//! The names of the fields are a public interface. `None` is written as `null` unless a field says otherwise.
 //! Keys that earlier builds did not write are optional, and those that only the page needs are not read.
 
 use std::collections::BTreeMap;
@@ -9,7 +9,7 @@ use broker_core::event::ConfigResource;
 pub use checkers::handling::{Action, DependencyFault};
 pub use checkers::program::Mistake;
 use serde::de::IgnoredAny;
-use serde::{Deserialize, Serialize, Serializer};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Map, Value};
 
 pub use super::read::FilmError;
@@ -369,26 +369,23 @@ pub struct Voters {
     pub voters: Vec<i32>,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, Deserialize)]
 pub struct Fact {
     pub at: Micros,
-    /// The name of `kind`. It is a field of its own because other keys follow it before those of the kind.
-    #[serde(rename = "kind")]
-    pub(super) kind_name: &'static str,
-    #[serde(skip_serializing_if = "String::is_empty")]
+    #[serde(flatten)]
+    pub kind: Kind,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     pub who: String,
-    #[serde(skip_serializing_if = "String::is_empty")]
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     pub cluster: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cause: Option<usize>,
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
     pub frame: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub text: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
     pub tone: Option<&'static str>,
-    #[serde(flatten)]
-    pub kind: Kind,
 }
 
 impl Fact {
@@ -399,9 +396,10 @@ impl Fact {
 }
 
 /// The keys that depend on the kind of a fact. The name of a variant is the value of `kind`.
-#[derive(Clone, Debug, PartialEq, Serialize, strum::IntoStaticStr)]
-#[serde(untagged)]
-#[strum(serialize_all = "lowercase")]
+///
+/// A key that no sentence depends on has a default, so an earlier film may lack it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "lowercase")]
 pub enum Kind {
     Step {
         verb: String,
@@ -418,13 +416,15 @@ pub enum Kind {
     },
     Process {
         event: String,
-        state: &'static str,
+        #[serde(default)]
+        state: String,
     },
     Disk,
     Clock,
     Partition {
         partition: usize,
         leader: i32,
+        #[serde(default)]
         epoch: i32,
         replicas: Vec<i32>,
         isr: Vec<i32>,
@@ -433,18 +433,23 @@ pub enum Kind {
     },
     Leads {
         partition: usize,
+        #[serde(default)]
         epoch: i32,
+        #[serde(default)]
         offset: i64,
     },
     Follows {
         partition: usize,
+        #[serde(default)]
         epoch: i32,
         leader: i32,
     },
     Truncated {
         partition: usize,
+        #[serde(default)]
         from: i64,
         to: i64,
+        #[serde(default)]
         watermark: i64,
     },
     Topic {
@@ -452,7 +457,7 @@ pub enum Kind {
         exists: bool,
     },
     Setting {
-        #[serde(serialize_with = "as_text")]
+        #[serde(serialize_with = "as_text", deserialize_with = "resource_from_text")]
         resource: ConfigResource,
         name: String,
         value: Option<String>,
@@ -469,6 +474,7 @@ pub enum Kind {
     },
     Registered {
         broker: i32,
+        #[serde(default)]
         clean: bool,
     },
     Leaving {
@@ -476,15 +482,19 @@ pub enum Kind {
     },
     Controller {
         active: bool,
+        #[serde(default)]
         epoch: i32,
     },
     Elected {
+        #[serde(default)]
         epoch: i32,
+        #[serde(default)]
         votes: Vec<i32>,
     },
     Group {
         group: String,
         state: String,
+        #[serde(default)]
         generation: i32,
     },
     Joined {
@@ -500,16 +510,20 @@ pub enum Kind {
     },
     Assigned {
         group: String,
+        #[serde(default)]
         generation: i32,
         members: Vec<Member>,
     },
     Owns {
         partitions: Vec<usize>,
+        #[serde(default)]
         lost: bool,
     },
     Position {
         partition: usize,
+        #[serde(default)]
         from: i64,
+        #[serde(default)]
         to: i64,
     },
     Transaction {
@@ -518,17 +532,21 @@ pub enum Kind {
     },
     Acknowledged {
         partition: Option<u32>,
+        #[serde(default)]
         count: u64,
+        #[serde(default)]
         since: Micros,
     },
     /// A `Line` about a failed authentication, which a story tells apart. It is never written.
     LoginFailed,
-    /// A kind that only the page needs, or that a later build has added. It is never written.
+    /// A kind that a later build has added. It is never written.
+    #[serde(other)]
     Unread,
 }
 
 /// The reason for a change of a partition. Films have these names.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, strum::EnumString)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::EnumString)]
+#[serde(from = "String")]
 pub enum Reason {
     BrokerFenced,
     BrokerUnfenced,
@@ -555,6 +573,17 @@ impl From<String> for Reason {
 
 fn as_text<S: Serializer>(resource: &ConfigResource, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.collect_str(resource)
+}
+
+/// Reads the resource of a setting, which a film has as `topic orders`, `broker 1` or `broker default`.
+fn resource_from_text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ConfigResource, D::Error> {
+    let text = String::deserialize(deserializer)?;
+    Ok(match text.split_once(' ') {
+        Some(("topic", topic)) => ConfigResource::Topic(topic.into()),
+        Some(("broker", "default")) => ConfigResource::BrokerDefault,
+        Some(("broker", id)) => ConfigResource::Broker(id.to_owned()),
+        _ => ConfigResource::Other(text),
+    })
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

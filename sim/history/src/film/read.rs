@@ -1,9 +1,7 @@
 //! Reads the document of a film, of this or an earlier build. The file may be damaged or hostile.
 
-use broker_core::event::ConfigResource;
-use serde::de::{DeserializeOwned, Error};
-use serde::{Deserialize, Deserializer};
-use serde_json::{Map, Value};
+use serde::de::Error;
+use serde_json::Value;
 
 use super::format::{Columns, Document, FORMAT, Fact, Kind, Micros, Trace};
 
@@ -161,104 +159,4 @@ fn has(object: &Value, keys: &[&str], is_valid: fn(&Value) -> bool) -> bool {
 
 fn each_value(object: &Value, is_valid: fn(&Value) -> bool) -> bool {
     object.as_object().is_some_and(|entries| entries.values().all(is_valid))
-}
-
-/// The keys of a fact. They are read by hand, because serde's code for a flattened enum of this size is slow to compile.
-struct Fields(Map<String, Value>);
-
-impl Fields {
-    fn get<T: DeserializeOwned>(&self, key: &str) -> Result<T, String> {
-        let value = self.0.get(key).unwrap_or(&Value::Null);
-        T::deserialize(value).map_err(|error| format!("the field `{key}` of a fact: {error}"))
-    }
-
-    /// Reads the keys that sentences depend on. The others get 0 or nothing, so an earlier film may lack them.
-    fn kind(&self) -> Result<Kind, String> {
-        let (partition, broker) = (|| self.get("partition"), || self.get("broker"));
-        let text = |key| self.get::<String>(key);
-        Ok(match &*text("kind")? {
-            "step" => Kind::Step { verb: text("verb")? },
-            "note" => Kind::Note,
-            "violation" => Kind::Violation { violation: self.get("violation")? },
-            "line" => Kind::Line { event: self.get("event")? },
-            "process" => Kind::Process { event: text("event")?, state: "" },
-            "partition" => Kind::Partition {
-                partition: partition()?,
-                leader: self.get("leader")?,
-                epoch: 0,
-                replicas: self.get("replicas")?,
-                isr: self.get("isr")?,
-                elr: self.get("elr")?,
-                reason: text("reason")?.into(),
-            },
-            "leads" => Kind::Leads { partition: partition()?, epoch: 0, offset: 0 },
-            "follows" => Kind::Follows { partition: partition()?, epoch: 0, leader: self.get("leader")? },
-            "truncated" => {
-                Kind::Truncated { partition: partition()?, from: 0, to: self.get("to")?, watermark: 0 }
-            }
-            "topic" => Kind::Topic { topic: text("topic")?, exists: self.get("exists")? },
-            "setting" => Kind::Setting {
-                resource: resource(text("resource")?),
-                name: text("name")?,
-                value: self.get("value")?,
-            },
-            "fenced" => Kind::Fenced {
-                broker: broker()?,
-                reason: text("reason")?,
-                silent_since: self.get("silent_since")?,
-            },
-            "unfenced" => Kind::Unfenced { broker: broker()? },
-            "registered" => Kind::Registered { broker: broker()?, clean: false },
-            "leaving" => Kind::Leaving { broker: broker()? },
-            "controller" => Kind::Controller { active: self.get("active")?, epoch: 0 },
-            "elected" => Kind::Elected { epoch: 0, votes: Vec::new() },
-            "group" => Kind::Group { group: text("group")?, state: text("state")?, generation: 0 },
-            "joined" => Kind::Joined { group: text("group")?, client: text("client")? },
-            "left" => Kind::Left {
-                group: text("group")?,
-                member: text("member")?,
-                client: self.get("client")?,
-                why: text("why")?,
-            },
-            "assigned" => {
-                Kind::Assigned { group: text("group")?, generation: 0, members: self.get("members")? }
-            }
-            "owns" => Kind::Owns { partitions: self.get("partitions")?, lost: false },
-            "position" => Kind::Position { partition: partition()?, from: 0, to: 0 },
-            "transaction" => Kind::Transaction { id: text("id")?, state: text("state")? },
-            _ => Kind::Unread,
-        })
-    }
-
-    fn fact(&self) -> Result<Fact, String> {
-        let kind = self.kind()?;
-        let name = |key| self.get::<Option<String>>(key).map(Option::unwrap_or_default);
-        Ok(Fact {
-            at: self.get("at")?,
-            kind_name: (&kind).into(),
-            who: name("who")?,
-            cluster: name("cluster")?,
-            cause: self.get("cause")?,
-            frame: None,
-            text: self.get("text")?,
-            tone: None,
-            kind,
-        })
-    }
-}
-
-/// Reads the resource of a setting, which a film has as `topic orders`, `broker 1` or `broker default`.
-fn resource(text: String) -> ConfigResource {
-    match text.split_once(' ') {
-        Some(("topic", topic)) => ConfigResource::Topic(topic.into()),
-        Some(("broker", "default")) => ConfigResource::BrokerDefault,
-        Some(("broker", id)) => ConfigResource::Broker(id.to_owned()),
-        _ => ConfigResource::Other(text),
-    }
-}
-
-impl<'de> Deserialize<'de> for Fact {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Fact, D::Error> {
-        Fields(Map::deserialize(deserializer)?).fact().map_err(D::Error::custom)
-    }
 }
