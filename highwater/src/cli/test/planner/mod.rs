@@ -284,9 +284,10 @@ impl Planner {
         };
         // One failed attempt is what libraries test for themselves.
         let is_routine = outcome.can_repeat() && !repeats;
-        // Each shard begins with its own part of the combinations.
+        // Each shard begins with its own part of the combinations. The hash is of the values, and not of their
+        // description, so that rewording a message changes no plan.
         let (index, shards) = self.shard;
-        let is_elsewhere = xxh3_64(outcome.describe(point).as_bytes()) % shards != index - 1;
+        let is_elsewhere = xxh3_64(format!("{point:?} {outcome:?}").as_bytes()) % shards != index - 1;
         let tries = self.tries.get(combination).copied().unwrap_or(0) + u64::from(is_elsewhere);
         let interest = if point.has_effect() { 2 } else { 3 } * if is_routine { 3 } else { 1 };
         weight * interest * (2 + 3 * tries + similar_tries)
