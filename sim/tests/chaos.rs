@@ -122,7 +122,7 @@ fn loss_is_covered_only_if_other_nodes_hold_the_data() {
 #[test]
 fn kept_properties_are_never_broken() {
     let mut kinds = wire::sorted::SortedSet::new();
-    for seed in 1..=8 {
+    for seed in 1..=crate::sweeps::size(3, 8) {
         let report = run(&json("chaos/chaos-small.json"), seed);
         assert_eq!(report.verdict, Verdict::Pass, "seed {seed}: {:?}", report.reason);
         assert_eq!(report.warnings, Vec::<String>::new(), "seed {seed}");

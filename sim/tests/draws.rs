@@ -64,7 +64,7 @@ fn files(folder: &str) -> Vec<PathBuf> {
 }
 
 fn numbers() -> Range<u64> {
-    let Some(text) = std::env::var_os("PROPERTY_DRAWS") else { return 0..20 };
+    let Some(text) = std::env::var_os("PROPERTY_DRAWS") else { return 0..crate::sweeps::size(4, 20) };
     let text = text.to_str().unwrap();
     let (first, end) = text.split_once("..").unwrap_or(("0", text));
     first.parse().unwrap()..end.parse().unwrap()

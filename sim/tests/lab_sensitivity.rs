@@ -124,6 +124,7 @@ fn every_step_of_a_lab_matters() {
     paths.sort();
     let mut known: Vec<_> = DEMONSTRATION_STEPS.to_vec();
     let mut redundant = Vec::new();
+    let running = crate::sweeps::one_in(10, paths.clone());
     for path in paths {
         let scenario_file = scenario::load(&path).unwrap_or_else(|e| panic!("{e}"));
         let variants = std::iter::once(None).chain(scenario_file.variants.iter().map(|v| Some(v.as_str())));
@@ -142,7 +143,7 @@ fn every_step_of_a_lab_matters() {
                     );
                     known.retain(|known| *known != (scenario.name.as_str(), effect.as_str()));
                 }
-                if !last && !demonstration && holds(&without(&scenario, at), 1) {
+                if running.contains(&path) && !last && !demonstration && holds(&without(&scenario, at), 1) {
                     redundant.push(format!("{} {variant:?}, line {}: {effect}", scenario.name, step.line));
                 }
             }

@@ -75,7 +75,7 @@ fn every_lab_and_variant_passes() {
     let labs = load_folder("labs");
     assert!(labs.len() >= 24, "only {} labs", labs.len());
     for scenario in labs {
-        for seed in [1, 2] {
+        for seed in 1..=crate::sweeps::size(1, 2) {
             passes(&scenario, seed);
         }
     }
@@ -94,7 +94,7 @@ fn format_example_passes() {
 #[test]
 fn kill_scenarios_pass_over_several_seeds() {
     for scenario in load_folder("kills") {
-        for seed in 1..=3 {
+        for seed in 1..=crate::sweeps::size(1, 3) {
             passes(&scenario, seed);
         }
     }

@@ -43,6 +43,7 @@ mod scope;
 mod security;
 mod single_faults;
 mod statistics;
+mod sweeps;
 mod throttles;
 mod tools;
 mod traffic;

@@ -1,7 +1,8 @@
 //! A run is identical under madsim and under the plain runtime.
 #![cfg(madsim)]
 
-use std::path::Path;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 
 use sim::runner::{self, RunOptions};
 use world::Runtime;
@@ -12,9 +13,12 @@ fn every_lab_has_one_digest_in_both_runtimes() {
         .parent()
         .expect("the crate is inside the workspace")
         .join("scenarios/labs");
-    let mut compared = 0;
-    for entry in std::fs::read_dir(labs).expect("the labs directory is readable") {
-        let path = entry.expect("the directory entry is readable").path();
+    let entries = std::fs::read_dir(labs).expect("the labs directory is readable");
+    let paths: BTreeSet<PathBuf> =
+        entries.map(|entry| entry.expect("the entry is readable").path()).collect();
+    assert!(paths.len() > 30, "only {} labs were found", paths.len());
+
+    for path in crate::sweeps::one_in(6, paths) {
         let file = scenario::load(&path).unwrap_or_else(|e| panic!("{e}"));
         let scenario = file.variant(None).expect("the base scenario is valid");
         let options = RunOptions::of_seed(3);
@@ -25,7 +29,5 @@ fn every_lab_has_one_digest_in_both_runtimes() {
                 .digest
         };
         assert_eq!(digest(Runtime::Plain), digest(Runtime::Madsim), "{}", path.display());
-        compared += 1;
     }
-    assert!(compared > 30, "only {compared} labs were found");
 }

@@ -1,9 +1,11 @@
 //! A container's script has the same effect as in bash, or the import says that it does not know.
 
+use std::cell::Cell;
 use std::process::Command;
 
 use import::{Options, Source, import};
 use proptest::prelude::*;
+use proptest::test_runner::TestRunner;
 use serde_json::json;
 
 use crate::changes::compose;
@@ -228,15 +230,25 @@ fn commands() -> impl Strategy<Value = String> {
     })
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
+#[test]
+fn a_value_without_a_caveat_is_the_one_of_bash() {
+    let config = ProptestConfig { failure_persistence: None, ..ProptestConfig::default() };
+    let drawn = config.cases;
+    let compared = Cell::new(0);
 
-    #[test]
-    fn a_value_without_a_caveat_is_the_one_of_bash(first in commands(), second in commands()) {
+    let result = TestRunner::new(config).run(&(commands(), commands()), |(first, second)| {
         let script = format!("R=6; {first}\n( {} )\n{second}\nexec RUN", first.replace("exec RUN", "true"));
         let Some(found) = imported_value(&script, "") else { return Ok(()) };
+        compared.set(compared.get() + 1);
+
         let script = in_full(&script, "printenv KAFKA_NUM_PARTITIONS", "");
-        let bash = Command::new("bash").args(["-c", &script]).env("KAFKA_NUM_PARTITIONS", "1").output().unwrap();
+        let bash =
+            Command::new("bash").args(["-c", &script]).env("KAFKA_NUM_PARTITIONS", "1").output().unwrap();
         prop_assert_eq!(found, String::from_utf8_lossy(&bash.stdout).trim().to_owned(), "{}", script);
-    }
+        Ok(())
+    });
+
+    result.unwrap_or_else(|error| panic!("{error}"));
+    // An import that had a caveat for every script would never be wrong. About one script in six has none.
+    assert!(compared.get() >= drawn / 10, "only {} of {drawn} scripts were compared", compared.get());
 }

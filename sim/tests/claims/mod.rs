@@ -3,7 +3,7 @@
 //! A scenario runs twice. The first run is filmed. The second is halted at each stop of the film's story and
 //! halfway between two, and every claim about every subject is compared with the state of the run.
 //!
-//! Every lab, anomaly and incident is checked. These variables select other runs:
+//! With `FULL_SWEEPS=1`, every lab, anomaly and incident is checked. These variables select other runs:
 //!
 //! - `CLAIMS_FILES=A1,mirror`: only the files whose name contains one of these. An
 //!   absolute path selects a file, or all files of a folder.
@@ -231,7 +231,11 @@ fn every_claim_of_every_lab_and_anomaly_is_true() {
     let variable = |name| std::env::var_os(name).map(|value| value.to_string_lossy().into_owned());
     let seeds = variable("CLAIMS_SEEDS").unwrap_or_else(|| "7".to_owned());
     let mut runs = Vec::new();
-    for path in selected(&variable("CLAIMS_FILES").unwrap_or_default()) {
+    let paths = match variable("CLAIMS_FILES") {
+        Some(wanted) => selected(&wanted),
+        None => crate::sweeps::one_in(11, selected("")),
+    };
+    for path in paths {
         let variants = variable("CLAIMS_VARIANTS").map(|_| scenario::load(&path).unwrap().variants);
         for variant in [None].into_iter().chain(variants.into_iter().flatten().map(Some)) {
             runs.extend(

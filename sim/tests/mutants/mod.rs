@@ -19,6 +19,8 @@ use sim::runner::{self, RunOptions};
 use unrelated::ProvingRun;
 use wire::sorted::{SortedMap, SortedSet};
 
+use crate::sweeps;
+
 /// Maps `work` over `items` on all cores, and returns the results in order.
 pub fn parallel_map<T: Send + Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     let next = Mutex::new(0);
@@ -60,7 +62,7 @@ fn mutants_are_each_caught_by_the_checker_named_for_it() {
     assert!(missed.is_empty(), "not caught:\n{}", missed.join("\n"));
 }
 
-/// Number of draws of unrelated faults for each mutant.
+/// Number of draws of unrelated faults for each mutant, in a full sweep.
 const DRAWS: u64 = 20;
 /// Maximum number of draws for a mutant. A draw changes the timing, so a mutant that needs a race shows in
 /// few of them.
@@ -93,13 +95,14 @@ pub fn count_from_environment(name: &str, default: u64) -> u64 {
     std::env::var(name).map_or(default, |count| count.parse().unwrap())
 }
 
-/// `MUTANTS_SHOWN=20` goes on drawing until each bug has shown 20 times; `.ci/nightly` does so. `.ci/run` has time for
-/// fewer `MUTANT_DRAWS`.
+/// By default, a few mutants get a few draws. A full sweep takes all, and draws until each bug has shown.
+/// `MUTANT_DRAWS` is the least number of draws, and `MUTANTS_SHOWN` how often each bug must show.
 #[test]
 fn unrelated_faults_and_clients_exempt_no_mutant() {
-    let (least, wanted) =
-        (count_from_environment("MUTANT_DRAWS", DRAWS), count_from_environment("MUTANTS_SHOWN", 1));
-    let results = parallel_map(CATALOGUE, |entry| {
+    let least = count_from_environment("MUTANT_DRAWS", sweeps::size(2, DRAWS));
+    let wanted = count_from_environment("MUTANTS_SHOWN", sweeps::size(0, 1));
+
+    let results = parallel_map(&sweeps::one_in(10, CATALOGUE), |entry| {
         let mut proving = ProvingRun::of(entry, entry.run.1);
         let (mut draws, mut shown) = (0, 0);
         while draws < least || shown < wanted {
@@ -114,10 +117,13 @@ fn unrelated_faults_and_clients_exempt_no_mutant() {
             draws += 1;
         }
         println!("{}: a broken guarantee in {shown} of {draws} draws, never exempt", entry.mutant);
-        Ok(())
+        Ok(shown)
     });
+
+    let shown: u64 = results.iter().flatten().sum();
     let failed: Vec<String> = results.into_iter().filter_map(Result::err).collect();
     assert!(failed.is_empty(), "{}", failed.join("\n"));
+    assert!(shown > 0, "no bug has shown, so none could have been exempt");
 }
 
 #[test]
@@ -126,7 +132,7 @@ fn no_checker_fires_without_a_mutant() {
         hunt::SCENARIOS.iter().map(|name| (*name, hunt::scenario(name, None))).collect();
     // Use the same runs in which the mutants are caught.
     let runs: SortedSet<(&str, u64)> = CATALOGUE.iter().map(|entry| entry.run).collect();
-    let runs: Vec<(&str, u64)> = runs.into_iter().collect();
+    let runs = sweeps::one_in(5, runs);
     let false_alarms: Vec<String> = parallel_map(&runs, |(name, seed)| {
         let found = hunt::findings(&scenarios[name], *seed);
         (!found.is_empty()).then(|| format!("{name} seed {seed}: {found:?}"))
