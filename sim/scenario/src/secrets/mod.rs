@@ -5,9 +5,12 @@
 //!
 //! - by its place, with [`hide`]: the names that [`wire::security::redact`] knows, a scenario's `users`, credentials in
 //!   URLs, a program's secret options, and the value of every variable in its `env`;
-//! - by its value, with [`Secrets`], since a program can be given a password under any name, and can print it.
+//! - by its value, with [`Secrets`], since a program can be given a password under any name, and can print it,
+//!   also in an escaped spelling.
 //!
 //! Both work on text, because a file with a syntax error is quoted too.
+
+mod spellings;
 
 use std::borrow::Cow;
 use std::fmt;
@@ -19,6 +22,7 @@ use reports::RunReport;
 use wire::security::{HIDDEN, secret_ranges};
 
 use crate::text::shell_quote;
+use spellings::Password;
 
 /// The ending of an option or a variable whose value is a password.
 const SECRET_NAME: &str =
@@ -70,6 +74,11 @@ pub fn hide(text: &str) -> Cow<'_, str> {
     Secrets::default().hide(text)
 }
 
+/// Returns true if a scenario or an override has a password, or has a program, which may be given one under any name.
+pub fn may_be_in(text: &str) -> bool {
+    has_programs(text) || !passwords(text).is_empty()
+}
+
 /// Returns the first word of a command for an error. It has the arguments too if they were not split by mistake.
 pub fn hide_in_executable(word: &str) -> String {
     Secrets::default().hide_arguments(&[word.to_owned()]).concat()
@@ -77,7 +86,7 @@ pub fn hide_in_executable(word: &str) -> String {
 
 /// The passwords of a scenario with programs. The default knows none.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub struct Secrets(Arc<[String]>);
+pub struct Secrets(Arc<[Password]>);
 
 impl fmt::Debug for Secrets {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -98,6 +107,7 @@ impl Secrets {
                 let decoded: String = serde_json::from_str(&format!("\"{written}\"")).unwrap_or_default();
                 // Output arrives line by line, also that of a key in PEM format.
                 known.extend(decoded.lines().chain([written]).map(str::to_owned));
+                known.extend(spellings::percent_decoded(&decoded));
             }
             let named = ["name", "topic", "group", "user", "database"]
                 .into_iter()
@@ -113,7 +123,7 @@ impl Secrets {
             let is_ordinary = password == "false" || password.len() < DISTINCTIVE_LEN && is_number(password);
             password.len() >= MIN_SEARCHED_LEN && !is_name && !is_ordinary
         });
-        Secrets(known.into())
+        Secrets(known.into_iter().map(Password::new).collect())
     }
 
     /// Like [`hide`], and also replaces the known passwords.
@@ -167,13 +177,9 @@ impl Secrets {
     fn occurrences(&self, text: &str) -> Vec<Range<usize>> {
         let mut found = Vec::new();
         for password in self.0.iter() {
-            let is_distinctive = password.len() >= DISTINCTIVE_LEN && !is_number(password);
-            let all = text.match_indices(password.as_str()).map(|(at, _)| at..at + password.len());
-            found.extend(all.filter(|range| {
-                is_distinctive
-                    || !continues_word(text[..range.start].chars().rev())
-                        && !continues_word(text[range.end..].chars())
-            }));
+            let is_distinctive = password.text.len() >= DISTINCTIVE_LEN && !is_number(&password.text);
+            let all = password.find_in(text).into_iter();
+            found.extend(all.filter(|range| is_distinctive || is_whole_word(text, range)));
         }
         found
     }
@@ -181,6 +187,13 @@ impl Secrets {
 
 fn is_number(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// True if this part of `text` does not belong to a longer word.
+fn is_whole_word(text: &str, range: &Range<usize>) -> bool {
+    let before = &text[..range.start];
+    let starts_word = !continues_word(before.chars().rev()) || spellings::ends_with_escape(before);
+    starts_word && !continues_word(text[range.end..].chars())
 }
 
 /// True if these characters make the word beside them part of a longer one, as in `kafka-topics` or `kafka.Kafka`.
