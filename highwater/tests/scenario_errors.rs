@@ -65,8 +65,10 @@ fn pointers(value: &Value, pointer: &str) -> Vec<String> {
 fn one_damaged_value_in_a_bundled_scenario_is_one_error() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios");
     let mut follow_ons = Vec::new();
+    let mut damages = 0;
+    let mut refused = 0;
     for entry in ["labs", "incidents"].iter().flat_map(|folder| root.join(folder).read_dir().unwrap()) {
-        let Ok(file) = scenario::load(&entry.unwrap().path()) else { continue };
+        let file = scenario::load(&entry.unwrap().path()).unwrap_or_else(|error| panic!("{error}"));
         let valid = scenario::tree::parse(&file.text).unwrap().to_json();
         let (all, mut rng) = (pointers(&valid, ""), world::rng::derive(1, &file.name));
         for _ in 0..25 {
@@ -74,7 +76,11 @@ fn one_damaged_value_in_a_bundled_scenario_is_one_error() {
             // Not null, because that would also erase the names that the value defines.
             let value = damaged.pointer_mut(pointer).unwrap();
             *value = json!([[[value.take()]]]);
+            damages += 1;
+
+            // A few keys take any JSON.
             let Err(error) = Scenario::from_json(&format!("{damaged:#}")) else { continue };
+            refused += 1;
             let second = error.diagnostics().get(1).map(|_| error.diagnostics());
             follow_ons.extend(
                 second.map(|all| format!("{} {pointer}: {} / {}", file.name, all[0].message, all[1].message)),
@@ -82,6 +88,10 @@ fn one_damaged_value_in_a_bundled_scenario_is_one_error() {
         }
     }
     assert!(follow_ons.is_empty(), "{follow_ons:#?}");
+    assert!(
+        damages >= 1_000 && refused * 100 >= damages * 95,
+        "{refused} of {damages} damaged files were refused"
+    );
 }
 
 #[test]
@@ -133,6 +143,16 @@ fn each_error_is_printed_and_annotated() {
     let text = "{ \"cluster\": { \"brokers\": 1 },\n\"steps\": [{ \"kill\": 2 },\n{ \"wait\": 5 }] }";
     let printed = refusal("run --github", "t.json", text);
     for expected in ["t.json:2:21", "t.json:3:11", "line=2", "line=3", "t.json has 2 errors."] {
+        assert!(printed.contains(expected), "{expected} is not in\n{printed}");
+    }
+}
+
+#[test]
+fn a_guessed_step_is_printed_with_its_way_out() {
+    let text = r#"{ "cluster": { "brokers": 1 }, "topics": [{ "name": "t" }],
+                    "steps": [{ "kill": "leader" }, { "sleep": "1s" }] }"#;
+    let printed = refusal("run", "t.json", text);
+    for expected in [r#"{ "leader_of": "t-0" }"#, r#"did you mean "wait"?"#] {
         assert!(printed.contains(expected), "{expected} is not in\n{printed}");
     }
 }

@@ -267,8 +267,7 @@ impl ScenarioFile {
             root.remove_entry("swarm", pointer);
         }
         if !overrides.is_empty() {
-            format::SCENARIO
-                .check(&root)
+            format::advice::check(&format::SCENARIO, &root)
                 .map_err(|diagnostic| self.invalid_override(overrides, diagnostic))?;
         }
         Ok(root)

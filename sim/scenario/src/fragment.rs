@@ -8,6 +8,7 @@ use wire::sorted::SortedSet;
 
 use crate::diagnostic::Diagnostic;
 use crate::format::TOPIC;
+use crate::format::advice;
 use crate::format::build;
 use crate::format::names::Names;
 use crate::format::step::{STEP, steps};
@@ -70,7 +71,7 @@ impl<'a> Fragment<'a> {
     /// Validates all steps. The `index` of each, also within a `repeat`, is its byte offset in the text.
     pub fn steps(&self, scenario: &Scenario, scope: Scope) -> Result<Vec<Step>, Diagnostic> {
         let trees = self.root.one_or_many();
-        trees.iter().try_for_each(|tree| STEP.check(tree))?;
+        trees.iter().try_for_each(|tree| advice::check(&STEP, tree))?;
         let mut names = Names::new(scenario.clusters(), [].iter(), &[], self.text, &[]);
         (names.aliases, names.background) = (scope.aliases, scope.background);
         (names.intercepts, names.outside_clients) = (scope.intercepts, Some(scope.client_ids));
@@ -92,7 +93,7 @@ impl<'a> Fragment<'a> {
                 .filter(|entry| entry.key == "configs")
                 .for_each(|entry| entry.key = "config".into());
         }
-        TOPIC.check(&topic)?;
+        advice::check(&TOPIC, &topic)?;
         let span = topic.span.clone();
         let entry = Entry { key: "topics".to_owned(), key_span: span.clone(), value: topic };
         Ok(build::topics(&Tree { span, kind: Kind::Map(vec![entry]) }, &scenario.cluster)?.remove(0))

@@ -4,6 +4,7 @@
 
 pub(crate) mod acls;
 pub(crate) mod addresses;
+pub(crate) mod advice;
 pub(crate) mod attack;
 pub mod broker_addresses;
 pub(crate) mod build;
@@ -24,6 +25,7 @@ mod poison;
 pub mod program;
 pub(crate) mod properties;
 pub mod record_schemas;
+mod roles;
 pub(crate) mod security;
 pub mod server;
 pub(crate) mod setting_changes;

@@ -6,6 +6,7 @@ use wire::sorted::SortedSet;
 
 use super::build::check_topic_name;
 use super::placement::cluster_named;
+use super::roles::{self, Defined};
 use super::values::parse_partition;
 use crate::diagnostic::Diagnostic;
 use crate::syntax::nearest::{nearest, suggestion};
@@ -116,6 +117,8 @@ pub(crate) struct Names<'a> {
     pub outside_clients: Option<SortedSet<String>>,
     /// The declared topics of all clusters, without prefix.
     pub topics: Vec<String>,
+    /// The consumer groups of the clients, without prefix.
+    pub groups: Vec<String>,
     /// The users of all clusters that have `security`.
     pub users: Vec<String>,
     pub aliases: SortedSet<String>,
@@ -163,6 +166,7 @@ impl<'a> Names<'a> {
             outside_clients: None,
             locations: clients.iter().filter_map(|client| client.location).collect(),
             topics: topics.map(|t| t.name.clone()).collect(),
+            groups: clients.iter().filter_map(group_of).collect(),
             users: super::security::all_users(clusters.clone()),
             aliases: SortedSet::new(),
             background: SortedSet::new(),
@@ -286,6 +290,14 @@ impl<'a> Names<'a> {
     }
 }
 
+fn group_of(client: &Client) -> Option<String> {
+    match &client.kind {
+        crate::ClientKind::Consumer { group, .. } => group.clone(),
+        crate::ClientKind::Transactional { group, .. } => Some(group.clone()),
+        _ => None,
+    }
+}
+
 pub(crate) fn target(tree: &Tree, names: &mut Names<'_>) -> Result<Target, Diagnostic> {
     if let Some(name) = tree.text() {
         return match check_name(name, tree, names) {
@@ -364,7 +376,17 @@ fn check_name(name: &str, tree: &Tree, names: &Names<'_>) -> Result<(), Diagnost
     }
     let known: Vec<&str> = known().collect();
     let diagnostic = tree.error(format!("there is no node or client \"{name}\""));
-    Err(diagnostic.suggest(name, &known))
+    let scope = Defined {
+        topics: &names.topics,
+        groups: &names.groups,
+        racks: names.racks.iter().map(String::as_str).collect(),
+        cluster: names.clusters.first().filter(|_| names.clusters.len() > 1).map(|it| it.name.as_str()),
+    };
+    Err(match (roles::reference_for(name, &scope), nearest(name, known.iter().copied())) {
+        (Some(reference), Some(near)) => diagnostic.help(format!("{reference}; or did you mean \"{near}\"?")),
+        (Some(reference), None) => diagnostic.help(reference),
+        (None, _) => diagnostic.suggest(name, &known),
+    })
 }
 
 pub(crate) fn targets(tree: &Tree, names: &mut Names<'_>) -> Result<Vec<Target>, Diagnostic> {

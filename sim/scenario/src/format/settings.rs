@@ -19,6 +19,7 @@ use wire::sorted::SortedMap;
 use crate::diagnostic::Diagnostic;
 use crate::syntax::nearest::nearest;
 use crate::syntax::read;
+use crate::syntax::schema::ObjectId;
 use crate::syntax::tree::{Entry, Tree};
 use crate::{Client, Commit, NodeDef, Scenario, node_config};
 
@@ -31,6 +32,34 @@ pub(crate) enum ConfigScope {
     Client(ClientKind),
     /// A client with both a producer and a consumer. Each setting goes to the one that supports it.
     ProducerAndConsumer,
+}
+
+impl ConfigScope {
+    /// Returns what the `config` of an object configures, if it has one.
+    pub fn of(object: ObjectId) -> Option<ConfigScope> {
+        match object {
+            ObjectId::Cluster | ObjectId::Node => Some(ConfigScope::Node),
+            ObjectId::Topic => Some(ConfigScope::Topic),
+            ObjectId::Producer => Some(ConfigScope::Client(ClientKind::Producer)),
+            ObjectId::Consumer => Some(ConfigScope::Client(ClientKind::Consumer)),
+            ObjectId::AdminClient => Some(ConfigScope::Client(ClientKind::Admin)),
+            ObjectId::TransactionalClient => Some(ConfigScope::ProducerAndConsumer),
+            _ => None,
+        }
+    }
+
+    /// Returns the names of the component's settings.
+    pub fn names(self) -> Vec<&'static str> {
+        match self {
+            ConfigScope::Node => NODE_KEYS.iter().map(|key| key.name).collect(),
+            ConfigScope::Topic => TOPIC_KEYS.iter().map(|key| key.name).collect(),
+            ConfigScope::Client(kind) => client::config::names(kind).collect(),
+            ConfigScope::ProducerAndConsumer => [ClientKind::Producer, ClientKind::Consumer]
+                .into_iter()
+                .flat_map(client::config::names)
+                .collect(),
+        }
+    }
 }
 
 /// Validates each setting and returns the values as strings.

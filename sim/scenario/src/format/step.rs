@@ -100,12 +100,9 @@ pub(crate) fn step(
     let (spec, value) = verb_of(tree)?;
     let word = spec.word();
     for entry in tree.entries() {
-        let allowed = || spec.extra_keys.iter().copied().chain(COMMON.iter().map(|key| key.name));
-        if entry.key != word && !allowed().any(|key| key == entry.key) {
-            let allowed: Vec<&str> = allowed().collect();
-            return Err(entry
-                .key_error(format!("\"{}\" does not go with \"{word}\"", entry.key))
-                .help(format!("keys that go with \"{word}\": {}", allowed.join(", "))));
+        if entry.key != word && !companion_keys(spec).any(|key| key == entry.key) {
+            let text = format!("\"{}\" does not go with \"{word}\"", entry.key);
+            return Err(entry.key_error(text).help(companions_help(spec, entry)));
         }
     }
     let text = |key: &str| tree.field(key).and_then(Tree::text).map(str::to_owned);
@@ -136,6 +133,33 @@ pub(crate) fn step(
     })
 }
 
+/// Returns the keys that a step with this verb can have besides it.
+pub(super) fn companion_keys(verb: &VerbSpec) -> impl Iterator<Item = &'static str> + use<> {
+    verb.extra_keys.iter().copied().chain(COMMON.iter().map(|key| key.name))
+}
+
+/// Returns the help for an entry that does not go with the verb of its step.
+pub(super) fn companions_help(verb: &VerbSpec, entry: &Entry) -> String {
+    let keys: Vec<&str> = companion_keys(verb).collect();
+    let list = format!("keys that go with \"{}\": {}", verb.word(), keys.join(", "));
+    match entry.value.text().filter(|_| is_duration(&entry.value)) {
+        Some(time) => {
+            format!(
+                "{list}\nsteps run in order: to let time pass between two, add {{ \"wait\": \"{time}\" }}"
+            )
+        }
+        None => list,
+    }
+}
+
+pub(super) fn is_duration(value: &Tree) -> bool {
+    Schema::DurationRange.check(value).is_ok()
+}
+
+pub(crate) fn verb_words() -> impl Iterator<Item = &'static str> {
+    VERBS.iter().map(|spec| spec.word())
+}
+
 /// Returns the single verb of a step, and its value.
 fn verb_of(tree: &Tree) -> Result<(&'static VerbSpec, &Tree), Diagnostic> {
     let is_companion = |e: &Entry| e.key == "wait" && matches!(e.value.kind, Kind::Bool(_));
@@ -153,7 +177,7 @@ fn verb_of(tree: &Tree) -> Result<(&'static VerbSpec, &Tree), Diagnostic> {
             ))
             .help("write two steps: without a wait between them, they happen at the same moment, in order")),
         (None, _) => {
-            let verbs: Vec<&str> = VERBS.iter().map(|spec| spec.word()).collect();
+            let verbs: Vec<&str> = verb_words().collect();
             Err(Diagnostic::new(start, "this step has no verb").help(format!("verbs: {}", verbs.join(", "))))
         }
     }
@@ -169,7 +193,7 @@ pub fn parse_step(
 ) -> Result<Step, Diagnostic> {
     let text = json.to_string();
     let tree = tree::parse(&text)?;
-    STEP.check(&tree)?;
+    super::advice::check(&STEP, &tree)?;
     let topics = scenario.clusters().flat_map(|cluster| scenario.topics_of(cluster.id));
     let mut names = Names::new(scenario.clusters(), topics, &scenario.clients, &text, &[]);
     names.snapshots.clone_from(defined);

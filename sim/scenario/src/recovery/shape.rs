@@ -2,18 +2,25 @@
 
 use std::ops::Range;
 
-use client::config::ClientKind;
-
 use super::Errors;
 use super::damage::Damage;
+use crate::format::advice::advise;
 use crate::format::settings::{ConfigScope, setting};
+use crate::format::step::verb_words;
 use crate::syntax::nearest::nearest;
 use crate::syntax::schema::{Object, ObjectId, Schema};
 use crate::syntax::tree::{Entry, Kind, Tree};
 
 /// Reports these errors, and makes `root` match the schema. Returns false if that is not possible.
 pub(super) fn repair(schema: &Schema, root: &mut Tree, errors: &mut Errors, damage: &mut Damage) -> bool {
-    Repair { errors, damage }.value(schema, root, &[])
+    // Advice on a key depends on its neighbours, which the repair may remove.
+    let original = root.clone();
+    let is_repaired = Repair { errors, damage }.value(schema, root, &[]);
+
+    for error in &mut errors.list {
+        advise(schema, &original, error);
+    }
+    is_repaired
 }
 
 /// In its methods, `keys` lead to the value, and the result says whether to keep it.
@@ -83,6 +90,9 @@ impl Repair<'_> {
         let mut absent: Vec<_> =
             object.fields.iter().filter(|field| tree.field(field.name).is_none()).collect();
         let mut has_unknown_key = false;
+        // To take `action` for `section` would leave a step without a verb, and report that too.
+        let lacks_verb = object.id == ObjectId::Step && verb_words().all(|verb| tree.field(verb).is_none());
+        let is_candidate = |name: &&str| !lacks_verb || verb_words().any(|verb| verb == *name);
         let Kind::Map(entries) = &mut tree.kind else { return false };
         entries.retain_mut(|entry| {
             if self.errors.is_cut_short {
@@ -90,10 +100,10 @@ impl Repair<'_> {
             }
             if object.field(&entry.key).is_none() {
                 self.errors.add(object.unknown_key(entry));
-                let near = nearest(&entry.key, absent.iter().map(|field| field.name));
+                let near = nearest(&entry.key, absent.iter().map(|field| field.name).filter(is_candidate));
                 let meant = near
                     .and_then(|name| object.field(name))
-                    .filter(|field| could_be(&field.schema, &entry.value));
+                    .filter(|field| field.schema.could_be(&entry.value));
                 let Some(meant) = meant else {
                     has_unknown_key = true;
                     self.damage.record_unknown(keys, &entry.value);
@@ -105,7 +115,7 @@ impl Repair<'_> {
             }
             let field = object.field(&entry.key).expect("an unknown key was renamed or removed");
             let is_kept = self.child(&field.schema, &mut entry.value, keys, &entry.key, &span);
-            if let Some(scope) = config_scope(object.id).filter(|_| entry.key == "config") {
+            if let Some(scope) = ConfigScope::of(object.id).filter(|_| entry.key == "config") {
                 self.settings(scope, &mut entry.value, keys);
             }
             is_kept
@@ -137,26 +147,5 @@ impl Repair<'_> {
             self.damage.record_unknown(keys, &entry.value);
             false
         });
-    }
-}
-
-/// Returns true if a value supports the guess that its key is a misspelling of one with this schema.
-fn could_be(schema: &Schema, value: &Tree) -> bool {
-    let is_container = matches!(
-        (schema, &value.kind),
-        (Schema::Object(_) | Schema::Map(_), Kind::Map(_)) | (Schema::List(_), Kind::List(_))
-    );
-    is_container || schema.check(value).is_ok()
-}
-
-fn config_scope(object: ObjectId) -> Option<ConfigScope> {
-    match object {
-        ObjectId::Cluster | ObjectId::Node => Some(ConfigScope::Node),
-        ObjectId::Topic => Some(ConfigScope::Topic),
-        ObjectId::Producer => Some(ConfigScope::Client(ClientKind::Producer)),
-        ObjectId::Consumer => Some(ConfigScope::Client(ClientKind::Consumer)),
-        ObjectId::AdminClient => Some(ConfigScope::Client(ClientKind::Admin)),
-        ObjectId::TransactionalClient => Some(ConfigScope::ProducerAndConsumer),
-        _ => None,
     }
 }

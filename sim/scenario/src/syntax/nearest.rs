@@ -12,6 +12,20 @@ pub fn suggestion(word: &str, known: &[&str]) -> Option<String> {
     (!known.is_empty() && known.len() <= 24).then(|| format!("valid values: {}", known.join(", ")))
 }
 
+/// Splits a name into lowercase words, whichever way it joins them: `linger.ms`, `linger_ms` or `lingerMs`.
+pub(crate) fn words_of(name: &str) -> Vec<String> {
+    let mut spaced = String::new();
+    let mut follows_lowercase = false;
+    for c in name.chars() {
+        if c.is_uppercase() && follows_lowercase {
+            spaced.push(' ');
+        }
+        spaced.push(if c.is_alphanumeric() { c } else { ' ' });
+        follows_lowercase = c.is_lowercase();
+    }
+    spaced.split_whitespace().map(str::to_lowercase).collect()
+}
+
 impl Diagnostic {
     /// Replaces the help with a [`suggestion`], if there is one.
     pub(crate) fn suggest(self, word: &str, known: &[&str]) -> Diagnostic {

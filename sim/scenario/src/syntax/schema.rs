@@ -127,18 +127,6 @@ pub enum ObjectId {
     Violations,
 }
 
-/// Hints for keys that users tend to put where they have no meaning: object name, key and explanation.
-const MISPLACED_KEYS: [(ObjectId, &str, &str); 4] = [
-    (ObjectId::Function, "config", "a function configures its own Kafka clients: pass settings in \"env\""),
-    (
-        ObjectId::Program,
-        "config",
-        "a program configures its own Kafka client: pass settings in \"env\" or \"command\"",
-    ),
-    (ObjectId::Producer, "rack", "Kafka's producers have no rack: client.rack is a setting of consumers"),
-    (ObjectId::AdminClient, "rack", "Kafka's tools have no rack: client.rack is a setting of consumers"),
-];
-
 /// A key of an object.
 #[derive(Clone, Copy)]
 pub struct Field {
@@ -222,7 +210,33 @@ impl Schema {
 
     /// Builds the diagnostic for a value that does not match this schema.
     pub(crate) fn mismatch(&self, tree: &Tree) -> Diagnostic {
-        tree.error(format!("found {}, expected {}", tree.describe(), self.expected()))
+        let error = tree.error(format!("found {}, expected {}", tree.describe(), self.expected()));
+        match self {
+            Schema::Object(object) => error.help(object.outline()),
+            Schema::Map(Schema::Object(object)) => {
+                error.help(format!("write {{ \"NAME\": {{ … }} }}, with {} under each name", object.name))
+            }
+            _ => error,
+        }
+    }
+
+    /// Returns true if a value supports the guess that it was meant for a key with this schema.
+    pub(crate) fn could_be(&self, value: &Tree) -> bool {
+        let is_container = matches!(
+            (self, &value.kind),
+            (Schema::Object(_) | Schema::Map(_), Kind::Map(_)) | (Schema::List(_), Kind::List(_))
+        );
+        is_container || self.check(value).is_ok()
+    }
+
+    /// Returns the objects that a value can be, or can have as elements.
+    pub(crate) fn objects(&self) -> Vec<&'static Object> {
+        match self {
+            Schema::Object(object) => vec![object],
+            Schema::List(inner) | Schema::Pair(inner) | Schema::Map(inner) => inner.objects(),
+            Schema::Either(alternatives, _) => alternatives.iter().flat_map(Schema::objects).collect(),
+            _ => Vec::new(),
+        }
     }
 
     /// Validates a value and returns the first error.
@@ -333,13 +347,20 @@ impl Object {
         let known: Vec<&str> = self.fields.iter().map(|f| f.name).collect();
         let kind = if self.id == ObjectId::Step { "verb or key" } else { "key" };
         let diagnostic = entry.key_error(format!("unknown {kind} \"{}\" in {}", entry.key, self.name));
-        let misplaced =
-            MISPLACED_KEYS.iter().find(|(object, key, _)| (*object, *key) == (self.id, entry.key.as_str()));
-        let help = match misplaced {
-            Some((_, _, hint)) => Some((*hint).to_owned()),
-            None => suggestion(&entry.key, &known),
-        };
-        Diagnostic { help, ..diagnostic }
+        diagnostic.suggest(&entry.key, &known)
+    }
+
+    /// Says how such an object is written: with its required keys, or else with some of all its keys.
+    fn outline(&self) -> String {
+        let required = self.fields.iter().filter(|field| field.required);
+        let needs: Vec<String> = required
+            .map(|field| format!("\"{}\", which is {}", field.name, field.schema.expected()))
+            .collect();
+        if needs.is_empty() {
+            let names: Vec<&str> = self.fields.iter().map(|field| field.name).collect();
+            return format!("the keys of {}: {}", self.name, names.join(", "));
+        }
+        format!("{} needs the key {}", self.name, needs.join(", and the key "))
     }
 
     pub(crate) fn missing_key(&self, tree: &Tree, missing: &Field) -> Diagnostic {
