@@ -149,6 +149,33 @@ fn scenario_text_is_sanitized_and_the_reproduce_line_can_be_pasted() {
     assert_eq!(digest(&pasted), digest(&page));
 }
 
+/// GitHub's runner takes `##[NAME]` for a command anywhere in a line.
+#[test]
+fn no_output_has_a_command_for_the_runner_from_a_scenario() {
+    let folder = folder("commands");
+    let text = r#"{ "title": "a ##[error]b", "cluster": { "brokers": 1 },
+                    "steps": [{ "expect": { "group": "a ##[error]b", "members": 2 } }] }"#;
+    std::fs::write(folder.join("a.json"), text).unwrap();
+    std::fs::write(folder.join("invalid.json"), text.replace("members", "#\\u0001#[error]b ##[error]b"))
+        .unwrap();
+    std::fs::write(folder.join("sheet.md"), "```sh\necho 'a ##[error]b'\n```\n").unwrap();
+
+    for args in [
+        "run a.json --seed 1 --github",
+        "run a.json --seed 1 --github --json",
+        "run a.json --seed 1 --junit /dev/stdout --sarif /dev/stderr",
+        "sweep a.json --seeds 1..1 --github --jsonl -",
+        "run invalid.json --github",
+        "run a.json --seed ##[error]b",
+        "shell sheet.md --seed 1",
+    ] {
+        let words: Vec<&str> = args.split(' ').collect();
+        let output = command(&folder, &words).env("GITHUB_ACTIONS", "true").output().unwrap();
+        let (_, text) = code_and_output(&output);
+        assert!(text.contains("error]b") && !text.contains("##["), "{args}: {text}");
+    }
+}
+
 #[test]
 #[cfg(target_os = "linux")]
 fn a_failed_write_to_stdout_is_an_error() {

@@ -30,6 +30,7 @@ mod matrix;
 mod overview;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod programs;
+mod scenario_advice;
 mod scenario_errors;
 mod secrets;
 mod sheets;
@@ -42,3 +43,4 @@ mod test_command;
 mod ui;
 mod up;
 mod verdicts;
+mod whole_files;

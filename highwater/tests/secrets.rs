@@ -187,3 +187,70 @@ fn no_output_contains_a_password_that_a_program_was_given() {
     assert_eq!(output_of(folder.path(), test, &["no-such-program --token hunter8"]).0, Some(2));
     assert_clean("the reports of an error", &[read("test.xml"), read("test.sarif")].concat());
 }
+
+const AWKWARD: &str = "hunter ä😀&<\"'\\/=:%2";
+
+/// What common libraries print for [`AWKWARD`].
+const SPELLINGS: [&str; 14] = [
+    // Python's `json.dumps`, once and twice.
+    r#"hunter \u00e4\ud83d\ude00&<\"'\\/=:%2"#,
+    r#"hunter \\u00e4\\ud83d\\ude00&<\\\"'\\\\/=:%2"#,
+    // Python's `repr` of text and of bytes, and `ascii`.
+    r#"hunter ä😀&<"\'\\/=:%2"#,
+    r#"hunter \xc3\xa4\xf0\x9f\x98\x80&<"\'\\/=:%2"#,
+    r#"hunter \xe4\U0001f600&<"\'\\/=:%2"#,
+    // Python's `quote` and `quote_plus`.
+    r"hunter%20%C3%A4%F0%9F%98%80%26%3C%22%27%5C/%3D%3A%252",
+    r"hunter+%C3%A4%F0%9F%98%80%26%3C%22%27%5C%2F%3D%3A%252",
+    // Python's `html.escape`, also in ASCII.
+    r"hunter ä😀&amp;&lt;&quot;&#x27;\/=:%2",
+    r"hunter &#228;&#128512;&amp;&lt;&quot;&#x27;\/=:%2",
+    // Python's `shlex.quote`.
+    r#"hunter ä😀&<"'"'"'\/=:%2"#,
+    // Java's `Properties.store`.
+    r#"hunter \u00E4\uD83D\uDE00&<"'\\/\=\:%2"#,
+    // Go's and PHP's JSON.
+    r#"hunter ä😀\u0026\u003c\"'\\/=:%2"#,
+    r#"hunter \u00e4\ud83d\ude00&<\"'\\\/=:%2"#,
+    // PHP's `htmlentities`.
+    r"hunter &auml;😀&amp;&lt;&quot;&#039;\/=:%2",
+];
+
+#[test]
+fn a_password_is_hidden_in_its_escaped_spellings() {
+    let scenario = json!({ "program": { "env": { "A_TOKEN": AWKWARD, "B_TOKEN": "tiger", "DB": "pg://a:p%40ss-w0rd@db" } } });
+    let secrets = scenario::secrets::Secrets::of(&[&scenario.to_string()]);
+
+    for spelling in SPELLINGS {
+        assert_eq!(secrets.hide_known(&format!("({spelling})")), "([hidden])", "{spelling}");
+    }
+    for (text, expected) in [
+        (r"pw%3Dtiger%26 \ntiger 3Dtiger", r"pw%3D[hidden]%26 \n[hidden] 3Dtiger"),
+        ("p@ss-w0rd p%40ss-w0rd p%41ss-w0rd", "[hidden] [hidden] p%41ss-w0rd"),
+    ] {
+        assert_eq!(secrets.hide_known(text), expected);
+    }
+}
+
+#[test]
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+fn no_file_of_a_test_shows_an_escaped_password() {
+    use std::os::unix::fs::PermissionsExt;
+
+    let folder = tempfile::tempdir().unwrap();
+    let path = |name: &str| folder.path().join(name);
+    std::fs::write(path("spellings"), SPELLINGS.join("\n") + "\n").unwrap();
+    std::fs::write(path("app.sh"), "cat spellings; cat spellings >&2; sleep 2; exit 3").unwrap();
+
+    let test = "test --seeds 1..1 --shard 1/1 --jsonl lines --junit test.xml --sarif test.sarif --env";
+    let (code, text) =
+        output_of(folder.path(), test, &[&format!("API_TOKEN={AWKWARD}"), "--", "sh", "app.sh"]);
+    assert_eq!(code, Some(1), "{text}");
+
+    for name in ["test.xml", "test.sarif", "app-seed-1.log"] {
+        assert_clean(name, &std::fs::read(path(name)).unwrap());
+    }
+    for name in ["app-seed-1.json", "lines"] {
+        assert_eq!(std::fs::metadata(path(name)).unwrap().permissions().mode() & 0o077, 0, "{name}");
+    }
+}

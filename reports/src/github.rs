@@ -24,9 +24,10 @@ pub fn annotations(suite: &Suite) -> String {
     lines
 }
 
-/// Escapes the message after the second `::`, as GitHub's toolkit does.
+/// Escapes the message after the second `::`, as GitHub's toolkit does. The runner's older commands begin with
+/// `##[` anywhere in a line, and have no escape that it would undo.
 fn escape_data(text: &str) -> String {
-    sanitize(text).replace('%', "%25").replace('\n', "%0A")
+    sanitize(text).replace('%', "%25").replace('\n', "%0A").replace("##[", "##\\[")
 }
 
 /// Escapes the value of a property before the second `::`.

@@ -66,7 +66,10 @@ fn attribute(text: &str) -> String {
 /// Escapes markup, and makes the characters that XML forbids visible.
 pub fn escape(text: &str) -> String {
     let entities = [('&', "&amp;"), ('<', "&lt;"), ('>', "&gt;"), ('\'', "&apos;"), ('"', "&quot;")];
-    entities.iter().fold(sanitize(text).into_owned(), |text, (c, entity)| text.replace(*c, entity))
+    let escaped =
+        entities.iter().fold(sanitize(text).into_owned(), |text, (c, entity)| text.replace(*c, entity));
+    // GitHub's runner would take this for a command, if the document is printed in a job.
+    escaped.replace("##[", "##&#91;")
 }
 
 #[cfg(test)]

@@ -52,7 +52,8 @@ pub fn escape_workflow_commands(page: &str) -> Cow<'_, str> {
         return Cow::Borrowed(page);
     }
     let mut escaped = String::with_capacity(page.len() + 8);
-    for line in page.split_inclusive('\n') {
+    // For the runner, a carriage return ends a line too.
+    for line in page.split_inclusive(['\n', '\r']) {
         let start = text_start(line);
         let (before, rest) = line.split_at(start);
         escaped.push_str(before);
@@ -62,6 +63,11 @@ pub fn escape_workflow_commands(page: &str) -> Cow<'_, str> {
         escaped.push_str(&rest.replace("##[", "##\\["));
     }
     Cow::Owned(escaped)
+}
+
+/// Defuses `##[` in a JSON document, without changing its value.
+pub fn escape_workflow_commands_in_json(document: &str) -> String {
+    document.replace("##[", "##\\u005b")
 }
 
 /// Returns the offset of a line's text after leading whitespace and ANSI styles.

@@ -6,6 +6,7 @@
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -75,8 +76,13 @@ impl KafkaNodes {
         clock: Clock,
     ) -> Result<KafkaNodes, KafkaError> {
         let version = installed_version(home).ok_or_else(|| KafkaError::NotKafkaHome(home.to_owned()))?;
-        let dir =
-            tempfile::Builder::new().prefix("highwater-kafka-").tempdir().map_err(KafkaError::TempDir)?;
+        // The nodes' properties have their passwords.
+        let private = fs::Permissions::from_mode(0o700);
+        let dir = tempfile::Builder::new()
+            .prefix("highwater-kafka-")
+            .permissions(private)
+            .tempdir()
+            .map_err(KafkaError::TempDir)?;
         let addresses = free_addresses(scenario).ok_or(KafkaError::NoLoopbackAddresses)?;
         let (mut nodes, mut routes) = (Vec::new(), Vec::new());
         for (node, &address) in scenario.cluster.nodes.iter().zip(&addresses) {

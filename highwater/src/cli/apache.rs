@@ -74,7 +74,8 @@ pub fn refusal(problem: &Diagnostic, file: &ScenarioFile) -> Error {
 
 /// Writes the log of each node to `NODE.log` in a directory.
 pub fn write_logs(dir: &Path, logs: &[(String, String)]) -> Result<(), String> {
-    let write = |(node, text): &(String, String)| std::fs::write(dir.join(format!("{node}.log")), text);
+    let write =
+        |(node, text): &(String, String)| super::write::report(&dir.join(format!("{node}.log")), text);
     let written = std::fs::create_dir_all(dir).and_then(|()| logs.iter().try_for_each(write));
     written.map_err(|error| format!("error: {} cannot be written: {error}", dir.display()))
 }

@@ -65,10 +65,8 @@ impl CiArgs {
         }
         if let Some(path) = &self.sarif {
             let document = reports::sarif::document(suite, env!("CARGO_PKG_VERSION"));
-            write(
-                path,
-                &(serde_json::to_string_pretty(&document).expect("a JSON value always serializes") + "\n"),
-            )?;
+            let text = serde_json::to_string_pretty(&document).expect("a JSON value always serializes");
+            write(path, &(reports::plain::escape_workflow_commands_in_json(&text) + "\n"))?;
         }
         if self.github {
             let lines = reports::github::annotations(suite);
@@ -84,7 +82,7 @@ impl CiArgs {
 }
 
 fn write(path: &Path, text: &str) -> Result<(), String> {
-    std::fs::write(path, text).map_err(|e| {
+    super::write::report(path, text).map_err(|e| {
         format!(
             "error: {} cannot be written: {e}\n  = help: choose a file in an existing directory",
             path.display()

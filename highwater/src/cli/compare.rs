@@ -76,7 +76,7 @@ pub fn compare(args: &CompareArgs) -> Result<u8, String> {
         releases.push(nodes);
     }
     if let Some(path) = &args.save {
-        std::fs::write(path, &fixed.file.text)
+        super::write::scenario(path, &fixed.file.text)
             .map_err(|error| format!("error: {} cannot be written: {error}", path.display()))?;
     }
     let threads = pool::threads(args.jobs).map_err(|error| format!("error: {error}"))?;

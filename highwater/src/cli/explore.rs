@@ -276,7 +276,7 @@ impl Outputs {
         let seed = run.summary.seed;
         if let Some(dir) = &self.dir {
             let path = dir.join(name(seed) + ".json");
-            std::fs::write(&path, &run.text).map_err(|e| cannot_write(&path, &e))?;
+            super::write::scenario(&path, &run.text).map_err(|e| cannot_write(&path, &e))?;
         }
         let Some((path, lines)) = &mut self.lines else { return Ok(()) };
         let line = json::to_line(&json::ExploreRun::new(run));

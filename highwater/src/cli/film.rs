@@ -9,6 +9,7 @@ use wire::{Codecs, Compression};
 
 use super::record;
 use super::run::RunArgs;
+use super::write::{self, Readers};
 
 /// Writes the requested files. A compressed film is plain gzip, which browsers and `gunzip` can read.
 pub fn write(
@@ -21,8 +22,11 @@ pub fn write(
     let Some(film) = &outcome.film else { return Ok(()) };
     if let Some(path) = &args.pcap {
         let fail = |error: String| format!("error: --pcap {}: {error}", path.display());
-        let file = std::fs::File::create(path).map_err(|error| fail(error.to_string()))?;
-        render::pcap::write(film, std::io::BufWriter::new(file)).map_err(fail)?;
+        let mut capture = Vec::new();
+        render::pcap::write(film, &mut capture).map_err(fail)?;
+        // Replicated metadata has the keys that are derived from SCRAM passwords.
+        let readers = Readers::of_run(text, set);
+        write::file(path, &capture, readers).map_err(|error| fail(error.to_string()))?;
     }
     if let Some(path) = &args.svg {
         let drawn = scenario.drawn(outcome.report.seed).map_err(|problem| format!("error: {problem}"))?;
@@ -56,6 +60,6 @@ pub fn text(scenario: &Scenario, text: &str, set: &[String], outcome: &Outcome) 
 
 /// Writes an output file.
 pub fn save(path: &Path, bytes: &[u8]) -> Result<(), String> {
-    std::fs::write(path, bytes)
+    write::report(path, bytes)
         .map_err(|error| format!("error: {} cannot be written: {error}", path.display()))
 }

@@ -59,7 +59,8 @@ pub fn run(
         wait::for_run(handle, args.json, || live::run(scenario, &options)).map_err(|e| e.to_string())?;
     for (path, text) in [(&args.edn, outcome.edn), (&args.output, outcome.output)] {
         if let (Some(path), Some(text)) = (path, text) {
-            std::fs::write(path, text).map_err(|e| format!("{} cannot be written: {e}", path.display()))?;
+            super::write::log(path, &text)
+                .map_err(|e| format!("{} cannot be written: {e}", path.display()))?;
         }
     }
     Ok(outcome.report)

@@ -47,6 +47,7 @@ mod ui;
 mod up;
 mod verbosity;
 mod wait;
+mod write;
 
 use std::ffi::OsString;
 use std::io::IsTerminal;
@@ -230,7 +231,7 @@ pub fn main() -> ExitCode {
     }
     let cli = match parse(&arguments) {
         Ok(cli) => cli,
-        Err(e) if e.use_stderr() => e.exit(),
+        Err(e) if e.use_stderr() => return ExitCode::from(usage_error(&e.render().ansi().to_string())),
         Err(help) => {
             out::styled(&help.render().ansi().to_string());
             return ExitCode::from(out::finish(0));

@@ -1,7 +1,6 @@
 //! `highwater new`: creates a starter scenario from three choices.
 
 use std::fmt::Write as _;
-use std::fs::OpenOptions;
 use std::io::{self, BufRead, ErrorKind, IsTerminal, Write as _};
 use std::path::PathBuf;
 
@@ -56,8 +55,7 @@ impl Fault {
 pub fn new(args: &NewArgs) -> Result<u8, String> {
     let (brokers, controllers, fault) = choices(args)?;
     let text = scenario(brokers, controllers, fault);
-    let written = OpenOptions::new().write(true).create_new(true).open(&args.file);
-    match written.and_then(|mut file| file.write_all(text.as_bytes())) {
+    match super::write::new_scenario(&args.file, &text) {
         Ok(()) => {
             let file = shell_quote_path(&args.file);
             out::plain(&format!(

@@ -7,7 +7,9 @@ use std::io::{ErrorKind, Write};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use reports::plain::{escape_workflow_commands, sanitize};
+use anstream::ColorChoice;
+use anstream::adapter::strip_str;
+use reports::plain::{escape_workflow_commands, escape_workflow_commands_in_json, sanitize};
 
 use super::USAGE;
 
@@ -47,12 +49,30 @@ pub fn bytes(bytes: &[u8]) {
 
 /// Prints JSON. `##[` is escaped because GitHub's runner recognizes its legacy commands anywhere in a line.
 pub fn json(text: &str) {
-    print(&text.replace("##[", "##\\u005b"));
+    print(&escape_workflow_commands_in_json(text));
 }
 
 /// Prints styled text. The styles are stripped if standard output does not support them.
 pub fn styled(text: &str) {
-    write(&mut anstream::stdout(), escape_workflow_commands(text).as_bytes());
+    let mut stream = anstream::stdout();
+    let text = defused(text, stream.current_choice());
+    write(&mut stream, text.as_bytes());
+}
+
+/// Defuses GitHub's workflow commands. Styles are stripped first, since that can join the parts of a command.
+fn defused(text: &str, styles: ColorChoice) -> String {
+    match styles {
+        ColorChoice::Never => escape_workflow_commands(&strip_str(text).to_string()).into_owned(),
+        _ => escape_workflow_commands(text).into_owned(),
+    }
+}
+
+/// Prints what the commands of a shell have printed: verbatim, unless GitHub's runner would obey it.
+pub fn transcript(text: &str) {
+    match std::env::var_os("GITHUB_ACTIONS") {
+        Some(_) => print(&escape_workflow_commands(text)),
+        None => print(text),
+    }
 }
 
 /// Prints untrusted text, making control characters visible.
@@ -68,7 +88,9 @@ pub fn eprintln(text: &str) {
 /// Prints text to standard error with its whitespace unchanged. Write errors are ignored, since they cannot
 /// be reported.
 pub fn eprint(text: &str) {
-    let _ = anstream::stderr().write_all(escape_workflow_commands(text).as_bytes());
+    let mut stream = anstream::stderr();
+    let text = defused(text, stream.current_choice());
+    let _ = stream.write_all(text.as_bytes());
 }
 
 /// Returns the final exit code, after reporting any failure to write standard output.

@@ -14,6 +14,7 @@ use super::changes::Changes;
 use super::ci::CiArgs;
 use super::live::{self, LiveArgs};
 use super::verbosity::VerbosityArgs;
+use super::write::{self, Readers};
 use super::{files, film, load_file, out, record, wait};
 use crate::{Error, source};
 use render::svg;
@@ -150,6 +151,12 @@ pub fn run(args: &RunArgs) -> u8 {
             Ok(report) => publish_report(args, &file.path, &report, None),
             Err(error) => refuse(&format!("error: {error}")),
         };
+    }
+    // The metadata log has the keys that are derived from SCRAM passwords.
+    if let Some(dir) = &args.keep_disks
+        && let Err(error) = write::directory(dir, Readers::of_run(&file.text, &overrides))
+    {
+        return refuse(&format!("error: --keep-disks {}: {error}", dir.display()));
     }
     let options = RunOptions {
         seed,
@@ -313,18 +320,20 @@ fn write_files(
         move |e: std::io::Error| format!("error: {path} cannot be written: {e}")
     };
     if let Some(path) = &args.record {
-        std::fs::write(path, record().to_text()).map_err(fail(path))?;
+        let record = record();
+        let readers = Readers::of_run(&record.text, &record.overrides);
+        write::file(path, record.to_text().as_bytes(), readers).map_err(fail(path))?;
     }
     if let Some(dir) = &args.kafka_logs {
         apache::write_logs(dir, &outcome.node_logs)?;
     }
     for (path, text) in [(&args.edn, &outcome.edn), (&args.output, &outcome.output)] {
         if let (Some(path), Some(text)) = (path, text) {
-            std::fs::write(path, text).map_err(fail(path))?;
+            write::log(path, text).map_err(fail(path))?;
         }
     }
     if let Some(path) = &args.trace {
-        std::fs::write(path, outcome.trace.join("\n") + "\n").map_err(fail(path))?;
+        write::log(path, &(outcome.trace.join("\n") + "\n")).map_err(fail(path))?;
     }
     Ok(())
 }

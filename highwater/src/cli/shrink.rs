@@ -278,7 +278,7 @@ fn save(path: &Path, document: Value, origin: &Origin, goal: &Goal) -> Result<Ru
         *host = programs::relocate(&mut document, host, path);
     }
     let text = shrink::write::text(&document);
-    std::fs::write(path, &text).map_err(|e| {
+    super::write::scenario(path, &text).map_err(|e| {
         format!("error: {} cannot be written: {e}\n  = help: name a file with --out", path.display())
     })?;
     // Verify the document as it was written.

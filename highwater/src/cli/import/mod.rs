@@ -2,8 +2,7 @@
 
 mod running;
 
-use std::fs::OpenOptions;
-use std::io::{ErrorKind, Read, Write};
+use std::io::{ErrorKind, Read};
 use std::path::{Component, Path, PathBuf};
 
 use ::import::{Files, Imported, MAX_FILE_SIZE, Options, RemarkKind, Source};
@@ -197,8 +196,7 @@ fn write(args: &ImportArgs, imported: &Imported) -> Result<(), String> {
         out::plain(&imported.scenario);
         return Ok(());
     };
-    let file = OpenOptions::new().write(true).create_new(true).open(path);
-    file.and_then(|mut file| file.write_all(imported.scenario.as_bytes())).map_err(|e| {
+    super::write::new_scenario(path, &imported.scenario).map_err(|e| {
         let (problem, help) = match e.kind() {
             ErrorKind::AlreadyExists => ("this file already exists".to_owned(), "choose another file"),
             _ => (format!("it cannot be written: {e}"), "choose a file in an existing directory"),

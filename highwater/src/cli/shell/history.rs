@@ -5,6 +5,8 @@ use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::PathBuf;
 
+use crate::cli::write::{self, Readers};
+
 /// The number of lines that a session starts with. The file is shortened to it when it has twice as many.
 pub const MAX_LINES: usize = 1_000;
 
@@ -40,7 +42,7 @@ impl HistoryFile {
         let last = older.split_off(older.len().saturating_sub(MAX_LINES));
         if older.len() >= MAX_LINES {
             // `append` reports a file that cannot be written.
-            let _ = std::fs::write(&self.0, last.join("\n") + "\n");
+            let _ = write::file(&self.0, (last.join("\n") + "\n").as_bytes(), Readers::Owner);
         }
         last
     }

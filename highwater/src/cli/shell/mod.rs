@@ -1,6 +1,7 @@
 //! `highwater shell`: connects a terminal or a pipe to the lab host.
 
 use std::io::{IsTerminal, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -195,7 +196,7 @@ fn show(reply: &Reply) -> bool {
         let text = reports::tool_tables::fit(&lines, out::width()).join("\n");
         out::plain(&wrap_notes(&expand_tabs(&text), out::width()));
     } else {
-        out::print(&reply.text);
+        out::transcript(&reply.text);
     }
     for (name, text) in &reply.files {
         if let Err(error) = write(Path::new(name), text) {
@@ -243,7 +244,7 @@ fn write(path: &Path, text: &str) -> Result<(), String> {
             "error: {shown} exists and is not a saved session\n  = help: save under another name"
         ));
     }
-    std::fs::write(path, text).map_err(|error| format!("error: {shown} cannot be written: {error}"))
+    super::write::scenario(path, text).map_err(|error| format!("error: {shown} cannot be written: {error}"))
 }
 
 /// Opens a file of the lab host in the user's editor and returns the new contents.
@@ -259,8 +260,9 @@ fn run_editor(path: &str, text: &str) -> Result<String, String> {
     let failed = |error: std::io::Error| {
         format!("error: {editor} {}: {error}\n  = help: set EDITOR", temp_path.display())
     };
-    // `create_new` prevents overwriting another user's file or following a link.
-    let mut copy = std::fs::File::create_new(&temp_path).map_err(failed)?;
+    // `create_new` prevents overwriting another user's file or following a link. The text may have passwords.
+    let created = std::fs::File::options().write(true).create_new(true).mode(0o600).open(&temp_path);
+    let mut copy = created.map_err(failed)?;
     copy.write_all(text.as_bytes()).map_err(failed)?;
     let mut words = editor.split_whitespace();
     let ended = std::process::Command::new(words.next().unwrap_or("vi")).args(words).arg(&temp_path).status();

@@ -47,6 +47,7 @@ use serde_json::{Map, Value};
 use sim::runner;
 
 use super::sweep::{MERGE_KEY, RunWriter, progress_bar};
+use super::write::{self, Readers};
 use super::{files, out, pages};
 pub use args::LazyTestArgs;
 use args::TestArgs;
@@ -213,6 +214,14 @@ impl<'a> Test<'a> {
     }
 
     fn open_lines(&self) -> Result<RunWriter, String> {
+        // The lines of a shard have the scenarios of its failures. The writer keeps the permissions of this file.
+        let file = self.args.jsonl.as_deref().filter(|path| *path != Path::new("-"));
+        if let Some(path) =
+            file.filter(|path| self.args.shard.is_some() && (path.is_file() || !path.exists()))
+        {
+            write::file(path, b"", Readers::Owner)
+                .map_err(|error| format!("error: {} cannot be written: {error}", path.display()))?;
+        }
         RunWriter::open(self.args.jsonl.as_deref(), self.args.json, &self.plan)
     }
 

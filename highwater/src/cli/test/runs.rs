@@ -333,7 +333,8 @@ impl Executor {
             shared.run(setup.clone(), episodes.clone(), seed).map_err(|error| match error {
                 ExecuteError::Simulator(RunError::Crash(_)) => {
                     let text = search::shrink::write::text(&setup.document(&episodes));
-                    let saved = std::fs::write(setup.file_name(seed), text).map(|()| setup.file_name(seed));
+                    let saved = crate::cli::write::scenario(&setup.file_name(seed), &text)
+                        .map(|()| setup.file_name(seed));
                     let file =
                         saved.map_or(String::new(), |path| format!("; {} has the scenario", path.display()));
                     format!("error: seed {seed}: {error}\n  = help: this is a bug in Highwater{file}")

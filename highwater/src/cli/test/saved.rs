@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::advice::advice;
 use super::runs::{Executor, Run};
+use crate::cli::write;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SavedRun {
@@ -65,13 +66,15 @@ impl SavedRun {
 
     /// Writes the scenario to `path`, and the output beside it.
     pub fn write(&self, path: &Path) -> Result<(), String> {
-        let write = |path: &Path, text: &str| {
-            std::fs::write(path, text).map_err(|error| {
-                let help = "run the test in a directory that you can write to";
-                format!("error: {} cannot be written: {error}\n  = help: {help}", path.display())
-            })
+        let failure = |path: &Path, error: std::io::Error| {
+            let help = "run the test in a directory that you can write to";
+            format!("error: {} cannot be written: {error}\n  = help: {help}", path.display())
         };
-        write(path, &self.scenario)?;
-        if self.output.is_empty() { Ok(()) } else { write(&path.with_extension("log"), &self.output) }
+        write::scenario(path, &self.scenario).map_err(|error| failure(path, error))?;
+        if self.output.is_empty() {
+            return Ok(());
+        }
+        let log = path.with_extension("log");
+        write::log(&log, &self.output).map_err(|error| failure(&log, error))
     }
 }
