@@ -3,6 +3,7 @@
 use checkers::history::PartitionIndex;
 use checkers::suite::Checkers;
 use client::event::TransactionEnd;
+use client::mirror::MirrorEventKind;
 use client::{ClientEvent, FailureOutcome};
 use scenario::Scenario;
 use wire::sorted::SortedSet;
@@ -11,7 +12,7 @@ use world::{ProcEvent, SimEventKind, SimTime};
 use super::subscriber::{ClusterChange, Observed, Subscriber};
 use super::{ClientRole, Role};
 use crate::observer::groups::Processing;
-use crate::observer::stats::ClientStats;
+use crate::observer::stats::{ClientStats, LastError};
 
 /// The statistics of all clients and of their processes.
 #[derive(Clone)]
@@ -121,7 +122,9 @@ impl Clients {
         match event {
             ProcEvent::Started { .. } => self.update_stats(role, |s| (s.started, s.killed) = (true, false)),
             ProcEvent::Killed => self.update_stats(role, |s| (s.started, s.killed) = (true, true)),
-            ProcEvent::OpenFailed { reason } => self.update_stats(role, |s| s.end(reason, false)),
+            ProcEvent::OpenFailed { reason } => {
+                self.update_stats(role, |s| s.end(LastError::StartFailed, reason, false))
+            }
             _ => {}
         }
     }
@@ -163,17 +166,19 @@ impl Clients {
                         FailureOutcome::Failed => s.failed += count,
                         FailureOutcome::Indefinite => s.indefinite += count,
                     }
-                    s.last_error = Some(error);
+                    s.last_error = Some(error.into());
                 });
             }
             ClientEvent::BatchSent { .. } => self.update_stats(role, |s| s.has_sent_batch = true),
             ClientEvent::BatchRetried { error, .. } => {
                 let error = *error;
-                self.update_stats(role, |s| s.last_error = Some(error));
+                self.update_stats(role, |s| s.last_error = Some(error.into()));
             }
-            ClientEvent::ConsumerFailed { message, .. } => self.update_stats(role, |s| s.end(message, false)),
-            ClientEvent::ProducerFailed { message, illegal_state, .. } => {
-                self.update_stats(role, |s| s.end(message, *illegal_state));
+            ClientEvent::ConsumerFailed { error, message } => {
+                self.update_stats(role, |s| s.end(LastError::Reported(*error), message, false));
+            }
+            ClientEvent::ProducerFailed { error, message, illegal_state, .. } => {
+                self.update_stats(role, |s| s.end(LastError::Reported(*error), message, *illegal_state));
             }
             ClientEvent::Polled(polled) => {
                 self.update_stats(role, |s| s.read(at.0, polled.records.len() as u64));
@@ -209,10 +214,18 @@ pub(super) struct Counter<'a> {
 
 impl Subscriber for Counter<'_> {
     fn on_event(&mut self, event: &Observed<'_>) {
-        if let (SimEventKind::Proc(proc_event), Role::Client(client)) =
-            (&event.sim_event.kind, event.process.role)
-        {
-            self.clients.count_process_event(event.sim_event.at, client, proc_event);
+        let Role::Client(client) = event.process.role else { return };
+        match &event.sim_event.kind {
+            SimEventKind::Proc(change) => {
+                self.clients.count_process_event(event.sim_event.at, client, change)
+            }
+            // The error ends one task, and the mirror's process goes on without it.
+            SimEventKind::Client(ClientEvent::Mirror(mirror)) => {
+                if let MirrorEventKind::TaskFailed { error, .. } = mirror.kind {
+                    self.clients.update_stats(client, |s| s.last_error = Some(error.into()));
+                }
+            }
+            _ => {}
         }
     }
 

@@ -121,7 +121,7 @@ fn watch(
                 stats.processed += effects.processed;
                 stats.committed += effects.committed;
                 stats.aborted += effects.aborted;
-                stats.last_error = effects.error.or(stats.last_error);
+                stats.last_error = effects.error.map(Into::into).or(stats.last_error);
                 if effects.acked > 0 {
                     stats.ack(at.0, effects.acked);
                 }

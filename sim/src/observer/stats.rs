@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use client::ReportedError;
 use hdrhistogram::Histogram;
 use wire::ErrorCode;
 
@@ -27,8 +28,8 @@ pub struct ClientStats {
     pub lost: u64,
     /// Copies beyond the first. Known only after the final read.
     pub duplicated: u64,
-    /// Kafka's name for the error of the last failed attempt.
-    pub last_error: Option<ErrorCode>,
+    /// The error of the last failed attempt to send, or the one that ended the client.
+    pub last_error: Option<LastError>,
     /// True once the client has sent a batch.
     pub has_sent_batch: bool,
     /// True once the client has been started.
@@ -44,9 +45,33 @@ pub struct ClientStats {
     latencies: Latencies,
 }
 
+/// The value of the expectation `last_error`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LastError {
+    Reported(ReportedError),
+    /// The process could not be started.
+    StartFailed,
+}
+
+impl LastError {
+    pub fn name(self) -> &'static str {
+        match self {
+            LastError::Reported(error) => error.name(),
+            LastError::StartFailed => "START_FAILED",
+        }
+    }
+}
+
+impl From<ErrorCode> for LastError {
+    fn from(code: ErrorCode) -> LastError {
+        LastError::Reported(ReportedError::Code(code))
+    }
+}
+
 impl ClientStats {
     /// Records that the client ended with an error.
-    pub(crate) fn end(&mut self, message: &str, illegal_state: bool) {
+    pub(crate) fn end(&mut self, error: LastError, message: &str, illegal_state: bool) {
+        self.last_error = Some(error);
         (self.fatal_error, self.ended_in_illegal_state) = (Some(message.to_owned()), illegal_state);
     }
 

@@ -89,10 +89,12 @@ impl ScenarioRunner {
         match (self.missing_partition(topic, partition), stats.last_error) {
             (Some(reason), _) => format!(": {reason}"),
             // Kafka's error for a `send` that was still waiting for metadata when its producer was closed.
-            (None, Some(ErrorCode::UNKNOWN_SERVER_ERROR)) if !stats.has_sent_batch => {
+            (None, Some(error))
+                if error == ErrorCode::UNKNOWN_SERVER_ERROR.into() && !stats.has_sent_batch =>
+            {
                 format!(": it received no metadata for {topic}")
             }
-            (None, error) => error.map_or(String::new(), |error| format!(": {error}")),
+            (None, error) => error.map_or(String::new(), |error| format!(": {}", error.name())),
         }
     }
 

@@ -4,7 +4,7 @@ use broker_core::event::PartitionState;
 use scenario::{Duration, Expect, ExpectField, Matcher, Subject, Target};
 use wire::sorted::{SortedMap, SortedSet};
 
-use crate::observer::stats::ClientStats;
+use crate::observer::stats::{ClientStats, LastError};
 use crate::runner::TargetError;
 
 /// The state that expectations are evaluated against.
@@ -203,7 +203,7 @@ fn on_partition(expect: &Expect, view: &dyn View, topic: &str, partition: i32) -
     Ok(found.join(", "))
 }
 
-fn partition_field(
+pub(super) fn partition_field(
     field: ExpectField,
     matcher: &Matcher,
     view: &dyn View,
@@ -375,7 +375,7 @@ fn client_field(
         ExpectField::ReceivedRate => rate(field, matcher, view, |over| stats.received_rate(view.now(), over)),
         ExpectField::Latency => latency(matcher, view, stats),
         ExpectField::LastError => {
-            word(matcher, stats.last_error.map_or("none", wire::ErrorCode::name), "last error")
+            word(matcher, stats.last_error.map_or("none", LastError::name), "last error")
         }
         other => unreachable!("the parser accepts {other} only for other subjects"),
     }

@@ -248,7 +248,11 @@ pub(crate) const EXPECT: Schema = Schema::Object(&Object {
             }),
             "Time from send to acknowledgement.",
         ),
-        opt("last_error", WORD, "Kafka's name for the error of the last failed attempt, or \"none\"."),
+        opt(
+            "last_error",
+            WORD,
+            "Kafka's name for the error of the last failed attempt to send, or for the error that ended the client; \"none\" without either. A fatal record gives FATAL_RECORD, and a client that could not start has START_FAILED.",
+        ),
         opt(
             "longest_outage",
             TIMES,

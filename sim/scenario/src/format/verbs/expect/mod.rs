@@ -46,7 +46,7 @@ pub(super) const EXTRA_KEYS: [Field; 3] = [
     opt(
         "within",
         Schema::Duration,
-        "expect: wait up to this long for the condition to hold. roll: wait up to this long for each node. Default: 10m.",
+        "expect: wait up to this long for the condition to hold. Without it, the condition is checked at once, except that an intercept gets 60s. roll: wait up to this long for each node, by default 10m.",
     ),
     opt("for", Schema::Duration, "expect: once the condition holds, it must keep holding for this long."),
     opt(
