@@ -171,7 +171,7 @@ fn step_case(report: &RunReport, index: usize, step_case: &StepReport) -> Option
             file: None,
             line: step_case.line.max(1),
             message: format!("step {} does not hold: {text}", step_case.index),
-            detail: step_case.detail.clone(),
+            detail: report.with_explanation(&step_case.detail),
             reproduce: report.reproduce.clone(),
         }]),
     };
@@ -233,7 +233,7 @@ fn verdict_failure(report: &RunReport) -> Failure {
         file: None,
         line: failure_line(report),
         message: format!("{}: {}", report.verdict.name(), reason.lines().next().unwrap_or_default()),
-        detail: reason,
+        detail: report.with_explanation(&reason),
         reproduce: report.reproduce.clone(),
     }
 }

@@ -26,6 +26,7 @@ pub mod sarif;
 pub mod scope;
 pub mod terminal;
 pub mod tool_tables;
+mod unsettled;
 mod verb;
 
 use std::collections::BTreeMap;
@@ -37,6 +38,7 @@ pub use outage::{OutageKind, OutagePhase, OutageReport};
 pub use program::{
     Crash, DeliveryReport, FinalState, InputOutcome, Outcomes, PlaceRole, ProgramReport, ProgramWarning,
 };
+pub use unsettled::Unsettled;
 pub use verb::VerbKind;
 
 /// The `actor` of the timeline entries and decisive events that report a violation.
@@ -121,6 +123,8 @@ pub struct RunReport {
     /// The reason for a verdict other than `pass`, unless a violation explains it. One sentence or a few
     /// lines.
     pub reason: Option<String>,
+    /// What the cluster was still waiting for when the run ended.
+    pub unsettled: Unsettled,
     /// The cause of an unmet expectation, or of a cluster that did not recover.
     pub proof: Option<Proof>,
     /// Virtual duration of the run.
@@ -298,7 +302,7 @@ pub struct ClientReport {
     pub committed: u64,
     /// Transactions aborted.
     pub aborted: u64,
-    /// Kafka's name for the error of the last failed attempt.
+    /// The name of the error of the last failed attempt to send, or of the one that ended the client.
     pub last_error: Option<String>,
     /// Median, 99th percentile and highest latency of acknowledgements, in milliseconds.
     pub latency_ms: Option<[f64; 3]>,

@@ -40,6 +40,8 @@ struct Document<'a> {
     digest: Option<&'a str>,
     verdict: &'static str,
     why: Option<&'a str>,
+    #[serde(flatten)]
+    unsettled: outage::Unsettled<'a>,
     #[serde(skip_serializing_if = "Option::is_none")]
     proof: Option<outage::Proof<'a>>,
     virtual_seconds: f64,
@@ -255,6 +257,7 @@ impl<'a> Document<'a> {
             digest: simulated.then_some(&report.digest),
             verdict: report.verdict.name(),
             why: report.reason.as_deref(),
+            unsettled: outage::unsettled(&report.unsettled),
             proof: matches!(report.verdict, crate::Verdict::Expectation | crate::Verdict::Liveness)
                 .then(|| outage::proof(report.proof.as_ref())),
             virtual_seconds: round(report.virtual_seconds, 3),

@@ -74,6 +74,25 @@ pub(super) fn proof(proof: Option<&crate::Proof>) -> Proof<'_> {
     }
 }
 
+/// See [`crate::Unsettled`].
+#[derive(Serialize)]
+pub(super) struct Unsettled<'a> {
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    causes: Vec<Cause<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    advice: Option<&'a str>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    out_of_sync: Vec<Cause<'a>>,
+}
+
+pub(super) fn unsettled(unsettled: &crate::Unsettled) -> Unsettled<'_> {
+    Unsettled {
+        causes: unsettled.causes.iter().map(cause).collect(),
+        advice: unsettled.advice.as_deref(),
+        out_of_sync: unsettled.out_of_sync.iter().map(cause).collect(),
+    }
+}
+
 pub fn outages(outages: &[OutageReport]) -> Vec<Outage<'_>> {
     outages.iter().map(one).collect()
 }

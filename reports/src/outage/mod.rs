@@ -9,6 +9,14 @@ use crate::{Cause, Proof, RemedyReport};
 /// The number of groups of outages that a report shows in full.
 pub const MAX_SHOWN: usize = 5;
 
+/// Returns true if `part` is more than half of `whole`.
+///
+/// A report names a link of a chain, an error or the reason under a headline only if it accounts for most of the time or
+/// of the messages that it explains. This function is that rule.
+pub fn is_most(part: u64, whole: u64) -> bool {
+    part > whole / 2
+}
+
 /// An interval in which a producer, a group or a consumer without one did not get its work done.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct OutageReport {
@@ -33,7 +41,7 @@ pub struct OutageReport {
     pub indefinite: u64,
     /// The longest time for which one message waited.
     pub longest_wait_seconds: f64,
-    /// Kafka's name for the error that explains the outage best.
+    /// Kafka's name for the error behind most of the failed messages, or else behind most of the time.
     pub error: Option<String>,
     /// The different things that the client waited for, in the order in which they first appeared.
     pub phases: Vec<OutagePhase>,
@@ -63,7 +71,7 @@ impl OutageReport {
 
     /// Returns the phase that explains the errors of most messages, or else the longest one with the most certain cause.
     pub fn main_phase(&self) -> Option<&OutagePhase> {
-        if let Some(phase) = self.phases.iter().find(|phase| 2 * phase.refused > self.unsuccessful()) {
+        if let Some(phase) = self.phases.iter().find(|phase| is_most(phase.refused, self.unsuccessful())) {
             return Some(phase);
         }
         let is_proved = |phase: &OutagePhase| phase.causes.last().is_some_and(|root| root.is_proved);
@@ -74,6 +82,21 @@ impl OutageReport {
     /// Returns the chain of causes of the main phase.
     pub fn causes(&self) -> &[Cause] {
         self.main_phase().map_or(&[], |phase| &phase.causes)
+    }
+
+    /// Returns the time of the main phase, if its chain accounts for neither most of the time nor most of the messages.
+    pub fn partial_seconds(&self) -> Option<f64> {
+        let main = self.main_phase().filter(|main| !is_most(main.refused, self.unsuccessful()))?;
+        // A wait for one fault passes through several phases, as while a broker is down, starts and catches up.
+        let has_root = |phase: &&OutagePhase| {
+            phase.causes.last().zip(main.causes.last()).is_some_and(|(root, own)| root.is_like(own))
+        };
+        let millis = |phase: &OutagePhase| (phase.total_seconds * 1e3) as u64;
+        let of_root = self.phases.iter().filter(has_root).map(millis).sum();
+        let all = self.phases.iter().map(millis).sum();
+
+        let is_partial = all > 0 && !is_most(of_root, all);
+        is_partial.then_some(main.total_seconds)
     }
 
     /// Returns true if the phases whose causes end at a step or a setting cover at least half of the outage.

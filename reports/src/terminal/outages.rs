@@ -1,6 +1,7 @@
 //! Renders the outages of a run, one block for each cause.
 
 use super::{BOLD, CAUTION, DIM, GOOD, Page, Style, wrapped};
+use crate::Cause;
 use crate::outage::{self, OutagePhase, OutageReport};
 
 /// The number of phases that are shown besides the main one, and the share of the outage that they must have.
@@ -33,9 +34,7 @@ fn block(page: &mut Page, group: &[&OutageReport]) {
         &format!("Outage: {}.", outage::summary(worst)),
         if worst.unsuccessful() > 0 { CAUTION.bold() } else { BOLD },
     );
-    for (index, clause) in outage::clauses(worst.causes()).enumerate() {
-        wrapped(page, if index == 0 { "  Why: " } else { "       " }, "         ", &clause, Style::new());
-    }
+    chain(page, &format!("Why: {}", share(worst)), worst.causes());
     if let Some(proof) = outage::proof(worst) {
         wrapped(page, "  ", "    ", &proof, Style::new());
     }
@@ -56,6 +55,21 @@ fn block(page: &mut Page, group: &[&OutageReport]) {
     if let Some(remedy) = group.iter().find_map(|outage| outage.remedy.as_ref()) {
         wrapped(page, "  ", "    ", &format!("Tried with this seed: {}.", remedy.text), GOOD);
     }
+}
+
+/// Writes each link of a chain on a line of its own. `opening` comes before the first.
+pub(super) fn chain(page: &mut Page, opening: &str, causes: &[Cause]) {
+    for (index, clause) in outage::clauses(causes).enumerate() {
+        match index {
+            0 => wrapped(page, "  ", "         ", &format!("{opening}{clause}"), Style::new()),
+            _ => wrapped(page, "       ", "         ", &clause, Style::new()),
+        }
+    }
+}
+
+/// Returns the words that limit the main chain of an outage to its own time, if it does not explain most of the outage.
+fn share(outage: &OutageReport) -> String {
+    outage.partial_seconds().map_or(String::new(), |seconds| format!("for {seconds:.1} s of it, "))
 }
 
 /// Returns the longest phases besides the main one, in order of time.
@@ -82,12 +96,14 @@ pub(super) fn conclude(page: &mut Page, outages: &[OutageReport]) {
 
 /// Writes the chain of the worst outage, without the step that [`conclude`] names.
 pub(super) fn cause_of_worst(page: &mut Page, outages: &[OutageReport]) {
-    let causes = match outage::grouped(outages).first().map(|group| group[0].causes()) {
-        Some([causes @ .., root]) if root.step.is_some() => causes,
-        causes => causes.unwrap_or_default(),
+    let Some(worst) = outage::grouped(outages).first().map(|group| group[0]) else { return };
+    let causes = match worst.causes() {
+        [causes @ .., root] if root.step.is_some() => causes,
+        causes => causes,
     };
     if !causes.is_empty() {
-        wrapped(page, "    ", "    ", &format!("Why: {}.", outage::because(causes)), Style::new());
+        let text = format!("Why: {}{}.", share(worst), outage::because(causes));
+        wrapped(page, "    ", "    ", &text, Style::new());
     }
 }
 

@@ -18,6 +18,7 @@ fn report() -> RunReport {
         digest: format!("b3{}", "0".repeat(32)),
         verdict: Verdict::Violation,
         reason: Some(long.into()),
+        unsettled: Default::default(),
         proof: None,
         virtual_seconds: 61.2,
         wall_seconds: 0.11,

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use super::{BAD, CAUTION, DIM, GOOD, Page, Style, allowed, gaps, wrapped};
+use super::{BAD, CAUTION, DIM, GOOD, Page, Style, allowed, gaps, outages, wrapped};
 use crate::{RunReport, Verdict, plain};
 
 pub(super) fn verdict(page: &mut Page, report: &RunReport, reason: Option<&str>) {
@@ -24,6 +24,10 @@ pub(super) fn verdict(page: &mut Page, report: &RunReport, reason: Option<&str>)
     if let Some(reason) = reason {
         wrapped(page, "  ", "  ", reason, Style::new());
     }
+    outages::chain(page, "Why: ", &report.failure_causes());
+    if let Some(advice) = &report.unsettled.advice {
+        wrapped(page, "  ", "    ", advice, CAUTION);
+    }
     if let Some(proof) = &report.proof {
         wrapped(page, "  ", "    ", &proof.sentence(), Style::new());
     }
@@ -31,6 +35,7 @@ pub(super) fn verdict(page: &mut Page, report: &RunReport, reason: Option<&str>)
         allowed::sentences(report).iter().for_each(|sentence| wrapped(page, "  ", "  ", sentence, CAUTION));
     }
     gaps.iter().for_each(|sentence| wrapped(page, "  ", "    ", sentence, CAUTION));
+    outages::chain(page, "At the end, ", &report.unsettled.out_of_sync);
 }
 
 pub(super) fn speed_and_digest(page: &mut Page, report: &RunReport) {

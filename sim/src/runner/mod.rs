@@ -228,6 +228,11 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
             .map_err(|error| RunError::KeepDisks { dir: dir.clone(), error })?;
     }
 
+    let wall_seconds = elapsed();
+    if matches!(result, Err(RunFailure::Expectation(_))) {
+        runner.look_ahead();
+    }
+
     let (trail, counts) = (world.digest(), world.counts());
     let is_stuck = matches!(result, Err(RunFailure::Expectation(_) | RunFailure::Liveness(_)));
     let report = RunReport {
@@ -235,7 +240,7 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
         events: counts.events,
         frames: counts.frames,
         frame_bytes: counts.frame_bytes,
-        wall_seconds: elapsed(),
+        wall_seconds,
         ..runner.report(&world, &result, &options.reproduce)
     };
     let (trace, traced_calls) = trace_lines(&mut world);

@@ -1,12 +1,14 @@
-//! Lets the detection of outages look at the run.
+//! Lets the detection of outages look at the run, and asks it why the cluster has not reached a state.
 
 use checkers::suite::Checkers;
 use history::ClusterState;
-use history::outage::RunView;
+use history::outage::{Awaited, RunView};
+use reports::{Cause, Unsettled};
 use scenario::{ClusterId, Scenario};
 use world::{ProcId, World};
 
-use super::ScenarioRunner;
+use super::environment::ClusterProbe;
+use super::{RunFailure, ScenarioRunner};
 
 impl ScenarioRunner {
     #[inline]
@@ -23,6 +25,50 @@ impl ScenarioRunner {
         outages.sample(self, world);
         self.observer.outages = outages;
     }
+
+    /// Finds the causes of a failure, which is that the selected cluster has not reached these states. Returns the failure.
+    pub(super) fn explain_failure(
+        &mut self,
+        probe: &impl ClusterProbe,
+        failure: RunFailure,
+        awaited: &[Awaited],
+    ) -> RunFailure {
+        let explain = |world| self.observer.outages.explain(self, world, self.selected(), awaited);
+        let causes = inspectable_world(probe).map_or_else(Vec::new, explain);
+
+        let unsettled = Unsettled { causes: self.since_origin(causes), ..Unsettled::default() };
+        self.explained = Some((failure.clone(), unsettled));
+        self.checked_at_once = None;
+        failure
+    }
+
+    /// Returns what the cluster was still waiting for in a run that has ended with `result`.
+    pub(super) fn unsettled(&self, probe: &impl ClusterProbe, result: &Result<(), RunFailure>) -> Unsettled {
+        match (result, &self.explained) {
+            // A run that tolerates a failure may end with another.
+            (Err(failure), Some((explained, unsettled))) if failure == explained => unsettled.clone(),
+            (Err(_), _) => Unsettled::default(),
+            (Ok(()), _) => {
+                let explain = |world| self.observer.outages.out_of_sync(self, world);
+                let causes = inspectable_world(probe).map_or_else(Vec::new, explain);
+                Unsettled { out_of_sync: self.since_origin(causes), ..Unsettled::default() }
+            }
+        }
+    }
+
+    /// Converts the times of steps to those of the report.
+    fn since_origin(&self, mut causes: Vec<Cause>) -> Vec<Cause> {
+        let origin_seconds = self.observer.origin.0 as f64 / 1e9;
+        for step in causes.iter_mut().filter_map(|cause| cause.step.as_mut()) {
+            step.at_seconds = (step.at_seconds - origin_seconds).max(0.0);
+        }
+        causes
+    }
+}
+
+/// Causes come from the inner state of nodes, which real nodes and those of Apache Kafka do not show.
+fn inspectable_world(probe: &impl ClusterProbe) -> Option<&World> {
+    probe.world().filter(|world| !world.has_observed_nodes())
 }
 
 impl RunView for ScenarioRunner {

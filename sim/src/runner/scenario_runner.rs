@@ -21,6 +21,7 @@ use super::script::{NoScript, Script};
 use super::servers::Servers;
 use super::startup::dependencies::NotReady;
 use super::steps::chaos::Scheduled;
+use super::steps::look_ahead::CheckedAtOnce;
 use super::{RunFailure, RunOptions};
 use crate::observer::Observer;
 use crate::observer::export::Export;
@@ -82,6 +83,10 @@ pub struct ScenarioRunner {
     handle: Option<Arc<Handle>>,
     ignore_failed_expectations: bool,
     pub(super) ignored_failure: Option<RunFailure>,
+    /// The last failure whose causes were looked up, with what was found.
+    pub(super) explained: Option<(RunFailure, reports::Unsettled)>,
+    /// The unmet expectation that was checked only once, if it has ended the run.
+    pub(super) checked_at_once: Option<Box<CheckedAtOnce>>,
     pub(super) takes_census: bool,
     pub(super) seed: u64,
     pub(super) rng: SimRng,
@@ -148,6 +153,8 @@ impl ScenarioRunner {
             handle: None,
             ignore_failed_expectations: false,
             ignored_failure: None,
+            explained: None,
+            checked_at_once: None,
             takes_census: false,
             seed,
             rng: derive(seed, "steps"),
@@ -198,6 +205,11 @@ impl ScenarioRunner {
             step,
             bindings: Vec::new(),
         });
+    }
+
+    /// Returns true if a report is made of a step that does not hold, and not only a comparison with another run.
+    pub(super) fn reports_failed_step(&self) -> bool {
+        !self.ignore_failed_expectations && self.replay.experiment.is_none()
     }
 
     /// Returns the number of steps, with repetitions expanded.

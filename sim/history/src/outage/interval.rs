@@ -8,7 +8,8 @@ use world::SimTime;
 
 use super::MIN_OUTAGE;
 use super::cause::{Backlog, Chain};
-pub(super) use crate::run::{is_vague, seconds};
+pub(super) use crate::run::seconds;
+use crate::run::{ErrorShares, FailedBatch, Period};
 
 /// Limits for runs of any length. Beyond them, the shortest phase or outage is dropped.
 const MAX_PHASES: usize = 16;
@@ -38,10 +39,11 @@ pub(super) struct Interval {
     pub to: SimTime,
     pub messages: u64,
     pub failed: u64,
-    failed_by_error: Vec<(ErrorCode, u64)>,
     indefinite: u64,
     pub longest_wait: Nanos,
+    /// The error of a crash or a reset, which has only one.
     pub error: Option<ReportedError>,
+    errors: Errors,
     pub last_failure: Option<SimTime>,
     /// The prefix of partitions, if the scenario has several clusters.
     pub cluster_prefix: String,
@@ -49,6 +51,18 @@ pub(super) struct Interval {
     phases: Vec<Phase>,
     /// The time of the last diagnosis, and the index of its phase.
     current: Option<(SimTime, usize)>,
+}
+
+/// The errors of an outage, by what they account for.
+#[derive(Clone, Default)]
+struct Errors {
+    /// The failed messages by the error that the application got.
+    reported: ErrorShares,
+    /// The failed messages or commits by the error behind their failure.
+    failed: ErrorShares,
+    indefinite: ErrorShares,
+    /// The nanoseconds of the wait.
+    waited: ErrorShares,
 }
 
 #[derive(Clone)]
@@ -68,10 +82,10 @@ impl Interval {
             to: from,
             messages: 0,
             failed: 0,
-            failed_by_error: Vec::new(),
             indefinite: 0,
             longest_wait: Nanos::ZERO,
             error: None,
+            errors: Errors::default(),
             last_failure: None,
             cluster_prefix: String::new(),
             partitions: Vec::new(),
@@ -86,24 +100,52 @@ impl Interval {
         }
     }
 
-    pub fn on_failure(&mut self, at: SimTime, error: ErrorCode) {
+    pub fn on_failed_commit(&mut self, at: SimTime, error: ErrorCode) {
         (self.to, self.last_failure) = (at, Some(at));
-        self.on_error(error);
+        self.errors.failed.add(Some(error), 1);
     }
 
-    /// Counts messages that their producer has given up on.
-    pub fn count_failures(&mut self, error: ErrorCode, fate: FailureOutcome, count: u64) {
+    /// Counts messages that their producer has given up on. If they have timed out, `refusal` is the error with which
+    /// they were refused for most of their wait.
+    pub fn on_failed_messages(
+        &mut self,
+        batch: &FailedBatch,
+        refusal: Option<ErrorCode>,
+        fate: FailureOutcome,
+        count: u64,
+    ) {
+        (self.to, self.last_failure) = (batch.at, Some(batch.at));
         self.messages += count;
+
+        // The abort that follows a refusal fails the other batches of the transaction with a mere `KafkaException`.
+        let is_consequence = batch.error == ErrorCode::UNKNOWN_SERVER_ERROR;
+        let earlier = self.errors.reported.parts().last().filter(|_| is_consequence);
+        let error = earlier.map_or(batch.error, |(error, _)| *error);
+
         if fate == FailureOutcome::Indefinite {
             self.indefinite += count;
-            return;
+            self.errors.indefinite.add(refusal.or(Some(error)), count);
+        } else {
+            self.failed += count;
+            self.errors.failed.add(refusal.or(Some(error)), count);
+            self.errors.reported.add(Some(error), count);
         }
-        self.failed += count;
-        // The abort that follows a refusal fails the other batches of the transaction with a mere `KafkaException`.
-        let is_consequence = error == ErrorCode::UNKNOWN_SERVER_ERROR;
-        match self.failed_by_error.iter_mut().rfind(|(known, _)| *known == error || is_consequence) {
-            Some((_, total)) => *total += count,
-            None => self.failed_by_error.push((error, count)),
+    }
+
+    /// Records the error, if any, that `find` returns for the time since the cause was last looked up. Call it before
+    /// [`Interval::add_cause`].
+    pub fn add_error(&mut self, now: SimTime, find: impl FnOnce(&Period) -> Option<ErrorCode>) {
+        let since = self.current.map_or(self.from, |(at, _)| at);
+        self.errors.waited.add(find(&(since..=now)), now.since(since).0);
+    }
+
+    /// Returns the error of most of what the outage's summary counts first.
+    fn main_error(&self) -> Option<ErrorCode> {
+        let Errors { reported, failed, indefinite, waited } = &self.errors;
+        match self.last_failure {
+            None => waited.majority(),
+            Some(_) if self.failed == 0 && self.indefinite > 0 => indefinite.majority(),
+            Some(_) => failed.majority().or(reported.majority()),
         }
     }
 
@@ -114,17 +156,6 @@ impl Interval {
         // One refusal lasts through several phases, as while a replica is down, starts and catches up.
         let first = self.phases.iter().position(|it| it.chain.has_ends_of(&self.phases[index].chain));
         self.phases[first.unwrap_or(index)].refused += count;
-    }
-
-    /// Keeps a broker's refusal rather than the timeout that follows from it.
-    pub(crate) fn on_error(&mut self, error: ErrorCode) {
-        if !self.has_specific_error() || !is_vague(error) {
-            self.error = Some(ReportedError::Code(error));
-        }
-    }
-
-    pub(crate) fn has_specific_error(&self) -> bool {
-        self.error.is_some_and(|error| !matches!(error, ReportedError::Code(code) if is_vague(code)))
     }
 
     /// Returns true if the cause should be looked up again. The pauses grow with the outage.
@@ -172,11 +203,12 @@ impl Interval {
     }
 
     /// Returns the longest phase in which the client was held up while a message of the time `since` was waiting.
-    pub fn backlog(&self, since: SimTime) -> Option<Backlog> {
+    pub fn backlog(&self, since: SimTime, now: SimTime) -> Option<Backlog> {
         let phases = self.phases.iter().filter(|phase| phase.to >= since);
         let causes = phases.filter(|phase| phase.chain.is_explained() && !phase.chain.is_progress());
         let phase = causes.max_by_key(|phase| phase.total)?;
-        Some(Backlog { until: phase.to, chain: phase.chain.clone() })
+        let backlog = Backlog { from: self.from, until: phase.to, chain: phase.chain.clone() };
+        backlog.accounts_for(since, now).then_some(backlog)
     }
 
     pub(crate) fn has_only_causes(&self, accepts: impl Fn(&Chain) -> bool) -> bool {
@@ -202,9 +234,7 @@ impl Interval {
         if self.main_cause().is_some() {
             self.phases.retain(|phase| phase.chain.is_explained() || phase.total >= MIN_OUTAGE);
         }
-        if let [(only, _)] = self.failed_by_error[..] {
-            self.on_error(only);
-        }
+        let error = self.error.or(self.main_error().map(ReportedError::Code));
         let phases = self.phases.into_iter().map(|phase| OutagePhase {
             from_seconds: seconds(phase.from.min(self.to)),
             to_seconds: seconds(phase.to.min(self.to)),
@@ -227,13 +257,15 @@ impl Interval {
             messages: self.messages,
             failed: self.failed,
             failed_by_error: self
-                .failed_by_error
+                .errors
+                .reported
+                .parts()
                 .iter()
                 .map(|(error, count)| (error.name(), *count))
                 .collect(),
             indefinite: self.indefinite,
             longest_wait_seconds: seconds(SimTime(self.longest_wait.0)),
-            error: self.error.map(|error| error.name().to_owned()),
+            error: error.map(|error| error.name().to_owned()),
             phases: phases.collect(),
             proof: None,
             remedy: None,

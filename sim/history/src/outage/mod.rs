@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use client::event::TransactionEnd;
 use client::{ClientEvent, ReportedError};
-use reports::{OutageKind, OutageReport};
+use reports::{Cause, OutageKind, OutageReport};
 use scenario::{ClientKind, ClusterId};
 use wire::sans_io::Nanos;
 use wire::{ApiKey, ErrorCode};
@@ -24,7 +24,8 @@ use world::{ProcEvent, ProcId, ProcState, SimEventKind, SimTime, World};
 
 use crate::run::{Failure, RunHistory};
 use calls::BlockingCall;
-use cause::Diagnosis;
+pub use cause::Awaited;
+use cause::{Chain, Diagnosis};
 use interval::{Interval, Log};
 use readers::Readers;
 pub use view::RunView;
@@ -97,14 +98,16 @@ impl Outages {
         let is_urgent = match event {
             ClientEvent::MessagesMade { .. }
             | ClientEvent::BatchAcked { .. }
-            | ClientEvent::BatchFailed { .. } => client.writer.on_event(at, event),
+            | ClientEvent::BatchFailed { .. } => {
+                client.writer.on_event(at, event, self.history.process(proc))
+            }
             ClientEvent::Polled(_) | ClientEvent::PositionReset { .. } => {
                 client.reader.is_some_and(|reader| readers.on_event(reader, at, proc, event))
             }
             ClientEvent::CommitFailed { error, .. }
             | ClientEvent::RequestFailed { api: ApiKey::OffsetCommit, error } => {
                 let open = || Box::new(Interval::new(OutageKind::Uncommitted, at));
-                client.commits.get_or_insert_with(open).on_failure(at, *error);
+                client.commits.get_or_insert_with(open).on_failed_commit(at, *error);
                 false
             }
             ClientEvent::OffsetsCommitted { .. } => {
@@ -301,6 +304,28 @@ impl Outages {
         }
         self.is_alert = detector.readers.has_open() || detector.clients.iter().any(Watched::awaits_ack);
         self.next_sample = (!detector.clients.is_empty()).then(|| world.now() + SAMPLE_INTERVAL);
+    }
+
+    /// Returns the first chain that leads from one of these states to a step or a setting, or else nothing. The times of
+    /// steps count from the start of the world.
+    pub fn explain(
+        &self,
+        run: &dyn RunView,
+        world: &World,
+        cluster: ClusterId,
+        awaited: &[Awaited],
+    ) -> Vec<Cause> {
+        let diagnosis = Diagnosis::new(Sources { run, world, history: &self.history }, cluster);
+        let chain = awaited.iter().find_map(|state| diagnosis.not_reached(state).filter(Chain::is_explained));
+        chain.map_or_else(Vec::new, Chain::into_causes)
+    }
+
+    /// Returns the chain of causes of a replica that stays out of sync although its broker runs, if there is one.
+    pub fn out_of_sync(&self, run: &dyn RunView, world: &World) -> Vec<Cause> {
+        let sources = Sources { run, world, history: &self.history };
+        let mut clusters = (0..run.cluster_count()).map(ClusterId);
+        let chain = clusters.find_map(|cluster| Diagnosis::new(sources, cluster).staying_out_of_sync());
+        chain.map_or_else(Vec::new, Chain::into_causes)
     }
 
     /// Finds the causes of a process's failure while they still hold.

@@ -303,7 +303,8 @@ impl Reader {
                 continue;
             }
             if !was_active && !self.is_active {
-                self.backlog = diagnosis.absence(*proc).map(|chain| Backlog { until: diagnosis.now, chain });
+                let backlog = |chain| Backlog { from: SimTime::ZERO, until: diagnosis.now, chain };
+                self.backlog = diagnosis.absence(*proc).map(backlog);
             }
             self.is_active = true;
             let subscribed =
@@ -439,14 +440,14 @@ impl Reader {
         let slot = &topic.slots[number];
         let members: Vec<ProcId> = self.members.iter().map(|(proc, _)| *proc).collect();
         let is_advancing = slot.advanced_at.is_some_and(|at| now.since(at) <= MIN_OUTAGE);
-        let earlier_phase = interval.backlog(since);
+        let earlier_phase = interval.backlog(since, now);
         let unread = Unread {
             partition: TopicPartition { topic: topic.name.clone(), partition: number as i32 },
             since,
             owner: slot.owner.filter(|(at, _)| *at == now).map(|(_, proc)| proc),
             group: self.group.as_deref(),
             members: &members,
-            backlog: self.backlog.as_ref().filter(|backlog| since <= backlog.until),
+            backlog: self.backlog.as_ref().filter(|backlog| backlog.accounts_for(since, now)),
             earlier_phase: earlier_phase.as_ref(),
             is_advancing,
         };
@@ -458,19 +459,18 @@ impl Reader {
         if let Some(proc) = unread.owner.or(members.first().copied()) {
             chain = diagnosis.with_last_requests(proc, chain);
         }
+        let waiting = unread.owner.as_ref().map_or(&members[..], std::slice::from_ref);
+        interval.add_error(now, |period| {
+            waiting.iter().find_map(|proc| diagnosis.history.process(*proc).error_behind(None, period))
+        });
         interval.add_cause(now, chain);
-        for proc in unread.owner.as_ref().map_or(&members[..], std::slice::from_ref) {
-            diagnosis
-                .error_since(*proc, interval.from)
-                .into_iter()
-                .for_each(|error| interval.on_error(error));
-        }
     }
 
     fn close(&mut self, mut open: Open, now: SimTime, log: &mut Log) {
         if open.interval.kind == OutageKind::Stalled {
-            self.backlog =
-                open.interval.main_cause().map(|chain| Backlog { until: now, chain: chain.clone() });
+            let backlog =
+                |chain: &Chain| Backlog { from: open.interval.from, until: now, chain: chain.clone() };
+            self.backlog = open.interval.main_cause().map(backlog);
         }
         // A consumer may catch up and exit between two scans.
         let has_resumed = open.interval.kind == OutageKind::Stalled && open.progress.1 == open.scans;
@@ -558,7 +558,7 @@ impl Reader {
         let mut interval = Interval::new(OutageKind::Reset, first.at);
         interval.cluster_prefix = diagnosis.qualify("");
         if first.reason == ResetReason::OutOfRange {
-            interval.on_error(ErrorCode::OFFSET_OUT_OF_RANGE);
+            interval.error = Some(client::ReportedError::Code(ErrorCode::OFFSET_OUT_OF_RANGE));
         }
         for reset in &resets {
             interval.add_partition(&reset.partition);

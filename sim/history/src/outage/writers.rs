@@ -3,13 +3,14 @@
 use client::producer::Producer;
 use client::{ClientEvent, FailureOutcome, SubmittedMessage, TopicPartition};
 use reports::{OutageKind, OutageReport};
+use wire::ErrorCode;
 use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
 use super::cause::Diagnosis;
 use super::interval::{Interval, Pace, Subject};
 use super::{MIN_OUTAGE, SAMPLE_INTERVAL};
-use crate::run::FailedBatch;
+use crate::run::{FailedBatch, ProcessHistory, is_vague};
 
 /// The age at which a batch opens an outage, so that no wait of [`MIN_OUTAGE`] falls between two samples.
 const OVERDUE: Nanos = Nanos(MIN_OUTAGE.0 - SAMPLE_INTERVAL.0);
@@ -54,7 +55,7 @@ impl Writer {
     }
 
     /// Counts the messages of an open outage. Returns true if a failure has opened one.
-    pub fn on_event(&mut self, at: SimTime, event: &ClientEvent) -> bool {
+    pub fn on_event(&mut self, at: SimTime, event: &ClientEvent, past: &ProcessHistory) -> bool {
         let was_open = self.is_open();
         match (event, &mut self.open) {
             (ClientEvent::MessagesMade { count, .. }, Some(open)) => open.pending += u64::from(*count),
@@ -65,7 +66,11 @@ impl Writer {
                 let since = records.first().map_or(at, |first| SimTime(first.at.0));
                 let open = self.open.get_or_insert_with(|| Open::new(since));
                 let batch = FailedBatch { at, topic: topic.clone(), partition: *partition, error: *error };
-                open.on_failure(batch, *fate, records.len() as u64);
+
+                let chosen = partition.map(|partition| TopicPartition { topic: topic.clone(), partition });
+                let refusal = past.error_behind(chosen.as_ref(), &(since..=at));
+                let refusal = refusal.filter(|refusal| is_vague(*error) && !is_vague(*refusal));
+                open.on_failure(batch, refusal, *fate, records.len() as u64);
                 open.interval.longest_wait = open.interval.longest_wait.max(at.since(since));
             }
             _ => {}
@@ -167,21 +172,22 @@ impl Open {
         interval.cluster_prefix = diagnosis.qualify("");
         let mut chain = diagnosis.producer_wait(proc, producer, wait);
         if !chain.is_explained() && self.last_ack.is_some_and(|at| now.since(at) < MIN_OUTAGE) {
-            let backlog = interval.backlog(wait.0);
+            let backlog = interval.backlog(wait.0, now);
             chain = diagnosis.sending_backlog(proc, backlog.as_ref()).unwrap_or(chain);
         }
+        interval.add_error(now, |period| diagnosis.history.process(proc).error_behind(wait.1, period));
         interval.add_cause(now, diagnosis.with_last_requests(proc, chain));
-        if (interval.last_failure.is_none() || !interval.has_specific_error())
-            && let Some(error) = diagnosis.error_since(proc, interval.from)
-        {
-            interval.on_error(error);
-        }
     }
 
-    fn on_failure(&mut self, batch: FailedBatch, fate: FailureOutcome, count: u64) {
+    fn on_failure(
+        &mut self,
+        batch: FailedBatch,
+        refusal: Option<ErrorCode>,
+        fate: FailureOutcome,
+        count: u64,
+    ) {
         self.pending = self.pending.saturating_sub(count);
-        self.interval.on_failure(batch.at, batch.error);
-        self.interval.count_failures(batch.error, fate, count);
+        self.interval.on_failed_messages(&batch, refusal, fate, count);
         if let Some(partition) = batch.partition {
             self.interval.add_partition(&TopicPartition { topic: batch.topic.clone(), partition });
         }

@@ -5,6 +5,7 @@ mod chain;
 mod faults;
 mod leaders;
 mod members;
+mod share;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,6 +28,8 @@ pub use faults::{BLOCKS, Fault, HARMFUL_DELAY, How, LinkChange, LinkFaultKind, P
 pub(crate) use leaders::Election;
 pub use leaders::{Leaders, Term};
 pub(crate) use members::{GroupHistory, MemberChange};
+use share::ErrorStreak;
+pub(crate) use share::{ErrorShares, RECENT, covers_most};
 
 /// The error of a clock below which it is harmless.
 pub(crate) const HARMFUL_SKEW: Nanos = Nanos::from_secs(1);
@@ -122,7 +125,13 @@ pub(crate) struct ProcessHistory {
     pub last_error: Option<ErrorSeen>,
     /// The last error other than a timeout or a lost connection.
     pub last_refusal: Option<ErrorSeen>,
+    /// The errors of each partition's batches, and under `None` those of all other requests.
+    streaks: BTreeMap<Option<TopicPartition>, ErrorStreak>,
     pub failed_batch: Option<FailedBatch>,
+    /// From the start of the last transaction in which a batch has failed, to that failure.
+    pub failed_transaction: Option<Period>,
+    /// The last log recovery that a broker has begun.
+    pub recovery: Option<Recovery>,
     pub hit: Option<Hit>,
     /// The last poll whose records take time.
     pub work: Option<Work>,
@@ -141,6 +150,14 @@ pub(crate) struct ProcessHistory {
     pub blocked: Option<(SimTime, Chain)>,
     /// The last time at which its clock was known to be wrong, and by how much.
     pub wrong_clock: Option<(SimTime, Nanos)>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Recovery {
+    /// One more than that of the previous recovery, if the process ended during that one. Otherwise 1.
+    pub attempt: u32,
+    pub duration: Nanos,
+    due: SimTime,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -182,6 +199,8 @@ pub(crate) struct Hit {
     pub step: StepId,
     /// The error that it has injected.
     pub error: Option<ErrorCode>,
+    /// The longest time for which it holds the client up.
+    pub holds: Nanos,
 }
 
 /// The processing of the records of one poll.
@@ -401,7 +420,9 @@ impl RunHistory {
             _ => None,
         };
         if let (Api::Kafka(api), Receiver::Broker(broker)) = (hit.api, hit.receiver) {
-            process.hit = Some(Hit { at, api, broker, step, error });
+            let fails_at_once = error.is_some() || matches!(hit.action, Action::Drop { close: true, .. });
+            let holds = if fails_at_once { RECENT } else { delay };
+            process.hit = Some(Hit { at, api, broker, step, error, holds });
         }
         match process.faults.iter_mut().rfind(|it| it.step == Some(step) && it.how == how) {
             Some(fault) => fault.until = Some(at),
@@ -483,6 +504,9 @@ impl RunHistory {
             Event::LogDirOffline { dir, reason } => {
                 self.process_mut(proc).offline_dir = Some(format!("{dir} is offline ({reason})"));
             }
+            Event::RecoveryStarted { duration_ms, .. } => {
+                self.process_mut(proc).begin_recovery(at, Nanos::from_millis(*duration_ms))
+            }
             Event::GroupMemberJoined { group, member, client_id, .. } => {
                 let (member, client_id) = (member.clone(), Some(client_id.clone()));
                 self.group_mut(at, cluster, group).on_join(MemberChange {
@@ -557,13 +581,13 @@ impl RunHistory {
     pub(crate) fn on_client_event(&mut self, at: SimTime, proc: ProcId, event: &ClientEvent) {
         let process = self.process_mut(proc);
         match *event {
-            ClientEvent::BatchRetried { error, .. } => {
-                process.on_error(ErrorSeen { at, api: ApiKey::Produce, error })
+            ClientEvent::BatchRetried { ref partition, error, .. } => {
+                process.on_error(Some(partition), ErrorSeen { at, api: ApiKey::Produce, error })
             }
-            ClientEvent::RequestFailed { api, error } => process.on_error(ErrorSeen { at, api, error }),
+            ClientEvent::RequestFailed { api, error } => process.on_error(None, ErrorSeen { at, api, error }),
             ClientEvent::CommitFailed { ref group, error, .. } => {
                 process.commit_group = Some(group.clone());
-                process.on_error(ErrorSeen { at, api: ApiKey::OffsetCommit, error })
+                process.on_error(None, ErrorSeen { at, api: ApiKey::OffsetCommit, error })
             }
             // The abort that follows a refusal fails the other batches of the transaction with a mere `KafkaException`.
             ClientEvent::BatchFailed { error: ErrorCode::UNKNOWN_SERVER_ERROR, .. }
@@ -573,6 +597,7 @@ impl RunHistory {
                     .is_some_and(|it| !is_vague(it.error) && at.since(it.at) < EVENTFUL) => {}
             ClientEvent::BatchFailed { ref topic, partition, error, .. } => {
                 process.failed_batch = Some(FailedBatch { at, topic: topic.clone(), partition, error });
+                process.failed_transaction = process.transaction.as_ref().map(|(_, began)| *began..=at);
             }
             ClientEvent::Polled(ref polled) if polled.per_record.0 > 0 => {
                 let (from, records) = (SimTime(polled.processing_from.0), polled.records.len());
@@ -626,13 +651,28 @@ impl ProcessHistory {
         self.faults.iter().copied().rfind(|it| it.how == How::Paused && it.is_harmful())
     }
 
+    fn begin_recovery(&mut self, at: SimTime, duration: Nanos) {
+        let unfinished = self.recovery.filter(|last| self.end().is_some_and(|end| end.from < last.due));
+        let attempt = unfinished.map_or(1, |last| last.attempt + 1);
+        self.recovery = Some(Recovery { attempt, duration, due: at + duration });
+    }
+
     fn end_faults(&mut self, at: SimTime, step: Option<StepId>, ends: impl Fn(How) -> bool) {
         for fault in self.faults.iter_mut().filter(|it| it.until.is_none() && ends(it.how)) {
             (fault.until, fault.ended_by) = (Some(at), step);
         }
     }
 
-    fn on_error(&mut self, seen: ErrorSeen) {
+    /// Returns the error that the client kept getting for most of a wait: for a partition's batches, or else for its other
+    /// requests.
+    pub fn error_behind(&self, partition: Option<&TopicPartition>, wait: &Period) -> Option<ErrorCode> {
+        let error_of = |key: Option<TopicPartition>| {
+            self.streaks.get(&key).filter(|streak| streak.accounts_for(wait)).map(|streak| streak.error)
+        };
+        error_of(partition.cloned()).or_else(|| error_of(None))
+    }
+
+    fn on_error(&mut self, partition: Option<&TopicPartition>, seen: ErrorSeen) {
         // Clients get these in response to their first request in a healthy cluster too.
         if matches!(
             (seen.api, seen.error),
@@ -641,6 +681,9 @@ impl ProcessHistory {
         ) {
             return;
         }
+        let streak = self.streaks.entry(partition.cloned());
+        streak.or_insert(ErrorStreak::new(seen.at, seen.error)).on_error(seen.at, seen.error);
+
         self.last_error = Some(seen);
         if !is_vague(seen.error) {
             self.last_refusal = Some(seen);

@@ -9,7 +9,9 @@
 
 use broker_core::coordinator::GROUP_TOPIC;
 use broker_core::event::PartitionState;
+use history::outage::Awaited;
 use scenario::{Client, ClientKind, NodeDef};
+use wire::TopicPartition;
 use wire::sans_io::Nanos;
 use wire::sorted::SortedSet;
 use world::{ProcId, ProcState, SimTime, Simulation, World};
@@ -29,15 +31,17 @@ const INITIAL_RESTART_DELAY: u64 = 1_000_000_000;
 /// A reason why the cluster has not converged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Reason {
-    on: Awaited,
+    on: Pending,
     text: String,
 }
 
 /// The subject of a [`Reason`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Awaited {
-    /// A node or the quorum.
-    Node,
+enum Pending {
+    /// A running node, by its id.
+    Node(i32),
+    /// A leader of the quorum.
+    Quorum,
     /// A leader or a complete ISR.
     Partition(PartitionKey),
     /// The end of a producer id's transaction.
@@ -88,7 +92,30 @@ impl ScenarioRunner {
         {
             return Ok(());
         }
-        Err(RunFailure::not_recovered(within))
+
+        let pending = reasons(&SimView { runner: self, world: sim.world() }, MAX_REASONS);
+        let awaited: Vec<Awaited> =
+            pending.into_iter().filter_map(|reason| self.awaited(reason.on)).collect();
+        Err(self.explain_failure(sim.world(), RunFailure::not_recovered(within), &awaited))
+    }
+
+    /// Returns the state of the cluster that ends a wait. A consumer that is behind has an outage, with its own causes.
+    fn awaited(&self, pending: Pending) -> Option<Awaited> {
+        let partition = |(topic, number): &PartitionKey| TopicPartition::new(topic.as_str(), *number);
+        Some(match pending {
+            Pending::Node(id) => Awaited::Node(id),
+            Pending::Quorum => Awaited::Quorum,
+            Pending::Partition(key) => match self.observer.cluster.partitions.get(&key)? {
+                state if state.leader < 0 => Awaited::Leader(partition(&key)),
+                state => {
+                    let absent = state.replicas.iter().copied().filter(|id| !state.isr.contains(id));
+                    Awaited::InSync(partition(&key), absent.collect())
+                }
+            },
+            Pending::Transaction(key, _) => Awaited::Decided(partition(&key)),
+            Pending::Group(group) => Awaited::Stable(group),
+            Pending::Position(..) => return None,
+        })
     }
 }
 
@@ -175,12 +202,12 @@ impl ScenarioRunner {
         let damage = self.damage(&view);
         let offsets = |group: &str| self.coordinator_partition(GROUP_TOPIC, group);
         let is_explained = |reason: &Reason| match &reason.on {
-            Awaited::Node => false,
-            Awaited::Partition(key) => damage.leaderless.contains(key),
-            Awaited::Transaction(key, producer) => damage.transactions.contains(&(key.clone(), *producer)),
-            Awaited::Group(group) => offsets(group).is_some_and(|key| damage.leaderless.contains(&key)),
+            Pending::Node(_) | Pending::Quorum => false,
+            Pending::Partition(key) => damage.leaderless.contains(key),
+            Pending::Transaction(key, producer) => damage.transactions.contains(&(key.clone(), *producer)),
+            Pending::Group(group) => offsets(group).is_some_and(|key| damage.leaderless.contains(&key)),
             // A consumer cannot fetch its group's offsets while a transaction on them is open.
-            Awaited::Position(key, group) => {
+            Pending::Position(key, group) => {
                 let offsets = group.as_deref().and_then(offsets);
                 damage.blocks_reads(key) || offsets.is_some_and(|key| damage.blocks_reads(&key))
             }
@@ -219,7 +246,7 @@ fn nodes(view: &SimView<'_>, limit: usize, found: &mut Vec<Reason>) {
         if state != "running" && !view.runner.not_joined.contains(&node.name) {
             let space = if state == "halted" { fullest_disk(view, node) } else { None };
             let text = format!("{} is {state}{}", node.name, space.unwrap_or_default());
-            found.push(Reason { on: Awaited::Node, text });
+            found.push(Reason { on: Pending::Node(node.id), text });
         }
         if found.len() >= limit {
             return;
@@ -234,7 +261,7 @@ fn quorum(sim_view: &SimView<'_>, _: usize, found: &mut Vec<Reason>) {
         let states: Vec<String> =
             controllers.map(|n| format!("{} is {}", n.name, sim_view.node_state(&n.name))).collect();
         let text = format!("the quorum has no leader in epoch {}: {}", view.epoch, states.join(", "));
-        found.push(Reason { on: Awaited::Node, text });
+        found.push(Reason { on: Pending::Quorum, text });
     }
 }
 
@@ -270,7 +297,7 @@ fn partitions(view: &SimView<'_>, limit: usize, found: &mut Vec<Reason>) {
             let high_watermark = view.leader_log(topic, *number).map(|(_, high_watermark)| high_watermark);
             let member_of = |id: i32| member(view, id, topic, *number);
             let text = partition(&format!("{topic}-{number}"), state, high_watermark, &member_of);
-            found.push(Reason { on: Awaited::Partition((topic.clone(), *number)), text });
+            found.push(Reason { on: Pending::Partition((topic.clone(), *number)), text });
             if found.len() >= limit {
                 return;
             }
@@ -337,7 +364,7 @@ fn transactions(view: &SimView<'_>, limit: usize, found: &mut Vec<Reason>) {
             let text = format!(
                 "{topic}-{partition} waits for the end of the transaction that producer id {producer} began at offset {since}"
             );
-            found.push(Reason { on: Awaited::Transaction((topic.clone(), *partition), producer), text });
+            found.push(Reason { on: Pending::Transaction((topic.clone(), *partition), producer), text });
         }
         if found.len() >= limit {
             return;
@@ -378,7 +405,7 @@ fn groups(view: &SimView<'_>, limit: usize, found: &mut Vec<Reason>) {
             Some(state) => format!("group {group} is {state}, not Stable"),
             None => format!("group {group} has no running coordinator"),
         };
-        found.push(Reason { on: Awaited::Group(group.to_owned()), text });
+        found.push(Reason { on: Pending::Group(group.to_owned()), text });
     }
 }
 
@@ -403,7 +430,7 @@ fn unread_by_clients(view: &SimView<'_>, clients: &[Client], limit: usize, found
                 let text = format!(
                     "{reader} has read {topic}-{partition} up to {position} of {high_watermark}{owner_note}"
                 );
-                let on = Awaited::Position((topic.to_owned(), partition), group.map(str::to_owned));
+                let on = Pending::Position((topic.to_owned(), partition), group.map(str::to_owned));
                 found.push(Reason { on, text });
             }
             found.len() >= limit

@@ -59,6 +59,7 @@ impl ScenarioRunner {
             digest: String::new(),
             verdict,
             reason: why,
+            unsettled: self.unsettled(probe, result),
             proof: None,
             virtual_seconds: self.observer.seconds(probe.now()).max(0.0),
             wall_seconds: 0.0,

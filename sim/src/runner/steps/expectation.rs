@@ -5,6 +5,7 @@ use reports::StepReport;
 use scenario::{Duration, Expect, ExpectField, Matcher, Step, Subject, Target};
 use wire::sans_io::Nanos;
 
+use super::awaited::awaited_by;
 use super::evaluate::{self, View};
 use crate::runner::environment::{ClusterProbe, ConditionInputs, Environment, TimeDependence};
 use crate::runner::experiment::Ending;
@@ -40,6 +41,7 @@ impl ScenarioRunner {
             }
         };
         let waited = env.now().since(started);
+        let is_too_early = !held && expect.within.is_none();
         if let Some(span) = expect.holds_for.filter(|_| held) {
             held = !poller.poll_until(self, env, span, false)?;
         }
@@ -53,7 +55,11 @@ impl ScenarioRunner {
                 return Ok(());
             }
             self.focus_film(env.probe(), &expect, &found);
-            return Err(unmet(format!("expected {expect}{within}"), found));
+            let failure = self.unmet(env.probe(), &local, format!("expected {expect}{within}"), found);
+            if is_too_early {
+                self.on_missing_within(env, &local);
+            }
+            return Err(failure);
         }
         report.detail = found;
         let after = match waited.0 {
@@ -76,10 +82,26 @@ impl ScenarioRunner {
             if let Err(found) = result {
                 self.replay.log.ending = Ending::FinalExpectation(index);
                 self.focus_film(env.probe(), expect, &found);
-                return Err(unmet(format!("finally: expected {expect}"), found));
+                let reason = format!("finally: expected {expect}");
+                return Err(
+                    self.in_cluster(cluster, |runner| runner.unmet(env.probe(), &local, reason, found))
+                );
             }
         }
         Ok(())
+    }
+
+    /// Returns the failure of an expectation on the selected cluster, and looks up its causes.
+    fn unmet(
+        &mut self,
+        probe: &impl ClusterProbe,
+        expect: &Expect,
+        reason: String,
+        found: String,
+    ) -> RunFailure {
+        let awaited = awaited_by(expect, &probe.view(self));
+        let failure = RunFailure::Expectation(StepFailure { reason, found: Some(found) });
+        self.explain_failure(probe, failure, &awaited)
     }
 
     /// Records an unmet expectation in the film, whose page opens on its subject.
@@ -141,10 +163,6 @@ fn harm_behind(field: ExpectField) -> Option<Harm> {
     }
 }
 
-fn unmet(reason: String, found: String) -> RunFailure {
-    RunFailure::Expectation(StepFailure { reason, found: Some(found) })
-}
-
 fn bind_matcher(
     matcher: &Matcher,
     bind: &dyn Fn(&Target) -> Result<Vec<Target>, TargetError>,
@@ -191,7 +209,7 @@ fn inputs_of(expect: &Expect) -> ConditionInputs {
 }
 
 /// Evaluates an expectation repeatedly, and skips the evaluations whose result cannot have changed.
-struct ExpectationPoller<'a> {
+pub(super) struct ExpectationPoller<'a> {
     expect: &'a Expect,
     /// The fields that need no scan of logs, if there are any.
     cheap_part: Option<Expect>,
@@ -217,7 +235,7 @@ struct LogScan {
 }
 
 impl<'a> ExpectationPoller<'a> {
-    fn new(expect: &'a Expect) -> ExpectationPoller<'a> {
+    pub fn new(expect: &'a Expect) -> ExpectationPoller<'a> {
         let is_cheap =
             |field: ExpectField| !field.needs_logs() && !matches!(expect.subject, Subject::Mirror(_));
         let cheap: Vec<_> = expect.fields.iter().filter(|(field, _)| is_cheap(*field)).cloned().collect();
@@ -235,7 +253,7 @@ impl<'a> ExpectationPoller<'a> {
     }
 
     /// Lets time pass until [`holds`](Self::holds) returns `wanted`. Returns `false` if it does not within `timeout`.
-    fn poll_until<E: Environment>(
+    pub fn poll_until<E: Environment>(
         &mut self,
         runner: &mut ScenarioRunner,
         env: &mut E,

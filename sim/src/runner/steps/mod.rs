@@ -1,11 +1,13 @@
 //! Dispatches each verb, and implements those that act on processes.
 
+mod awaited;
 pub mod chaos;
 pub mod command;
 pub mod evaluate;
 mod expectation;
 mod host_faults;
 pub(crate) mod intercepts;
+pub(super) mod look_ahead;
 mod members;
 pub(crate) mod network_faults;
 mod reconfigure;

@@ -1,7 +1,9 @@
 //! The verb `roll`: a rolling restart, made of the steps `stop` or `kill`, and `start`.
 
+use history::outage::Awaited;
 use reports::StepReport;
 use scenario::{NodeDef, Roll, RollUntil, Step, Target, Verb};
+use wire::TopicPartition;
 use wire::sans_io::Nanos;
 
 use super::evaluate::View;
@@ -73,9 +75,10 @@ impl ScenarioRunner {
             missing.is_none()
         })?;
         let state = if roll.until == RollUntil::Ready { "ready" } else { "in sync" };
-        if missing.is_some() {
+        if let Some((found, awaited)) = missing {
             let reason = format!("roll: expected {name} to be {state} within {}", roll.within);
-            return Err(RunFailure::Expectation(StepFailure { reason, found: missing }));
+            let failure = RunFailure::Expectation(StepFailure { reason, found: Some(found) });
+            return Err(self.explain_failure(env.probe(), failure, &[awaited]));
         }
         let seconds = env.now().since(started).0 as f64 / 1e9;
         self.log_step(
@@ -92,21 +95,22 @@ impl ScenarioRunner {
         probe: &impl ClusterProbe,
         node: &NodeDef,
         until: RollUntil,
-    ) -> Option<String> {
+    ) -> Option<(String, Awaited)> {
         let view = probe.view(self);
         let state = view.node_state(&node.name);
         if state != "running" {
-            return Some(format!("it is {state}"));
+            return Some((format!("it is {state}"), Awaited::Node(node.id)));
         }
         if until == RollUntil::Ready {
             return None;
         }
         if node.voter && view.quorum().lag != Some(0) {
-            return Some("the quorum has no leader, or a voter is behind".to_owned());
+            return Some(("the quorum has no leader, or a voter is behind".to_owned(), Awaited::Quorum));
         }
         let mut partitions = self.observer.cluster.partitions.iter();
         let ((topic, partition), _) = partitions
             .find(|(_, state)| state.replicas.contains(&node.id) && !state.isr.contains(&node.id))?;
-        Some(format!("it is not in the ISR of {topic}-{partition}"))
+        let at = TopicPartition::new(topic.as_str(), *partition);
+        Some((format!("it is not in the ISR of {at}"), Awaited::InSync(at, vec![node.id])))
     }
 }

@@ -51,6 +51,7 @@ pub(super) fn write(check: &Check<'_>, mut round: Round, scope: reports::scope::
         digest: String::new(),
         verdict,
         reason,
+        unsettled: Default::default(),
         proof: None,
         virtual_seconds: seconds(now),
         wall_seconds: seconds(now),

@@ -55,6 +55,12 @@ impl Diagnosis<'_> {
         Some(Chain::new("intercepted", text).about(self.name(proc)).because(self.step(hit.step)))
     }
 
+    /// Like [`Diagnosis::intercepted`], if the last hit accounts for most of the time since it.
+    pub(super) fn held_by_intercept(&self, proc: ProcId, since: SimTime) -> Option<Chain> {
+        let hit = self.past(proc).hit?;
+        self.accounts_for((hit.at, hit.holds), hit.at).then(|| self.intercepted(proc, since))?
+    }
+
     /// Explains an error that an intercept has just given to the client.
     pub(super) fn injected(&self, proc: ProcId, error: ErrorCode) -> Option<Chain> {
         self.past(proc).hit.filter(|hit| hit.error == Some(error))?;
@@ -316,9 +322,10 @@ impl Diagnosis<'_> {
         let seen = self.past(client.proc).last_error.filter(|seen| seen.at >= client.since)?;
         let names =
             ["retry.backoff.ms", "retry.backoff.max.ms", "reconnect.backoff.ms", "reconnect.backoff.max.ms"];
-        let name = names
-            .into_iter()
-            .find(|name| self.client_duration(client.proc, name) > Some(Nanos::from_secs(1)))?;
+        let is_long =
+            |pause: Nanos| pause > Nanos::from_secs(1) && self.accounts_for((seen.at, pause), seen.at);
+        let name =
+            names.into_iter().find(|name| self.client_duration(client.proc, name).is_some_and(is_long))?;
         let text =
             format!("{} pauses after {} has failed with {}", self.name(client.proc), seen.api, seen.error);
         Some(

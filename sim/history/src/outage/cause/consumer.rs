@@ -3,6 +3,7 @@
 use client::config::Isolation;
 use client::consumer::Consumer;
 use client::{Process, ResetReason, TopicPartition};
+use reports::outage::is_most;
 use scenario::ClientKind;
 use wire::ErrorCode;
 use wire::sans_io::Nanos;
@@ -36,8 +37,17 @@ pub(in crate::outage) struct Unread<'a> {
 /// A time in which records piled up, and its reason.
 #[derive(Clone)]
 pub(in crate::outage) struct Backlog {
+    pub from: SimTime,
     pub until: SimTime,
     pub chain: Chain,
+}
+
+impl Backlog {
+    /// Returns true if it accounts for most of the wait of a record that arrived at `since`. A client that is fast enough
+    /// delays no record by more than the time for which it was held up.
+    pub fn accounts_for(&self, since: SimTime, now: SimTime) -> bool {
+        since <= self.until && is_most(self.until.since(self.from).0, now.since(since).0)
+    }
 }
 
 #[derive(Clone)]
@@ -113,6 +123,20 @@ impl Diagnosis<'_> {
         })
     }
 
+    /// Like [`Diagnosis::working`], if the present poll or transaction accounts for most of a wait.
+    fn working_since(&self, proc: ProcId, since: SimTime) -> Option<Chain> {
+        let past = self.past(proc);
+        let transaction = self.transaction_in_work(proc).zip(past.transaction.as_ref());
+        let work = match transaction {
+            Some(((records, each), (_, began))) => {
+                Some((*began, Nanos(each.0.saturating_mul(records as u64))))
+            }
+            None => past.work.map(|work| (work.from, work.duration())),
+        };
+
+        self.slow_record(proc).or_else(|| self.accounts_for(work?, since).then(|| self.working(proc))?)
+    }
+
     fn slow_record(&self, proc: ProcId) -> Option<Chain> {
         let record = match self.world.client(proc)? {
             Process::Consumer(process) => process.slow_record(self.now.mono())?.clone(),
@@ -145,7 +169,7 @@ impl Diagnosis<'_> {
                 let reason = self.commit_for_deleted_topic(proc).or_else(coordinator)?;
                 Some(Chain::new("commit", format!("{name} waits in commitSync")).about(name).because(reason))
             };
-            consumer.is_committing().then(commit).flatten().or_else(|| self.working(proc))
+            consumer.is_committing().then(commit).flatten().or_else(|| self.working_since(proc, since))
         })
     }
 
@@ -180,7 +204,7 @@ impl Diagnosis<'_> {
         let backlog = || self.reading_backlog(unread, proc, consumer);
         (unread.group.filter(|_| is_paused).and_then(|group| self.kept_by(unread, group, proc)))
             .or_else(|| self.not_polling(proc, since))
-            .or_else(|| self.intercepted(proc, since))
+            .or_else(|| self.held_by_intercept(proc, since))
             .or_else(|| consumer.awaits_poll(at).then(backlog)?)
             .or_else(|| self.not_delivered(unread, &client, consumer))
             .or_else(|| self.rejection(proc, self.error_since(proc, since)?))

@@ -11,7 +11,7 @@ use world::{ProcId, SimTime};
 
 use super::connection::Connections;
 use super::{Chain, Diagnosis, Unread, before, span};
-use crate::run::GroupHistory;
+use crate::run::{BLOCKS, GroupHistory};
 
 impl<'a> Diagnosis<'a> {
     pub(super) fn group_history(&self, group: &str) -> Option<&'a GroupHistory> {
@@ -40,7 +40,7 @@ impl<'a> Diagnosis<'a> {
 
     /// Explains why a member's requests to the coordinator of its group do not succeed.
     pub(super) fn no_coordinator_for(&self, proc: ProcId, group: &str, since: SimTime) -> Option<Chain> {
-        self.no_group_coordinator(group).or_else(|| self.intercepted(proc, since)).or_else(|| {
+        self.no_group_coordinator(group).or_else(|| self.held_by_intercept(proc, since)).or_else(|| {
             let consumer = self.world.client(proc)?.consumer()?;
             let client = Connections::new(proc, consumer.metadata(), consumer.connections(), since);
             let (name, at) = (self.name(proc), self.coordinator_partition(GROUP_TOPIC, group));
@@ -154,14 +154,31 @@ impl<'a> Diagnosis<'a> {
             self.partition_name(&unread.partition)
         );
         let chain = Chain::new("rebalance_heartbeat", text).about(name);
-        match self.not_joining(proc, group, unread.since).or_else(|| self.not_polling(proc, unread.since)) {
+        let not_polling = || self.not_polling(proc, self.awaited_since(group, unread.since));
+        match self.not_joining(proc, group, unread.since).or_else(not_polling) {
             Some(reason) => Some(chain.because(reason)),
-            None => Some(
-                chain
-                    .setting(self.heartbeat_interval(proc))
-                    .perhaps_because(self.rebalance_trigger(group, unread.since)),
-            ),
+            None => self.next_heartbeat(chain, proc, group, unread.since),
         }
+    }
+
+    /// Returns the time from which a group has been waiting for its members, in a wait that began at `since`.
+    fn awaited_since(&self, group: &str, since: SimTime) -> SimTime {
+        let rebalanced_at = self.group_history(group).and_then(|history| history.rebalanced_at);
+        rebalanced_at.map_or(since, |at| at.max(since))
+    }
+
+    /// Explains `chain` by a member's heartbeat interval, if that accounts for the group's wait.
+    fn next_heartbeat(&self, chain: Chain, proc: ProcId, group: &str, since: SimTime) -> Option<Chain> {
+        let setting = self.heartbeat_interval(proc);
+        // The settings of a command are not known.
+        let interval = setting.rsplit('=').next()?.parse().map_or(BLOCKS, Nanos::from_millis);
+
+        // Each member that joins or leaves can begin another round of heartbeats.
+        let changed_at = self.group_history(group).and_then(|history| Some(history.change.as_ref()?.at));
+        let round = self.awaited_since(group, changed_at.map_or(since, |at| at.max(since)));
+
+        self.accounts_for((round, interval), round)
+            .then(|| chain.setting(setting).perhaps_because(self.rebalance_trigger(group, since)))
     }
 
     /// Explains a partition that stays with a member which is gone.
@@ -268,10 +285,8 @@ impl<'a> Diagnosis<'a> {
                 return Some(Chain::new("member_session", text).setting("session.timeout.ms".to_owned()));
             };
             let text = format!("{} and finds out with its next heartbeat", waits_for(self.name(proc)));
-            let chain = Chain::new("rebalance_heartbeat", text)
-                .about(self.name(proc))
-                .setting(self.heartbeat_interval(proc));
-            Some(chain.perhaps_because(self.rebalance_trigger(group, since)))
+            let chain = Chain::new("rebalance_heartbeat", text).about(self.name(proc));
+            self.next_heartbeat(chain, proc, group, since)
         })
     }
 
@@ -323,7 +338,7 @@ impl<'a> Diagnosis<'a> {
                     .because(reason),
             );
         }
-        if let Some(reason) = self.not_polling(proc, since) {
+        if let Some(reason) = self.not_polling(proc, self.awaited_since(group, since)) {
             let chain =
                 Chain::new("member_busy", format!("{} and does so only when it polls", waits_for(name)))
                     .about(name);

@@ -4,7 +4,11 @@
 //! returns a [`Chain`]: the condition, followed by the reason for it, which another function finds in the same way.
 //! A chain ends at the step that is recorded for its last condition, or at a setting that is enough to cause it. If there
 //! is neither, it ends with a link that says so. The step is only a suspect, which `search` then proves or replaces.
+//!
+//! A condition that holds a client up for a known time, such as a poll, a timer or a delayed request, is a link only if it
+//! [accounts for](Diagnosis::accounts_for) most of the wait. Otherwise the next function is asked.
 
+mod awaited;
 mod commands;
 mod connection;
 mod consumer;
@@ -38,11 +42,9 @@ use world::{ProcId, SimTime, World};
 use super::view::Sources;
 use crate::ClusterState;
 pub(super) use crate::run::Chain;
-use crate::run::{ErrorSeen, Fault, ProcessHistory, RunHistory, StepId, before};
+use crate::run::{ErrorSeen, Fault, ProcessHistory, RECENT, RunHistory, StepId, before, covers_most};
+pub use awaited::Awaited;
 pub(super) use consumer::{Backlog, LostPosition, Unread};
-
-/// A failure or a refusal explains a wait for this long, which is more than the pause between two attempts.
-const RECENT: Nanos = Nanos::from_secs(2);
 
 /// A read-only view of one cluster and its clients.
 pub(super) struct Diagnosis<'a> {
@@ -80,6 +82,13 @@ impl<'a> Diagnosis<'a> {
     /// Returns the time that lies `span` in the past.
     fn ago(&self, span: Nanos) -> SimTime {
         before(self.now, span)
+    }
+
+    /// Returns true if something that begins at `from` and holds a process up for `span` accounts for most of a wait that
+    /// began at `since`. The wait lasts at least until it ends.
+    fn accounts_for(&self, (from, span): (SimTime, Nanos), since: SimTime) -> bool {
+        let until = SimTime(from.0.saturating_add(span.0));
+        covers_most(&(from..=until), &(since.min(self.now)..=until.max(self.now)))
     }
 
     fn partition_name(&self, partition: &TopicPartition) -> String {

@@ -212,7 +212,12 @@ impl<'a> Diagnosis<'a> {
     }
 
     /// Explains why a follower is not in the ISR.
-    fn not_rejoining(&self, at: &TopicPartition, leader: ProcId, follower: &Follower) -> Option<Chain> {
+    pub(super) fn not_rejoining(
+        &self,
+        at: &TopicPartition,
+        leader: ProcId,
+        follower: &Follower,
+    ) -> Option<Chain> {
         let now = self.not_fetching(at, leader, follower).or_else(|| self.not_eligible(follower.id));
         now.or_else(|| {
             let text = format!("{} cannot change the ISR without the controller", self.name(leader));

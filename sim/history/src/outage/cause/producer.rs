@@ -29,7 +29,7 @@ impl Diagnosis<'_> {
             failed.filter(|failed| self.now.since(failed.at) <= RECENT || partition == of_failure.as_ref());
         (producer.and(self.not_running(proc)))
             .or_else(|| self.own_error(proc, failed.filter(|failed| self.now.since(failed.at) <= RECENT)?))
-            .or_else(|| self.intercepted(proc, since))
+            .or_else(|| self.held_by_intercept(proc, since))
             .or_else(|| self.refusal(proc, recent?))
             .or_else(|| match producer {
                 Some(producer) => self.running_producer_wait(proc, producer, since, partition),
@@ -180,16 +180,10 @@ impl Diagnosis<'_> {
 
     /// Explains a retriable error with which a healthy leader keeps refusing batches.
     fn repeated_refusal(&self, proc: ProcId, at: &TopicPartition) -> Option<Chain> {
-        let seen = self.recent_refusal(proc)?;
-        self.refusal(
-            proc,
-            &FailedBatch {
-                at: seen.at,
-                topic: at.topic.clone(),
-                partition: Some(at.partition),
-                error: seen.error,
-            },
-        )
+        let error = self.past(proc).error_behind(Some(at), &(self.now..=self.now))?;
+        let batch =
+            FailedBatch { at: self.now, topic: at.topic.clone(), partition: Some(at.partition), error };
+        self.refusal(proc, &batch)
     }
 
     /// Explains an error that has the same reason whatever the state of the partition is.

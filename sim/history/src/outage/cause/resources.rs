@@ -5,7 +5,7 @@ use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
 use super::{Chain, Diagnosis, span};
-use crate::run::{Fault, How, LinkFaultKind};
+use crate::run::{Fault, How, LinkFaultKind, Recovery};
 
 /// The length from which a queue can be the reason for an outage.
 const LONG_QUEUE: Nanos = Nanos::from_millis(20);
@@ -63,7 +63,18 @@ impl Diagnosis<'_> {
             None if replicas.is_loading() => format!("{name} is loading its logs"),
             None => return None,
         };
-        Some(self.after_restart(proc, "log_recovery", text))
+        let repeated = self.past(proc).recovery.filter(|it| it.attempt > 1 && replicas.recovery().is_some());
+        let Some(Recovery { attempt, duration, .. }) = repeated else {
+            return Some(self.after_restart(proc, "log_recovery", text));
+        };
+
+        let again = format!(
+            "the recovery takes {} and begins anew with each start, and {name} was ended during it {}",
+            span(duration),
+            if attempt == 2 { "once".to_owned() } else { format!("{} times", attempt - 1) }
+        );
+        let reason = self.after_restart(proc, "recovery_restarted", again);
+        Some(Chain::new("log_recovery", text).about(name).because(reason))
     }
 
     pub(super) fn saturated_host(&self, proc: ProcId) -> Option<Chain> {

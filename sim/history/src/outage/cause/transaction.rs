@@ -10,7 +10,7 @@ use wire::sorted::SortedSet;
 use world::{ProcId, SimTime};
 
 use super::connection::Connections;
-use super::{Chain, Diagnosis};
+use super::{Chain, Diagnosis, RECENT};
 
 /// The default of `transaction.timeout.ms`, and the interval in which the coordinator looks for such transactions.
 const MIRROR_TRANSACTION_TIMEOUT: Nanos = Nanos::from_secs(70);
@@ -133,7 +133,7 @@ impl<'a> Diagnosis<'a> {
             .filter(|_| call == ProducerCall::SendOffsetsToTransaction);
         let reason = (group.and_then(|_| self.commit_for_deleted_topic(proc)))
             .or(sending)
-            .or_else(|| self.intercepted(proc, since))
+            .or_else(|| self.held_by_intercept(proc, since))
             .or_else(|| self.throttled(&client))
             .or_else(|| self.no_transaction_coordinator(&client, id))
             .or_else(|| self.no_coordinator_for(proc, group?, since))
@@ -290,9 +290,12 @@ impl<'a> Diagnosis<'a> {
                 .setting(format!("transactional.id={id}"));
             return Some(chain.perhaps_because(self.last_start(rival)));
         }
-        let (began, timeout) =
-            (past.transaction.as_ref()?.1, self.client_duration(proc, "transaction.timeout.ms")?);
-        let is_early = self.now.since(began) < timeout;
+
+        // The client may have begun its next transaction since the batch failed.
+        let failed = past.failed_transaction.clone().filter(|failed| *failed.end() >= self.ago(RECENT));
+        let (began, ended) = failed.unwrap_or(past.transaction.as_ref()?.1..=self.now).into_inner();
+        let timeout = self.client_duration(proc, "transaction.timeout.ms")?;
+        let is_early = ended.since(began) < timeout;
         let clock = is_early.then(|| self.premature_timeout(id, began, timeout)).flatten();
         if is_early && clock.is_none() {
             let at = self.coordinator_partition(TRANSACTION_TOPIC, id);
@@ -306,7 +309,7 @@ impl<'a> Diagnosis<'a> {
         }
         let text = format!(
             "its transaction was open for {}, and the coordinator has aborted it",
-            super::span(self.now.since(began))
+            super::span(ended.since(began))
         );
         let reason = clock.or_else(|| {
             self.interrupted_since(proc, began)

@@ -1,0 +1,37 @@
+//! Explains the state in which a run has ended, whether or not a client was waiting.
+
+use crate::{Cause, RunReport, outage};
+
+/// Why the cluster was not in the state that a run waited for. Each chain is empty if no cause was found.
+#[derive(Clone, Debug, PartialEq, Default)]
+pub struct Unsettled {
+    /// The chain of an unmet expectation, a roll that has timed out, or a cluster that did not recover.
+    pub causes: Vec<Cause>,
+    /// What to change in an expectation that was checked too early, as sentences.
+    pub advice: Option<String>,
+    /// In a run that has reached its end: the chain of a replica that stays out of sync although its broker runs.
+    pub out_of_sync: Vec<Cause>,
+}
+
+impl RunReport {
+    /// Returns the chain of the run's failure, in which a step is proved if the proof of the failure has it.
+    pub fn failure_causes(&self) -> Vec<Cause> {
+        let proved = || self.proof.iter().flat_map(|proof| &proof.faults);
+        let is_proved = |cause: &Cause| {
+            let label = |cause: &Cause| cause.step.as_ref().map(|step| step.label.clone());
+            proved().any(|fault| label(fault) == label(cause) && fault.text == cause.text)
+        };
+
+        let causes = self.unsettled.causes.iter();
+        causes.map(|cause| Cause { is_proved: is_proved(cause), ..cause.clone() }).collect()
+    }
+
+    /// Returns the description of a failure, followed by a line for its chain and a line for the advice.
+    pub fn with_explanation(&self, failure: &str) -> String {
+        let causes = self.failure_causes();
+        let why = (!causes.is_empty()).then(|| format!("Why: {}.", outage::because(&causes)));
+
+        let lines = [Some(failure), why.as_deref(), self.unsettled.advice.as_deref()];
+        lines.into_iter().flatten().collect::<Vec<_>>().join("\n")
+    }
+}

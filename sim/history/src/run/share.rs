@@ -1,0 +1,131 @@
+//! Measures how much of a wait, or of its messages, an error or a link of a chain accounts for.
+//!
+//! Whatever was seen during a wait is not thereby its reason. A member that is busy for 20 ms does not explain a
+//! rebalance of three seconds, and one refused batch does not explain 400 messages that have timed out. So each is named
+//! only if it accounts for [most](is_most) of what it explains.
+
+use reports::outage::is_most;
+use wire::ErrorCode;
+use wire::sans_io::Nanos;
+use world::SimTime;
+
+use super::{Period, is_vague};
+
+/// A failure or a refusal explains a wait for this long, which is more than the pause between two attempts.
+pub(crate) const RECENT: Nanos = Nanos::from_secs(2);
+
+/// Returns true if `reason` lasts through most of `wait`. For an instant, it must include that instant.
+pub(crate) fn covers_most(reason: &Period, wait: &Period) -> bool {
+    let from = *reason.start().max(wait.start());
+    let to = *reason.end().min(wait.end());
+    let length = wait.end().since(*wait.start());
+
+    from <= to && (length == Nanos::ZERO || is_most(to.since(from).0, length.0))
+}
+
+/// Time or messages, by the error behind them.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ErrorShares {
+    /// In the order of their first occurrences.
+    parts: Vec<(ErrorCode, u64)>,
+    /// Includes the amounts without an error.
+    whole: u64,
+}
+
+impl ErrorShares {
+    pub fn add(&mut self, error: Option<ErrorCode>, amount: u64) {
+        self.whole += amount;
+
+        let Some(error) = error else { return };
+        match self.parts.iter_mut().find(|(known, _)| *known == error) {
+            Some((_, part)) => *part += amount,
+            None => self.parts.push((error, amount)),
+        }
+    }
+
+    pub fn parts(&self) -> &[(ErrorCode, u64)] {
+        &self.parts
+    }
+
+    /// Returns the error that accounts for most of the whole, if one does.
+    pub fn majority(&self) -> Option<ErrorCode> {
+        self.parts.iter().find(|(_, part)| is_most(*part, self.whole)).map(|(error, _)| *error)
+    }
+}
+
+/// The time in which one attempt after another has failed with the same error.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ErrorStreak {
+    pub error: ErrorCode,
+    first: SimTime,
+    last: SimTime,
+}
+
+impl ErrorStreak {
+    pub fn new(at: SimTime, error: ErrorCode) -> ErrorStreak {
+        ErrorStreak { error, first: at, last: at }
+    }
+
+    /// Continues the streak or begins another. A timeout between two refusals does not interrupt it.
+    pub fn on_error(&mut self, at: SimTime, error: ErrorCode) {
+        let is_current = at.since(self.last) <= RECENT;
+        if is_current && error == self.error {
+            self.last = at;
+        } else if !is_current || is_vague(self.error) || !is_vague(error) {
+            *self = ErrorStreak::new(at, error);
+        }
+    }
+
+    pub fn accounts_for(&self, wait: &Period) -> bool {
+        covers_most(&(self.first..=self.last + RECENT), wait)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(seconds: u64) -> SimTime {
+        SimTime(Nanos::from_secs(seconds).0)
+    }
+
+    #[test]
+    fn a_reason_must_last_through_more_than_half_of_a_wait() {
+        for (reason, wait, expected) in [
+            ((0, 6), (0, 10), true),
+            ((0, 5), (0, 10), false),
+            ((4, 60), (0, 10), true),
+            ((9, 60), (0, 10), false),
+            ((0, 3), (5, 10), false),
+            ((0, 6), (5, 5), true),
+            ((0, 4), (5, 5), false),
+        ] {
+            let covers = covers_most(&(at(reason.0)..=at(reason.1)), &(at(wait.0)..=at(wait.1)));
+            assert_eq!(covers, expected, "{reason:?} in {wait:?}");
+        }
+    }
+
+    #[test]
+    fn an_error_needs_more_than_half_of_the_whole() {
+        let mut shares = ErrorShares::default();
+        shares.add(Some(ErrorCode::NOT_ENOUGH_REPLICAS), 5);
+        shares.add(None, 5);
+        assert_eq!(shares.majority(), None);
+
+        shares.add(Some(ErrorCode::NOT_ENOUGH_REPLICAS), 1);
+        assert_eq!(shares.majority(), Some(ErrorCode::NOT_ENOUGH_REPLICAS));
+    }
+
+    #[test]
+    fn a_streak_outlasts_a_timeout_but_not_a_silence() {
+        let refusal = ErrorCode::NOT_ENOUGH_REPLICAS;
+        let mut streak = ErrorStreak::new(at(0), refusal);
+        for second in 1..10 {
+            streak.on_error(at(second), if second == 5 { ErrorCode::REQUEST_TIMED_OUT } else { refusal });
+        }
+        assert!(streak.error == refusal && streak.accounts_for(&(at(0)..=at(10))));
+
+        streak.on_error(at(30), refusal);
+        assert!(!streak.accounts_for(&(at(0)..=at(31))));
+    }
+}
