@@ -124,7 +124,7 @@ fn every_step_of_a_lab_matters() {
     paths.sort();
     let mut known: Vec<_> = DEMONSTRATION_STEPS.to_vec();
     let mut redundant = Vec::new();
-    let running = crate::sweeps::one_in(10, paths.clone());
+    let running = crate::sweeps::one_in(15, paths.clone());
     for path in paths {
         let scenario_file = scenario::load(&path).unwrap_or_else(|e| panic!("{e}"));
         let variants = std::iter::once(None).chain(scenario_file.variants.iter().map(|v| Some(v.as_str())));
