@@ -50,7 +50,7 @@ pub enum Claim {
         status: Status,
         since: Option<Micros>,
     },
-    /// The controller's last change. `leader` is set if it changed, and `expired` if a session had expired.
+    /// A change by the controller. `leader` is set if it changed and still leads, and `expired` if a session had expired.
     Changed {
         at: Micros,
         reason: Reason,
@@ -105,6 +105,12 @@ pub enum Claim {
     },
     Lost {
         messages: Count,
+    },
+    /// Most of the lost messages are lost because this broker lacked them when it was elected.
+    ElectedWithout {
+        at: Micros,
+        broker: String,
+        unclean: bool,
     },
     Compacted {
         records: Count,

@@ -175,6 +175,10 @@ impl Claim {
                 )
             }
             Changed { .. } => self.change_sentence()?,
+            ElectedWithout { broker, unclean: true, .. } => {
+                format!("An unclean election made {broker} the leader, although it lacked them.")
+            }
+            ElectedWithout { broker, .. } => format!("{broker} lacked them when it was elected."),
             StaleLeader { broker } => format!("{broker} still acts as the leader."),
             Offline { broker } => format!("The log directory of {broker} is offline."),
             FetchFailed { broker, error } => format!("A fetch of {broker} has failed with {error}."),

@@ -108,9 +108,16 @@ impl Truth<'_> {
                     && added.iter().all(|name| !has(before, name) && has(after, name))
                     && (leader.is_none()
                         || *leader == after.leader.map(|id| self.broker(id)) && before.leader != after.leader)
-                    && *leaderless == after.leader.is_none()
+                    && (leader.is_none() || self.state()?.leader == after.leader)
+                    && *leaderless == (after.leader.is_none() && self.state()?.leader.is_none())
                     && *replicas == after.replicas
                     && !(*reason == Reason::UncleanElection && was_clean)
+            }
+            ElectedWithout { at, broker, unclean } => {
+                let before = self.state_at(*self.past.range(..*at).next_back()?.0)?;
+                let leader = self.state_at(*at)?.leader?;
+                let was_eligible = before.isr.contains(&leader) || before.elr.contains(&leader);
+                self.broker(leader) == *broker && before.leader != Some(leader) && *unclean != was_eligible
             }
             StaleLeader { broker } => {
                 self.replica(broker)?.epoch_start_offset.is_some() && self.leader()? != *broker

@@ -120,9 +120,11 @@ impl<'a> Readers<'a> {
             .then(|| Claim::CoordinatorDown { broker: broker.clone(), status: process.at(at).value })
     }
 
-    fn coordinator_moved(&self, at: Micros) -> Option<Claim> {
+    /// Returns the last move of the coordinator, unless that was before `since`.
+    fn coordinator_moved(&self, since: Micros, at: Micros) -> Option<Claim> {
         let mut known = self.group.coordinators.iter().rev().filter(|span| span.from <= at);
-        let (to, from) = (known.next()?.value.clone()?, known.next()?.value.clone()?);
+        let to = known.next().filter(|span| span.from >= since)?.value.clone()?;
+        let from = known.next()?.value.clone()?;
         Some(Claim::CoordinatorMoved { from, to })
     }
 
@@ -199,7 +201,9 @@ impl Narrator for Readers<'_> {
             headline.warning.push(claim);
         } else if let Some((claim, reason)) = self.delivery(at) {
             headline.warning.push(claim);
+            // What the group does now has not made it miss or repeat messages.
             headline.detail.extend(reason);
+            return headline;
         } else if self.lagging.contains(at) {
             headline.warning.push(Claim::Lag { messages: self.group.lag });
             headline.detail = self.lag_detail(at);
@@ -209,7 +213,15 @@ impl Narrator for Readers<'_> {
         // A stable group explains no warning.
         let is_stable = spans::at(&self.group.states, at).value == "Stable";
         let state = state.filter(|_| !is_stable || headline.warning.is_empty());
-        headline.detail.extend(cut_claims(&self.cuts, at).chain(self.coordinator_moved(at)).chain(state));
+        // Nor does a move of the coordinator, except for a lag that had begun by then.
+        let moved = match headline.warning.first() {
+            None => self.coordinator_moved(0, at),
+            Some(Claim::Lag { .. }) => {
+                self.lagging.at(at).and_then(|lag| self.coordinator_moved(lag.from, at))
+            }
+            Some(_) => None,
+        };
+        headline.detail.extend(cut_claims(&self.cuts, at).chain(moved).chain(state));
         headline.detail.truncate(3);
         headline
     }

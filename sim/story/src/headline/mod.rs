@@ -1,5 +1,6 @@
 //! Selects the claims about a subject at a time, and finds the times at which they change or matter most.
 
+mod change;
 mod group;
 mod mirror;
 mod partition;

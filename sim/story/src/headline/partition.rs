@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use history::film::format::{HostFault, Kind, Link};
+use history::film::format::{HostFault, Link};
 use wire::ErrorCode;
 
+use super::change::{Changes, Effect};
 use super::{
     Headline, JUST_BEFORE, NOTICEABLE, Narrator, Point, cut_claims, finding_headline, finding_point, mirror,
     status_changes, status_since,
@@ -30,6 +31,7 @@ pub(super) struct Replicas<'a> {
     topic: &'a Topic,
     /// True for the picture of the logs.
     of_logs: bool,
+    changes: Changes<'a>,
     queued: Episodes,
     unreplicated: Episodes,
     behind: Episodes,
@@ -60,6 +62,7 @@ impl<'a> Replicas<'a> {
             partition,
             topic,
             of_logs,
+            changes: Changes::new(run, partition),
             queued: run.curve(topic.waiting).episodes(QUEUE.0, QUEUE.1, NOTICEABLE / 4),
             unreplicated: run.curve(partition.isr_gap).episodes(4, 0, NOTICEABLE),
             behind: run.curve(partition.replica_gap).episodes(4, 0, NOTICEABLE),
@@ -176,9 +179,17 @@ impl<'a> Replicas<'a> {
         })
     }
 
-    fn last_commit(&self, at: Micros) -> Option<&'a Commit> {
-        let commit = self.partition.commits.iter().rfind(|commit| commit.at <= at)?;
-        self.partition.deleted(at).is_none_or(|deleted| deleted < commit.at).then_some(commit)
+    /// Returns the cause of the lost messages, and then what has become of their records.
+    fn loss_detail(&self, at: Micros) -> Vec<Claim> {
+        let is_of_loss = |claim: &Claim| !matches!(claim, Claim::Shortened { at, .. } if *at < self.changes.first_lost_ack);
+        let election = self.changes.behind_loss(at);
+        let is_unclean = matches!(election, Some(Claim::ElectedWithout { unclean: true, .. }));
+
+        // A leader that was in sync has had the records, so its election says less than its power failure.
+        match self.power_loss(at).filter(is_of_loss) {
+            Some(power_loss) if !is_unclean => vec![power_loss],
+            _ => election.into_iter().chain(self.log_warning(at).filter(is_of_loss)).collect(),
+        }
     }
 
     /// Returns the last failed fetch of a follower that has been neither appended to nor restarted since.
@@ -200,7 +211,8 @@ impl<'a> Replicas<'a> {
         let id = *replicas.first()?;
         if *leader == Some(id) {
             return self
-                .last_commit(at)
+                .changes
+                .last(at, |_| true)
                 .is_some_and(is_preferred)
                 .then(|| Claim::LeadsAgain { broker: self.name(id) });
         }
@@ -220,27 +232,6 @@ impl<'a> Replicas<'a> {
         Some(Claim::LoginFailed { client: client.clone() })
     }
 
-    fn last_change(&self, at: Micros) -> Option<Claim> {
-        let commits = &self.partition.commits;
-        let Commit { at, after, reason, fact, .. } = self.last_commit(at)?;
-        // The controller may commit several changes at once.
-        let before = &commits.iter().find(|commit| commit.at == *at && commit.reason == *reason)?.before;
-        let names = |ids: &[i32], without: &[i32]| {
-            ids.iter().filter(|id| !without.contains(id)).map(|id| self.name(*id)).collect()
-        };
-        let cause = self.run.facts[*fact].cause.map(|cause| &self.run.facts[cause].kind);
-        Some(Claim::Changed {
-            at: *at,
-            reason: *reason,
-            expired: matches!(cause, Some(Kind::Fenced { reason, .. }) if reason == "SessionExpired"),
-            removed: names(&before.isr, &after.isr),
-            added: names(&after.isr, &before.isr),
-            leader: after.leader.filter(|id| before.leader != Some(*id)).map(|id| self.name(id)),
-            leaderless: after.leader.is_none(),
-            replicas: after.replicas.clone(),
-        })
-    }
-
     fn below_min_isr(&self, at: Micros) -> Option<Claim> {
         let Leadership { replicas, isr, .. } = self.partition.at(at);
         let min: usize = self.run.setting(self.partition, "min.insync.replicas", at)?.parse().ok()?;
@@ -249,8 +240,8 @@ impl<'a> Replicas<'a> {
             .then_some(Claim::BelowMinIsr { in_sync: isr.len(), min })
     }
 
-    /// Returns the reasons for the state, the most direct first.
-    fn reasons(&self, at: Micros) -> Vec<Claim> {
+    /// Returns the reasons for what a headline says, the most direct first.
+    fn reasons(&self, effect: Effect<'_>, at: Micros) -> Vec<Claim> {
         let now = self.partition.at(at);
         let down = now.isr.iter().map(|id| self.broker(*id)).find(|broker| !broker.runs(at));
         let not_fenced = down.map(|broker| {
@@ -269,7 +260,7 @@ impl<'a> Replicas<'a> {
         if self.unreplicated.contains(at) && self.leader_runs(at) && !self.watermark_unknown.contains(at) {
             claims.push(Claim::Watermark { offset: self.partition.watermark });
         } else if down.is_none() {
-            claims.extend(self.last_change(at));
+            claims.extend(self.changes.behind(effect, at));
         }
         claims.extend(self.fetch_failure(at));
         if matches!(
@@ -379,20 +370,23 @@ impl<'a> Replicas<'a> {
         let mut contents = self.contents(at).into_iter();
         match self.fault(at).or_else(|| self.preferred_leader(at)) {
             Some(claim @ Claim::LeadsAgain { .. }) => {
-                let detail = self.reasons(at).into_iter().chain([in_sync]).collect();
+                let detail = self.reasons(Effect::Claim(&claim), at).into_iter().chain([in_sync]).collect();
                 return Headline { summary: vec![claim], warning: Vec::new(), detail };
             }
             Some(claim) => {
-                return Headline { summary: vec![in_sync], warning: vec![claim], detail: self.reasons(at) };
+                let detail = self.reasons(Effect::Claim(&claim), at);
+                return Headline { summary: vec![in_sync], warning: vec![claim], detail };
             }
             None => {}
         }
         let Some(first) = contents.next() else {
-            let mut detail = self.reasons(at);
+            let cut = cut_claims(&self.cuts, at).next();
+            let mut detail = self.reasons(cut.as_ref().map_or(Effect::State, Effect::Claim), at);
             let cut = detail.iter().position(|claim| matches!(claim, Claim::Cut { .. }));
             let warning = Vec::from_iter(cut.map(|index| detail.remove(index)));
             return Headline { summary: vec![in_sync], warning, detail };
         };
+        let reasons = self.reasons(Effect::Claim(&first), at);
         let mut summary = vec![first];
         if matches!(summary[0], Claim::Resent { .. }) && at >= self.run.end {
             summary.extend(outcome::duplicates(self.run, self.topic));
@@ -400,7 +394,7 @@ impl<'a> Replicas<'a> {
         Headline {
             summary,
             warning: Vec::new(),
-            detail: contents.chain(self.reasons(at)).chain([in_sync]).take(3).collect(),
+            detail: contents.chain(reasons).chain([in_sync]).take(3).collect(),
         }
     }
 
@@ -506,13 +500,7 @@ impl Narrator for Replicas<'_> {
         }
         let in_sync = Claim::InSync { isr: now.isr.clone() };
         if self.has(partition.lost, at) {
-            let detail = self
-                .power_loss(at)
-                .or_else(|| self.log_warning(at))
-                .into_iter()
-                .chain(self.reasons(at))
-                .take(2)
-                .collect();
+            let detail = self.loss_detail(at);
             let summary = (!self.of_logs).then_some(in_sync).into_iter().collect();
             return Headline { summary, warning: vec![Claim::Lost { messages: partition.lost }], detail };
         }
@@ -525,12 +513,20 @@ impl Narrator for Replicas<'_> {
             return headline;
         }
         if let Some(claim) = self.log_warning(at).filter(|_| self.of_logs) {
-            return Headline { summary: Vec::new(), warning: vec![claim], detail: self.reasons(at) };
+            let detail = self.reasons(Effect::Claim(&claim), at);
+            return Headline { summary: Vec::new(), warning: vec![claim], detail };
         }
-        let (mut warning, mut detail) = (self.replica_warnings(at), self.reasons(at));
         if let Some(claim) = self.stale_leader(at) {
-            warning = vec![claim];
-        } else if let Some((claim, more)) = self.failures(at) {
+            let detail = self.reasons(Effect::Claim(&claim), at);
+            return Headline { summary: vec![in_sync], warning: vec![claim], detail };
+        }
+
+        let mut warning = self.replica_warnings(at);
+        let trouble =
+            self.topic.failing.at(at).or(self.queued.at(at)).map_or(Micros::MAX, |episode| episode.from);
+        let mut detail =
+            self.reasons(warning.first().map_or(Effect::TroubleSince(trouble), Effect::Claim), at);
+        if let Some((claim, more)) = self.failures(at) {
             if warning.is_empty() {
                 let warning = self.login_failure(at).into_iter().chain([claim]).collect();
                 let detail = detail.into_iter().take(1).chain(more).chain([in_sync]).collect();
@@ -581,6 +577,7 @@ impl Narrator for Replicas<'_> {
     fn changes(&self) -> Vec<Micros> {
         let (run, partition, topic) = (self.run, self.partition, self.topic);
         let mut times = vec![self.first_move];
+        times.extend(self.changes.loss_times());
         for broker in partition.brokers.iter().map(|id| self.broker(*id)) {
             times.extend(status_changes(broker).chain(broker.disk_losses.iter().copied()));
         }

@@ -46,15 +46,17 @@ impl Narrator for Records<'_> {
             let claim = if now.replicas.is_empty() { Claim::Absent } else { Claim::Leaderless };
             return Headline { warning: vec![claim], ..Headline::default() };
         }
-        if !self.open.contains(at) {
+        let Some(episode) = self.open.at(at) else {
             let detail = is_complete.then_some(Claim::NoneOpen).into_iter().collect();
             return Headline {
                 summary: vec![Claim::Decided { committed, aborted }],
                 warning: Vec::new(),
                 detail,
             };
-        }
-        let down = self.writers.iter().filter(|writer| !writer.runs(at) && writer.at(at).from > 0);
+        };
+        // A writer that had ended before these records were written has not left them undecided.
+        let is_cause = |since: Micros| since > 0 && since >= episode.from - NOTICEABLE;
+        let down = self.writers.iter().filter(|writer| !writer.runs(at) && is_cause(writer.at(at).from));
         let down = down.take(2).map(|writer| {
             let (status, since) = status_since(writer, at);
             Claim::Down { process: writer.name.clone(), status, since }
