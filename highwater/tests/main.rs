@@ -5,6 +5,7 @@
 mod audit;
 mod audit_files;
 mod broker;
+mod causes;
 mod clusters;
 mod command_line;
 mod control;

@@ -34,7 +34,7 @@ fn block(page: &mut Page, group: &[&OutageReport]) {
         &format!("Outage: {}.", outage::summary(worst)),
         if worst.unsuccessful() > 0 { CAUTION.bold() } else { BOLD },
     );
-    chain(page, &format!("Why: {}", share(worst)), worst.causes());
+    why(page, &share(worst), worst.causes());
     if let Some(proof) = outage::proof(worst) {
         wrapped(page, "  ", "    ", &proof, Style::new());
     }
@@ -58,10 +58,10 @@ fn block(page: &mut Page, group: &[&OutageReport]) {
 }
 
 /// Writes each link of a chain on a line of its own. `opening` comes before the first.
-pub(super) fn chain(page: &mut Page, opening: &str, causes: &[Cause]) {
+pub(super) fn why(page: &mut Page, opening: &str, causes: &[Cause]) {
     for (index, clause) in outage::clauses(causes).enumerate() {
         match index {
-            0 => wrapped(page, "  ", "         ", &format!("{opening}{clause}"), Style::new()),
+            0 => wrapped(page, "  Why: ", "         ", &format!("{opening}{clause}"), Style::new()),
             _ => wrapped(page, "       ", "         ", &clause, Style::new()),
         }
     }

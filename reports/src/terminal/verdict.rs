@@ -24,7 +24,7 @@ pub(super) fn verdict(page: &mut Page, report: &RunReport, reason: Option<&str>)
     if let Some(reason) = reason {
         wrapped(page, "  ", "  ", reason, Style::new());
     }
-    outages::chain(page, "Why: ", &report.failure_causes());
+    outages::why(page, "", &report.failure_causes());
     if let Some(advice) = &report.unsettled.advice {
         wrapped(page, "  ", "    ", advice, CAUTION);
     }
@@ -35,7 +35,10 @@ pub(super) fn verdict(page: &mut Page, report: &RunReport, reason: Option<&str>)
         allowed::sentences(report).iter().for_each(|sentence| wrapped(page, "  ", "  ", sentence, CAUTION));
     }
     gaps.iter().for_each(|sentence| wrapped(page, "  ", "    ", sentence, CAUTION));
-    outages::chain(page, "At the end, ", &report.unsettled.out_of_sync);
+    if let [effect, causes @ ..] = report.unsettled.out_of_sync.as_slice() {
+        wrapped(page, "  ", "    ", &format!("At the end, {}.", effect.text), CAUTION);
+        outages::why(page, "", causes);
+    }
 }
 
 pub(super) fn speed_and_digest(page: &mut Page, report: &RunReport) {

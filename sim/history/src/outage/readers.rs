@@ -441,13 +441,20 @@ impl Reader {
         let members: Vec<ProcId> = self.members.iter().map(|(proc, _)| *proc).collect();
         let is_advancing = slot.advanced_at.is_some_and(|at| now.since(at) <= MIN_OUTAGE);
         let earlier_phase = interval.backlog(since, now);
+        // What piles up during a group's first rebalances is no outage, which `finish` tells by these causes.
+        let is_starting = now.since(self.first_seen) < STARTUP;
+        let backlog =
+            self.backlog.as_ref().filter(|backlog| match is_starting && backlog.chain.is_startup() {
+                true => since <= backlog.until,
+                false => backlog.accounts_for(since, now),
+            });
         let unread = Unread {
             partition: TopicPartition { topic: topic.name.clone(), partition: number as i32 },
             since,
             owner: slot.owner.filter(|(at, _)| *at == now).map(|(_, proc)| proc),
             group: self.group.as_deref(),
             members: &members,
-            backlog: self.backlog.as_ref().filter(|backlog| backlog.accounts_for(since, now)),
+            backlog,
             earlier_phase: earlier_phase.as_ref(),
             is_advancing,
         };

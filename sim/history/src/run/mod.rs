@@ -28,7 +28,7 @@ pub use faults::{BLOCKS, Fault, HARMFUL_DELAY, How, LinkChange, LinkFaultKind, P
 pub(crate) use leaders::Election;
 pub use leaders::{Leaders, Term};
 pub(crate) use members::{GroupHistory, MemberChange};
-use share::ErrorStreak;
+use share::ErrorStreaks;
 pub(crate) use share::{ErrorShares, RECENT, covers_most};
 
 /// The error of a clock below which it is harmless.
@@ -126,7 +126,7 @@ pub(crate) struct ProcessHistory {
     /// The last error other than a timeout or a lost connection.
     pub last_refusal: Option<ErrorSeen>,
     /// The errors of each partition's batches, and under `None` those of all other requests.
-    streaks: BTreeMap<Option<TopicPartition>, ErrorStreak>,
+    streaks: BTreeMap<Option<TopicPartition>, ErrorStreaks>,
     pub failed_batch: Option<FailedBatch>,
     /// From the start of the last transaction in which a batch has failed, to that failure.
     pub failed_transaction: Option<Period>,
@@ -666,9 +666,7 @@ impl ProcessHistory {
     /// Returns the error that the client kept getting for most of a wait: for a partition's batches, or else for its other
     /// requests.
     pub fn error_behind(&self, partition: Option<&TopicPartition>, wait: &Period) -> Option<ErrorCode> {
-        let error_of = |key: Option<TopicPartition>| {
-            self.streaks.get(&key).filter(|streak| streak.accounts_for(wait)).map(|streak| streak.error)
-        };
+        let error_of = |key: Option<TopicPartition>| self.streaks.get(&key)?.behind(wait);
         error_of(partition.cloned()).or_else(|| error_of(None))
     }
 
@@ -681,9 +679,7 @@ impl ProcessHistory {
         ) {
             return;
         }
-        let streak = self.streaks.entry(partition.cloned());
-        streak.or_insert(ErrorStreak::new(seen.at, seen.error)).on_error(seen.at, seen.error);
-
+        self.streaks.entry(partition.cloned()).or_default().add(seen.at, seen.error);
         self.last_error = Some(seen);
         if !is_vague(seen.error) {
             self.last_refusal = Some(seen);

@@ -14,6 +14,9 @@ use super::{Period, is_vague};
 /// A failure or a refusal explains a wait for this long, which is more than the pause between two attempts.
 pub(crate) const RECENT: Nanos = Nanos::from_secs(2);
 
+/// The longest time between two attempts of one streak. A coordinator refuses a commit only after five seconds.
+const LONGEST_PAUSE: Nanos = Nanos::from_secs(10);
+
 /// Returns true if `reason` lasts through most of `wait`. For an instant, it must include that instant.
 pub(crate) fn covers_most(reason: &Period, wait: &Period) -> bool {
     let from = *reason.start().max(wait.start());
@@ -53,31 +56,39 @@ impl ErrorShares {
     }
 }
 
-/// The time in which one attempt after another has failed with the same error.
+/// The errors that a client keeps getting for one partition, or for its other requests.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ErrorStreaks(Vec<Streak>);
+
+/// The last time in which one attempt after another has failed with an error. Other errors may come in between.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ErrorStreak {
-    pub error: ErrorCode,
+struct Streak {
+    error: ErrorCode,
     first: SimTime,
     last: SimTime,
+    /// The time between the last two attempts.
+    pause: Nanos,
 }
 
-impl ErrorStreak {
-    pub fn new(at: SimTime, error: ErrorCode) -> ErrorStreak {
-        ErrorStreak { error, first: at, last: at }
-    }
-
-    /// Continues the streak or begins another. A timeout between two refusals does not interrupt it.
-    pub fn on_error(&mut self, at: SimTime, error: ErrorCode) {
-        let is_current = at.since(self.last) <= RECENT;
-        if is_current && error == self.error {
-            self.last = at;
-        } else if !is_current || is_vague(self.error) || !is_vague(error) {
-            *self = ErrorStreak::new(at, error);
+impl ErrorStreaks {
+    pub fn add(&mut self, at: SimTime, error: ErrorCode) {
+        let new = Streak { error, first: at, last: at, pause: Nanos::ZERO };
+        match self.0.iter_mut().find(|streak| streak.error == error) {
+            Some(streak) if at.since(streak.last) <= LONGEST_PAUSE => {
+                *streak = Streak { first: streak.first, pause: at.since(streak.last), ..new };
+            }
+            Some(streak) => *streak = new,
+            None => self.0.push(new),
         }
     }
 
-    pub fn accounts_for(&self, wait: &Period) -> bool {
-        covers_most(&(self.first..=self.last + RECENT), wait)
+    /// Returns the error whose streak lasts through most of a wait. Of several, a refusal says more than a timeout, and
+    /// the later ones follow from the first.
+    pub fn behind(&self, wait: &Period) -> Option<ErrorCode> {
+        // An error stands until the next attempt is overdue.
+        let covers = |it: &&Streak| covers_most(&(it.first..=it.last + it.pause + RECENT), wait);
+        let streak = self.0.iter().filter(covers).min_by_key(|it| (is_vague(it.error), it.first))?;
+        Some(streak.error)
     }
 }
 
@@ -119,13 +130,13 @@ mod tests {
     #[test]
     fn a_streak_outlasts_a_timeout_but_not_a_silence() {
         let refusal = ErrorCode::NOT_ENOUGH_REPLICAS;
-        let mut streak = ErrorStreak::new(at(0), refusal);
-        for second in 1..10 {
-            streak.on_error(at(second), if second == 5 { ErrorCode::REQUEST_TIMED_OUT } else { refusal });
+        let mut streaks = ErrorStreaks::default();
+        for second in 0..10 {
+            streaks.add(at(second), if second % 5 == 1 { refusal } else { ErrorCode::REQUEST_TIMED_OUT });
         }
-        assert!(streak.error == refusal && streak.accounts_for(&(at(0)..=at(10))));
+        assert_eq!(streaks.behind(&(at(0)..=at(10))), Some(refusal));
 
-        streak.on_error(at(30), refusal);
-        assert!(!streak.accounts_for(&(at(0)..=at(31))));
+        streaks.add(at(60), refusal);
+        assert_eq!(streaks.behind(&(at(0)..=at(61))), None);
     }
 }

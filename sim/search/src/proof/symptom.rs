@@ -45,7 +45,8 @@ impl<'a> Symptom<'a> {
             Symptom::Failure(_) => {
                 let proofs = original.violations.iter().filter_map(|finding| finding.proof.as_ref());
                 let chains = original.outages.iter().rev().flat_map(OutageReport::causes);
-                let causes = proofs.flat_map(|proof| &proof.faults).chain(chains);
+                let causes =
+                    proofs.flat_map(|proof| &proof.faults).chain(&original.unsettled.causes).chain(chains);
                 let roots = causes.filter_map(|cause| cause.step.as_ref()).collect();
                 Clues { until_seconds: f64::INFINITY, roots, actors: Vec::new() }
             }

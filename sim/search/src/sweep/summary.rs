@@ -136,7 +136,11 @@ impl RunSummary {
             case,
             seed: report.seed,
             verdict: report.verdict,
-            reason: if report.verdict == Verdict::Pass { String::new() } else { failure_reason(report) },
+            reason: if report.verdict == Verdict::Pass {
+                String::new()
+            } else {
+                report.with_explanation(&failure_reason(report))
+            },
             digest: report.digest.clone(),
             virtual_seconds: report.virtual_seconds,
             frames: report.frames,

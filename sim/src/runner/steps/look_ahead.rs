@@ -13,6 +13,8 @@ use crate::runner::{RunFailure, ScenarioRunner};
 
 /// The virtual time for which the copy goes on. Kafka's default sessions and its limit on a follower's lag are shorter.
 const HORIZON: Nanos = Nanos::from_secs(60);
+/// A copy that has used its frames in less than this time has not shown that waiting is useless.
+const MOMENT: Nanos = Nanos::from_secs(5);
 /// The copy delivers about as many frames as the run has, and may always deliver this many.
 const MIN_FRAME_BUDGET: u64 = 20_000;
 /// The virtual time between two looks at that budget.
@@ -82,11 +84,9 @@ fn go_on(
 
     let mut poller = ExpectationPoller::new(expect);
     while !poller.poll_until(runner, simulation, SLICE, true)? {
-        if simulation.now().since(started) >= HORIZON {
-            return Ok(Later::StaysUnmet);
-        }
-        if simulation.world().counts().frames > frame_limit {
-            return Ok(Later::Unknown);
+        let elapsed = simulation.now().since(started);
+        if elapsed >= HORIZON || simulation.world().counts().frames > frame_limit {
+            return Ok(if elapsed >= MOMENT { Later::StaysUnmet } else { Later::Unknown });
         }
     }
     let waited = simulation.now().since(started);

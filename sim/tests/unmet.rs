@@ -1,0 +1,160 @@
+//! An unmet expectation, a roll that times out and a replica that stays out of sync have causes, even if no client
+//! waits. An expectation that was checked too early says what to write.
+
+use reports::{Cause, RunReport, Verdict};
+use serde_json::{Value, json};
+use sim::runner::{self, RunOptions};
+
+use crate::outages::load;
+
+fn run(changes: Value) -> RunReport {
+    runner::run(&load(changes), &RunOptions::of_seed(1)).unwrap().report
+}
+
+/// Returns the kinds of a chain's links, and the index of the step at which it ends.
+fn outline(causes: &[Cause]) -> (Vec<&'static str>, Option<usize>) {
+    let step = causes.last().and_then(|root| root.step.as_ref());
+    (causes.iter().map(|cause| cause.kind).collect(), step.map(|step| step.index))
+}
+
+/// In step 1, broker-2 loses the name of its leader. It notices that when it restarts.
+fn without_a_name(rest: Value) -> Value {
+    let names = json!({ "names": { "fault": "unknown", "of": ["broker-1"], "at": ["broker-2"] } });
+    let steps = [vec![json!({ "wait": "1s" }), names], rest.as_array().unwrap().clone()].concat();
+    json!({ "steps": steps })
+}
+
+#[test]
+fn a_follower_that_cannot_resolve_its_leader_explains_whatever_waits_for_it() {
+    let expected = (vec!["out_of_sync", "unresolved", "step"], Some(1));
+    let after_restart =
+        |last: Value| without_a_name(json!([{ "stop": "broker-2" }, { "start": "broker-2" }, last]));
+
+    for scenario in [
+        after_restart(json!({ "expect": { "topic": "orders", "isr_size": 2 }, "within": "12s" })),
+        after_restart(json!({ "expect": { "partition": "orders-0", "isr": [1, 2] }, "within": "12s" })),
+        after_restart(json!({ "expect": { "partition": "orders-0", "leader": 2 }, "within": "12s" })),
+        without_a_name(json!([{ "roll": ["broker-2"], "within": "12s" }])),
+    ] {
+        let report = run(scenario);
+        assert_eq!(report.verdict, Verdict::Expectation);
+        assert_eq!(outline(&report.unsettled.causes), expected, "{:?}", report.reason);
+        assert_eq!(report.unsettled.causes[2].step.as_ref().unwrap().at_seconds.round(), 1.0);
+    }
+
+    let report = run(after_restart(json!({ "wait": "15s" })));
+    assert_eq!((report.verdict, report.outages.len()), (Verdict::Pass, 0));
+    assert_eq!(outline(&report.unsettled.out_of_sync), expected);
+}
+
+#[test]
+fn a_missing_replica_does_not_explain_an_expectation_that_it_would_not_meet() {
+    for field in [json!({ "isr_size": 3 }), json!({ "isr": [2] }), json!({ "leader_epoch": 99 })] {
+        let mut expect = field.clone();
+        expect["partition"] = json!("orders-0");
+        let report = run(json!({ "steps": [{ "stop": "broker-2" }, { "expect": expect, "within": "1s" }] }));
+        assert_eq!((report.verdict, report.unsettled.causes), (Verdict::Expectation, Vec::new()), "{field}");
+    }
+}
+
+#[test]
+fn a_broker_that_is_stopped_or_has_just_started_does_not_stay_out_of_sync() {
+    let stopped = json!([{ "stop": "broker-2" }, { "wait": "15s" }]);
+    let started = json!([{ "stop": "broker-2" }, { "wait": "15s" }, { "start": "broker-2" }]);
+    for steps in [stopped, started] {
+        assert_eq!(run(json!({ "steps": steps })).unsettled.out_of_sync, []);
+    }
+}
+
+/// broker-2 needs a minute to recover its logs after the kill in step 1.
+fn slow_recovery(rest: Value) -> Value {
+    let steps =
+        [vec![json!({ "wait": "3s" }), json!({ "kill": "broker-2" })], rest.as_array().unwrap().clone()];
+    json!({
+        "cluster": { "host": { "recovery": "1KiB/s" } },
+        "clients": { "shop": { "producer": { "size": "4KiB", "count": 15 } } },
+        "steps": steps.concat(),
+    })
+}
+
+#[test]
+fn each_kill_restarts_a_log_recovery() {
+    let again = json!([{ "start": "broker-2" }, { "wait": "12s" }, { "kill": "broker-2" }]);
+    let report = run(slow_recovery(json!([
+        { "wait": "10s" }, { "repeat": { "times": 2, "steps": again } }, { "start": "broker-2" },
+        { "expect": { "topic": "orders", "isr_size": 2 }, "within": "12s" },
+    ])));
+
+    let causes = &report.unsettled.causes;
+    assert_eq!(outline(causes).0, ["out_of_sync", "log_recovery", "recovery_restarted", "step"]);
+    assert!(causes[2].text.ends_with("was ended during it 2 times"), "{causes:#?}");
+    assert_eq!(causes[3].step.as_ref().unwrap().label, "step 3.2 #2");
+}
+
+#[test]
+fn a_cluster_that_does_not_recover_has_a_cause() {
+    let mut scenario = slow_recovery(json!([{ "wait": "10s" }]));
+    scenario["finally"] = json!({ "restore": true, "within": "10s" });
+    let report = run(scenario);
+
+    assert_eq!(report.verdict, Verdict::Liveness);
+    assert_eq!(outline(&report.unsettled.causes), (vec!["log_recovery", "step"], Some(1)));
+}
+
+#[test]
+fn an_expectation_that_would_have_held_later_names_a_within_that_is_enough() {
+    let scenario = |last: &Value| json!({ "steps": [{ "wait": "1s" }, { "kill": "broker-1" }, last] });
+    let mut expect = json!({ "expect": { "partition": "orders-0", "leader": 2 } });
+    let early = run(scenario(&expect));
+    let advice = early.unsettled.advice.clone().unwrap();
+
+    // The run itself is the same as one that has nothing to look ahead for.
+    let hopeless =
+        run(scenario(&json!({ "expect": { "partition": "orders-0", "leader": 2 }, "within": "0s" })));
+    assert_eq!((early.verdict, &early.digest), (Verdict::Expectation, &hopeless.digest));
+    assert_eq!((early.virtual_seconds, hopeless.unsettled.advice), (hopeless.virtual_seconds, None));
+
+    expect["within"] = json!(advice.split('"').nth_back(1).unwrap());
+    let patient = run(scenario(&expect));
+    let waited = patient.steps[2].at_seconds - patient.steps[1].at_seconds;
+    assert_eq!(patient.verdict, Verdict::Pass);
+    assert!(
+        advice.contains(&format!("held {:.1} s later", (waited * 10.0).ceil() / 10.0)),
+        "{advice}: {waited}"
+    );
+}
+
+#[test]
+fn an_expectation_that_waiting_would_not_meet_gets_no_advice() {
+    for step in [
+        json!({ "expect": { "partition": "orders-0", "isr_size": 3 } }),
+        json!({ "expect": { "client": "shop", "acked": 8 }, "for": "5s" }),
+        json!({ "expect": { "client": "shop", "acked": { "at_most": 8 } }, "for": "5s" }),
+    ] {
+        let report = run(json!({ "steps": [{ "wait": "1s" }, step] }));
+        assert_eq!((report.verdict, report.unsettled.advice), (Verdict::Expectation, None), "{step}");
+    }
+}
+
+#[test]
+fn last_error_is_the_error_that_ended_a_client() {
+    let copy = json!({ "transactional": { "from": "orders", "to": "out", "group": "g", "config": { "transactional.id": "t" } } });
+    let mut twin = copy.clone();
+    twin["transactional"]["start"] = json!("later");
+    let reader = json!({ "consumer": { "topics": ["orders"], "group": "h", "config": { "auto.offset.reset": "none" } } });
+    let report = run(json!({
+        "cluster": { "config": { "transaction.state.log.replication.factor": 2 } },
+        "topics": [{ "name": "orders", "assignment": [[1, 2]] }, { "name": "out", "assignment": [[1, 2]] }],
+        "clients": { "copy": copy, "twin": twin, "reader": reader },
+        "steps": [{ "wait": "6s" }, { "start": "twin" }, { "wait": "3s" }, { "expect": { "client": "copy", "last_error": "none" } }],
+    }));
+
+    assert_eq!(report.verdict, Verdict::Expectation);
+    for name in ["copy", "reader"] {
+        let crash =
+            report.outages.iter().find(|it| it.client == name && it.kind == reports::OutageKind::Crashed);
+        assert_eq!(report.clients[name].last_error, crash.unwrap().error, "{name}");
+        assert!(report.clients[name].last_error.is_some(), "{name}");
+    }
+    assert_eq!(report.clients["shop"].last_error, None);
+}
