@@ -13,6 +13,7 @@ mod course;
 mod descriptors;
 mod docs;
 mod environments;
+mod fail_on_loss;
 mod files_and_output;
 mod film;
 mod functions;
@@ -31,12 +32,14 @@ mod matrix;
 mod overview;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod programs;
+mod project;
 mod scenario_advice;
 mod scenario_errors;
 mod secrets;
 mod sheets;
 mod shell;
 mod shrink;
+mod sweep_of_several;
 mod terminal;
 mod test_cluster;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
@@ -45,3 +48,4 @@ mod ui;
 mod up;
 mod verdicts;
 mod whole_files;
+mod wrong_turns;

@@ -3,7 +3,9 @@
 use std::path::Path;
 use std::process::{Command, Output};
 
-use serde_json::Value;
+use serde_json::{Value, json};
+
+use crate::project::Project;
 
 fn highwater(args: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_highwater"))
@@ -145,4 +147,59 @@ fn a_shrunk_expectation_fails_for_the_same_reason() {
     let again = document(&highwater(&["run", &out, "--seed", "3", "--json"]));
     let found = again["why"].as_str().unwrap().strip_prefix("expected orders-0: ISR size 3; found ISR ");
     assert_eq!(found.map(|isr| isr.matches(", ").count()), Some(1), "{text}");
+}
+
+/// Returns a scenario in which the leader of three replicas dies together with the active controller.
+fn slow_failover() -> Value {
+    json!({
+        "cluster": { "brokers": 3, "controllers": 3 },
+        "topics": [{ "name": "payments", "partitions": 2, "replication_factor": 3 }],
+        "clients": { "api": { "producer": { "topic": "payments", "rate": "2/s" } } },
+        "steps": [
+            { "wait": "1s" },
+            { "kill": { "leader_of": "payments-0" }, "as": "old" },
+            { "kill": { "controller": "active" } },
+            { "wait": "15s" },
+            { "start": "old" },
+            { "expect": { "client": "api", "longest_outage": "11s" } },
+        ],
+    })
+}
+
+#[test]
+fn a_failover_stays_a_failover_and_is_described_with_its_new_figures() {
+    let project = Project::with(&[("f.json", slow_failover())]);
+    let shrunk = project.highwater("shrink f.json --seed 1 --out small.json --json").json();
+    let file = project.read_json("small.json");
+    assert_eq!(file["topics"][0]["replication_factor"], 3, "{file:#}");
+    assert_eq!(file["cluster"]["controllers"], 3, "{file:#}");
+    assert_eq!(file["steps"].as_array().unwrap().iter().filter(|step| step.get("kill").is_some()).count(), 2);
+
+    let why = |name: &str| {
+        project.highwater(&format!("run {name} --seed 1 --json")).json()["why"].as_str().unwrap().to_owned()
+    };
+    let of_file = why("small.json");
+    assert_ne!(of_file, why("f.json"), "the test needs two different figures");
+    assert_eq!(shrunk["shows"], format!("this: {of_file}"));
+    assert!(file["about"].as_str().unwrap().contains(&of_file), "{file:#}");
+}
+
+#[test]
+fn a_loss_that_needs_all_replicas_keeps_them() {
+    let scenario = json!({
+        "cluster": { "brokers": 4 },
+        "topics": [{ "name": "orders", "assignment": [[1, 2, 3]] }],
+        "clients": { "shop": { "producer": { "topic": "orders", "rate": "1/s" } } },
+        "steps": [
+            { "wait": "2s" },
+            { "power_off": "brokers", "unsynced": "lost" },
+            { "start": "brokers" },
+        ],
+        "finally": { "fail_on_loss": true },
+    });
+    let project = Project::with(&[("f.json", scenario)]);
+    project.highwater("shrink f.json --seed 1 --out small.json").assert(0, &["shows lost-write"]);
+    let file = project.read_json("small.json");
+    assert_eq!(file["topics"][0]["assignment"], json!([[1, 2, 3]]), "{file:#}");
+    assert_eq!(file["cluster"]["brokers"], 3, "{file:#}");
 }

@@ -189,6 +189,13 @@ fn checkers_case(report: &RunReport) -> Case {
     let outcome = if failed {
         let mut failures: Vec<Failure> =
             report.violations.iter().map(|v| violation_failure(report, v)).collect();
+        // If Kafka allows the finding that fails the run, only the run's reason says why it does.
+        let reason = report.reason.as_deref().unwrap_or_default();
+        let is_deciding = |v: &ViolationReport| reason.starts_with(&format!("{} on {}", v.name, v.subject));
+        if let Some(index) = report.violations.iter().position(|v| !v.guaranteed && is_deciding(v)) {
+            failures[..=index].rotate_right(1);
+            failures[0].detail = format!("{reason}\n{}", failures[0].detail);
+        }
         if failures.is_empty() {
             // A violation that `finally` expects was not found.
             failures.push(verdict_failure(report));
@@ -268,9 +275,9 @@ mod tests {
         let suite = Suite { summary: Some(summary.to_owned()), cases: Vec::new(), ..example() };
         let element =
             "<system-out>2 acknowledged, 2 lost; &lt;a&gt; read nothing</system-out>\n    </testsuite>";
-        assert!(crate::junit::document(&suite).contains(element));
+        assert!(crate::junit::document(std::slice::from_ref(&suite)).contains(element));
         assert_eq!(crate::github::annotations(&suite), format!("::notice title=a::{summary}\n"));
-        let run = &crate::sarif::document(&suite, "0.1.0")["runs"][0];
+        let run = &crate::sarif::document(&[suite], "0.1.0")["runs"][0];
         assert_eq!(run["properties"]["summary"], summary);
         assert_eq!(run["results"], serde_json::json!([]));
     }

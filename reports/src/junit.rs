@@ -3,21 +3,37 @@
 use crate::ci::{Case, Failure, Outcome, Suite};
 use crate::plain::{sanitize, sanitize_line};
 
-/// Serializes the suite as a JUnit XML document.
-pub fn document(suite: &Suite) -> String {
-    let count = |tag| suite.cases.iter().filter(|case| child_tag(&case.outcome) == Some(tag)).count();
-    let [skipped, failures, errors] = ["skipped", "failure", "error"].map(count);
-    let (name, tests, time) = (attribute(&suite.name), suite.cases.len(), time(suite.seconds));
+/// Serializes the suites as one JUnit XML document.
+pub fn document(suites: &[Suite]) -> String {
+    let [tests, skipped, failures, errors] = counts(suites);
+    let elements: String = suites.iter().map(suite).collect();
+    format!(
+        r#"<?xml version="1.0" encoding="UTF-8"?>
+<testsuites name="highwater" tests="{tests}" skipped="{skipped}" failures="{failures}" errors="{errors}">
+{elements}</testsuites>
+"#
+    )
+}
+
+/// Returns the numbers of all cases, and of those that were skipped, have failed, and had an error.
+fn counts(suites: &[Suite]) -> [usize; 4] {
+    let cases = || suites.iter().flat_map(|suite| &suite.cases);
+    let count = |tag| cases().filter(|case| child_tag(&case.outcome) == Some(tag)).count();
+    [cases().count(), count("skipped"), count("failure"), count("error")]
+}
+
+fn suite(suite: &Suite) -> String {
+    let [tests, skipped, failures, errors] = counts(std::slice::from_ref(suite));
+    let name = attribute(&suite.name);
+    let time = time(suite.seconds);
+
     let summary =
         suite.summary.iter().map(|text| format!("        <system-out>{}</system-out>\n", escape(text)));
     let children: String = suite.cases.iter().map(|c| case(suite, c)).chain(summary).collect();
     let content =
         if children.is_empty() { "/>".to_owned() } else { format!(">\n{children}    </testsuite>") };
     format!(
-        r#"<?xml version="1.0" encoding="UTF-8"?>
-<testsuites name="highwater" tests="{tests}" skipped="{skipped}" failures="{failures}" errors="{errors}">
-    <testsuite name={name} tests="{tests}" skipped="{skipped}" errors="{errors}" failures="{failures}" time={time}{content}
-</testsuites>
+        r#"    <testsuite name={name} tests="{tests}" skipped="{skipped}" errors="{errors}" failures="{failures}" time={time}{content}
 "#
     )
 }
@@ -83,7 +99,7 @@ mod tests {
         let Outcome::Failed(failures) = &mut suite.cases[1].outcome else { panic!() };
         failures[0].message = "two\nlines".to_owned();
         failures[0].detail = "id\tname\n1\t\u{1b}[31mred\u{fffe} ]]>".to_owned();
-        let text = super::document(&suite);
+        let text = super::document(&[suite]);
         for part in [r#"name="a b""#, r#"message="two␊lines""#, "id name\n1 ␛[31mred\u{fffd} ]]&gt;"] {
             assert!(text.contains(part), "{part} is not in\n{text}");
         }
@@ -99,12 +115,12 @@ mod tests {
     <testsuite name="&apos;a&quot;" tests="0" skipped="0" errors="0" failures="0" time="0.000"/>
 </testsuites>
 "#;
-        assert_eq!(super::document(&suite), expected);
+        assert_eq!(super::document(&[suite]), expected);
     }
 
     #[test]
     fn suite_serializes_to_junit_xml() {
-        let text = super::document(&crate::ci::example());
+        let text = super::document(&[crate::ci::example()]);
         for part in [
             r#"<testsuite name="a" tests="3" skipped="1" errors="1" failures="0""#,
             r#"<testcase name="step 1: expect" classname="a" time="0.250"/>"#,

@@ -11,10 +11,10 @@ use crate::ci::{
 use crate::plain::sanitize;
 
 /// Builds the document: one tool run, with a rule for each kind of failure and a result for each failure
-/// and warning.
-pub fn document(suite: &Suite, version: &str) -> Value {
+/// and warning. GitHub takes only one run from an upload, so all suites share it.
+pub fn document(suites: &[Suite], version: &str) -> Value {
     let (mut rules, mut results) = (BTreeMap::new(), Vec::new());
-    for case in &suite.cases {
+    for (suite, case) in suites.iter().flat_map(|suite| suite.cases.iter().map(move |case| (suite, case))) {
         let (level, remarks) = case.outcome.remarks();
         for remark in remarks {
             rules.insert(remark.rule.as_str(), rule(&remark.rule, &case.outcome));
@@ -26,9 +26,15 @@ pub fn document(suite: &Suite, version: &str) -> Value {
         "tool": { "driver": { "name": "highwater", "version": version, "rules": rules } },
         "results": results,
     });
+
     // As a result, the summary would open an alert for a run that has passed.
-    if let Some(summary) = &suite.summary {
-        run["properties"] = json!({ "summary": sanitize(summary) });
+    let summary = |suite: &Suite| match suites.len() {
+        1 => suite.summary.clone(),
+        _ => Some(format!("{}: {}", suite.name, suite.summary.as_ref()?)),
+    };
+    let summaries: Vec<String> = suites.iter().filter_map(summary).collect();
+    if !summaries.is_empty() {
+        run["properties"] = json!({ "summary": sanitize(&summaries.join("\n")) });
     }
     json!({ "$schema": "https://json.schemastore.org/sarif-2.1.0.json", "version": "2.1.0", "runs": [run] })
 }
@@ -137,9 +143,12 @@ mod tests {
             cases: vec![crate::ci::warning_case("billing", &warning, "")],
             ..crate::ci::example()
         };
-        assert_eq!(super::document(&suite, "0.1.0")["runs"][0]["results"][0]["level"], "warning");
+        assert_eq!(
+            super::document(std::slice::from_ref(&suite), "0.1.0")["runs"][0]["results"][0]["level"],
+            "warning"
+        );
         assert!(crate::github::annotations(&suite).starts_with("::warning "));
-        let junit = crate::junit::document(&suite);
+        let junit = crate::junit::document(&[suite]);
         assert!(
             junit.contains("<system-out>billing writes with acks=1.") && !junit.contains("<failure"),
             "{junit}"
@@ -148,7 +157,7 @@ mod tests {
 
     #[test]
     fn document_has_rules_and_results() {
-        let document = super::document(&crate::ci::example(), "0.1.0");
+        let document = super::document(&[crate::ci::example()], "0.1.0");
         let run = &document["runs"][0];
         assert_eq!(run["tool"]["driver"]["rules"].as_array().unwrap().len(), 1);
         assert_eq!(run["results"].as_array().unwrap().len(), 2);
@@ -174,7 +183,7 @@ mod tests {
     #[test]
     fn a_refusal_names_no_checker_and_has_no_placeholder() {
         let suite = crate::ci::invalid_scenario_suite("a.json", "error: expected {0} or {", None);
-        let run = &super::document(&suite, "0.1.0")["runs"][0];
+        let run = &super::document(&[suite], "0.1.0")["runs"][0];
         let rule = &run["tool"]["driver"]["rules"][0];
         assert_eq!(rule["shortDescription"]["text"], "The scenario cannot be run");
         assert_eq!(rule["help"]["text"], "Correct the file or the option that the message names.");

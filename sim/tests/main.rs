@@ -29,6 +29,7 @@ mod nodes;
 mod openings;
 mod operations;
 mod outages;
+mod overrides;
 mod pinned_digest;
 mod proofs;
 mod quotas;

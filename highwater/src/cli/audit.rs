@@ -104,6 +104,7 @@ fn prepare(args: &AuditArgs) -> Result<(Audit, ScenarioFile, Option<::import::Or
     let probes = Probe::ALL.into_iter().filter(|probe| !skipped_probes(args).contains(probe)).collect();
     let mut audit =
         Audit::new(&file, &args.overrides, probes, args.max_outage).map_err(|error| error.to_string())?;
+    super::changes::warn_of_overrides(&audit.scenario);
     // The name of a rack may contain a comma.
     let names = args.skip.iter().flat_map(|list| match find_fault(&audit, list) {
         Ok(_) => vec![list.as_str()],
@@ -242,7 +243,7 @@ fn run(args: &AuditArgs, audit: Audit, origins: Origins<'_>) -> Result<u8, Strin
             out::eprintln(&format!("overview: {}", index.display()));
         }
     }
-    args.ci.write(&summary.suite(args.files[0].display().to_string(), elapsed()), args.json)?;
+    args.ci.write(&[summary.suite(args.files[0].display().to_string(), elapsed())], args.json)?;
     Ok(match diagnosis.verdict() {
         _ if ended == StopReason::Interrupted => INTERRUPTED,
         Verdict::Pass if diagnosis.results.runs < planned || args.strict && summary.is_conditional() => {

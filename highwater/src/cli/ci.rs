@@ -23,6 +23,22 @@ pub struct CiArgs {
     pub github: bool,
 }
 
+/// Returns the suite of a scenario that cannot be run, with a failure for each of its mistakes.
+fn invalid_suite(scenario: &Path, error: &Error) -> Suite {
+    let text = anstream::adapter::strip_str(&error.message).to_string();
+    let mut suite = reports::ci::invalid_scenario_suite(&scenario.display().to_string(), &text, error.line());
+    if let Outcome::Failed(failures) = &mut suite.cases[0].outcome {
+        let first = failures[0].clone();
+        failures.extend(error.diagnostics().iter().skip(1).map(|other| Failure {
+            line: other.line,
+            message: other.message.clone(),
+            detail: other.help.clone().unwrap_or_default(),
+            ..first.clone()
+        }));
+    }
+    suite
+}
+
 impl CiArgs {
     /// True if any CI output was requested.
     pub fn any(&self) -> bool {
@@ -36,40 +52,41 @@ impl CiArgs {
 
     /// Like [`CiArgs::report_error`], for an error that may refer to a line of the scenario.
     pub fn report_invalid(&self, scenario: &Path, error: &Error, json_on_stdout: bool) -> u8 {
-        let code = super::usage_error(&error.message);
-        // Never overwrite the scenario file, even if it is invalid.
+        self.report_all_invalid(&[scenario], &[(scenario.to_owned(), error.clone())], json_on_stdout)
+    }
+
+    /// Like [`CiArgs::report_invalid`], for the errors of several files. `inputs` are all files that were to be read.
+    pub fn report_all_invalid(
+        &self,
+        inputs: &[&Path],
+        errors: &[(PathBuf, Error)],
+        json_on_stdout: bool,
+    ) -> u8 {
+        let messages: Vec<&str> = errors.iter().map(|(_, error)| error.message.as_str()).collect();
+        let code = super::usage_error(&messages.join("\n\n"));
+
+        // Never overwrite a scenario file, even if it is invalid.
         let writes = [("--junit", self.junit.as_ref()), ("--sarif", self.sarif.as_ref())];
-        if self.any() && files::check(&[scenario], &writes).is_ok() {
-            let text = anstream::adapter::strip_str(&error.message).to_string();
-            let mut suite =
-                reports::ci::invalid_scenario_suite(&scenario.display().to_string(), &text, error.line());
-            if let Outcome::Failed(failures) = &mut suite.cases[0].outcome {
-                let first = failures[0].clone();
-                failures.extend(error.diagnostics().iter().skip(1).map(|other| Failure {
-                    line: other.line,
-                    message: other.message.clone(),
-                    detail: other.help.clone().unwrap_or_default(),
-                    ..first.clone()
-                }));
-            }
+        if self.any() && files::check(inputs, &writes).is_ok() {
+            let suites: Vec<Suite> = errors.iter().map(|(path, error)| invalid_suite(path, error)).collect();
             // If this fails too, the original error is the one to fix.
-            let _ = self.write(&suite, json_on_stdout);
+            let _ = self.write(&suites, json_on_stdout);
         }
         code
     }
 
     /// Writes the requested CI output.
-    pub fn write(&self, suite: &Suite, json_on_stdout: bool) -> Result<(), String> {
+    pub fn write(&self, suites: &[Suite], json_on_stdout: bool) -> Result<(), String> {
         if let Some(path) = &self.junit {
-            write(path, &reports::junit::document(suite))?;
+            write(path, &reports::junit::document(suites))?;
         }
         if let Some(path) = &self.sarif {
-            let document = reports::sarif::document(suite, env!("CARGO_PKG_VERSION"));
+            let document = reports::sarif::document(suites, env!("CARGO_PKG_VERSION"));
             let text = serde_json::to_string_pretty(&document).expect("a JSON value always serializes");
             write(path, &(reports::plain::escape_workflow_commands_in_json(&text) + "\n"))?;
         }
         if self.github {
-            let lines = reports::github::annotations(suite);
+            let lines: String = suites.iter().map(reports::github::annotations).collect();
             if json_on_stdout {
                 // Bypass `out`, which would escape these workflow commands.
                 let _ = std::io::stderr().write_all(lines.as_bytes());

@@ -13,7 +13,7 @@ use sim::runner::RunOptions;
 use sim::runner::handle::Handle;
 use world::ObservedNodes;
 
-use super::changes::SET_HELP;
+use super::changes::{SET_HELP, warn_of_overrides};
 use super::programs::Permission;
 use super::{INTERRUPTED, apache, files, json, load, out, wait};
 
@@ -59,6 +59,7 @@ pub struct CompareArgs {
 pub fn compare(args: &CompareArgs) -> Result<u8, String> {
     let file = args.programs.grant(load(&args.scenario)?);
     files::check(&[args.scenario.as_path()], &[("--save", args.save.as_ref())])?;
+    warn_of_overrides(&super::apply(&file, args.variant.as_deref(), &args.overrides)?);
     let handle = Arc::new(Handle::default());
     let first_run = RunOptions { handle: Some(handle.clone()), ..RunOptions::of_seed(args.seed) };
     let fix = || compare::fix(&file, args.variant.as_deref(), &args.overrides, &first_run);

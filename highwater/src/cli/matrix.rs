@@ -15,7 +15,7 @@ use super::sweep::{Seeds, parse_budget, parse_seeds};
 use super::{INTERRUPTED, UNFINISHED, apply, load, out};
 
 /// Help for a scenario that lacks the keys that the settings override.
-const MISSING_KEYS_HELP: &str = "\n  = help: its first topic needs \"replication_factor\" and \"config\", its producer \"config\"; start from this example: highwater scenarios durability > my-own.json";
+const MISSING_KEYS_HELP: &str = "\n  = help: its first topic needs \"replication_factor\"; start from this example: highwater scenarios durability > my-own.json";
 
 /// Options of `highwater matrix`.
 #[derive(Args, Debug)]
@@ -99,7 +99,7 @@ fn plan(args: &MatrixArgs) -> Result<(Plan, Vec<Cell>, String), String> {
     let (mut cases, mut cells) = (Vec::new(), Vec::new());
     for settings in axes.cells() {
         let overrides = settings.overrides(&producer);
-        let apply = |variant: Option<&str>, set: &[String]| apply(&file, variant, set, &[]).map(|(s, _)| s);
+        let apply = |variant: Option<&str>, set: &[String]| apply(&file, variant, set);
         cases.extend(
             plan::cases(&[None], &overrides, &[], "", apply)
                 .map_err(|error| format!("{error}{MISSING_KEYS_HELP}"))?,

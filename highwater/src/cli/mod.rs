@@ -15,9 +15,11 @@ mod cluster_files;
 mod compare;
 mod ctl;
 mod explore;
+mod file_kind;
 mod files;
 mod film;
 mod grade;
+mod guesses;
 mod hangup;
 mod help;
 mod import;
@@ -42,6 +44,7 @@ mod shell;
 mod shrink;
 mod spelling;
 mod sweep;
+mod sweep_inputs;
 mod test;
 mod ui;
 mod up;
@@ -58,6 +61,7 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use scenario::{LoadError, Scenario, ScenarioFile};
 
+use self::file_kind::FileKind;
 use crate::{Error, ErrorKind, source};
 
 /// Exit code for bad usage, or a file that cannot be read or written.
@@ -89,7 +93,7 @@ enum Command {
     Test(test::LazyTestArgs),
     /// Replay a recorded run and compare it with the record
     Replay(replay::ReplayArgs),
-    /// Run a scenario and all its variants over many seeds
+    /// Run scenarios and all their variants over many seeds
     Sweep(sweep::SweepArgs),
     /// Find what your cluster loses, and how long it is down, when one part fails
     ///
@@ -204,10 +208,22 @@ fn parse(arguments: &[OsString]) -> Result<Cli, clap::Error> {
 }
 
 /// Returns the options of a valid `run`. Defining those of all other commands costs a tenth of a short run.
+///
+/// To replay a scenario is to run it, so `replay` with a scenario is a `run` too.
 fn parse_run(arguments: &[OsString]) -> Option<run::RunArgs> {
-    let words = arguments.get(1..).filter(|words| words.first().is_some_and(|name| name == "run"))?;
+    let words = arguments.get(1..)?;
+    let name = words.first().filter(|name| *name == "run" || *name == "replay")?;
     let command = <run::RunArgs as clap::Args>::augment_args(clap::Command::new("run"));
-    run::RunArgs::from_arg_matches(&command.try_get_matches_from(words).ok()?).ok()
+    let args = run::RunArgs::from_arg_matches(&command.try_get_matches_from(words).ok()?).ok()?;
+
+    if name == "replay" {
+        if FileKind::of_path(&args.scenario) != FileKind::Scenario {
+            return None;
+        }
+        let scenario = args.scenario.display();
+        out::eprintln(&format!("note: {scenario} is a scenario and no record, so this is `highwater run`"));
+    }
+    Some(args)
 }
 
 /// Runs the command line of this process.
@@ -231,7 +247,11 @@ pub fn main() -> ExitCode {
     }
     let cli = match parse(&arguments) {
         Ok(cli) => cli,
-        Err(e) if e.use_stderr() => return ExitCode::from(usage_error(&e.render().ansi().to_string())),
+        Err(e) if e.use_stderr() => {
+            let is_unknown = e.kind() == clap::error::ErrorKind::InvalidSubcommand;
+            let guess = is_unknown.then(|| guesses::error(&Cli::command(), &arguments[1..])).flatten();
+            return ExitCode::from(usage_error(&guess.unwrap_or_else(|| e.render().ansi().to_string())));
+        }
         Err(help) => {
             out::styled(&help.render().ansi().to_string());
             return ExitCode::from(out::finish(0));
@@ -324,7 +344,7 @@ fn load_file(path: &Path) -> Result<ScenarioFile, Error> {
         },
         other => other,
     };
-    if let Some(message) = result.is_err().then(|| cluster_files::error(path)).flatten() {
+    if let Some(message) = result.is_err().then(|| of_another_kind(path)).flatten() {
         return Err(Error::new(ErrorKind::Invalid, message));
     }
     result.map_err(|error| match &error {
@@ -335,14 +355,15 @@ fn load_file(path: &Path) -> Result<ScenarioFile, Error> {
     })
 }
 
-/// Calls [`source::apply`] and formats its error.
-fn apply(
-    file: &ScenarioFile,
-    variant: Option<&str>,
-    overrides: &[String],
-    mutants: &[String],
-) -> Result<(Scenario, Vec<String>), String> {
-    source::apply(file, variant, overrides, mutants).map_err(|error| error.to_string())
+/// Returns the error for a file that is no valid scenario, if it is meant for another command.
+fn of_another_kind(path: &Path) -> Option<String> {
+    let kind = Some(FileKind::of_path(path)).filter(|kind| *kind != FileKind::Scenario);
+    kind.and_then(|kind| kind.refusal(path, "a scenario")).or_else(|| cluster_files::error(path))
+}
+
+/// Applies a variant and overrides, and formats the error.
+fn apply(file: &ScenarioFile, variant: Option<&str>, overrides: &[String]) -> Result<Scenario, String> {
+    file.with_overrides(variant, overrides).map_err(|error| error.to_string())
 }
 
 fn unknown_scenario(path: &Path) -> String {

@@ -11,7 +11,8 @@ use serde_json::{Value, json};
 use sim::runner::{self, Mismatch, RunError, RunOptions};
 use wire::sorted::SortedSet;
 
-use super::{apply, film};
+use super::changes::Changes;
+use super::film;
 
 /// Size above which a page omits its frames. Pages are attached to mails and issues, and CI systems keep them
 /// for months.
@@ -39,11 +40,11 @@ pub fn prepare(dir: &Path) -> Result<(), String> {
     })
 }
 
-/// Writes pages for at most `limit` failed runs. Each kind of failure gets one before any gets a second.
+/// Writes pages for at most `limit` failed runs of each scenario. Each kind of failure gets one before any gets a second.
 pub fn write(
     dir: &Path,
     limit: usize,
-    (scenario_file, mutants, overrides): (&ScenarioFile, &[String], &[String]),
+    (files, changes): (&[ScenarioFile], &Changes),
     plan: &Plan,
     totals: &SweepTotals,
 ) -> Result<Vec<Page>, String> {
@@ -51,8 +52,10 @@ pub fn write(
     let page = |(seed, index): (u64, usize)| {
         let name = name(plan, seed, index, &mut names);
         let case = &plan.cases[index];
-        let set = [overrides, &case.cell].concat();
-        let (scenario, set) = apply(scenario_file, case.variant.as_deref(), &set, mutants)?;
+        let scenario_file = &files[case.member.as_ref().map_or(0, |member| member.index)];
+        let set = [changes.overrides.as_slice(), &case.cell].concat();
+        let applied = changes.apply(scenario_file, case.variant.as_deref(), &set);
+        let (scenario, set) = applied.map_err(|error| error.to_string())?;
         let reproduce = plan.reproduce(seed, index);
         let options = RunOptions { film: true, reproduce: reproduce.clone(), ..RunOptions::of_seed(seed) };
         let run_error = |error: RunError| format!("error: seed {seed}: {error}");
@@ -74,7 +77,7 @@ pub fn write(
         };
         Ok(Page { seed, case: index, reproduce, file, cause })
     };
-    totals.failures.examples(limit).into_iter().map(page).collect()
+    totals.by_scenario(plan).into_iter().flat_map(|(_, own)| own.failures.examples(limit)).map(page).collect()
 }
 
 /// Explains the finding that is not allowed, or else the outage during which the run failed.
@@ -109,7 +112,7 @@ pub fn render_page(
     Ok(::page::page(&[&film::text(scenario, text, set, outcome)?], None))
 }
 
-/// Returns a file name such as `orders-seed-17.html`, with the name of the case if the sweep has several.
+/// Returns a file name such as `orders-seed-17.html`, with the name of the case if its scenario has several.
 fn name(plan: &Plan, seed: u64, index: usize, taken: &mut SortedSet<String>) -> String {
     let case = &plan.cases[index];
     let plain = |text: &str| {
@@ -117,7 +120,7 @@ fn name(plan: &Plan, seed: u64, index: usize, taken: &mut SortedSet<String>) -> 
         chars.collect::<String>().split('-').filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-")
     };
     let mut name = format!("{}-seed-{seed}", plain(&case.scenario.name));
-    if plan.cases.len() > 1 {
+    if plan.cases.iter().filter(|other| other.member == case.member).count() > 1 {
         name.extend(["-", &plain(&case.name())]);
         name.truncate(120);
     }
@@ -137,7 +140,12 @@ impl Page {
     pub fn to_json(&self, plan: &Plan) -> Value {
         let case = &plan.cases[self.case];
         let file = self.file.as_ref().ok().map(|file| file.display().to_string());
-        json!({ "seed": self.seed, "variant": case.variant, "matrix": case.matrix, "file": file })
+        let mut entry =
+            json!({ "seed": self.seed, "variant": case.variant, "matrix": case.matrix, "file": file });
+        if let Some(name) = case.member_name() {
+            entry["scenario"] = name.into();
+        }
+        entry
     }
 }
 

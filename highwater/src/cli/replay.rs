@@ -6,6 +6,8 @@ use clap::Args;
 use reports::Verdict;
 
 use super::apache::{self, KafkaArgs};
+use super::cluster_files;
+use super::file_kind::FileKind;
 use super::record::RecordedKafka;
 use super::verbosity::VerbosityArgs;
 use super::{programs::Permission, record::Record, run::show};
@@ -15,7 +17,7 @@ use sim::runner::{self, RunOptions};
 /// Options of `highwater replay`.
 #[derive(Args, Debug)]
 pub struct ReplayArgs {
-    /// A record written by `highwater run --record`
+    /// A record written by `highwater run --record`. A scenario is run as by `highwater run`, with the options of that
     pub record: PathBuf,
     /// Print only a JSON document
     #[arg(long, conflicts_with_all = ["verbose", "quiet"])]
@@ -28,14 +30,33 @@ pub struct ReplayArgs {
     pub kafka: KafkaArgs,
 }
 
+const EXPECTED: &str = "the record of a run";
 /// Help for a record that cannot be read.
 const REMEDY: &str = "  = help: record the run again: `highwater run SCENARIO --seed N --record FILE` with the original scenario and seed";
 
 /// Reads a record. An error names the file, the line and the remedy.
 pub fn read(path: &Path) -> Result<Record, String> {
     let shown = path.display();
-    let text =
-        text::read(path).map_err(|e| format!("error: {shown}{}: {e}\n{REMEDY}", e.position_suffix()))?;
+    let bytes = text::read_bytes(path).map_err(|error| {
+        let of_built_in = FileKind::of_path(path).refusal(path, EXPECTED);
+        of_built_in.unwrap_or_else(|| format!("error: {shown}: {error}\n{REMEDY}"))
+    })?;
+
+    let kind = FileKind::of(&bytes);
+    if kind != FileKind::Record {
+        let help =
+            "`highwater run SCENARIO --seed N` repeats a run, and writes its record with --record FILE";
+        let unknown = || format!("error: {shown}: this is not the record of a run\n  = help: {help}");
+        return Err(kind
+            .refusal(path, EXPECTED)
+            .or_else(|| cluster_files::error(path))
+            .unwrap_or_else(unknown));
+    }
+
+    let text = text::decode(bytes).map_err(|error| {
+        let error = text::ReadError::Decode(error);
+        format!("error: {shown}{}: {error}\n{REMEDY}", error.position_suffix())
+    })?;
     Record::parse(&text).map_err(|error| format!("error: {shown}: {error}\n{REMEDY}"))
 }
 

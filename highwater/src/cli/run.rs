@@ -104,8 +104,7 @@ pub fn run(args: &RunArgs) -> u8 {
         Ok(file) => args.changes.programs.grant(file),
         Err(error) => return refuse_at_line(&error),
     };
-    let applied =
-        source::apply(&file, args.variant.as_deref(), &args.changes.overrides, &args.changes.mutants);
+    let applied = args.changes.apply(&file, args.variant.as_deref(), &args.changes.overrides);
     let (mut scenario, overrides) = match applied {
         Ok(applied) => applied,
         Err(error) => return refuse_at_line(&error),
@@ -195,7 +194,7 @@ fn publish_report(args: &RunArgs, path: &Path, report: &RunReport, answer: Optio
     show(report, answer, args.json, args.verbosity.level());
     if args.ci.any() {
         let suite = reports::ci::run_suite(report, path.display().to_string());
-        if let Err(error) = args.ci.write(&suite, args.json) {
+        if let Err(error) = args.ci.write(&[suite], args.json) {
             return args.ci.report_error(&args.scenario, &error, args.json);
         }
     }
@@ -260,9 +259,7 @@ fn check_output_paths(args: &RunArgs, mark: &str) -> Result<(), String> {
 /// Returns the command that reproduces a run.
 fn reproduce(args: &RunArgs, scenario: &Scenario, seed: u64) -> String {
     let mut line = format!("highwater run {} --seed {seed}", shell_quote_path(&args.scenario));
-    line +=
-        &source::arguments(scenario, args.variant.as_deref(), &args.changes.overrides, &args.changes.mutants);
-    line += scenario.allow_flag();
+    line += &args.changes.arguments(scenario, args.variant.as_deref());
     if args.check_determinism {
         line.push_str(" --check-determinism");
     }

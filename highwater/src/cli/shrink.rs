@@ -10,14 +10,15 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use reports::{RunReport, Verdict};
 use serde_json::{Value, json};
 
-use super::changes::Changes;
+use super::changes::{Changes, warn_of_overrides};
+use super::file_kind::FileKind;
 use super::record::Record;
 use super::sweep::parse_budget;
-use super::{INTERRUPTED, apply, files, json, load, out, programs, replay};
+use super::{INTERRUPTED, files, json, load, out, programs, replay};
 use scenario::program::ProgramHost;
-use scenario::text::{self, shell_quote, shell_quote_path};
+use scenario::text::shell_quote_path;
 use search::explore;
-use search::shrink::{self, CandidateRun, Goal, Limits, Progress, Shrunk, Target, reduce};
+use search::shrink::{self, Goal, Limits, Progress, Shrunk, Target, reduce};
 use search::sweep::pool;
 use sim::runner::steps::chaos;
 
@@ -141,8 +142,8 @@ fn origin(args: &ShrinkArgs) -> Result<Origin, String> {
             ));
         }
         let file = record.scenario_file(args.changes.programs).map_err(|e| e.to_string())?;
-        let document =
-            file.document(record.variant.as_deref(), &record.overrides).map_err(|e| e.to_string())?;
+        let overrides = args.changes.with_loss_rule(&record.overrides);
+        let document = file.document(record.variant.as_deref(), &overrides).map_err(|e| e.to_string())?;
         let reproduce =
             format!("highwater replay {}{}", shell_quote_path(&args.what), programs::flag_for(&document));
         return Ok(Origin {
@@ -157,33 +158,27 @@ fn origin(args: &ShrinkArgs) -> Result<Origin, String> {
     let seed = args.seed.ok_or_else(|| {
         format!("error: {shown} is a scenario, so a seed is required\n  = help: add --seed N, as in the command that reproduces the run")
     })?;
-    let (scenario, overrides) =
-        apply(&file, args.variant.as_deref(), &args.changes.overrides, &args.changes.mutants)?;
+    let applied = args.changes.apply(&file, args.variant.as_deref(), &args.changes.overrides);
+    let (scenario, overrides) = applied.map_err(|error| error.to_string())?;
+    warn_of_overrides(&scenario);
     let document = file.document(args.variant.as_deref(), &overrides).map_err(|e| e.to_string())?;
-    let variant = args.variant.as_ref().map_or(String::new(), |v| format!(" --variant {}", shell_quote(v)));
-    let sets = scenario.secrets.set_options(&overrides);
-    let flag = scenario.allow_flag();
+    let options = args.changes.arguments(&scenario, args.variant.as_deref());
     Ok(Origin {
         name: file.name,
         document,
         seed,
-        reproduce: format!(
-            "highwater run {} --seed {seed}{variant}{sets}{flag}",
-            shell_quote_path(&args.what)
-        ),
+        reproduce: format!("highwater run {} --seed {seed}{options}", shell_quote_path(&args.what)),
         program_host: file.program_host,
     })
 }
 
-/// True if the file has a record's extension or starts with a checksum. A damaged record is thus reported as
-/// a record.
+/// True if the file is a record, or if nothing but its extension says what it should be.
 fn is_record(path: &Path) -> bool {
-    let start = text::read(path).unwrap_or_default();
-    let has_extension = path.extension().is_some_and(|e| e == "rec" || e == "record");
-    let has_checksum = start.split_once(' ').is_some_and(|(has_checksum, _)| {
-        has_checksum.len() == 8 && has_checksum.bytes().all(|digit| digit.is_ascii_hexdigit())
-    });
-    has_extension || has_checksum
+    match FileKind::of_path(path) {
+        FileKind::Record => true,
+        FileKind::Unknown => path.extension().is_some_and(|e| e == "rec" || e == "record"),
+        _ => false,
+    }
 }
 
 /// Returns the run to shrink, with chaos replaced by the steps that it executed and swarm by the values that
@@ -203,7 +198,14 @@ fn with_fixed_steps(origin: &Origin, violation: Option<&str>) -> Result<(Value, 
             format!("error: the run does not show {name}; its checkers found {found}\n{help}")
         }
         None => {
-            format!("error: the run ends with {}: there is nothing to shrink\n{help}", report.verdict.name())
+            let error =
+                format!("error: the run ends with {}: there is nothing to shrink", report.verdict.name());
+            match report.counts().lost {
+                0 => format!("{error}\n{help}"),
+                _ => format!(
+                    "{error}\n  = help: to shrink its loss of acknowledged messages, add --fail-on-loss"
+                ),
+            }
         }
     })?;
     // The values that a swarm chose must not change when other parts are removed.
@@ -246,8 +248,15 @@ fn without_cover(origin: &Origin, document: Value, goal: &Goal) -> Option<(Value
     let mut strict = document;
     strict["finally"]["violations"] = json!([]);
     let (name, _) = goal.violation.clone()?;
-    let goal =
-        Goal { verdict: Verdict::Violation, violation: Some((name, false)), assertion: None, cause: None };
+    let violation = Some((name, false));
+    let goal = Goal {
+        verdict: Verdict::Violation,
+        violation,
+        exemption: None,
+        lacks_finding: false,
+        assertion: None,
+        cause: None,
+    };
     let report = shows(&strict, &goal)?;
     Some((strict, report, goal))
 }
@@ -270,37 +279,43 @@ fn progress_message(p: &Progress) -> String {
     )
 }
 
-/// Writes the file and verifies it with one more run.
-fn save(path: &Path, document: Value, origin: &Origin, goal: &Goal) -> Result<RunReport, String> {
-    let mut document = with_origin(document, origin, goal);
+/// Runs the shrunk scenario once more, and writes it. Returns the report of that run, and what the run shows. Its figures
+/// differ from those of the original run.
+fn save(
+    path: &Path,
+    mut document: Value,
+    origin: &Origin,
+    goal: &Goal,
+) -> Result<(RunReport, String), String> {
     let mut target = origin.target();
     if let Some(host) = &mut target.program_host {
         *host = programs::relocate(&mut document, host, path);
     }
-    let text = shrink::write::text(&document);
+
+    let verified = reduce::attempt(&document, &target, None).ok().filter(|run| goal.is_reproduced_by(run));
+    let Some(run) = verified else {
+        return Err(format!("error: the shrunk scenario does not show {goal}: this is a bug in Highwater"));
+    };
+    let shows = goal.describe(&run);
+
+    let text = shrink::write::text(&with_origin(document, origin, &shows));
     super::write::scenario(path, &text).map_err(|e| {
         format!("error: {} cannot be written: {e}\n  = help: name a file with --out", path.display())
     })?;
-    // Verify the document as it was written.
-    let verified =
-        reduce::attempt(&document, &target, None).ok().filter(|attempt| goal.is_reproduced_by(attempt));
-    let Some(CandidateRun { report, .. }) = verified else {
-        return Err(format!("error: {} does not show {goal}: this is a bug in Highwater", path.display()));
-    };
-    Ok(report)
+    Ok((run.report, shows))
 }
 
 fn write(args: &ShrinkArgs, origin: &Origin, goal: &Goal, shrunk: Shrunk) -> Result<(), String> {
     let path = out_file(args, origin);
     let flag = programs::flag_for(&shrunk.document);
-    let report = save(&path, shrunk.document, origin, goal)?;
+    let (report, shows) = save(&path, shrunk.document, origin, goal)?;
     let reproduce = format!("highwater run {} --seed {}{flag}", shell_quote_path(&path), origin.seed);
     let (before, after) = (&shrunk.before, &shrunk.after);
     if args.json {
         let document = json::Shrink {
             file: path.display().to_string(),
             seed: origin.seed,
-            shows: goal.to_string(),
+            shows,
             verdict: report.verdict.name(),
             violations: report.violations.iter().map(|violation| violation.name.as_str()).collect(),
             before: before.into(),
@@ -324,7 +339,7 @@ fn write(args: &ShrinkArgs, origin: &Origin, goal: &Goal, shrunk: Shrunk) -> Res
         let _ = writeln!(page, "{name:<18}{before:>12}{after:>12}");
     }
     let reason = if shrunk.finished { "nothing smaller was found" } else { "the time budget ran out" };
-    let _ = writeln!(page, "\n{} shows {goal}; {} runs, {reason}.", path.display(), after.attempts);
+    let _ = writeln!(page, "\n{} shows {shows}; {} runs, {reason}.", path.display(), after.attempts);
     if after.steps > MAX_READABLE_STEPS {
         let _ = writeln!(
             page,
@@ -337,9 +352,9 @@ fn write(args: &ShrinkArgs, origin: &Origin, goal: &Goal, shrunk: Shrunk) -> Res
 }
 
 /// Adds the scenario's origin to its `about` text.
-fn with_origin(document: Value, origin: &Origin, goal: &Goal) -> Value {
+fn with_origin(document: Value, origin: &Origin, shows: &str) -> Value {
     let mut with_origin = serde_json::Map::new();
-    let about = format!("Shrunk from {} with seed {}. Shows {goal}.", origin.name, origin.seed);
+    let about = format!("Shrunk from {} with seed {}. Shows {shows}.", origin.name, origin.seed);
     for (key, value) in document.as_object().into_iter().flatten() {
         match key.as_str() {
             "$schema" | "about" | "from" => {}

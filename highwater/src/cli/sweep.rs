@@ -1,4 +1,4 @@
-//! `highwater sweep`: one scenario over many seeds, all its variants and a matrix of options, on several cores.
+//! `highwater sweep`: scenarios over many seeds, all their variants and a matrix of options, on several cores.
 
 use std::io::{BufWriter, IsTerminal, Write};
 use std::ops::ControlFlow;
@@ -8,15 +8,16 @@ use std::sync::Arc;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use reports::Verdict;
+use reports::ci::{Suite, invalid_scenario_suite};
 use serde_json::{Value, json};
 
 use super::changes::Changes;
 use super::ci::CiArgs;
 use super::pages::{self, Page};
+use super::sweep_inputs::{self, Refusals};
 use super::verbosity::VerbosityArgs;
-use super::{INTERRUPTED, UNFINISHED, files, load_file, out, overview};
-use crate::{Error, ErrorKind, source};
-use scenario::text::shell_quote;
+use super::{INTERRUPTED, UNFINISHED, files, out, overview};
+use crate::{Error, ErrorKind};
 use scenario::{ScenarioFile, units};
 use search::sweep::merge::{self, Merged};
 use search::sweep::plan::{self, Plan};
@@ -33,15 +34,16 @@ pub const MERGE_KEY: &str = "test";
 /// Options of `highwater sweep`.
 #[derive(Args, Debug)]
 pub struct SweepArgs {
-    /// A scenario file or the name of a built-in scenario
-    pub scenario: PathBuf,
+    /// Scenario files, names of built-in scenarios, or folders, which stand for all scenarios in and below them
+    #[arg(required = true, value_name = "SCENARIO")]
+    pub scenarios: Vec<PathBuf>,
     /// Range of seeds, inclusive: 1..1000 is a thousand seeds
     #[arg(long, value_name = "A..B", value_parser = parse_seeds, default_value = DEFAULT_SEEDS)]
     pub seeds: Seeds,
     /// Number of parallel runs [default: the number of cores]
     #[arg(long, value_name = "N", default_value_t = 0, hide_default_value = true)]
     pub jobs: usize,
-    /// Run only this variant; `none` is the scenario without a variant
+    /// Run only this variant, which each scenario must have; `none` is the scenario without a variant
     #[arg(long)]
     pub variant: Option<String>,
     #[command(flatten)]
@@ -65,7 +67,7 @@ pub struct SweepArgs {
     /// Write an overview, index.html, and pages of failed runs to this directory
     #[arg(long, value_name = "DIR")]
     pub html: Option<PathBuf>,
-    /// Maximum number of pages of runs for --html, from 1 to 10; each kind of failure gets one first
+    /// Maximum number of pages of runs for --html, from 1 to 10 for each scenario; each kind of failure gets one first
     #[arg(long, value_name = "N", requires = "html", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=10))]
     pub html_runs: u8,
     /// Run nothing; merge the --jsonl files of all shards of this sweep
@@ -115,67 +117,38 @@ pub fn parse_budget(text: &str) -> Result<f64, String> {
 
 /// Runs all seeds of all cases, or merges the results of shards. On ^C, reports the results so far.
 pub fn sweep(args: &SweepArgs) -> u8 {
-    let refuse = |error: &str| args.ci.report_error(&args.scenario, error, json_on_stdout(args));
-    if let Err(error) = args.html.as_ref().map_or(Ok(()), |dir| pages::prepare(dir)) {
-        return refuse(&error);
-    }
-    let scenario_file = match load_file(&args.scenario) {
-        Ok(scenario_file) => args.changes.programs.grant(scenario_file),
-        Err(error) => return args.ci.report_invalid(&args.scenario, &error, json_on_stdout(args)),
+    let paths = sweep_inputs::paths(&args.scenarios);
+    let scenarios = paths.as_ref().unwrap_or(&args.scenarios);
+    let reads: Vec<&Path> = scenarios.iter().chain(&args.merge).map(PathBuf::as_path).collect();
+
+    let prepared = paths.clone().and_then(|paths| prepare(args, &paths, &reads));
+    let (files, plan) = match prepared {
+        Ok(prepared) => prepared,
+        Err(refusals) => return args.ci.report_all_invalid(&reads, &refusals, json_on_stdout(args)),
     };
-    let plan = match build_plan(args, &scenario_file) {
-        Ok(plan) => Arc::new(plan),
-        Err(error) => return args.ci.report_invalid(&args.scenario, &error, json_on_stdout(args)),
-    };
-    let jsonl = args.jsonl.as_ref();
-    let writes =
-        [("--jsonl", jsonl), ("--junit", args.ci.junit.as_ref()), ("--sarif", args.ci.sarif.as_ref())];
-    let reads: Vec<&Path> =
-        std::iter::once(&args.scenario).chain(&args.merge).map(PathBuf::as_path).collect();
-    if let Err(error) = files::check(&reads, &writes) {
-        return refuse(&error);
-    }
-    let file = scenario_file.path.display().to_string();
-    let code = if args.merge.is_empty() {
-        run(args, &scenario_file, &plan, file)
-    } else {
-        merge(args, &scenario_file, &plan, file)
-    };
+    let code =
+        if args.merge.is_empty() { run(args, &files, &Arc::new(plan)) } else { merge(args, &files, &plan) };
     code.unwrap_or_else(|error| super::usage_error(&error))
 }
 
-fn build_plan(args: &SweepArgs, scenario_file: &ScenarioFile) -> Result<Plan, Error> {
-    let mutants: String =
-        args.changes.mutants.iter().map(|m| format!(" --mutant {}", shell_quote(m))).collect();
-    let apply = |variant: Option<&str>, set: &[String]| {
-        source::apply(scenario_file, variant, set, &args.changes.mutants).map(|(scenario, _)| scenario)
-    };
-    let plan = Plan {
-        scenario: args.scenario.display().to_string(),
-        seeds: (args.seeds.0, args.seeds.1),
-        cases: plan::cases(
-            &plan::variants(scenario_file, args.variant.as_deref()),
-            &args.changes.overrides,
-            &args.matrix,
-            &mutants,
-            apply,
-        )?,
-        shard: args.shard.unwrap_or((1, 1)),
-        fingerprint: scenario_file
-            .fingerprint(&[args.changes.overrides.as_slice(), &args.changes.mutants].concat()),
-    };
-    let mut names: Vec<String> = plan.cases.iter().map(plan::Case::name).collect();
-    names.sort_unstable();
-    match names.windows(2).find(|pair| pair[0] == pair[1]) {
-        Some(pair) => Err(Error::new(
-            ErrorKind::Invalid,
-            format!("error: --matrix produces the same case twice: {}", pair[0]),
-        )),
-        None => Ok(plan),
-    }
+/// Loads the scenarios at `paths`, and checks that the outputs can be written without harm to the files in `reads`.
+fn prepare(
+    args: &SweepArgs,
+    paths: &[PathBuf],
+    reads: &[&Path],
+) -> Result<(Vec<ScenarioFile>, Plan), Refusals> {
+    let refuse = |error: String| vec![(paths[0].clone(), Error::new(ErrorKind::Invalid, error))];
+    args.html.as_ref().map_or(Ok(()), |dir| pages::prepare(dir)).map_err(refuse)?;
+    let loaded = sweep_inputs::load(args, paths)?;
+
+    let jsonl = args.jsonl.as_ref();
+    let writes =
+        [("--jsonl", jsonl), ("--junit", args.ci.junit.as_ref()), ("--sarif", args.ci.sarif.as_ref())];
+    files::check(reads, &writes).map_err(refuse)?;
+    Ok(loaded)
 }
 
-fn run(args: &SweepArgs, scenario_file: &ScenarioFile, plan: &Arc<Plan>, file: String) -> Result<u8, String> {
+fn run(args: &SweepArgs, files: &[ScenarioFile], plan: &Arc<Plan>) -> Result<u8, String> {
     let mut lines = RunWriter::open(args.jsonl.as_deref(), args.json, plan)?;
     let (bar, elapsed) = (progress_bar(args.json || args.verbosity.quiet, plan.len()), runner::stopwatch());
     let (mut totals, mut failed) = (SweepTotals::default(), None);
@@ -197,10 +170,19 @@ fn run(args: &SweepArgs, scenario_file: &ScenarioFile, plan: &Arc<Plan>, file: S
         },
     );
     bar.finish_and_clear();
+
+    // Results arrive in order, so a run that cannot be made is the one after the last result.
+    let unmade = ended.as_ref().err().map(|error| {
+        let member = plan.cases[plan.seed_and_case(totals.runs).1].member.as_ref();
+        let file = &files[member.map_or(0, |member| member.index)];
+        invalid_scenario_suite(&file.path.display().to_string(), &error.to_string(), None)
+    });
     let ended = match ended.map_err(|error| error.to_string()) {
         Ok(StopReason::Stopped) if out::closed() => StopReason::OutputClosed,
         Ok(ended) => ended,
-        Err(error) if totals.runs == 0 => return Err(error),
+        Err(error) if totals.runs == 0 => {
+            return args.ci.write(unmade.as_slice(), json_on_stdout(args)).and(Err(error));
+        }
         Err(error) => {
             failed = Some(error);
             StopReason::Stopped
@@ -208,10 +190,11 @@ fn run(args: &SweepArgs, scenario_file: &ScenarioFile, plan: &Arc<Plan>, file: S
     };
     let info =
         SweepInfo { planned: plan.len(), ended, search: args.until_violation, wall_seconds: elapsed() };
-    let (pages, page_error) = write_pages(args, scenario_file, plan, &totals, &info);
+    let (pages, page_error) = write_pages(args, files, plan, &totals, &info);
     failed = failed.or(page_error);
     lines.end(tail(args, plan, &totals, &info, &pages));
-    report(args, plan, &totals, &info, &pages, file)?;
+    let suites = suites(files, plan, &totals, &info).into_iter().chain(unmade).collect();
+    report(args, plan, &totals, &info, &pages, suites)?;
     failed.map_or_else(|| Ok(exit_code(&totals, &info)), Err)
 }
 
@@ -224,7 +207,7 @@ pub(super) fn exit_code(totals: &SweepTotals, info: &SweepInfo) -> u8 {
     }
 }
 
-fn merge(args: &SweepArgs, scenario_file: &ScenarioFile, plan: &Plan, file: String) -> Result<u8, String> {
+fn merge(args: &SweepArgs, files: &[ScenarioFile], plan: &Plan) -> Result<u8, String> {
     let elapsed = runner::stopwatch();
     let Merged { totals, missing, repeated, builds } =
         merge::merge(plan, &args.merge).map_err(|error| error.to_string())?;
@@ -234,22 +217,23 @@ fn merge(args: &SweepArgs, scenario_file: &ScenarioFile, plan: &Plan, file: Stri
         search: false,
         wall_seconds: elapsed(),
     };
-    let (pages, page_error) = write_pages(args, scenario_file, plan, &totals, &info);
+    let (pages, page_error) = write_pages(args, files, plan, &totals, &info);
     if args.json {
         let mut document = head(plan, &info);
         document.extend(tail(args, plan, &totals, &info, &pages));
         out::json(&(Value::Object(document).to_string() + "\n"));
     }
-    report(args, plan, &totals, &info, &pages, file)?;
+    report(args, plan, &totals, &info, &pages, suites(files, plan, &totals, &info))?;
     page_error.map_or(Ok(()), Err)?;
     warn_of_builds(&builds);
     if repeated > 0 {
         out::eprintln(&format!("{repeated} runs appear in more than one file and are counted once"));
     }
     match missing {
-        Some((count, seed)) if totals.worst() != Verdict::Nondeterministic => Err(format!(
-            "error: {count} of {} runs are missing from these files; the first is seed {seed}\n  = help: run the shard that contains it (--shard) and merge again",
-            plan.total_runs()
+        Some((count, seed, case)) if totals.worst() != Verdict::Nondeterministic => Err(format!(
+            "error: {count} of {} runs are missing from these files; the first is seed {seed}{}\n  = help: run the shard that contains it (--shard) and merge again",
+            plan.total_runs(),
+            plan.cases[case].member_name().map_or(String::new(), |name| format!(" of {name}"))
         )),
         _ => Ok(totals.worst().exit_code()),
     }
@@ -267,7 +251,7 @@ pub(super) fn warn_of_builds(builds: &[String]) {
 /// Writes the pages for `--html`, unless the sweep was interrupted. Also returns the error if that fails.
 fn write_pages(
     args: &SweepArgs,
-    scenario_file: &ScenarioFile,
+    files: &[ScenarioFile],
     plan: &Plan,
     totals: &SweepTotals,
     info: &SweepInfo,
@@ -275,8 +259,7 @@ fn write_pages(
     let Some(dir) = args.html.as_ref().filter(|_| info.ended != StopReason::Interrupted) else {
         return (Vec::new(), None);
     };
-    let made_from = (scenario_file, args.changes.mutants.as_slice(), args.changes.overrides.as_slice());
-    match pages::write(dir, args.html_runs.into(), made_from, plan, totals) {
+    match pages::write(dir, args.html_runs.into(), (files, &args.changes), plan, totals) {
         Ok(pages) => (pages, None),
         Err(error) => (Vec::new(), Some(error)),
     }
@@ -316,6 +299,10 @@ fn json_on_stdout(args: &SweepArgs) -> bool {
     args.json || args.jsonl.as_deref() == Some(Path::new("-"))
 }
 
+fn suites(files: &[ScenarioFile], plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> Vec<Suite> {
+    show::suites(plan, totals, info, &files[0].path.display().to_string())
+}
+
 /// Prints the summary, and writes the overview and the CI output.
 fn report(
     args: &SweepArgs,
@@ -323,7 +310,7 @@ fn report(
     totals: &SweepTotals,
     info: &SweepInfo,
     pages: &[Page],
-    file: String,
+    mut suites: Vec<Suite>,
 ) -> Result<(), String> {
     let save = |dir| overview::sweep::overview(plan, totals, info, pages).save(dir);
     let index = args.html.as_deref().map(save).transpose();
@@ -339,9 +326,8 @@ fn report(
         out::plain(&page);
     }
     if args.ci.any() {
-        let mut suite = show::suite(plan, totals, info, file);
-        pages::link_from_failures(pages, &mut suite);
-        args.ci.write(&suite, json_on_stdout(args))?;
+        suites.iter_mut().for_each(|suite| pages::link_from_failures(pages, suite));
+        args.ci.write(&suites, json_on_stdout(args))?;
     }
     index.map(drop)
 }
@@ -349,10 +335,13 @@ fn report(
 /// Returns the opening fields of the JSON document.
 fn head(plan: &Plan, info: &SweepInfo) -> serde_json::Map<String, Value> {
     let head = json!({ "scenario": plan.scenario, "planned": info.planned, "seeds": [plan.seeds.0, plan.seeds.1], "shard": [plan.shard.0, plan.shard.1] });
-    match head {
-        Value::Object(head) => head,
-        _ => unreachable!("the value is built as a JSON object"),
+    let Value::Object(mut head) = head else { unreachable!("the value is built as a JSON object") };
+
+    let members = plan.members();
+    if !members.is_empty() {
+        head.insert("scenarios".to_owned(), members.iter().map(|member| member.name.as_str()).collect());
     }
+    head
 }
 
 /// Streams the result of each run to the `--jsonl` file or standard output, and to the `runs` array of the

@@ -2,7 +2,10 @@
 
 use crate::{RunReport, ViolationReport};
 
-/// Returns one sentence for each kind of damage and each cause.
+const HOW_TO_FORBID_LOSS: &str =
+    "With --fail-on-loss, or \"fail_on_loss\": true in \"finally\", such a run fails.";
+
+/// Returns one sentence for each kind of damage and each cause, and says how to forbid a loss.
 pub(super) fn sentences(report: &RunReport) -> Vec<String> {
     let named = |name: &'static str| report.violations.iter().filter(move |v| v.name == name);
     // A lost transaction is one finding, and no client counts it among its lost messages.
@@ -38,6 +41,9 @@ pub(super) fn sentences(report: &RunReport) -> Vec<String> {
             names.dedup();
             sentences.push(format!("The checkers found {}. {}", names.join(", "), justification(reason)));
         }
+    }
+    if lost_messages > 0 {
+        sentences.push(HOW_TO_FORBID_LOSS.to_owned());
     }
     sentences
 }

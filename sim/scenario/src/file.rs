@@ -10,7 +10,7 @@ use crate::diagnostic::Diagnostic;
 use crate::format::build::{self, Timing};
 use crate::format::program::ProgramHost;
 use crate::format::settings::NodeConfigs;
-use crate::format::{self, overrides, settings, swarm};
+use crate::format::{self, override_warnings, overrides, settings, swarm};
 use crate::fragment::Place;
 use crate::recovery::{Errors, MAX_ERRORS};
 use crate::secrets::Secrets;
@@ -166,14 +166,18 @@ impl ScenarioFile {
     }
 
     /// Returns the scenario with a variant applied, followed by overrides of the form `POINTER=VALUE`, or
-    /// `SETTING=VALUE` for all nodes. A value that is not valid JSON is taken as a string.
+    /// `SETTING=VALUE` for all nodes, topics or clients. A value that is not valid JSON is taken as a string.
     pub fn with_overrides(&self, variant: Option<&str>, overrides: &[String]) -> Result<Scenario, LoadError> {
         let root = self.overridden_tree(variant, overrides)?;
         let scenario =
             self.finish(&root, variant).map_err(|diagnostic| self.invalid_override(overrides, diagnostic))?;
         // An override may replace only the argument after `--token`, which is recognised in the whole command.
         let changed = (!overrides.is_empty()).then(|| root.to_json().to_string());
-        Ok(Scenario { secrets: self.secrets(overrides.iter().chain(&changed)), ..scenario })
+        let secrets = self.secrets(overrides.iter().chain(&changed));
+
+        let warnings = override_warnings::warnings(&root, &scenario, overrides);
+        let override_warnings = warnings.iter().map(|text| secrets.hide(text).to_string()).collect();
+        Ok(Scenario { secrets, override_warnings, ..scenario })
     }
 
     fn secrets<'a>(&'a self, more: impl IntoIterator<Item = &'a String>) -> Secrets {
@@ -245,26 +249,19 @@ impl ScenarioFile {
         }
         let mut root = self.variant_tree(variant).map_err(|diagnostic| self.invalid(diagnostic))?;
         for change in overrides {
-            let override_error = |why: String| LoadError::Unreadable {
+            let override_error = |why: String, help: Option<String>| LoadError::Unreadable {
                 path: format!("--set {}", self.secrets(overrides).hide(change)),
                 why,
-                help: OVERRIDE_HELP.to_owned(),
+                help: help.unwrap_or_else(|| OVERRIDE_HELP.to_owned()),
             };
-            let (pointer, value) = change.split_once('=').ok_or_else(|| {
+            let (key, value) = change.split_once('=').ok_or_else(|| {
                 override_error(
                     "expected KEY=VALUE, such as num.partitions=3 or /topics/0/partitions=3".to_owned(),
+                    None,
                 )
             })?;
-            let mut value =
-                tree::parse(value).unwrap_or(Tree { span: 0..0, kind: tree::Kind::Text(value.to_owned()) });
-            value.clear_spans();
-            let applied = match pointer.contains('/') {
-                true => overrides::set(&mut root, pointer, 0..0, value),
-                false => overrides::set_on_all_nodes(&mut root, pointer.trim(), &value),
-            };
-            applied.map_err(|diagnostic| override_error(diagnostic.text))?;
-            // An overridden value is no longer drawn by `swarm`.
-            root.remove_entry("swarm", pointer);
+            overrides::apply_option(&mut root, key, &overrides::parse_value(value))
+                .map_err(|diagnostic| override_error(diagnostic.text, diagnostic.help))?;
         }
         if !overrides.is_empty() {
             format::advice::check(&format::SCENARIO, &root)

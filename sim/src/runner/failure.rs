@@ -94,4 +94,6 @@ pub enum Mismatch {
     Unexpected(usize),
     /// The name of a checker that had to find something.
     Missing(String),
+    /// `finally.fail_on_loss` rules out a loss that the ledger counts, and no `lost-write` reports it.
+    Loss,
 }

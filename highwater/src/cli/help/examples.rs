@@ -39,6 +39,7 @@ const EXAMPLES: &[(&str, &str, &str)] = &[
     ("sweep", "Run a lab with a hundred seeds", "kill-broker-1 --seeds 1..100"),
     ("sweep", "Search for a failure for ten minutes", "mine.json --seeds 1..100000 --until-violation --budget 10m"),
     ("sweep", "Write a report and pages in CI", "mine.json --seeds 1..200 --junit report.xml --html pages"),
+    ("sweep", "Run all scenarios of a folder, and allow no loss", "scenarios --fail-on-loss --junit report.xml"),
     ("explore", "Run twenty random scenarios, and keep their files", "--seeds 1..20 --out generated"),
     ("shrink", "Reduce the run of a seed that failed", "my-scenario.json --seed 17 --out small.json"),
     ("shrink", "Reduce a recorded run", "run.rec"),

@@ -13,7 +13,7 @@ use crate::cli::pages::Page;
 const MAX_SEED_RANGES: usize = 40;
 
 pub fn overview(plan: &Plan, totals: &SweepTotals, info: &SweepInfo, pages: &[Page]) -> Overview {
-    let groups = totals.failures.groups();
+    let groups = totals.failure_groups(plan);
     let mut scope = show::scope(plan, totals, info);
     let grouped: u64 = groups.iter().map(|group| group.runs()).sum();
     let omitted = totals.runs - totals.count(Verdict::Pass) - grouped;
@@ -34,7 +34,7 @@ fn group(plan: &Plan, failures: &FailureGroup, pages: &[Page]) -> Group {
     let run = |seed: u64, case: usize, page| {
         let name = match plan.cases.len() {
             1 => format!("seed {seed}"),
-            _ => format!("seed {seed}, {}", plan.cases[case].name()),
+            _ => format!("seed {seed}, {}", plan.cases[case].full_name()),
         };
         Run { name, page, command: plan.reproduce(seed, case) }
     };
@@ -52,7 +52,7 @@ fn group(plan: &Plan, failures: &FailureGroup, pages: &[Page]) -> Group {
     }
     paragraphs[0].insert_str(0, &format!("Seed {}: ", first.seed));
     let affected = if failures.runs() > 1 { failures.seed_lines(plan, MAX_SEED_RANGES) } else { Vec::new() };
-    Group { title: failures.title(), affected, paragraphs, runs }
+    Group { title: plan.cases[first.case].label(&failures.title()), affected, paragraphs, runs }
 }
 
 fn grids(plan: &Plan, totals: &SweepTotals, groups: &[&FailureGroup]) -> Vec<Grid> {
@@ -77,12 +77,16 @@ fn grids(plan: &Plan, totals: &SweepTotals, groups: &[&FailureGroup]) -> Vec<Gri
         let cases = plan.cases.iter().enumerate().map(|(index, case)| {
             let count = |verdict| totals.verdicts.get(&(index, verdict));
             let cell = |verdict| cell(verdict, count(verdict), &|group| group.seeds.contains_key(&index));
-            (case.name(), verdicts.clone().map(cell).collect())
+            (case.full_name(), verdicts.clone().map(cell).collect())
         });
+        let (title, row_heading) = match plan.members().len() {
+            0 => ("Variants and outcomes", "variant"),
+            _ => ("Scenarios and outcomes", "scenario"),
+        };
         grids.push(Grid {
-            title: "Variants and outcomes",
+            title,
             caption: "Number of runs.",
-            row_heading: "variant",
+            row_heading,
             columns: verdicts.clone().map(column).collect(),
             rows: cases.collect(),
         });

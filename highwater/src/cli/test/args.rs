@@ -109,6 +109,9 @@ pub struct TestArgs {
     /// Fail if the program crashes in a run whose faults are all retriable
     #[arg(long)]
     pub fail_on_crash: bool,
+    /// Fail if an acknowledged message is lost, even if Kafka allows the loss, as it does with acks=1
+    #[arg(long)]
+    pub fail_on_loss: bool,
     /// The program's time to catch up after the last fault, in virtual time
     #[arg(long, value_name = "TIME", value_parser = parse_budget, default_value = "60s")]
     pub within: f64,

@@ -97,6 +97,9 @@ impl Setup {
         if has(FaultKind::BrokerDown) {
             document["finally"]["leave_down"] = true.into();
         }
+        if self.fails_on_loss {
+            document["finally"]["fail_on_loss"] = true.into();
+        }
         if self.fails_on_crash && episodes.iter().all(Episode::is_retriable) {
             document["clients"][&self.name]["program"]["crashes"] = "fail".into();
         }

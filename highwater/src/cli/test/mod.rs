@@ -127,6 +127,7 @@ impl<'a> Test<'a> {
             .map_err(|error| format!("error: {error}"))?;
         let arguments = format!("{}{}", scenario.allow_flag(), if args.live { " --live" } else { "" });
         let case = Case {
+            member: None,
             scenario: Arc::new(scenario),
             variant: None,
             matrix: Map::new(),

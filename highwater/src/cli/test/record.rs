@@ -62,14 +62,21 @@ pub struct CrashRecord {
     pub signature: String,
     pub error: String,
     pub text: String,
-    /// True if the run had only retriable faults.
+    /// True if the run had no fault that is not retriable, or no fault at all.
     pub is_retriable: bool,
+    #[serde(default)]
+    pub is_without_faults: bool,
     pub has_fault_signal: bool,
     /// The faults of the run, in words.
     pub faults: String,
 }
 
 impl CrashRecord {
+    /// Returns true if the run had faults, and all of them were retriable.
+    pub fn is_under_retriable_faults(&self) -> bool {
+        self.is_retriable && !self.is_without_faults
+    }
+
     /// Returns true unless the exit may be a correct reaction to the faults.
     pub fn is_serious(&self) -> bool {
         self.is_retriable || self.has_fault_signal
@@ -125,6 +132,7 @@ impl RunRecord {
             error: crash.error.clone(),
             text: crash.text.clone(),
             is_retriable,
+            is_without_faults: run.episodes.is_empty(),
             has_fault_signal: crash.has_fault_signal,
             faults: run.describe_faults(),
         });

@@ -14,6 +14,7 @@ use serde_json::{Map, Value};
 use super::args::TestArgs;
 use super::runs::Executor;
 use super::summary::{Summary, UNTESTED};
+use crate::cli::changes::Changes;
 use crate::cli::pages::{self, Page};
 use crate::cli::sweep::{RunWriter, exit_code};
 use crate::cli::{UNFINISHED, out, overview};
@@ -47,7 +48,7 @@ pub fn write(
     if args.ci.any() {
         let mut suite = suite(summary);
         pages::link_from_failures(&pages, &mut suite);
-        args.ci.write(&suite, args.json_on_stdout())?;
+        args.ci.write(&[suite], args.json_on_stdout())?;
     }
     page_error.and(index.map(drop))?;
     Ok(match (exit_code(&summary.results.totals, &summary.info), summary.status()) {
@@ -78,7 +79,7 @@ fn write_pages(dir: &Path, summary: &Summary<'_>, executor: &Executor) -> Result
         plan.cases[0].scenario = Arc::new(Scenario { name: summary.setup.name.clone(), ..scenario });
         let mut totals = SweepTotals::default();
         totals.add(&plan, &RunSummary::failed(0, seed, reports::Verdict::Violation, String::new()));
-        pages.extend(pages::write(dir, 1, (&file, &[], &[]), &plan, &totals)?);
+        pages.extend(pages::write(dir, 1, (&[file], &Changes::default()), &plan, &totals)?);
     }
     Ok(pages)
 }
@@ -124,6 +125,7 @@ fn save_overview(dir: &Path, summary: &Summary<'_>, pages: &[Page]) -> Result<Pa
     let mut overview = overview::sweep::overview(summary.plan, &summary.results.totals, &summary.info, pages);
     overview.title = format!("Test of {}: {}", summary.setup.name, summary.results.basis.promise);
     overview.status = summary.status();
+    summary.label_ledger(&mut overview.scope);
     overview.scope.extend(summary.scope());
     for (group, (_, saved)) in overview.groups.iter_mut().zip(summary.failures()) {
         if let Some(first) = saved.first() {
@@ -141,10 +143,11 @@ fn save_overview(dir: &Path, summary: &Summary<'_>, pages: &[Page]) -> Result<Pa
 fn suite(summary: &Summary<'_>) -> Suite {
     let (results, name) = (summary.results, &summary.setup.name);
     let file = first_file(summary).unwrap_or_else(|| name.clone());
-    let mut suite = show::suite(summary.plan, &results.totals, &summary.info, file);
+    let mut suite = show::suites(summary.plan, &results.totals, &summary.info, &file).remove(0);
     suite.name.clone_from(name);
     suite.cases[0].name.clone_from(&results.basis.promise);
-    let lines: Vec<String> = suite.summary.take().into_iter().chain(summary.lines()).collect();
+    let mut lines: Vec<String> = suite.summary.take().into_iter().chain(summary.lines()).collect();
+    summary.label_ledger(&mut lines);
     suite.summary = Some(lines.join("\n"));
 
     let remark = |rule: &str, seed: u64, detail: &str| Failure {
@@ -177,7 +180,8 @@ fn suite(summary: &Summary<'_>) -> Suite {
     }
     let warnings = results.warnings.iter().map(|warning| remark(&warning.name, warning.seed, &warning.text));
     let crashes = results.crashes.iter().map(|group| {
-        let rule = if group.first.is_retriable { RETRIABLE_CRASH_WARNING } else { CRASH_WARNING };
+        let rule =
+            if group.first.is_under_retriable_faults() { RETRIABLE_CRASH_WARNING } else { CRASH_WARNING };
         remark(rule, group.seed, results.text_of(group))
     });
     suite.cases.extend(warnings.chain(crashes).zip(1..).map(|(warning, number)| Case {

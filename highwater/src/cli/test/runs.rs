@@ -289,7 +289,7 @@ impl Executor {
             }
             Some(shared) => {
                 let report = live::run(&scenario, &live::Options { seed, handle, ..shared.clone() })?.report;
-                (CandidateRun { report, waits: Vec::new(), failure: None }, Vec::new(), None)
+                (CandidateRun { report, waits: Vec::new(), failure: None, mismatch: None }, Vec::new(), None)
             }
         };
         Ok(Run {

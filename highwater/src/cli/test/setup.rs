@@ -74,6 +74,7 @@ pub struct Setup {
     pub rhythm: Rhythm,
     pub is_live: bool,
     pub fails_on_crash: bool,
+    pub fails_on_loss: bool,
     /// The program's time to catch up, in seconds.
     pub within: f64,
     /// The processor time of one run, in seconds.
@@ -164,6 +165,7 @@ impl Setup {
             rhythm: Rhythm::default(),
             is_live: args.live,
             fails_on_crash: args.fail_on_crash,
+            fails_on_loss: args.fail_on_loss,
             within: args.within,
             cpu_limit: args.cpu_limit,
         };

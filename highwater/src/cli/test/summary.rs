@@ -77,12 +77,20 @@ impl Summary<'_> {
             text += &hanging(&format!("warning, seed {seed}: "), crash);
             text += &(hanging("  faults: ", &first.faults) + "\n");
         }
-        text.extend(self.results.serious_crashes().map(|group| self.crash(group) + "\n"));
+        let crashes = self.results.serious_crashes().filter(|group| !self.is_quoted_by_failure(group));
+        text.extend(crashes.map(|group| self.crash(group) + "\n"));
         for (seed, reason) in self.results.unfinished.iter().take(MAX_LISTED) {
             text += &hanging(&format!("seed {seed} has no verdict: "), reason);
             text += &(self.results.saved.get(seed).map_or(String::new(), |saved| self.origin(saved)) + "\n");
         }
         text
+    }
+
+    /// Returns true if a crash has failed its run, whose reason then quotes the same error.
+    fn is_quoted_by_failure(&self, CrashGroup { first, seed, .. }: &CrashGroup) -> bool {
+        let last_quoted = first.text.lines().skip(1).last();
+        let mut failed = self.failures().into_iter().flat_map(|(_, saved)| saved);
+        last_quoted.is_some_and(|line| failed.any(|saved| saved.seed == *seed && saved.reason.contains(line)))
     }
 
     fn crash(&self, group: &CrashGroup) -> String {
@@ -145,11 +153,14 @@ impl Summary<'_> {
         let (counts, runs) = (&self.results.counts, self.results.totals.runs);
         let mut text = match self.setup.same_state {
             true => {
-                format!("{} messages, the same state in {} of {runs} runs", counts.inputs, counts.same_states)
+                format!("{} inputs, the same state in {} of {runs} runs", counts.inputs, counts.same_states)
             }
             false => format!(
-                "{} messages, {} missing, {} repeated",
-                counts.inputs, counts.missing, counts.repeated
+                "{} inputs in {}; results: {} missing, {} repeated",
+                counts.inputs,
+                counted(runs, "seed"),
+                counts.missing,
+                counts.repeated
             ),
         };
         text.extend((counts.filtered > 0).then(|| format!(", {} filtered", counts.filtered)));
@@ -293,6 +304,17 @@ impl Summary<'_> {
         }
     }
 
+    /// Returns what has become of the records in Kafka. All of them can be present although a program has lost a result.
+    fn ledger(&self) -> String {
+        format!("Kafka's records, of all writers: {}", self.results.totals.counts.summary(&[]))
+    }
+
+    /// Replaces the line of the ledger, as a sweep words it, by one that cannot be taken for a count of results.
+    pub fn label_ledger(&self, lines: &mut [String]) {
+        let of_sweep = self.results.totals.counts.summary(&[]);
+        lines.iter_mut().filter(|line| **line == of_sweep).for_each(|line| *line = self.ledger());
+    }
+
     /// Renders the last lines.
     pub fn footer(&self) -> String {
         let (status, totals) = (self.status(), &self.results.totals);
@@ -300,7 +322,7 @@ impl Summary<'_> {
         let promise = &self.results.basis.promise;
         let mut text = format!("{}  {}: {promise}{qualification}\n", status.word(), self.setup.name);
         text.extend(self.lines().iter().map(|line| hanging("", line)));
-        text += &hanging("", &totals.counts.summary(&[]));
+        text += &hanging("", &self.ledger());
         let seeds = match totals.runs {
             runs if runs < self.info.planned => format!("{runs} of {} seeds", self.info.planned),
             1 => "1 seed".to_owned(),
@@ -335,7 +357,7 @@ impl Summary<'_> {
             (kind.clone(), json!({ "tried": tried, "fired": fired }))
         });
         let crashes = self.results.crashes.iter().map(|CrashGroup { first, seed, runs }| {
-            json!({ "error": first.error, "seed": seed, "runs": runs, "under_retriable_faults": first.is_retriable })
+            json!({ "error": first.error, "seed": seed, "runs": runs, "under_retriable_faults": first.is_under_retriable_faults() })
         });
         let saved = self.results.saved.values().map(|saved| {
             let (faults, reproduce) = (&saved.faults, self.reproduce(saved.seed));
@@ -368,7 +390,13 @@ impl Summary<'_> {
 
 /// Returns what makes a crash serious, after a space.
 fn circumstances(crash: &CrashRecord) -> &'static str {
-    if crash.is_retriable { " under retriable faults" } else { " with a signal" }
+    if crash.is_without_faults {
+        " without faults"
+    } else if crash.is_retriable {
+        " under retriable faults"
+    } else {
+        " with a signal"
+    }
 }
 
 fn first_line(text: &str) -> &str {

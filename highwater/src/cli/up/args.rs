@@ -31,7 +31,9 @@ pub struct UpArgs {
     /// Port of the first broker; the other nodes use the following ports, and 0 picks free ones
     #[arg(long, value_name = "PORT", default_value_t = 9092)]
     pub port: u16,
-    #[arg(long = "set", value_name = "KEY=VALUE", help = crate::cli::changes::SET_HELP)]
+    /// Change a setting of all nodes (num.partitions=3), or the value at a JSON pointer into the scenario
+    /// (/topics/0/partitions=3); may be repeated. As in Kafka, the settings of a topic win over those of nodes
+    #[arg(long = "set", value_name = "KEY=VALUE")]
     pub settings: Vec<String>,
     /// Create a topic, such as orders:3:3; may be repeated
     ///

@@ -183,6 +183,13 @@ impl Up<'_> {
         server::single::setting_warnings(&cluster.settings).into_iter().for_each(|text| self.warn(text));
         let scenario =
             args.scenario.as_deref().map(|path| self.load(path, &overrides)).transpose().map_err(usage)?;
+        // `self.load` has not seen the settings, which only the nodes get. They can be outranked all the same.
+        let with_settings = |path: &Path| super::apply(&super::load(path)?, None, &args.settings);
+        if let Some(Ok(changed)) =
+            args.scenario.as_deref().filter(|_| !args.settings.is_empty()).map(with_settings)
+        {
+            changed.override_warnings.into_iter().for_each(|text| self.warn(text));
+        }
         Ok(SessionSpec {
             cluster,
             scenario,
@@ -194,7 +201,7 @@ impl Up<'_> {
 
     /// Loads a scenario, as it is seen from the cluster that is to be started.
     fn load(&self, path: &Path, overrides: &[String]) -> Result<Scenario, String> {
-        let (scenario, _) = super::apply(&super::load(path)?, None, overrides, &[])?;
+        let scenario = super::apply(&super::load(path)?, None, overrides)?;
         let names: Vec<&str> = scenario.clusters().map(|cluster| &*cluster.name).collect();
         let problem = match (&self.args.cluster, &names[..]) {
             (None, [_]) => return Ok(scenario),

@@ -13,6 +13,8 @@ use crate::{Client, Duration, Expect};
 pub struct Finally {
     /// Violations that the checkers must find. If `None`, no guarantee may be violated.
     pub violations: Option<ExpectedViolations>,
+    /// If true, the loss of an acknowledged message fails the run, whatever Kafka or `violations` allows.
+    pub fail_on_loss: bool,
     /// Expectations for the very end of the run.
     pub expect: Vec<Expect>,
     /// Maximum time for consumers to catch up.
@@ -30,6 +32,15 @@ pub enum ExpectedViolations {
     Exactly(Vec<ExpectedViolation>),
     /// All of the first list, and none of the second.
     HasLacks(Vec<ExpectedViolation>, Vec<ExpectedViolation>),
+}
+
+impl ExpectedViolations {
+    /// Returns those that the checkers must find.
+    pub fn required(&self) -> &[ExpectedViolation] {
+        match self {
+            ExpectedViolations::Exactly(required) | ExpectedViolations::HasLacks(required, _) => required,
+        }
+    }
 }
 
 /// An expected violation: a checker's name, optionally restricted to one topic.
@@ -83,6 +94,12 @@ pub(crate) const FINALLY: Schema = Schema::Object(&Object {
             ),
             "The checkers must find exactly these violations, exempt or not. Default: any that are \
              exempt.",
+        ),
+        opt(
+            "fail_on_loss",
+            Schema::Bool,
+            "If true, a run that loses an acknowledged message fails, even if Kafka allows the loss or `violations` \
+             lists it. The option `--fail-on-loss` sets this key. Default: false.",
         ),
         opt(
             "expect",
@@ -140,6 +157,7 @@ pub(crate) fn finally(
     }
     Ok(Finally {
         violations,
+        fail_on_loss: field("fail_on_loss").and_then(Tree::boolean).unwrap_or(false),
         expect,
         within: within.unwrap_or(Duration(60_000_000_000)),
         restore: field("restore").and_then(Tree::boolean).unwrap_or(false),

@@ -19,6 +19,7 @@ pub mod ids;
 pub(crate) mod mirror;
 pub(crate) mod model;
 pub(crate) mod names;
+pub(crate) mod override_warnings;
 pub(crate) mod overrides;
 pub(crate) mod placement;
 mod poison;

@@ -46,6 +46,8 @@ pub struct Scenario {
     pub cpu_limit: Option<Duration>,
     /// Warnings for the user, such as probable typos.
     pub warnings: Vec<String>,
+    /// Warnings about overrides that do not reach everything that they seem to change.
+    pub override_warnings: Vec<String>,
     /// Values that each seed draws at random.
     pub swarm: Option<Arc<Swarm>>,
     /// JSON pointer and value of everything that the seed drew.

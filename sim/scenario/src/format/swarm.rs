@@ -130,6 +130,7 @@ impl Scenario {
         Ok(Scenario {
             about: swarm.about.clone().or(scenario.about),
             drawn,
+            override_warnings: self.override_warnings.clone(),
             secrets: self.secrets.clone(),
             program_host,
             observed_nodes: self.observed_nodes.clone(),

@@ -3,7 +3,7 @@
 //! Loops are unrolled, durations are taken from a run, and expectations are replaced by the time that they
 //! took. A step can then be removed without shifting the others in time.
 
-use reports::StepReport;
+use reports::{StepReport, VerbKind};
 use serde_json::{Value, json};
 
 /// A step with its timing.
@@ -108,6 +108,17 @@ impl FixedSteps {
         }
         schedule.trailing_gap += self.trailing_gap;
         schedule
+    }
+
+    /// Returns a copy without each one of the steps that do more than check or repair. The other steps keep their times.
+    pub(crate) fn without_each_fault(&self) -> impl Iterator<Item = FixedSteps> {
+        let is_harmless = |step: &Value| {
+            let mut verbs =
+                VerbKind::ALL.iter().filter(|verb| verb.is_recovery() || **verb == VerbKind::Expect);
+            verbs.any(|verb| step.get(verb.word()).is_some())
+        };
+        let faults = (0..self.events.len()).filter(move |index| !is_harmless(&self.events[*index].step));
+        faults.map(|index| self.without(index..index + 1, true))
     }
 
     /// Returns the delay before a step, or the trailing delay if `at` is past the last step.

@@ -1,7 +1,7 @@
-//! The failure that a shrunk scenario must reproduce, including its cause.
+//! The failure that a shrunk scenario must reproduce.
 
 use reports::{RunReport, Verdict, ViolationReport};
-use sim::runner::{Outcome, RunFailure, StepFailure};
+use sim::runner::{Mismatch, Outcome, RunFailure, StepFailure};
 
 /// The result of running a candidate scenario.
 #[derive(Clone, Debug)]
@@ -11,11 +11,21 @@ pub struct CandidateRun {
     pub waits: Vec<String>,
     /// The reason why the run ended early.
     pub failure: Option<RunFailure>,
+    /// How the findings differ from what the scenario allows.
+    pub mismatch: Option<Mismatch>,
 }
 
 impl From<Outcome> for CandidateRun {
     fn from(outcome: Outcome) -> CandidateRun {
-        CandidateRun { report: outcome.report, waits: outcome.waits, failure: outcome.failure }
+        let Outcome { report, waits, failure, mismatch, .. } = outcome;
+        CandidateRun { report, waits, failure, mismatch }
+    }
+}
+
+impl CandidateRun {
+    /// Returns true if the verdict is due to a finding that the scenario requires and the run lacks.
+    fn lacks_finding(&self) -> bool {
+        self.report.verdict == Verdict::Violation && matches!(self.mismatch, Some(Mismatch::Missing(_)))
     }
 }
 
@@ -25,6 +35,10 @@ pub struct Goal {
     pub verdict: Verdict,
     /// The checker that fired, and whether it found a broken guarantee.
     pub violation: Option<(String, bool)>,
+    /// Why Kafka allows that finding. `None` stands for any reason.
+    pub exemption: Option<String>,
+    /// True if the run failed because it lacks a finding that the scenario requires.
+    pub lacks_finding: bool,
     /// The assertion message, with its numbers masked.
     pub assertion: Option<String>,
     /// The reason why an expectation failed, or why the cluster did not settle.
@@ -74,10 +88,11 @@ impl Goal {
         let report = &run.report;
         let verdict = report.verdict;
         let goal = |violation: Option<&ViolationReport>, assertion| {
+            let exemption = violation.and_then(|v| v.reason.clone());
             let violation = violation.map(|v| (v.name.clone(), v.guaranteed));
-            let ended = matches!(verdict, Verdict::Expectation | Verdict::Liveness);
+            let ended = matches!(verdict, Verdict::Expectation | Verdict::Liveness | Verdict::Violation);
             let cause = (ended && violation.is_none()).then(|| Signature::from_run(run));
-            Some(Goal { verdict, violation, assertion, cause })
+            Some(Goal { verdict, violation, exemption, lacks_finding: run.lacks_finding(), assertion, cause })
         };
         if let Some(name) = named {
             let found = report.violations.iter().filter(|v| v.name == name);
@@ -87,10 +102,16 @@ impl Goal {
         }
         match verdict {
             Verdict::Crash => goal(None, report.reason.as_deref().map(mask_numbers)),
-            Verdict::Violation => {
-                let promised = report.violations.iter().find(|v| v.guaranteed);
-                goal(promised.or(report.violations.first()), None)
-            }
+            Verdict::Violation => match &run.mismatch {
+                Some(Mismatch::Unexpected(index)) if !report.violations[*index].guaranteed => {
+                    goal(Some(&report.violations[*index]), None)
+                }
+                Some(Mismatch::Missing(_) | Mismatch::Loss) => goal(None, None),
+                Some(Mismatch::Unexpected(_)) | None => {
+                    let promised = report.violations.iter().find(|v| v.guaranteed);
+                    goal(promised.or(report.violations.first()), None)
+                }
+            },
             Verdict::Liveness | Verdict::Expectation => {
                 // A checker's finding is more specific than the point at which the run got stuck.
                 goal(report.violations.iter().find(|v| v.guaranteed), None)
@@ -107,14 +128,15 @@ impl Goal {
     pub fn is_reproduced_by(&self, run: &CandidateRun) -> bool {
         let report = &run.report;
         let found = |name: &str, promised: bool| {
-            report.violations.iter().any(|v| v.name == name && v.guaranteed == promised)
+            let has_exemption = |v: &ViolationReport| self.exemption.is_none() || v.reason == self.exemption;
+            report.violations.iter().any(|v| v.name == name && v.guaranteed == promised && has_exemption(v))
         };
         match (&self.violation, &self.assertion) {
             (Some((name, promised)), _) => {
                 let ended = report.verdict == self.verdict
                     || matches!(self.verdict, Verdict::Expectation | Verdict::Liveness)
                         && report.verdict == Verdict::Violation;
-                ended && found(name, *promised)
+                ended && found(name, *promised) && (self.lacks_finding || !run.lacks_finding())
             }
             (None, Some(text)) => {
                 report.verdict == Verdict::Crash
@@ -124,6 +146,13 @@ impl Goal {
                 report.verdict == self.verdict && self.cause.as_ref().is_none_or(|cause| cause.matches(run))
             }
         }
+    }
+
+    /// Describes this failure as it appears in a run that reproduces it, with the figures of that run.
+    pub fn describe(&self, run: &CandidateRun) -> String {
+        assert!(self.is_reproduced_by(run), "only a run that shows the failure can describe it");
+        let cause = self.cause.as_ref().map(|_| Signature::from_run(run));
+        Goal { cause, ..self.clone() }.to_string()
     }
 }
 

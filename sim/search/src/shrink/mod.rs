@@ -1,6 +1,6 @@
 //! Shrinking: reduces a failing run to a scenario of a few steps that fails in the same way.
 //!
-//! [`goal`] defines "the same way". [`fixed_steps`] represents a scenario as timed steps. [`reduce`] tries
+//! [`goal`] defines "the same way", and `cause` what else must stay for it to be the same failure. [`fixed_steps`] represents a scenario as timed steps. [`reduce`] tries
 //! ever smaller scenarios that still reach the goal (delta debugging, Zeller and Hildebrandt 2002). [`parts`]
 //! lists what can be removed from the cluster, its topics and its clients, and [`mod@write`] formats the
 //! result.
@@ -10,6 +10,7 @@
 //! first that reaches the goal is taken, regardless of parallelism. Shrinking the same run twice therefore
 //! gives the same file, unless the time runs out.
 
+mod cause;
 pub mod fixed_steps;
 pub mod goal;
 pub mod parts;

@@ -6,11 +6,12 @@ use std::sync::Arc;
 use rayon::prelude::*;
 use reports::{RunReport, Verdict};
 use scenario::program::ProgramHost;
-use scenario::{Duration, LoadError, VerbKind};
+use scenario::{Duration, LoadError, Scenario, VerbKind};
 use serde_json::{Value, json};
 use sim::runner::{self, RunError, RunOptions};
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::cause::Circumstances;
 use super::fixed_steps::{FixedSteps, format_duration};
 use super::goal::{CandidateRun, Goal};
 use super::parts;
@@ -83,15 +84,19 @@ pub fn attempt(
     target: &Target,
     limit: Option<Duration>,
 ) -> Result<CandidateRun, AttemptError> {
-    let mut file = scenario::parse_generated("shrunk.json".as_ref(), document.to_string())?;
-    file.program_host.clone_from(&target.program_host);
-    let mut scenario = file.variant(None)?;
+    let mut scenario = parse(document, target)?;
     if let Some(limit) = limit {
         scenario.limit = scenario.limit.min(limit);
     }
     let options = RunOptions::of_seed(target.seed);
     let outcome = runner::run(&scenario, &options)?;
     Ok(outcome.into())
+}
+
+fn parse(document: &Value, target: &Target) -> Result<Scenario, LoadError> {
+    let mut file = scenario::parse_generated("shrunk.json".as_ref(), document.to_string())?;
+    file.program_host.clone_from(&target.program_host);
+    file.variant(None)
 }
 
 /// Shrinks a scenario whose run reproduces `goal`. Returns `None` if the failure disappears once the steps
@@ -116,12 +121,11 @@ pub fn shrink(
         .then(|| best.without_faults())
         .filter(|needs_faults| !reproduces(needs_faults))
         .is_some();
+    let circumstances = Circumstances::of(goal, &parse(&best.document(), target).ok()?, &report);
+
     let elapsed = runner::stopwatch();
     let mut reducer = Reducer {
-        goal,
-        target,
-        limit,
-        needs_faults,
+        criteria: Criteria { goal, target, limit, needs_faults, circumstances },
         pool,
         out_of_time: Box::new(move || elapsed() > limits.seconds || interrupted()),
         tried: BTreeSet::new(),
@@ -173,13 +177,53 @@ fn initial_schedule(
     })
 }
 
-struct Reducer<'a> {
+/// What a candidate must show to be adopted.
+struct Criteria<'a> {
     goal: &'a Goal,
     target: &'a Target,
     limit: Duration,
     /// True if the goal is not reached without faults. Candidates must keep that property, since an
     /// expectation that can never hold is a different failure.
     needs_faults: bool,
+    circumstances: Option<Circumstances>,
+}
+
+/// What a candidate has less of than the best scenario so far.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Reduction {
+    Steps,
+    /// Time, nodes, topics, clients, load or settings.
+    Surroundings,
+}
+
+impl Criteria<'_> {
+    /// Runs a candidate, and returns its report if it shows the same failure.
+    fn report_of(&self, schedule: &FixedSteps, reduction: Reduction) -> Option<RunReport> {
+        let report = self.run(schedule)?;
+        let without_faults = self.needs_faults.then(|| schedule.without_faults().document());
+        if without_faults
+            .is_some_and(|file| run_if_reproduces(&file, self.target, self.limit, self.goal).is_some())
+        {
+            return None;
+        }
+
+        // The scenario needs each of its faults by now. If the candidate can spare one, its other surroundings have
+        // become a part of the cause: a failure that needed two dead brokers now needs one, and a missing setting.
+        let keeps_faults = reduction == Reduction::Surroundings && self.circumstances.is_some();
+        if keeps_faults && schedule.without_each_fault().any(|fewer| self.run(&fewer).is_some()) {
+            return None;
+        }
+        Some(report)
+    }
+
+    fn run(&self, schedule: &FixedSteps) -> Option<RunReport> {
+        let report = run_if_reproduces(&schedule.document(), self.target, self.limit, self.goal)?;
+        self.circumstances.as_ref().is_none_or(|kept| kept.hold_in(&report)).then_some(report)
+    }
+}
+
+struct Reducer<'a> {
+    criteria: Criteria<'a>,
     pool: rayon::ThreadPool,
     out_of_time: Box<dyn Fn() -> bool>,
     /// Hashes of the files that have been run.
@@ -219,9 +263,7 @@ impl Reducer<'_> {
         loop {
             let before = self.best.clone();
             self.phase = "steps";
-            self.remove_steps(true);
-            self.remove_steps(false);
-            self.remove_pairs();
+            self.remove_needless_steps();
             self.phase = "waits";
             self.remove_waits();
             self.phase = "nodes, topics, clients";
@@ -238,14 +280,26 @@ impl Reducer<'_> {
         }
     }
 
-    /// Adopts the first candidate that reaches the goal, and returns its index.
-    fn adopt_first(&mut self, candidates: Vec<FixedSteps>) -> Option<usize> {
+    /// Removes steps until each remaining one is needed.
+    fn remove_needless_steps(&mut self) {
+        loop {
+            self.remove_steps(true);
+            let count = self.best.events.len();
+            self.remove_steps(false);
+            self.remove_pairs();
+            if self.best.events.len() == count {
+                return;
+            }
+        }
+    }
+
+    /// Adopts the first candidate that shows the same failure, and returns its index.
+    fn adopt_first(&mut self, reduction: Reduction, candidates: Vec<FixedSteps>) -> Option<usize> {
         let jobs = self.pool.current_num_threads();
         let mut fresh = Vec::new();
         for (index, schedule) in candidates.into_iter().enumerate() {
-            let document = schedule.document();
-            if self.tried.insert(xxh3_64(document.to_string().as_bytes())) {
-                fresh.push((index, schedule, document));
+            if self.tried.insert(xxh3_64(schedule.document().to_string().as_bytes())) {
+                fresh.push((index, schedule));
             }
         }
         let mut fresh = fresh.into_iter();
@@ -254,22 +308,13 @@ impl Reducer<'_> {
             if batch.is_empty() || (self.out_of_time)() {
                 return None;
             }
-            let (target, limit, goal, needs_faults) = (self.target, self.limit, self.goal, self.needs_faults);
-            let run = |schedule: &FixedSteps, document: &Value| {
-                let report = run_if_reproduces(document, target, limit, goal)?;
-                let fails_without_faults = needs_faults
-                    && run_if_reproduces(&schedule.without_faults().document(), target, limit, goal)
-                        .is_some();
-                (!fails_without_faults).then_some(report)
-            };
+            let criteria = &self.criteria;
             let reports: Vec<Option<RunReport>> = self.pool.install(|| {
-                batch.par_iter().map(|(_, schedule, document)| run(schedule, document)).collect()
+                batch.par_iter().map(|(_, schedule)| criteria.report_of(schedule, reduction)).collect()
             });
             self.attempts += batch.len() as u64;
-            let reached = batch
-                .into_iter()
-                .zip(reports)
-                .find_map(|((index, schedule, _), r)| Some((index, schedule, r?)));
+            let reached =
+                batch.into_iter().zip(reports).find_map(|((index, schedule), r)| Some((index, schedule, r?)));
             if let Some((index, schedule, report)) = reached {
                 (self.best, self.report) = (schedule, report);
                 let progress = self.progress();
@@ -283,7 +328,7 @@ impl Reducer<'_> {
 
     /// Removes the steps after the violation, which cannot have caused it.
     fn remove_steps_after_violation(&mut self) {
-        let Some((name, _)) = &self.goal.violation else { return };
+        let Some((name, _)) = &self.criteria.goal.violation else { return };
         let Some(found) = self.report.violations.iter().find(|v| v.name == *name) else { return };
         let (mut now, until) = (0, (found.at_seconds * 1e9) as u64);
         let after = self.best.events.iter().position(|event| {
@@ -301,7 +346,7 @@ impl Reducer<'_> {
                 s.trailing_gap = self.best.gap(index);
                 s
             };
-            self.adopt_first(vec![schedule, with_time]);
+            self.adopt_first(Reduction::Steps, vec![schedule, with_time]);
         }
     }
 
@@ -313,7 +358,7 @@ impl Reducer<'_> {
             let starts = (0..len).step_by(size).rev();
             let without = |start: usize| self.best.without(start..(start + size).min(len), keep_time);
             let candidates: Vec<FixedSteps> = starts.map(without).collect();
-            let more = self.adopt_first(candidates).is_some();
+            let more = self.adopt_first(Reduction::Steps, candidates).is_some();
             if (self.out_of_time)() || !more && size == 1 {
                 return;
             }
@@ -337,7 +382,7 @@ impl Reducer<'_> {
                     candidates.push(schedule.without(first..first + 1, true));
                 }
             }
-            if self.adopt_first(candidates).is_none() {
+            if self.adopt_first(Reduction::Steps, candidates).is_none() {
                 return;
             }
         }
@@ -352,12 +397,12 @@ impl Reducer<'_> {
         };
         let mut none = self.best.clone();
         (0..=none.events.len()).for_each(|index| *none.gap_mut(index) = 0);
-        self.adopt_first(vec![none]);
+        self.adopt_first(Reduction::Surroundings, vec![none]);
         let mut index = self.best.events.len() + 1;
         while index > 0 {
             index -= 1;
             if self.best.gap(index) > 0 {
-                self.adopt_first(vec![with(&self.best, index)]);
+                self.adopt_first(Reduction::Surroundings, vec![with(&self.best, index)]);
             }
         }
     }
@@ -367,12 +412,14 @@ impl Reducer<'_> {
         loop {
             let (mut index, mut any) = (0, false);
             loop {
-                let files = parts::candidates(&self.best.file, self.goal.cause.is_some());
+                let files = parts::candidates(&self.best.file, self.criteria.goal.cause.is_some());
                 if index >= files.len() {
                     break;
                 }
                 let with = |file: Value| FixedSteps { file, ..self.best.clone() };
-                match self.adopt_first(files.into_iter().skip(index).map(with).collect()) {
+                match self
+                    .adopt_first(Reduction::Surroundings, files.into_iter().skip(index).map(with).collect())
+                {
                     // Earlier candidates were tried on the larger file, and are tried again in the next
                     // round.
                     Some(adopted) => (index, any) = (index + adopted, true),
@@ -402,7 +449,7 @@ impl Reducer<'_> {
                 schedule
             };
             let candidates: Vec<FixedSteps> = times.into_iter().filter(simpler).map(with).collect();
-            self.adopt_first(candidates);
+            self.adopt_first(Reduction::Surroundings, candidates);
         }
     }
 
@@ -417,7 +464,7 @@ impl Reducer<'_> {
                 schedule.events[index - 1].step = step;
                 schedule
             });
-            if self.adopt_first(candidate.into_iter().collect()).is_none() {
+            if self.adopt_first(Reduction::Steps, candidate.into_iter().collect()).is_none() {
                 index += 1;
             }
         }

@@ -78,7 +78,7 @@ impl FailureKind {
                 FailureKind::MissingFinding { checker: checker.clone() }
             }
             (None, None) if outcome.only_lacks_progress => FailureKind::IdleClient,
-            (None, None) => return None,
+            (None, Some(Mismatch::Loss) | None) => return None,
         })
     }
 
@@ -186,7 +186,9 @@ impl FailureGroup {
 
     /// Returns the seeds of each case as a line, with at most `max_ranges` ranges.
     pub fn seed_lines(&self, plan: &Plan, max_ranges: usize) -> Vec<String> {
-        let line = |(case, seeds): (&usize, &SeedList)| match plan.cases.len() {
+        let member = &plan.cases[self.first.case].member;
+        let cases = plan.cases.iter().filter(|case| case.member == *member).count();
+        let line = |(case, seeds): (&usize, &SeedList)| match cases {
             1 => seeds.describe(max_ranges),
             _ => format!("{}: {}", plan.cases[*case].name(), seeds.describe(max_ranges)),
         };

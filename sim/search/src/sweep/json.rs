@@ -42,6 +42,8 @@ impl Serialize for VerdictCounts {
 
 #[derive(Serialize)]
 struct Case<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    scenario: Option<&'a str>,
     variant: Option<&'a str>,
     matrix: &'a Map<String, Value>,
     verdicts: VerdictCounts,
@@ -59,6 +61,8 @@ struct Violation<'a> {
 
 #[derive(Serialize)]
 struct FirstRun<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    scenario: Option<&'a str>,
     seed: u64,
     variant: Option<&'a str>,
     matrix: &'a Map<String, Value>,
@@ -109,6 +113,7 @@ fn case<'a>(plan: &'a Plan, fold: &SweepTotals, index: usize) -> Case<'a> {
     let verdicts = VerdictCounts(counts.map(|((_, verdict), runs)| (*verdict, *runs)).collect());
     let longest_outage = fold.outages.get(&index).and_then(OutageDistribution::quantiles);
     Case {
+        scenario: plan.cases[index].member_name(),
         variant: plan.cases[index].variant.as_deref(),
         matrix: &plan.cases[index].matrix,
         verdicts,
@@ -120,7 +125,13 @@ fn violation<'a>(plan: &'a Plan, name: &'a str, tally: &Tally) -> Violation<'a> 
     let (seed, index) = tally.first;
     let case = &plan.cases[index];
     let reproduce = plan.reproduce(seed, index);
-    let first = FirstRun { seed, variant: case.variant.as_deref(), matrix: &case.matrix, reproduce };
+    let first = FirstRun {
+        scenario: case.member_name(),
+        seed,
+        variant: case.variant.as_deref(),
+        matrix: &case.matrix,
+        reproduce,
+    };
     Violation { name, runs: tally.runs, promised: tally.broken_guarantees, first }
 }
 

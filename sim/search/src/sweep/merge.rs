@@ -23,8 +23,8 @@ const MAX_RUNS: u64 = 1 << 28;
 #[derive(Debug, Default)]
 pub struct Merged {
     pub totals: SweepTotals,
-    /// The number of planned runs that are in no file, and the seed of the first.
-    pub missing: Option<(u64, u64)>,
+    /// The number of planned runs that are in no file, and the seed and the case of the first.
+    pub missing: Option<(u64, u64, usize)>,
     /// The number of runs that appeared more than once.
     pub repeated: u64,
     /// The builds that wrote the lines, in the order of their first lines.
@@ -95,7 +95,8 @@ pub fn merge(plan: &Plan, files: &[PathBuf]) -> Result<Merged, MergeError> {
     let missing = seen.iter().filter(|seen| **seen == 0).count() as u64;
     let first = seen.iter().position(|seen| *seen == 0);
     let cases = plan.cases.len() as u64;
-    merged.missing = first.map(|index| (missing, plan.seeds.0 + index as u64 / cases));
+    merged.missing =
+        first.map(|index| (missing, plan.seeds.0 + index as u64 / cases, index % plan.cases.len()));
     Ok(merged)
 }
 

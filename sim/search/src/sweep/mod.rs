@@ -1,4 +1,4 @@
-//! Sweeps: one scenario over many seeds, all its variants and a matrix of options, on several cores or machines.
+//! Sweeps: scenarios over many seeds, all their variants and a matrix of options, on several cores or machines.
 //!
 //! [`plan`] enumerates and numbers the runs. [`pool`] executes them in parallel and delivers the results in
 //! order. [`summary`] is the result of one run as a line of JSON, and [`totals`] aggregates these without

@@ -1,6 +1,7 @@
-//! Enumerates the runs of a sweep (seeds x variants x a matrix of options) and the shard that this process
+//! Enumerates the runs of a sweep (seeds x scenarios x variants x a matrix of options) and the shard that this process
 //! executes.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use reports::Verdict;
@@ -15,21 +16,36 @@ use super::summary::RunSummary;
 /// The runs of a sweep, numbered from 0: by seed, then by case.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// The scenario as the user names it.
+    /// The scenario as the user names it. Of several, all files and folders that the user has named.
     pub scenario: String,
     /// The first and the last seed.
     pub seeds: (u64, u64),
-    /// The variants and options that each seed runs.
+    /// The variants and options that each seed runs. Those of one scenario are adjacent.
     pub cases: Vec<Case>,
     /// The 1-based index of this shard and the number of shards. Seeds are assigned round-robin.
     pub shard: (u64, u64),
-    /// A hash that identifies the scenario together with its overrides.
+    /// A hash that identifies the scenario together with its overrides. Of several, each [`Member`] has its own.
+    pub fingerprint: String,
+}
+
+/// One of the scenarios of a sweep of several.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Member {
+    /// Its position among them.
+    pub index: usize,
+    /// The path or the built-in name, as `highwater run` takes it.
+    pub name: String,
+    /// The path for annotations.
+    pub file: String,
+    /// The fingerprint that a sweep of this scenario alone has.
     pub fingerprint: String,
 }
 
 /// A variant with options of the matrix.
 #[derive(Clone, Debug)]
 pub struct Case {
+    /// `None` in a sweep of one scenario.
+    pub member: Option<Member>,
     pub scenario: Arc<Scenario>,
     pub variant: Option<String>,
     /// The values that the matrix sets, by JSON pointer. A secret one is replaced by its position, as in `[hidden] 2`.
@@ -41,7 +57,25 @@ pub struct Case {
 }
 
 impl Case {
-    /// Returns the name for tables: the variant, followed by the matrix values.
+    /// Returns the name of the scenario, if the sweep has several.
+    pub fn member_name(&self) -> Option<&str> {
+        self.member.as_ref().map(|member| member.name.as_str())
+    }
+
+    /// Returns a text about this case, after the name of the scenario if the sweep has several.
+    pub fn label(&self, text: &str) -> String {
+        self.member_name().map_or_else(|| text.to_owned(), |name| format!("{name}: {text}"))
+    }
+
+    /// Returns a name that is unique in the sweep.
+    pub fn full_name(&self) -> String {
+        match self.member_name() {
+            Some(name) if self.variant.is_none() && self.matrix.is_empty() => name.to_owned(),
+            _ => self.label(&self.name()),
+        }
+    }
+
+    /// Returns the name within its scenario: the variant, followed by the matrix values.
     pub fn name(&self) -> String {
         let mut name = self.variant.clone().unwrap_or_else(|| "(no variant)".to_owned());
         for (pointer, value) in &self.matrix {
@@ -144,6 +178,7 @@ pub fn cases<E>(
             };
             let matrix = cell.iter().zip(axes).map(shown).collect();
             cases.push(Case {
+                member: None,
                 scenario: Arc::new(scenario),
                 variant: variant.clone(),
                 matrix,
@@ -166,13 +201,36 @@ fn shown_value(scenario: &Scenario, pointer: &str, text: &str, axis: &[String]) 
 }
 
 impl Plan {
+    /// Returns the indexes of the cases of each scenario.
+    pub fn cases_by_scenario(&self) -> Vec<Range<usize>> {
+        let mut start = 0;
+        let range = |cases: &[Case]| {
+            start += cases.len();
+            start - cases.len()..start
+        };
+        self.cases.chunk_by(|a, b| a.member == b.member).map(range).collect()
+    }
+
+    /// Returns the scenarios of a sweep of several, and nothing for a sweep of one.
+    pub fn members(&self) -> Vec<&Member> {
+        self.cases_by_scenario()
+            .into_iter()
+            .filter_map(|cases| self.cases[cases.start].member.as_ref())
+            .collect()
+    }
+
+    /// Returns the hash that identifies the scenario of a case.
+    pub fn fingerprint_of(&self, case: usize) -> &str {
+        self.cases[case].member.as_ref().map_or(&self.fingerprint, |member| &member.fingerprint)
+    }
+
     /// Returns the number of runs in all shards together.
     pub fn total_runs(&self) -> u64 {
         (self.seeds.1 - self.seeds.0).saturating_add(1).saturating_mul(self.cases.len() as u64)
     }
 
     /// Returns the number of seeds in this shard.
-    fn shard_seeds(&self) -> u64 {
+    pub(crate) fn shard_seeds(&self) -> u64 {
         let (index, parts) = self.shard;
         (self.seeds.1 - self.seeds.0).saturating_add(1).saturating_sub(index - 1).div_ceil(parts)
     }
@@ -201,7 +259,7 @@ impl Plan {
 
     /// Returns the command line that reproduces a run.
     pub fn reproduce(&self, seed: u64, case: usize) -> String {
-        let file = shell_quote_path(self.scenario.as_ref());
+        let file = shell_quote_path(self.cases[case].member_name().unwrap_or(&self.scenario).as_ref());
         format!("highwater run {file} --seed {seed}{}", self.cases[case].arguments)
     }
 

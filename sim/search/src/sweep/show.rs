@@ -1,6 +1,7 @@
 //! Renders the outcome of a sweep as an 80-column summary and as a test suite for CI systems.
 
 use std::fmt::Write;
+use std::ops::Range;
 
 use reports::Verdict;
 use reports::ci::{Case as CiCase, Failure, Outcome, Suite};
@@ -8,6 +9,7 @@ use reports::plain::{counted, thousands};
 use reports::terminal::{Verbosity, WIDTH};
 use scenario::event_names;
 
+use super::failures::FailureKind;
 use super::plan::Plan;
 use super::pool::StopReason;
 use super::summary::RunSummary;
@@ -100,7 +102,10 @@ pub fn page(verbosity: Verbosity, plan: &Plan, totals: &SweepTotals, info: &Swee
         Verbosity::Quiet => {}
         Verbosity::Normal => {
             verdicts(&mut page, plan, totals);
-            outages(&mut page, plan, totals);
+            // The outages of a folder would bury its failures.
+            if plan.members().is_empty() {
+                outages(&mut page, plan, totals);
+            }
             failure_groups(&mut page, plan, totals, MAX_FAILURES_SHOWN);
         }
         Verbosity::Verbose => {
@@ -136,6 +141,14 @@ pub fn result(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> String {
         0 => format!("{runs} passed"),
         failed => format!("{} of {runs} failed", thousands(failed)),
     };
+    if !plan.members().is_empty() {
+        let scenarios = totals.by_scenario(plan);
+        let all = counted(scenarios.len() as u64, "scenario");
+        let _ = match scenarios.iter().filter(|(_, totals)| totals.worst() != Verdict::Pass).count() {
+            0 => write!(text, " in {all}"),
+            failed => write!(text, " in {failed} of {all}"),
+        };
+    }
     if totals.runs < info.planned {
         let _ = write!(text, ", {} not run", thousands(info.planned - totals.runs));
     }
@@ -169,7 +182,7 @@ fn verdicts(page: &mut String, plan: &Plan, totals: &SweepTotals) {
     for (index, case) in plan.cases.iter().enumerate() {
         let count = |v: &Verdict| totals.verdicts.get(&(index, *v)).copied().unwrap_or(0);
         let counts: String = shown.iter().take(4).map(|v| format!("{:>COLUMN$}", number(count(v)))).collect();
-        let name = case.name();
+        let name = case.full_name();
         let mut lines = textwrap::wrap(&name, width.saturating_sub(1)).into_iter();
         let _ = writeln!(page, "{:<width$}{counts}", lines.next().unwrap_or_default());
         for row in lines {
@@ -188,7 +201,9 @@ fn findings(page: &mut String, plan: &Plan, totals: &SweepTotals) {
     let _ = writeln!(page, "\n{:<30}{:>8}{:>10}  first seed", "found", "runs", "promised");
     for (name, tally) in &totals.violations {
         let (seed, case) = tally.first;
-        let variant = plan.cases[case].variant.as_ref().map_or(String::new(), |v| format!(" ({v})"));
+        let case = &plan.cases[case];
+        let variant = case.member.as_ref().map(|_| &case.scenario.name).or(case.variant.as_ref());
+        let variant = variant.map_or(String::new(), |v| format!(" ({v})"));
         let row = format!(
             "{name:<30}{:>8}{:>10}  {seed}{variant}",
             number(tally.runs),
@@ -200,8 +215,10 @@ fn findings(page: &mut String, plan: &Plan, totals: &SweepTotals) {
 
 fn outages(page: &mut String, plan: &Plan, totals: &SweepTotals) {
     const NAME: usize = 24;
-    let cases =
-        totals.outages.iter().filter_map(|(case, runs)| Some((plan.cases[*case].name(), runs.quantiles()?)));
+    let cases = totals
+        .outages
+        .iter()
+        .filter_map(|(case, runs)| Some((plan.cases[*case].full_name(), runs.quantiles()?)));
     for (index, (name, found)) in cases.enumerate() {
         if index == 0 {
             let heads = ["runs", "min", "p50", "p90", "p99", "max"].map(|head| format!("{head:>8}")).concat();
@@ -257,10 +274,10 @@ fn failing(page: &mut String, plan: &Plan, totals: &SweepTotals) {
 
 fn failure_groups(page: &mut String, plan: &Plan, totals: &SweepTotals, limit: usize) {
     let mut omitted = totals.runs - totals.count(Verdict::Pass);
-    for group in totals.failures.groups().into_iter().take(limit) {
+    for group in totals.failure_groups(plan).into_iter().take(limit) {
         omitted -= group.runs();
         page.push('\n');
-        wrapped(page, "", &group.title());
+        wrapped(page, "", &plan.cases[group.first.case].label(&group.title()));
         if group.runs() > 1 {
             group.seed_lines(plan, MAX_SEED_RANGES).iter().for_each(|line| wrapped(page, "  ", line));
         }
@@ -299,28 +316,46 @@ pub fn scope(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> Vec<String>
     let mut lines = Vec::new();
     lines.extend(info.stop_reason().filter(|_| totals.runs < info.planned).map(str::to_owned));
     lines.extend(summary_of_counts(totals));
-    let passed = totals.count(Verdict::Pass);
-    for (runs, outcome) in [
-        (totals.passed_with_loss, "lost acknowledged messages"),
-        (totals.passed_with_duplicates, "wrote duplicates"),
-    ] {
-        if runs > 0 {
-            lines.push(format!("{runs} of the {passed} runs that passed {outcome}, as the scenario allows"));
+    lines.extend(allowed(totals));
+
+    for (cases, totals) in totals.by_scenario(plan) {
+        let cases = &plan.cases[cases];
+        let missed = totals.sometimes_missed_in(cases);
+        if !missed.is_empty() {
+            let events = event_list(&missed);
+            lines.push(cases[0].label(&format!("expected by \"sometimes\", but never reached: {events}")));
+        }
+        for (text, (runs, seed)) in &totals.warnings {
+            lines.push(
+                cases[0].label(&format!("warning in {runs} of the runs, first with seed {seed}: {text}")),
+            );
         }
     }
-    if passed == totals.runs
-        && totals.passed_with_loss + totals.passed_with_duplicates == 0
-        && !totals.violations.is_empty()
-    {
+    lines
+}
+
+/// Returns the lines on what the checkers found in runs that passed, and why those passed all the same.
+fn allowed(totals: &SweepTotals) -> Vec<String> {
+    let passed = totals.count(Verdict::Pass);
+    let rule = match totals.passed_with_broken_guarantee {
+        0 => "as Kafka allows",
+        _ => "as Kafka or the scenario's \"finally\" allows",
+    };
+    let line =
+        |runs: u64, outcome: &str| format!("{runs} of the {passed} runs that passed {outcome}, {rule}");
+
+    let mut lines = Vec::new();
+    if totals.passed_with_loss > 0 {
+        lines.push(line(totals.passed_with_loss, "lost acknowledged messages"));
+        lines
+            .push("with --fail-on-loss, or \"fail_on_loss\": true in \"finally\", such runs fail".to_owned());
+    }
+    if totals.passed_with_duplicates > 0 {
+        lines.push(line(totals.passed_with_duplicates, "wrote duplicates"));
+    }
+    if lines.is_empty() && passed == totals.runs && !totals.violations.is_empty() {
         let names = reports::condense::list(totals.violations.keys(), ", ");
-        lines.push(format!("the checkers found {names}, as the scenario allows"));
-    }
-    let missed = totals.sometimes_missed(plan);
-    if !missed.is_empty() {
-        lines.push(format!("expected by \"sometimes\", but never reached: {}", event_list(&missed)));
-    }
-    for (text, (runs, seed)) in &totals.warnings {
-        lines.push(format!("warning in {runs} of the runs, first with seed {seed}: {text}"));
+        lines.push(format!("the checkers found {names}, {rule}"));
     }
     lines
 }
@@ -334,9 +369,29 @@ fn summary_of_counts(totals: &SweepTotals) -> Option<String> {
     }
 }
 
-/// Returns the result of a sweep for CI systems: a case for each variant with its options, failed by the runs that are shown.
-pub fn suite(plan: &Plan, totals: &SweepTotals, info: &SweepInfo, file: String) -> Suite {
-    let cases = plan.cases.iter().enumerate().map(|(index, case)| {
+/// Returns the result of a sweep for CI systems, as a suite for each scenario. `file` is the path of the only one.
+pub fn suites(plan: &Plan, totals: &SweepTotals, info: &SweepInfo, file: &str) -> Vec<Suite> {
+    let of_scenario = |(indexes, own): (Range<usize>, &SweepTotals)| {
+        let (name, file, planned) = match &plan.cases[indexes.start].member {
+            Some(member) => (&member.name, member.file.as_str(), plan.shard_seeds() * indexes.len() as u64),
+            None => (&plan.scenario, file, info.planned),
+        };
+        let mut cases = ci_cases(plan, own, indexes);
+        if info.lacks_runs(totals) && own.runs < planned {
+            cases.push(unfinished(own, &SweepInfo { planned, ..*info }));
+        }
+
+        // The runs of all scenarios are interleaved, so each gets a share of the time.
+        let share = if totals.runs == 0 { 1.0 } else { own.runs as f64 / totals.runs as f64 };
+        let seconds = info.wall_seconds * share;
+        Suite { name: name.clone(), file: file.to_owned(), seconds, summary: summary_of_counts(own), cases }
+    };
+    totals.by_scenario(plan).into_iter().map(of_scenario).collect()
+}
+
+/// Returns a test case for each variant of a scenario with its options, failed by the runs that are shown.
+fn ci_cases(plan: &Plan, totals: &SweepTotals, indexes: Range<usize>) -> Vec<CiCase> {
+    let cases = indexes.map(|index| {
         let runs: u64 =
             totals.verdicts.iter().filter(|((c, _), _)| *c == index).map(|(_, count)| count).sum();
         let failures: Vec<Failure> = totals
@@ -361,19 +416,9 @@ pub fn suite(plan: &Plan, totals: &SweepTotals, info: &SweepInfo, file: String) 
             }]),
             (_, false) => Outcome::Failed(failures),
         };
-        CiCase { name: format!("{}: {runs} runs", case.name()), seconds: 0.0, line: 1, outcome }
+        CiCase { name: format!("{}: {runs} runs", plan.cases[index].name()), seconds: 0.0, line: 1, outcome }
     });
-    let mut cases: Vec<CiCase> = cases.collect();
-    if info.lacks_runs(totals) {
-        cases.push(unfinished(totals, info));
-    }
-    Suite {
-        name: plan.scenario.clone(),
-        file,
-        seconds: info.wall_seconds,
-        summary: summary_of_counts(totals),
-        cases,
-    }
+    cases.collect()
 }
 
 /// Returns a failing test case for the missing runs, whose outcome is unknown.
@@ -394,9 +439,13 @@ fn unfinished(totals: &SweepTotals, info: &SweepInfo) -> CiCase {
 
 /// Returns the entry of a failed run in a suite.
 pub fn failure(plan: &Plan, summary: &RunSummary) -> Failure {
-    let promised = summary.violations.iter().find(|v| v.promised).or(summary.violations.first());
-    let rule = match (summary.verdict, promised) {
-        (Verdict::Violation, Some(found)) => found.name.clone(),
+    let promised = summary.violations.iter().find(|v| v.promised);
+    let deciding = match (promised, &summary.failure) {
+        (None, Some(FailureKind::Finding { checker, .. })) => Some(checker),
+        _ => promised.or(summary.violations.first()).map(|found| &found.name),
+    };
+    let rule = match (summary.verdict, deciding) {
+        (Verdict::Violation, Some(checker)) => checker.clone(),
         (verdict, _) => verdict.name().to_owned(),
     };
     Failure {

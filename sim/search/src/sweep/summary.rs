@@ -2,6 +2,7 @@
 //! which shards are merged.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use reports::coverage::Sketch;
 use reports::scope::Counts;
@@ -10,7 +11,7 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 
 use super::failures::FailureKind;
-use super::plan::Plan;
+use super::plan::{Case, Plan};
 
 /// The result of one run.
 #[derive(Clone, Debug, PartialEq)]
@@ -54,7 +55,9 @@ pub enum LineError {
     MissingKey(&'static str),
     #[error("seed {seed} with variant {} and matrix {matrix} is not a run of this sweep", variant.as_deref().unwrap_or("none"))]
     NotInPlan { seed: u64, variant: Option<String>, matrix: Box<Value> },
-    #[error("this run belongs to another scenario, or was made with other --set or --mutant options")]
+    #[error(
+        "this run belongs to another scenario, or was made with other --set, --mutant or --fail-on-loss options"
+    )]
     OtherScenario,
 }
 
@@ -76,6 +79,8 @@ pub struct FindingSummary {
 #[derive(Serialize)]
 struct LineJson<'a> {
     of: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    scenario: Option<&'a str>,
     variant: Option<&'a str>,
     matrix: &'a Map<String, Value>,
     seed: u64,
@@ -183,7 +188,8 @@ impl RunSummary {
         let case = &plan.cases[self.case];
         let reproduce = (self.verdict != Verdict::Pass).then(|| plan.reproduce(self.seed, self.case));
         let json = LineJson {
-            of: &plan.fingerprint,
+            of: plan.fingerprint_of(self.case),
+            scenario: case.member_name(),
             variant: case.variant.as_deref(),
             matrix: &case.matrix,
             seed: self.seed,
@@ -212,20 +218,28 @@ impl RunSummary {
     pub fn parse(text: &str, plan: &Plan) -> Result<RunSummary, LineError> {
         let value: Value = serde_json::from_str(text).map_err(LineError::NotJson)?;
         // Lines from older builds have no fingerprint of the scenario.
-        match value["of"].as_str() {
-            Some(of) if of != plan.fingerprint => Err(LineError::OtherScenario),
-            _ => RunSummary::from_json(&value, plan),
+        let mut scenarios = plan.cases_by_scenario();
+        if let Some(of) = value["of"].as_str() {
+            scenarios.retain(|cases| plan.fingerprint_of(cases.start) == of);
         }
+
+        // Only the name tells copies of one file apart. It need not match, since a shard may have run in another folder.
+        let is_named =
+            |cases: &&Range<usize>| plan.cases[cases.start].member_name() == value["scenario"].as_str();
+        let cases = scenarios.iter().find(is_named).or(scenarios.first()).ok_or(LineError::OtherScenario)?;
+        RunSummary::from_json(&value, plan, cases.clone())
     }
 
-    fn from_json(value: &Value, plan: &Plan) -> Result<RunSummary, LineError> {
+    /// `cases` are those of the line's scenario.
+    fn from_json(value: &Value, plan: &Plan, mut cases: Range<usize>) -> Result<RunSummary, LineError> {
         let lacks = LineError::MissingKey;
         let number = |key: &'static str| value[key].as_u64().ok_or_else(|| lacks(key));
         let string = |key: &'static str| value[key].as_str().map(str::to_owned).ok_or_else(|| lacks(key));
         let list = |key: &'static str| value[key].as_array().ok_or_else(|| lacks(key));
         let matrix = value["matrix"].as_object().ok_or_else(|| lacks("matrix"))?;
         let (variant, seed) = (value["variant"].as_str(), number("seed")?);
-        let index = plan.cases.iter().position(|c| c.variant.as_deref() == variant && c.matrix == *matrix);
+        let is_same = |case: &Case| case.variant.as_deref() == variant && case.matrix == *matrix;
+        let index = cases.find(|index| is_same(&plan.cases[*index]));
         let case = index.filter(|_| (plan.seeds.0..=plan.seeds.1).contains(&seed)).ok_or_else(|| {
             let matrix = Box::new(value["matrix"].clone());
             LineError::NotInPlan { seed, variant: variant.map(str::to_owned), matrix }

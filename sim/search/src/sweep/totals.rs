@@ -1,15 +1,17 @@
 //! Aggregates the runs of a sweep without keeping them, so memory does not grow with their number.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::LazyLock;
 
 use checkers::Checker;
 use reports::Verdict;
 use reports::coverage::Sketch;
 use reports::scope::Counts;
 
-use super::failures::Failures;
+use super::failures::{FailureGroup, Failures};
 use super::outages::OutageDistribution;
-use super::plan::Plan;
+use super::plan::{Case, Plan};
 use super::summary::RunSummary;
 
 /// The number of failed runs that are kept for display: those with the lowest seeds.
@@ -34,6 +36,8 @@ pub struct SweepTotals {
     pub passed_with_loss: u64,
     /// The number of runs that passed although messages are in a log more than once.
     pub passed_with_duplicates: u64,
+    /// The number of runs that passed although a guarantee was broken, which only `finally` can allow.
+    pub passed_with_broken_guarantee: u64,
     /// The longest outages of each case's runs.
     pub outages: BTreeMap<usize, OutageDistribution>,
     /// The first runs that did not pass, by seed and case.
@@ -53,6 +57,8 @@ pub struct SweepTotals {
     /// Frames delivered.
     pub frames: u64,
     sum: [u64; 4],
+    /// In a sweep of several scenarios, the totals of each by the index of its member.
+    members: BTreeMap<usize, SweepTotals>,
 }
 
 /// The number of runs in which a checker fired.
@@ -68,6 +74,28 @@ pub struct Tally {
 impl SweepTotals {
     /// Adds a run.
     pub fn add(&mut self, plan: &Plan, summary: &RunSummary) {
+        self.add_run(plan, summary);
+        if let Some(member) = &plan.cases[summary.case].member {
+            self.members.entry(member.index).or_default().add_run(plan, summary);
+        }
+    }
+
+    /// Returns the indexes of the cases of each scenario, and the totals of its runs.
+    pub fn by_scenario<'a>(&'a self, plan: &Plan) -> Vec<(Range<usize>, &'a SweepTotals)> {
+        static NO_RUNS: LazyLock<SweepTotals> = LazyLock::new(SweepTotals::default);
+        let with_totals = |cases: Range<usize>| match &plan.cases[cases.start].member {
+            Some(member) => (cases, self.members.get(&member.index).unwrap_or(&NO_RUNS)),
+            None => (cases, self),
+        };
+        plan.cases_by_scenario().into_iter().map(with_totals).collect()
+    }
+
+    /// Returns the groups of failed runs. The runs of two scenarios are never in one group.
+    pub fn failure_groups(&self, plan: &Plan) -> Vec<&FailureGroup> {
+        self.by_scenario(plan).into_iter().flat_map(|(_, totals)| totals.failures.groups()).collect()
+    }
+
+    fn add_run(&mut self, plan: &Plan, summary: &RunSummary) {
         let at = (summary.seed, summary.case);
         self.runs += 1;
         *self.verdicts.entry((summary.case, summary.verdict)).or_default() += 1;
@@ -83,6 +111,8 @@ impl SweepTotals {
             None => passed_with(Checker::LostWrite),
         };
         self.passed_with_duplicates += passed_with(Checker::Duplicate);
+        self.passed_with_broken_guarantee +=
+            u64::from(summary.verdict == Verdict::Pass && names.values().any(|promised| *promised));
         for (name, promised) in names {
             let tally = self.violations.entry(name.to_owned()).or_insert(Tally {
                 runs: 0,
@@ -167,9 +197,16 @@ impl SweepTotals {
         self.verdicts.iter().filter(|((_, v), _)| *v == verdict).map(|(_, count)| count).sum()
     }
 
-    /// Returns the events that a case lists in `sometimes` and that no run reached.
+    /// Returns the events that a case lists in `sometimes` and that no run of its scenario reached.
     pub fn sometimes_missed(&self, plan: &Plan) -> Vec<String> {
-        let mut missed: Vec<String> = plan.cases.iter().flat_map(|c| c.scenario.sometimes.clone()).collect();
+        let scenarios = self.by_scenario(plan).into_iter();
+        let missed = scenarios.flat_map(|(cases, totals)| totals.sometimes_missed_in(&plan.cases[cases]));
+        BTreeSet::from_iter(missed).into_iter().collect()
+    }
+
+    /// Like [`SweepTotals::sometimes_missed`], for the totals and the cases of one scenario.
+    pub(crate) fn sometimes_missed_in(&self, cases: &[Case]) -> Vec<String> {
+        let mut missed: Vec<String> = cases.iter().flat_map(|c| c.scenario.sometimes.clone()).collect();
         missed.retain(|name| !self.events.contains_key(name));
         missed.sort_unstable();
         missed.dedup();

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use checkers::suite::Finding;
-use checkers::{Detail, Subject};
+use checkers::{Checker, Detail, Subject};
+use reports::plain::counted;
 use reports::{ClientReport, GroupReport, PartitionReport, RunReport, Verdict, ViolationReport, condense};
 use scenario::{ClientKind, Cluster, ClusterId, ExpectedViolation, ExpectedViolations, Scenario};
 
@@ -88,6 +89,7 @@ impl ScenarioRunner {
             warnings: scenario
                 .warnings
                 .iter()
+                .chain(&scenario.override_warnings)
                 .chain(&self.chaos_warnings)
                 .chain(&self.left_down.warning)
                 .cloned()
@@ -152,9 +154,45 @@ impl ScenarioRunner {
         (Verdict::Pass, None)
     }
 
+    /// Describes the first thing in which the checkers' results differ from what `finally` allows.
+    pub fn violation_mismatch(&self) -> Option<(Mismatch, String)> {
+        self.mismatch_of_findings().or_else(|| self.forbidden_loss())
+    }
+
+    /// Describes the messages that the ledger counts as lost, if `finally.fail_on_loss` is set.
+    fn forbidden_loss(&self) -> Option<(Mismatch, String)> {
+        let finally = &self.scenario.finally;
+        if !finally.fail_on_loss {
+            return None;
+        }
+        let lost = self.observer.ledger_report(&self.scenario).total().lost;
+        if lost == 0 {
+            return None;
+        }
+
+        let checker = Checker::LostWrite.name();
+        let messages = counted(lost, "acknowledged message");
+        let mut reason =
+            format!("the run lost {messages}, and --fail-on-loss (finally.fail_on_loss) allows none");
+        let mut required = finally.violations.iter().flat_map(ExpectedViolations::required);
+        if required.any(|violation| violation.name == checker) {
+            reason +=
+                ". The scenario requires this loss in finally.violations, so it cannot pass with that option";
+        }
+
+        // A story opens at the finding with which the reason begins.
+        let findings = self.violation_reports();
+        Some(match findings.iter().position(|finding| finding.name == checker) {
+            Some(index) => {
+                (Mismatch::Unexpected(index), format!("{checker} on {}: {reason}", findings[index].subject))
+            }
+            None => (Mismatch::Loss, reason),
+        })
+    }
+
     /// Describes the first difference between the findings and `finally.violations`. Without that key, only exempt
     /// findings are allowed.
-    pub fn violation_mismatch(&self) -> Option<(Mismatch, String)> {
+    fn mismatch_of_findings(&self) -> Option<(Mismatch, String)> {
         type Found<'a> = (ClusterId, &'a Finding);
         let findings = self.observer.findings();
         let matches = |wanted: &ExpectedViolation, (cluster, finding): &Found<'_>| {

@@ -171,7 +171,12 @@ fn fates(setup: &Setup, source: &str, model: &Model) -> String {
     let mut fates: Vec<(&Fate, &u64)> = model.fates.iter().collect();
     match fates[..] {
         [] => return format!("Without faults, no input from {source} needed a result."),
-        [(only, _)] => return format!("Without faults, each of {all} from {source} had {}.", describe(only)),
+        [(only, _)] => {
+            return format!(
+                "In the runs without faults, each of {all} from {source} had {}.",
+                describe(only)
+            );
+        }
         _ => fates.sort_by_key(|(_, inputs)| std::cmp::Reverse(**inputs)),
     }
     let mut parts: Vec<String> = fates
@@ -181,7 +186,7 @@ fn fates(setup: &Setup, source: &str, model: &Model) -> String {
         .collect();
     let rest: u64 = fates.iter().skip(MAX_FATES).map(|(_, inputs)| **inputs).sum();
     parts.extend((rest > 0).then(|| format!("{rest} had other outcomes")));
-    format!("Without faults, of {all} from {source}, {}.", parts.join("; "))
+    format!("In the runs without faults, of {all} from {source}, {}.", parts.join("; "))
 }
 
 /// Returns the problem if all inputs of a source that have any outcome are dead letters.

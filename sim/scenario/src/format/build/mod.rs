@@ -85,6 +85,7 @@ pub(crate) fn scenario(
         limit,
         cpu_limit: root.optional("cpu_limit", read::duration)?,
         warnings: names.warnings,
+        override_warnings: Vec::new(),
         swarm: None,
         drawn: Vec::new(),
         secrets: Default::default(),

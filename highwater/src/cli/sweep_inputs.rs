@@ -1,0 +1,172 @@
+//! Finds and loads the scenarios of `highwater sweep`, and plans their runs.
+//!
+//! Several scenarios make one plan, in which each seed runs the cases of all of them. So the budget, the shards and the
+//! reports need not know how many there are.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use scenario::ScenarioFile;
+use scenario::text::shell_quote;
+use search::sweep::plan::{self, Case, Member, Plan};
+use sim::runner::RunError;
+
+use super::file_kind::FileKind;
+use super::sweep::SweepArgs;
+use super::{load_file, out};
+use crate::{Error, ErrorKind};
+
+/// The errors of a sweep that cannot start, each with the file or folder that has it.
+pub type Refusals = Vec<(PathBuf, Error)>;
+
+/// Returns the files and built-in names among `named`, with each folder replaced by its scenarios. A file that is named
+/// twice counts once.
+pub fn paths(named: &[PathBuf]) -> Result<Vec<PathBuf>, Refusals> {
+    let mut paths = Vec::new();
+    for path in named {
+        if !path.is_dir() {
+            paths.push(path.clone());
+            continue;
+        }
+
+        let refuse = |problem: String, help: &str| {
+            let message = format!("error: {}: {problem}\n  = help: {help}", path.display());
+            vec![(path.clone(), Error::new(ErrorKind::Unreadable, message))]
+        };
+        let found =
+            scenarios_in(path).map_err(|error| refuse(error.to_string(), "name the files instead"))?;
+        if found.is_empty() {
+            let help = "a sweep takes the files that end in .json, also from the folders inside it";
+            return Err(refuse("this folder has no scenario".to_owned(), help));
+        }
+        paths.extend(found);
+    }
+
+    let mut seen = BTreeSet::new();
+    paths.retain(|path| seen.insert(path.canonicalize().unwrap_or_else(|_| path.clone())));
+    Ok(paths)
+}
+
+/// Returns the scenarios in a folder and below it, in the order of their paths.
+fn scenarios_in(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
+    let mut entries = std::fs::read_dir(folder)?.collect::<Result<Vec<_>, _>>()?;
+    entries.retain(|entry| !entry.file_name().as_encoded_bytes().starts_with(b"."));
+    entries.sort_by_key(std::fs::DirEntry::file_name);
+
+    let mut found = Vec::new();
+    for entry in entries {
+        let path = entry.path();
+        // A link to a folder is not followed, since it may lead in a circle.
+        if entry.file_type()?.is_dir() {
+            found.extend(scenarios_in(&path)?);
+        } else if path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json")) {
+            match FileKind::of_path(&path) {
+                // What cannot be read may be a broken scenario, which must not pass unnoticed.
+                FileKind::Scenario | FileKind::Unknown => found.push(path),
+                _ => out::eprintln(&format!("warning: {} is not a scenario, and is skipped", path.display())),
+            }
+        }
+    }
+    Ok(found)
+}
+
+/// Loads the scenarios and plans their runs. The files are in the order of the plan's members.
+pub fn load(args: &SweepArgs, paths: &[PathBuf]) -> Result<(Vec<ScenarioFile>, Plan), Refusals> {
+    // The output for a folder keeps its form when only one scenario is left in it.
+    let is_single = matches!(&args.scenarios[..], [only] if !only.is_dir());
+    let mut files = Vec::new();
+    let mut cases = Vec::new();
+    let mut refusals = Refusals::new();
+    for path in paths {
+        let loaded = load_file(path).map(|file| args.changes.programs.grant(file)).and_then(|file| {
+            let own =
+                if is_single { cases_of(args, &file) } else { member_cases(args, &file, path, files.len()) };
+            Ok((own?, file))
+        });
+        match loaded {
+            Ok((own, file)) => {
+                cases.extend(own);
+                files.push(file);
+            }
+            Err(error) => refusals.push((path.clone(), error)),
+        }
+    }
+    if !refusals.is_empty() {
+        return Err(refusals);
+    }
+
+    warn_of_overrides(&cases);
+    let named: Vec<String> = args.scenarios.iter().map(|path| path.display().to_string()).collect();
+    let plan = Plan {
+        scenario: named.join(" "),
+        seeds: args.seeds.bounds(),
+        cases,
+        shard: args.shard.unwrap_or((1, 1)),
+        fingerprint: if is_single { fingerprint(args, &files[0]) } else { String::new() },
+    };
+    Ok((files, plan))
+}
+
+fn fingerprint(args: &SweepArgs, file: &ScenarioFile) -> String {
+    let changes = &args.changes;
+    file.fingerprint(&[changes.with_loss_rule(&changes.overrides), changes.mutants.clone()].concat())
+}
+
+/// Returns the variants of a scenario, each with each cell of the matrix.
+fn cases_of(args: &SweepArgs, file: &ScenarioFile) -> Result<Vec<Case>, Error> {
+    let changes = &args.changes;
+    let mutants: String =
+        changes.mutants.iter().map(|name| format!(" --mutant {}", shell_quote(name))).collect();
+    let apply = |variant: Option<&str>, set: &[String]| {
+        changes.apply(file, variant, set).map(|(scenario, _)| scenario)
+    };
+    let variants = plan::variants(file, args.variant.as_deref());
+    let cases =
+        plan::cases(&variants, &changes.overrides, &args.matrix, &(mutants + changes.loss_flag()), apply)?;
+
+    let mut names = BTreeSet::new();
+    match cases.iter().map(Case::name).find(|name| !names.insert(name.clone())) {
+        Some(name) => Err(Error::new(
+            ErrorKind::Invalid,
+            format!("error: --matrix produces the same case twice: {name}"),
+        )),
+        None => Ok(cases),
+    }
+}
+
+/// Like [`cases_of`], for one of several scenarios. `path` is how the user names it.
+fn member_cases(
+    args: &SweepArgs,
+    file: &ScenarioFile,
+    path: &Path,
+    index: usize,
+) -> Result<Vec<Case>, Error> {
+    let name = path.display().to_string();
+    let in_file = |error: Error| match error.message.contains(&name) {
+        true => error,
+        false => Error { message: format!("{error}\n  = note: the scenario is {name}"), ..error },
+    };
+    let mut cases = cases_of(args, file).map_err(in_file)?;
+
+    // Otherwise the sweep would end at this scenario's first run, after those of others.
+    if args.merge.is_empty() {
+        let allowed = cases.iter().try_for_each(|case| case.scenario.check_programs_allowed());
+        let refuse = |refusal| Error::new(ErrorKind::Invalid, format!("error: {}", RunError::from(refusal)));
+        allowed.map_err(refuse).map_err(in_file)?;
+    }
+
+    let member =
+        Member { index, name, file: file.path.display().to_string(), fingerprint: fingerprint(args, file) };
+    cases.iter_mut().for_each(|case| case.member = Some(member.clone()));
+    Ok(cases)
+}
+
+/// Prints each warning about `--set` or `--matrix` once for each scenario.
+fn warn_of_overrides(cases: &[Case]) {
+    let mut printed = BTreeSet::new();
+    let warnings =
+        cases.iter().flat_map(|case| case.scenario.override_warnings.iter().map(|text| case.label(text)));
+    for text in warnings.filter(|text| printed.insert(text.clone())) {
+        out::eprintln(&format!("warning: {text}"));
+    }
+}

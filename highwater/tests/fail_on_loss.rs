@@ -1,0 +1,82 @@
+//! `--fail-on-loss` and `finally.fail_on_loss`.
+
+use serde_json::json;
+
+use crate::project::{Project, expects_leader, loses_ten_messages};
+
+#[test]
+fn an_allowed_loss_passes_and_the_verdict_says_how_to_forbid_it() {
+    let project = Project::with(&[("loss.json", loses_ten_messages()), ("fine.json", expects_leader(1))]);
+    project
+        .highwater("run loss.json --seed 1 -q")
+        .assert(0, &["10 lost", "--fail-on-loss", "\"fail_on_loss\": true"]);
+    project.highwater("sweep loss.json --seeds 1..2 -q").assert(0, &["as Kafka allows", "--fail-on-loss"]);
+
+    for line in ["run fine.json --seed 1 -q --fail-on-loss", "sweep fine.json --seeds 1..1 -q --fail-on-loss"]
+    {
+        let printed = project.highwater(line);
+        assert!(printed.code == 0 && !printed.text().contains("loss"), "{printed:?}");
+    }
+}
+
+#[test]
+fn all_outputs_of_a_run_agree_that_it_has_failed() {
+    let project = Project::with(&[("loss.json", loses_ten_messages())]);
+    let run = project
+        .highwater("run loss.json --seed 1 --fail-on-loss --json --junit j.xml --sarif s.json --record r");
+    run.assert(3, &["the run lost 10 acknowledged messages"]);
+    assert_eq!(run.json()["verdict"], "violation");
+    assert!(project.read("j.xml").contains("type=\"lost-write\""), "{}", project.read("j.xml"));
+    assert_eq!(project.read_json("s.json")["runs"][0]["results"][0]["ruleId"], "lost-write");
+
+    project.highwater(run.json()["reproduce"].as_str().unwrap()).assert(3, &["--fail-on-loss"]);
+    project.highwater("replay r").assert(3, &["the digest matches the record"]);
+    let plain = project.highwater("run loss.json --seed 1 --json");
+    assert_eq!(plain.json()["digest"], run.json()["digest"], "the option changes only the verdict");
+}
+
+#[test]
+fn a_sweep_fails_and_its_commands_and_shards_carry_the_option() {
+    let project = Project::with(&[("loss.json", loses_ten_messages())]);
+    let sweep =
+        project.highwater("sweep loss.json --seeds 1..2 --fail-on-loss --json --jsonl runs --junit j.xml");
+    sweep.assert(3, &["highwater run loss.json --seed 2 --fail-on-loss"]);
+    assert_eq!(sweep.json()["verdicts"]["violation"], 2);
+    assert!(project.read("j.xml").contains("type=\"lost-write\""), "{}", project.read("j.xml"));
+
+    project
+        .highwater("sweep loss.json --seeds 1..2 --fail-on-loss --merge runs")
+        .assert(3, &["2 of 2 runs failed"]);
+    project.highwater("sweep loss.json --seeds 1..2 --merge runs").assert(2, &["--fail-on-loss"]);
+}
+
+#[test]
+fn a_loss_fails_although_the_scenario_requires_it_or_a_command_has_written_it() {
+    let mut required = loses_ten_messages();
+    required["finally"] = json!({ "violations": { "has": ["lost-write"] } });
+
+    // `violations` cannot rule out what a command loses.
+    let mut of_command = loses_ten_messages();
+    of_command["clients"] = json!({});
+    of_command["steps"][1] = json!({
+        "command": "kafka-producer-perf-test --topic orders --num-records 10 --record-size 10 --throughput -1 \
+                    --producer-props bootstrap.servers=broker-1:9092 acks=1",
+    });
+    of_command["finally"] = json!({ "violations": [] });
+
+    let project = Project::with(&[("required.json", required), ("command.json", of_command)]);
+    project.highwater("run required.json --seed 1 -q").assert(0, &[]);
+    project.highwater("run required.json --seed 1 -q --fail-on-loss").assert(3, &["requires this loss"]);
+    project.highwater("run command.json --seed 1 -q").assert(0, &["10 lost"]);
+    project.highwater("run command.json --seed 1 -q --fail-on-loss").assert(3, &["lost 10 acknowledged"]);
+}
+
+#[test]
+fn a_shrunk_loss_fails_without_the_option() {
+    let project = Project::with(&[("loss.json", loses_ten_messages())]);
+    project.highwater("shrink loss.json --seed 1").assert(2, &["add --fail-on-loss"]);
+    project
+        .highwater("shrink loss.json --seed 1 --fail-on-loss --out small.json")
+        .assert(0, &["shows lost-write"]);
+    project.highwater("run small.json --seed 1 -q").assert(3, &["finally.fail_on_loss"]);
+}

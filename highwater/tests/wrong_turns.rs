@@ -1,0 +1,89 @@
+//! A command, file or option that is nearly right leads to the right one.
+
+use serde_json::json;
+
+use crate::project::{Project, expects_leader, loses_ten_messages};
+
+#[test]
+fn replay_runs_a_scenario() {
+    let project = Project::with(&[("fails.json", expects_leader(2))]);
+    project.highwater("replay fails.json").assert(1, &["is a scenario", "highwater run fails.json --seed"]);
+    let digest = |command: &str| {
+        project.highwater(&format!("{command} single-broker --seed 3 --json")).json()["digest"].take()
+    };
+    assert_eq!(digest("replay"), digest("run"));
+}
+
+#[test]
+fn a_file_of_another_kind_is_named_and_not_called_damaged() {
+    let project = Project::with(&[("a.json", loses_ten_messages()), ("other.json", json!([1]))]);
+    let outputs =
+        "--record record --film film --edn history --junit junit --sarif sarif --pcap capture --html page";
+    project.write("report", &project.highwater(&format!("run a.json --seed 1 --json {outputs}")).stdout);
+    project.highwater("run a.json --seed 1 -q --film film.gz");
+    project.write("sweep", &project.highwater("sweep a.json --seeds 1..2 --jsonl lines --json").stdout);
+
+    for (file, help) in [
+        ("film", "highwater page film "),
+        ("film.gz", "highwater page film.gz"),
+        ("history", "highwater check history"),
+        ("lines", "sweep --merge"),
+        ("report", "\"reproduce\""),
+        ("sweep", "\"reproduce\""),
+        ("junit", "highwater run SCENARIO"),
+        ("sarif", "highwater run SCENARIO"),
+        ("capture", "highwater run SCENARIO"),
+        ("page", "highwater run SCENARIO"),
+    ] {
+        for command in ["replay", "run", "shrink"] {
+            let printed = project.highwater(&format!("{command} {file}"));
+            printed.assert(2, &[help]);
+            assert!(!printed.stderr.contains("damaged"), "{printed:?}");
+        }
+    }
+    project.highwater("replay other.json").assert(2, &["this is not the record of a run"]);
+    project.highwater("run record").assert(2, &["highwater replay record"]);
+
+    project.write("changed", &format!("x{}", project.read("record")));
+    project.highwater("replay changed").assert(2, &["line 1 is damaged"]);
+}
+
+#[test]
+fn a_guessed_command_gets_a_suggestion() {
+    let project = Project::with(&[("folder/a.json", expects_leader(1))]);
+    for (guess, command) in [
+        ("labs", "`highwater scenarios`"),
+        ("exampels", "`highwater scenarios`"),
+        ("start --port 1", "`highwater up`"),
+        ("start broker-1", "`highwater ctl start`"),
+        ("min-isr", "`highwater run min-isr`"),
+        ("folder/a.json --seed 1", "`highwater run folder/a.json`"),
+        ("folder", "`highwater sweep folder`"),
+        ("swep", "'sweep'"),
+    ] {
+        project.highwater(guess).assert(2, &[command]);
+    }
+}
+
+#[test]
+fn a_set_that_a_topic_overrides_gets_a_warning_whose_option_works() {
+    let mut scenario = loses_ten_messages();
+    scenario["topics"][0]["config"] = json!({ "unclean.leader.election.enable": true });
+    let project = Project::with(&[("a.json", scenario)]);
+    let set = "--set unclean.leader.election.enable=false";
+    let option = "--set '/topics/0/config/unclean.leader.election.enable=false'";
+    for command in ["run a.json --seed 1 -q", "sweep a.json --seeds 1..1 -q"] {
+        project.highwater(&format!("{command} {set}")).assert(0, &["has no effect on topic orders", option]);
+    }
+
+    let report = project.highwater(&format!("run a.json --seed 1 --json {set} {option}")).json();
+    assert_eq!(report["options"]["topic orders.unclean.leader.election.enable"], "false");
+    assert_eq!(report.get("warnings"), None);
+}
+
+#[test]
+fn set_acks_reaches_the_producer() {
+    let project = Project::with(&[("a.json", loses_ten_messages())]);
+    let report = project.highwater("run a.json --seed 1 --json --set acks=all").json();
+    assert_eq!((&report["ledger"]["acknowledged"], &report["ledger"]["lost"]), (&json!(10), &json!(0)));
+}
