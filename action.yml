@@ -4,7 +4,7 @@ branding: { icon: activity, color: blue }
 
 inputs:
   scenario:
-    description: Scenario file, relative to the repository's root. For several, put one on each line.
+    description: Scenario file or folder of scenarios, relative to the repository's root. For several, put one on each line.
     default: ""
   command:
     description: >-
@@ -16,9 +16,13 @@ inputs:
     default: ""
   budget:
     description: >-
-      Time limit for starting runs of each scenario (30s, 10m, 2h; default 5m). The step fails if seeds remain.
+      Time for starting runs (30s, 10m, 2h; default 5m). The sweep gets it once for each line of `scenario`.
+      The step fails if seeds remain.
       A command without seeds has no default: with a budget, it is searched until the time is used.
     default: ""
+  fail-on-loss:
+    description: true fails a run that loses an acknowledged message, even if Kafka or the scenario allows the loss
+    default: "false"
   args:
     description: Additional options for `highwater sweep` or `highwater test`
     default: ""
@@ -92,6 +96,7 @@ runs:
         COMMAND: ${{ inputs.command }}
         SEEDS: ${{ inputs.seeds }}
         BUDGET: ${{ inputs.budget }}
+        FAIL_ON_LOSS: ${{ inputs.fail-on-loss }}
         ARGS: ${{ inputs.args }}
         SARIF: ${{ inputs.sarif }}
         JUNIT: ${{ inputs.junit }}
