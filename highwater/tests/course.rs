@@ -39,7 +39,7 @@ fn exercises_fail_without_their_decisive_step() {
     for path in exercises() {
         let name = path.file_stem().expect("the path has a file name").to_string_lossy().into_owned();
         let file = scenario::load(&path).unwrap_or_else(|e| panic!("{e}"));
-        for seed in 1..=3 {
+        for seed in 1..=crate::sweeps::size(1, 3) {
             let (printed, reason) = verdict(&path, file.text.clone(), seed);
             assert_eq!(printed, Verdict::Pass, "{name}, seed {seed}: {reason:?}");
         }

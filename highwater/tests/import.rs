@@ -97,7 +97,7 @@ fn up_starts_the_cluster_of_every_sample() {
     let files = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/import/tests/files");
     assert_eq!(SAMPLES.concat().len(), files.read_dir().unwrap().count(), "a new file needs a sample");
     let folder = folder("import-up");
-    for names in SAMPLES {
+    for names in crate::sweeps::one_in(6, SAMPLES) {
         println!("{names:?}");
         let out = folder.join(format!("{}.json", names[0]));
         let mut import = Command::new(env!("CARGO_BIN_EXE_highwater"));

@@ -40,6 +40,8 @@ mod sheets;
 mod shell;
 mod shrink;
 mod sweep_of_several;
+#[path = "../../sim/tests/sweeps.rs"]
+mod sweeps;
 mod terminal;
 mod test_cluster;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

@@ -24,13 +24,14 @@ fn unwrapped(text: &str) -> String {
 
 #[test]
 fn labs_are_short_and_keep_their_notes() {
+    let entries = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/labs")).unwrap();
+    let mut labs: Vec<_> = entries.map(|entry| entry.unwrap().path()).collect();
+    labs.retain(|path| path.extension().is_some_and(|extension| extension == "json"));
+    labs.sort();
+
     let mut lengths = Vec::new();
-    for entry in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/labs")).unwrap() {
-        let path = entry.unwrap().path();
-        if path.extension().is_none_or(|extension| extension != "json") {
-            continue;
-        }
-        let file = scenario::parse(&path, std::fs::read_to_string(&path).unwrap()).unwrap();
+    for path in crate::sweeps::one_in(8, &labs) {
+        let file = scenario::parse(path, std::fs::read_to_string(path).unwrap()).unwrap();
         let page = printed(&format!("run {} --seed 7", file.name));
         assert!(page.contains("\nPASS  ") && page.lines().all(|line| line.chars().count() <= 80), "{page}");
         for note in file.variant(None).unwrap().steps.iter().filter_map(|step| step.note.as_ref()) {
@@ -38,8 +39,12 @@ fn labs_are_short_and_keep_their_notes() {
         }
         lengths.push(page.lines().count());
     }
-    lengths.sort_unstable();
-    assert!(lengths[lengths.len() / 2] <= 60, "{lengths:?}");
+
+    // The median of a few labs would say nothing.
+    if lengths.len() == labs.len() {
+        lengths.sort_unstable();
+        assert!(lengths[lengths.len() / 2] <= 60, "{lengths:?}");
+    }
 }
 
 #[test]
