@@ -203,3 +203,21 @@ fn a_loss_that_needs_all_replicas_keeps_them() {
     assert_eq!(file["topics"][0]["assignment"], json!([[1, 2, 3]]), "{file:#}");
     assert_eq!(file["cluster"]["brokers"], 3, "{file:#}");
 }
+
+#[test]
+fn a_replica_that_never_returns_does_not_become_one_that_is_checked_too_early() {
+    let scenario = json!({
+        "cluster": { "brokers": 2 },
+        "topics": [{ "name": "orders", "assignment": [[1, 2]] }],
+        "steps": [
+            { "stop": "broker-2" },
+            { "start": "broker-2" },
+            { "names": { "fault": "unknown", "of": ["broker-1"], "at": ["broker-2"] } },
+            { "wait": "15s" },
+            { "expect": { "partition": "orders-0", "isr_size": 2 } },
+        ],
+    });
+    let project = Project::with(&[("f.json", scenario)]);
+    project.highwater("shrink f.json --seed 1 --out small.json").assert(0, &[]);
+    project.highwater("run small.json --seed 1 -q").assert(1, &["cannot resolve the name of broker-1"]);
+}

@@ -10,7 +10,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use reports::{OutageKind, OutageReport, RunReport};
+use reports::{Cause, OutageKind, OutageReport, RunReport};
 use scenario::{Expect, ExpectField, Scenario, Subject, Verb};
 
 use super::goal::Goal;
@@ -24,6 +24,19 @@ pub(super) struct Circumstances {
     exemptions: BTreeSet<String>,
     /// The clients and groups of which a failed expectation speaks, each with its longest outage.
     outages: Vec<(Subject, Option<OutageShape>)>,
+    /// Why the cluster was not in the expected state. `None` if the goal is a finding.
+    unmet: Option<UnmetShape>,
+}
+
+/// The kind and the deciding setting of each link in a chain of causes.
+type ChainShape = Vec<(&'static str, Option<String>)>;
+
+/// The explanation of an unmet expectation, without its times, partitions and processes.
+#[derive(Debug, PartialEq, Eq)]
+struct UnmetShape {
+    chain: ChainShape,
+    /// True if it would have held a moment later. Removing a wait can make any expectation fail in that way.
+    is_early: bool,
 }
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -38,8 +51,7 @@ enum Replicated {
 struct OutageShape {
     kind: OutageKind,
     ended: bool,
-    /// The kind and the deciding setting of each link in its chain of causes.
-    chain: Vec<(&'static str, Option<String>)>,
+    chain: ChainShape,
 }
 
 impl Circumstances {
@@ -67,6 +79,7 @@ impl Circumstances {
             copies: copies(report),
             exemptions: report.violations.iter().filter_map(|finding| finding.reason.clone()).collect(),
             outages: failed.iter().map(outage).collect(),
+            unmet: goal.cause.as_ref().map(|_| unmet(report)),
         })
     }
 
@@ -77,7 +90,11 @@ impl Circumstances {
         let mut exemptions = report.violations.iter().filter_map(|finding| finding.reason.as_ref());
         let has_outages =
             self.outages.iter().all(|(subject, shape)| longest_outage(report, subject) == *shape);
-        has_copies && has_outages && exemptions.all(|reason| self.exemptions.contains(reason))
+        let is_unmet_alike = self.unmet.as_ref().is_none_or(|shape| unmet(report) == *shape);
+        has_copies
+            && has_outages
+            && is_unmet_alike
+            && exemptions.all(|reason| self.exemptions.contains(reason))
     }
 }
 
@@ -104,6 +121,13 @@ fn longest_outage(report: &RunReport, subject: &Subject) -> Option<OutageShape> 
     };
     let longest =
         report.outages.iter().filter(concerns).max_by(|a, b| a.seconds().total_cmp(&b.seconds()))?;
-    let chain = longest.causes().iter().map(|cause| (cause.kind, cause.setting.clone()));
-    Some(OutageShape { kind: longest.kind, ended: longest.ended, chain: chain.collect() })
+    Some(OutageShape { kind: longest.kind, ended: longest.ended, chain: shape(longest.causes()) })
+}
+
+fn unmet(report: &RunReport) -> UnmetShape {
+    UnmetShape { chain: shape(&report.unsettled.causes), is_early: report.unsettled.advice.is_some() }
+}
+
+fn shape(chain: &[Cause]) -> ChainShape {
+    chain.iter().map(|cause| (cause.kind, cause.setting.clone())).collect()
 }
