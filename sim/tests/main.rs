@@ -17,6 +17,7 @@ mod first_positions;
 mod incidents;
 mod intercepts;
 mod judge_of_counts;
+mod judge_of_proofs;
 mod lab_sensitivity;
 mod labs;
 mod large_clusters;
