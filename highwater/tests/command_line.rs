@@ -305,7 +305,7 @@ fn a_failed_run_proves_its_cause_and_keeps_its_verdict_if_the_trials_are_interru
     let steps = r#"{ "kill": "broker-2" }, { "wait": "10m" }, { "expect": { "topic": "t", "isr_size": 2 } }"#;
     let scenario = small("proved", steps);
     let output = stdout(&highwater(&["run", &scenario, "--seed", "1"]));
-    assert!(output.contains("Proved with this seed: it does not happen without step 0"), "{output}");
+    assert!(output.contains("Proved with this seed: the expectation holds without step 0"), "{output}");
 
     // The disks are written between the run and its trials.
     let dir = tempfile::tempdir().unwrap();

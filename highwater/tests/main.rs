@@ -13,6 +13,7 @@ mod course;
 mod descriptors;
 mod docs;
 mod environments;
+mod experiments;
 mod fail_on_loss;
 mod files_and_output;
 mod film;

@@ -1,4 +1,4 @@
-//! Why something happened: the chain that rules have found, and the faults that experiments have proved.
+//! Why something happened: the chain of causes that rules have found.
 
 /// A link in the chain of causes.
 #[derive(Clone, Debug, PartialEq, Default)]
@@ -13,7 +13,7 @@ pub struct Cause {
     pub step: Option<CausingStep>,
     /// The setting that decides it, as `name=value`.
     pub setting: Option<String>,
-    /// True for a step that is in a [`Proof`]. Any other step is only a likely cause.
+    /// True for a step that is in a [`Proof`](crate::Proof). Any other step is only a likely cause.
     pub is_proved: bool,
 }
 
@@ -28,6 +28,12 @@ impl Cause {
     /// Returns true if a chain may end with this cause.
     pub fn is_root(&self) -> bool {
         self.step.is_some() || self.setting.is_some()
+    }
+
+    /// Returns true if both causes are one step. The parts of a roll share their label, and often their time.
+    pub fn is_same_step(&self, other: &Cause) -> bool {
+        self.text == other.text
+            && self.step.as_ref().zip(other.step.as_ref()).is_some_and(|(a, b)| a.is_at(b))
     }
 
     /// Returns true if two causes differ only in their figures, partitions and processes.
@@ -48,44 +54,12 @@ pub struct CausingStep {
     pub at_seconds: f64,
 }
 
-/// What running the same seed without some of its faults has shown about a symptom. Without one, a cause is only likely.
-#[derive(Clone, Debug, PartialEq, Default)]
-pub struct Proof {
-    /// A smallest set of steps without which the symptom did not occur, in the order of their times. Empty if it also
-    /// occurred without any fault.
-    pub faults: Vec<Cause>,
-    /// The part of an outage in which its client waited without these faults too.
-    pub remaining_seconds: f64,
-    /// True if the experiments had to omit later faults too, because these may cause the same finding again.
-    pub excludes_later: bool,
-    /// The actual value of an expectation that also fails without any fault, if it differs from that of the run.
-    pub found_instead: Option<String>,
-}
+impl CausingStep {
+    /// The seconds by which two conversions of one instant can differ.
+    pub const ROUNDING: f64 = 1e-6;
 
-impl Proof {
-    /// Returns the result of the experiments as a sentence.
-    pub fn sentence(&self) -> String {
-        let faults: Vec<String> = self.faults.iter().map(crate::outage::describe).collect();
-        match faults.as_slice() {
-            [] => match &self.found_instead {
-                Some(found) => format!("With this seed and no fault, it is unmet in another way: {found}"),
-                None => "With this seed, it happens without any fault.".to_owned(),
-            },
-            [fault] => self.sentence_without(fault),
-            _ => self
-                .sentence_without(&format!("all of these, each of which is enough: {}", faults.join("; "))),
-        }
-    }
-
-    pub(crate) fn sentence_without(&self, faults: &str) -> String {
-        match self.remaining_seconds {
-            _ if self.excludes_later => {
-                format!("Proved with this seed, later faults aside: it does not happen without {faults}")
-            }
-            ..0.05 => format!("Proved with this seed: it does not happen without {faults}"),
-            seconds => {
-                format!("Proved with this seed: only a wait of {seconds:.1} s remains without {faults}")
-            }
-        }
+    /// Returns true if both have the same label and time.
+    pub fn is_at(&self, other: &CausingStep) -> bool {
+        self.label == other.label && (self.at_seconds - other.at_seconds).abs() < CausingStep::ROUNDING
     }
 }

@@ -21,6 +21,7 @@ mod mirror;
 pub mod outage;
 pub mod plain;
 mod program;
+pub mod proof;
 mod related;
 pub mod sarif;
 pub mod scope;
@@ -32,12 +33,13 @@ mod verb;
 use std::collections::BTreeMap;
 
 pub use answer::{Answer, ReplicaPhase, Ribbon, RibbonRow};
-pub use cause::{Cause, CausingStep, Proof};
+pub use cause::{Cause, CausingStep};
 pub use mirror::{CopyCounts, FailoverReads, FailoverReport, GroupFailover, MirrorReport};
 pub use outage::{OutageKind, OutagePhase, OutageReport};
 pub use program::{
     Crash, DeliveryReport, FinalState, InputOutcome, Outcomes, PlaceRole, ProgramReport, ProgramWarning,
 };
+pub use proof::{Proof, Unproved};
 pub use unsettled::Unsettled;
 pub use verb::VerbKind;
 
@@ -127,6 +129,8 @@ pub struct RunReport {
     pub unsettled: Unsettled,
     /// The cause of an unmet expectation, or of a cluster that did not recover.
     pub proof: Option<Proof>,
+    /// The reason why a finding, an outage or the verdict has no proof, or an incomplete one.
+    pub unproved: Option<Unproved>,
     /// Virtual duration of the run.
     pub virtual_seconds: f64,
     /// Wall-clock duration of the run.

@@ -68,10 +68,11 @@ pub(crate) fn grouped(report: &RunReport) -> Vec<Related<'_>> {
     groups
 }
 
-fn has_same_cause(one: &ViolationReport, other: &ViolationReport) -> bool {
-    let proofs = one.proof.as_ref().zip(other.proof.as_ref());
+fn has_same_cause<'a>(one: &'a ViolationReport, other: &'a ViolationReport) -> bool {
+    // The group gets the proof of its first finding, which must hold for all.
+    let faults = |finding: &'a ViolationReport| finding.proof.as_ref().map(|proof| &proof.faults);
     (&one.name, one.guaranteed, &one.reason) == (&other.name, other.guaranteed, &other.reason)
-        && proofs.is_none_or(|(a, b)| a.faults == b.faults)
+        && faults(one) == faults(other)
 }
 
 #[cfg(test)]

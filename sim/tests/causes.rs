@@ -194,8 +194,8 @@ fn a_chain_follows_the_proof_of_the_report_and_not_its_own_rules() {
     let outcome = runner::run(&scenario, &RunOptions { film: true, ..RunOptions::of_seed(1) }).unwrap();
     let told = |proved: Option<&str>| {
         let proof = proved.map(|text| {
-            let faults = outcome.steps.steps.iter().map(|it| it.cause.clone()).filter(|it| it.text == text);
-            reports::Proof { faults: faults.collect(), ..Default::default() }
+            let fault = outcome.steps.steps.iter().map(|it| it.cause.clone()).find(|it| it.text == text);
+            crate::proofs::proof_of(fault)
         });
         let mut report = outcome.report.clone();
         report.violations.iter_mut().for_each(|it| it.proof.clone_from(&proof));
@@ -258,7 +258,8 @@ fn blame_on(index: usize, report: &RunReport, story: &Story) -> Vec<String> {
         // The verdict lists the faults that had no effect as `pause in step 4`.
         regex::Regex::new(r"\sin\s+step\s").unwrap().replace_all(&terminal, " ").into_owned(),
         json!([json["outages"], json["violations"]]).to_string(),
-        format!("{:?}", report.outages),
+        // A proof also lists the steps that it has tried in vain. The JSON has those that it blames.
+        format!("{:?}", Vec::from_iter(report.outages.iter().map(|it| (&it.phases, &it.remedy)))),
     ];
     let mut blame: Vec<String> =
         texts.iter().filter_map(|it| Some(pattern.find(it)?.as_str().to_owned())).collect();

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use reports::{Proof, RunReport, Verdict};
+use reports::proof::{ExperimentReport, ProofStep, ProofStepKind, Seen};
+use reports::{Cause, Proof, RunReport, Unproved, Verdict};
 use scenario::{Scenario, Verb};
-use search::Effort;
+use search::{Effort, ExperimentRequest};
 use serde_json::{Value, json};
 use sim::runner::experiment::{Experiment, Timing};
 use sim::runner::handle::Handle;
@@ -17,14 +18,22 @@ fn run(scenario: &Scenario) -> Outcome {
 }
 
 fn investigated(changes: Value) -> RunReport {
+    investigated_with(Effort::Causes, changes)
+}
+
+fn investigated_with(effort: Effort, changes: Value) -> RunReport {
     let scenario = load(changes);
     let mut outcome = run(&scenario);
-    search::investigate(&scenario, &RunOptions::of_seed(1), &mut outcome, Effort::Causes).unwrap();
+    search::investigate(&scenario, &RunOptions::of_seed(1), &mut outcome, effort).unwrap();
     outcome.report
 }
 
 fn faults(proof: &Option<Proof>) -> Vec<&str> {
     proof.as_ref().expect("there is a proof").faults.iter().map(|fault| fault.text.as_str()).collect()
+}
+
+fn sentence(proof: &Option<Proof>) -> String {
+    proof.as_ref().expect("there is a proof").sentence()
 }
 
 fn without(scenario: &Scenario, original: &Outcome, omitted: usize) -> RunReport {
@@ -72,22 +81,22 @@ fn a_fault_before_a_roll_is_not_blamed_for_it() {
 }
 
 #[test]
-fn later_steps_keep_their_times_and_nodes() {
+fn later_steps_keep_their_times_and_select_their_roles_anew() {
     let scenario = load(json!({ "steps": [
         { "kill": { "leader_of": "orders-0" }, "as": "old" },
         { "expect": { "partition": "orders-0", "leader": 2 }, "within": "60s" },
-        { "pause": { "leader_of": "orders-0" } },
         { "start": "old" },
-        { "resume": "broker-2" },
+        { "pause": { "leader_of": "orders-0" }, "as": "new" },
+        { "resume": "new" },
     ] }));
     let original = run(&scenario);
     assert!(matches!(original.steps.steps[0].step.verb, Verb::Kill(_)));
-    let pause = |report: &RunReport| {
-        let entry = report.timeline.iter().find(|entry| entry.text.starts_with("pause ")).unwrap();
-        (entry.at_seconds, entry.text.clone())
-    };
+
     let trial = without(&scenario, &original, 0);
-    assert_eq!(pause(&trial), pause(&original.report));
+    let (paused, resumed) = (&trial.steps[3], &trial.steps[4]);
+    assert_eq!(paused.at_seconds, original.report.steps[3].at_seconds);
+    assert_eq!(original.report.steps[3].detail, "broker-2");
+    assert_eq!([&paused.detail, &resumed.detail], ["broker-1"; 2]);
     assert_eq!((trial.verdict, trial.partitions[0].leader), (Verdict::Pass, Some(1)));
 }
 
@@ -97,6 +106,7 @@ fn two_faults_that_are_each_enough_are_both_named() {
         { "wait": "1s" }, { "pause": "broker-1" }, { "pause": "broker-2" }, { "wait": "5s" }, { "resume": "brokers" },
     ] }));
     assert_eq!(faults(&report.outages[0].proof), ["pause broker-1", "pause broker-2"]);
+    assert!(sentence(&report.outages[0].proof).contains("each of which is enough"));
 }
 
 #[test]
@@ -109,7 +119,7 @@ fn a_loss_is_not_put_down_to_the_nearest_fault() {
         { "power_off": "broker-3" }, { "start": "broker-2" }, { "wait": "30s" },
     ] }));
     let loss = report.violations.iter().find(|finding| finding.name == "lost-write").unwrap();
-    assert_eq!(faults(&loss.proof), ["kill broker-1"]);
+    assert_eq!(faults(&loss.proof), ["kill broker-2", "kill broker-1"]);
 }
 
 #[test]
@@ -150,7 +160,7 @@ fn an_interruption_keeps_the_verdict_and_leaves_the_cause_likely() {
     handle.stop();
     let options = RunOptions { handle: Some(handle), ..RunOptions::of_seed(1) };
     search::investigate(&scenario, &options, &mut outcome, Effort::Unlimited).unwrap();
-    assert_eq!(outcome.report, before);
+    assert_eq!(outcome.report, RunReport { unproved: Some(Unproved::Interrupted), ..before.clone() });
     assert!(reports::terminal::render(&before).contains("likely because of step 1"));
     assert_eq!(reports::json::document(&before)["outages"][0]["proof"]["certainty"], "likely");
 }
@@ -196,7 +206,7 @@ fn times(proof: &Option<Proof>) -> Vec<f64> {
 }
 
 #[test]
-fn a_finding_is_put_down_to_the_first_of_two_equal_faults() {
+fn a_finding_of_two_equal_faults_is_put_down_to_both_or_limited_to_the_first() {
     let lost_response =
         json!([{ "intercept": { "api": "Produce", "do": "drop_response" } }, { "wait": "20s" }]);
     let power_loss =
@@ -208,8 +218,8 @@ fn a_finding_is_put_down_to_the_first_of_two_equal_faults() {
             "steps": [{ "wait": "2s" }, { "repeat": { "times": 2, "steps": steps } }],
         }));
         let proof = &report.violations.iter().find(|finding| finding.name == name).unwrap().proof;
-        assert_eq!(times(proof), [2.0], "{name}");
-        assert!(proof.as_ref().unwrap().sentence().contains("later faults aside"), "{name}");
+        let is_limited = sentence(proof).contains("later faults aside");
+        assert_eq!(times(proof), if is_limited { &[2.0][..] } else { &[2.0, 22.0] }, "{name}");
     }
 }
 
@@ -233,10 +243,224 @@ fn an_expectation_that_needs_one_fault_is_spoilt_by_another() {
 }
 
 #[test]
-fn a_new_setting_is_blamed_and_not_the_stop_before_it() {
+fn a_new_setting_is_blamed_before_the_stop_that_it_needs() {
     let report = investigated(json!({ "topics": [{ "name": "orders", "assignment": [[1]] }], "steps": [
         { "wait": "2s" }, { "roll": "broker-1", "config": { "message.max.bytes": 50 } }, { "wait": "5s" },
     ] }));
     let refusal = report.outages.iter().find(|outage| outage.unsuccessful() > 0).unwrap();
-    assert_eq!(faults(&refusal.proof), ["start broker-1"]);
+    let text = sentence(&refusal.proof);
+    assert!(text.contains("without the changes of step 1 at "), "{text}");
+    assert_eq!(faults(&refusal.proof), ["stop broker-1", "start broker-1"]);
+}
+
+#[test]
+fn one_of_three_voters_is_not_called_enough() {
+    let report = investigated(json!({ "cluster": { "controllers": 3 }, "steps": [
+        { "kill": "controller-101" }, { "kill": "controller-102" }, { "kill": "controller-103" }, { "wait": "5s" },
+        { "expect": { "quorum": true, "leader": { "not": "none" } } },
+    ] }));
+    let text = sentence(&report.proof);
+    assert_eq!(faults(&report.proof).len(), 2, "{text}");
+    assert!(text.contains("the expectation holds if all of these are left out: step "), "{text}");
+}
+
+#[test]
+fn a_proof_leads_with_the_removal_of_a_throttle_and_names_the_move_as_its_condition() {
+    let tool = |name: &str, rest: &str| format!("{name} --bootstrap-server broker-1:9092 {rest}");
+    let plan =
+        json!({ "version": 1, "partitions": [{ "topic": "archive", "partition": 0, "replicas": [3, 4] }] });
+    let throttles = "leader.replication.throttled.replicas,follower.replication.throttled.replicas";
+    let scenario = load(json!({
+        "cluster": { "brokers": 4, "host": { "bandwidth": "1MiB/s" } },
+        "topics": [{ "name": "archive", "assignment": [[1, 2]] }, { "name": "orders", "assignment": [[1, 2, 3]] }],
+        "clients": {
+            "filler": { "producer": { "topic": "archive", "rate": "8/s", "size": "50KiB", "count": 200 } },
+            "shop": { "producer": { "rate": "20/s", "size": "10KiB", "start": "later" } },
+        },
+        "steps": [
+            { "wait": "28s" }, { "start": "shop" },
+            { "command": tool("kafka-reassign-partitions", "--reassignment-json-file m --execute --throttle 100000"),
+                "files": { "m": plan.to_string() } },
+            { "wait": "10s" },
+            { "command": tool("kafka-configs", &format!("--alter --topic archive --delete-config {throttles}")) },
+            { "wait": "25s" },
+        ],
+    }));
+    let mut outcome = run(&scenario);
+    search::investigate(&scenario, &RunOptions::of_seed(1), &mut outcome, Effort::Remedies).unwrap();
+
+    let worst = reports::outage::grouped(&outcome.report.outages)[0][0];
+    let text = sentence(&worst.proof);
+    let (lead, condition) = text.split_once("also needs").expect(&text);
+    assert!(lead.contains("without step 4 at") && condition.starts_with(" step 2 at"), "{text}");
+    assert_eq!(worst.root().unwrap().step.as_ref().unwrap().index, 4);
+}
+
+#[test]
+fn wipes_that_replace_each_other_are_named_beside_the_power_loss() {
+    let all = ["controller-101", "controller-102", "controller-103"];
+    let report = investigated(json!({ "cluster": { "controllers": 3 }, "steps": [
+        { "wait": "2s" }, { "power_off": all }, { "wipe": all[0] }, { "wipe": all[1] }, { "wipe": all[2] },
+        { "wait": "2s" }, { "start": all }, { "wait": "20s" },
+    ] }));
+    let worst = reports::outage::grouped(&report.outages)[0][0];
+    let text = sentence(&worst.proof);
+    let (_, conditions) = text.split_once("needs at least one of these: ").expect(&text);
+    let (wipes, earlier) = conditions.split_once("also needs").expect(&text);
+    assert!(wipes.contains("wipe controller-") && earlier.contains("power off"), "{text}");
+    assert!(worst.root().unwrap().text.starts_with("wipe "));
+}
+
+#[test]
+fn a_name_that_a_restarted_follower_cannot_resolve_is_named_beside_the_restart() {
+    let report = investigated(json!({ "steps": [
+        { "wait": "1s" }, { "names": { "fault": "unknown", "of": ["broker-1"], "at": ["broker-2"] } },
+        { "stop": "broker-2" }, { "start": "broker-2" },
+        { "expect": { "topic": "orders", "isr_size": 2 }, "within": "15s" },
+    ] }));
+    let text = sentence(&report.proof);
+    assert!(text.contains("holds without step 2 at") && text.contains("also needs step 1 at"), "{text}");
+}
+
+#[test]
+fn kills_that_each_restart_a_recovery_are_all_named() {
+    let report = investigated(json!({
+        "cluster": { "host": { "recovery": "1KiB/s" } },
+        "steps": [{ "wait": "20s" }, { "kill": "broker-2" },
+            { "repeat": { "times": 2, "steps": [{ "start": "broker-2" }, { "wait": "2s" }, { "kill": "broker-2" }] } },
+            { "start": "broker-2" }, { "wait": "10s" }, { "expect": { "topic": "orders", "isr_size": 2 } }],
+    }));
+    assert_eq!(times(&report.proof), [20.0, 22.0, 24.0]);
+}
+
+#[test]
+fn a_loss_that_a_later_kill_of_the_leader_repeats_is_not_put_down_to_the_first_alone() {
+    let (leader, follower) = (json!({ "leader_of": "orders-0" }), json!({ "follower_of": "orders-0" }));
+    let episode = |seconds: &str| {
+        [
+            json!({ "cut": { "between": [[leader], [follower]] } }),
+            json!({ "wait": seconds }),
+            json!({ "kill": leader }),
+            json!({ "heal": "all" }),
+            json!({ "wait": "11s" }),
+            json!({ "start": "brokers" }),
+            json!({ "wait": "4s" }),
+        ]
+    };
+    let steps = [&[json!({ "wait": "1s" })][..], &episode("1s"), &episode("4s")].concat();
+    let config = json!({ "acks": "1", "enable.idempotence": false });
+    let report =
+        investigated(json!({ "clients": { "shop": { "producer": { "config": config } } }, "steps": steps }));
+
+    let loss = report.violations.iter().find(|finding| finding.name == "lost-write").unwrap();
+    let text = sentence(&loss.proof);
+    assert_eq!(loss.count, 25, "five messages a second, for 1 s and 4 s");
+    assert!(text.contains("later faults aside") && text.contains("still happens 20 times"), "{text}");
+}
+
+#[test]
+fn an_expected_loss_that_does_not_occur_is_not_said_to_happen() {
+    let steps =
+        json!([{ "kill": "broker-2" }, { "wait": "1s" }, { "expect": { "client": "shop", "lost": 1 } }]);
+    let report = investigated(json!({ "steps": steps }));
+    assert_eq!(sentence(&report.proof), "With this seed, the expectation is also unmet without any fault.");
+}
+
+#[test]
+fn a_start_that_sets_off_an_outage_is_named() {
+    let report = investigated_with(
+        Effort::Unlimited,
+        json!({
+            "cluster": { "host": { "bandwidth": "200KiB/s" } },
+            "clients": { "bulk": { "producer": { "topic": "orders", "rate": "10/s", "size": "50KiB", "count": 50, "start": "later" } } },
+            "steps": [{ "wait": "2s" }, { "start": "bulk" }, { "wait": "30s" }],
+        }),
+    );
+    let outage = report.outages.iter().find(|outage| outage.client == "shop").unwrap();
+    assert_eq!(faults(&outage.proof), ["start bulk"]);
+}
+
+#[test]
+fn a_report_says_why_it_has_no_experiment() {
+    let chaos = json!({ "chaos": { "for": "15s", "every": "1s..2s", "faults": { "kill": 1 } } });
+    let report = investigated(json!({ "steps": [chaos] }));
+    assert!(!report.outages.is_empty());
+    assert_eq!(reports::json::document(&report)["unproved"]["reason"], "chaos");
+    assert!(reports::terminal::render(&report).contains("No experiment was made, because chaos"));
+}
+
+#[test]
+fn steps_are_named_with_their_rounds_and_parts() {
+    let restart = json!([{ "kill": "broker-2" }, { "start": "broker-2" }]);
+    let steps =
+        json!([{ "repeat": { "times": 2, "steps": restart } }, { "wait": "1s" }, { "roll": "brokers" }]);
+    let log = run(&load(json!({ "steps": steps }))).steps;
+    let omitted = |word: &str| {
+        let request = ExperimentRequest { without: vec![word.to_owned()], other_latencies: None };
+        request.experiment(log.clone()).map(|experiment| experiment.omitted).ok()
+    };
+    for (word, indexes) in
+        [("0", &[0, 1, 2, 3][..]), ("0.0", &[0, 2]), ("0.1#2", &[3]), ("2/3", &[6]), ("0.0#2..2", &[2, 4, 6])]
+    {
+        assert_eq!(omitted(word).as_deref(), Some(indexes), "{word}");
+    }
+    for word in ["1", "3", "", "0.", "2..0", "2/9", "kill"] {
+        assert_eq!(omitted(word), None, "{word}");
+    }
+}
+
+#[test]
+fn a_sentence_claims_no_more_than_its_experiments() {
+    let told = |experiments: &[ExperimentReport]| {
+        let step = |index: usize| {
+            let cause = Cause { text: ["a", "b", "c"][index].to_owned(), ..Cause::default() };
+            (index, ProofStep { name: index.to_string(), cause, kind: ProofStepKind::Fault })
+        };
+        let proof = Proof {
+            steps: (0..3).map(step).collect(),
+            experiments: experiments.to_vec(),
+            ..Proof::default()
+        };
+        proof
+            .concluded()
+            .map(|proof| proof.sentence().replace("Proved with this seed: it does not happen ", ""))
+    };
+    let gone = |without: &[usize]| experiment(without, Seen::Gone);
+    let stays = |without: &[usize]| experiment(without, Seen::Outage(9.0));
+
+    assert_eq!(told(&[stays(&[0]), gone(&[0, 1, 2])]), None);
+    assert_eq!(told(&[gone(&[1])]).unwrap(), "without b. Experiments did not rule out 2 other faults.");
+    assert_eq!(told(&[gone(&[0]), gone(&[2]), stays(&[1])]).unwrap(), "without c. It also needs a");
+
+    let mut pair = vec![gone(&[0, 1]), stays(&[0]), stays(&[1]), stays(&[2]), stays(&[0, 2])];
+    assert_eq!(told(&pair).unwrap(), "if all of these are left out: a; b");
+    pair.push(stays(&[1, 2]));
+    assert_eq!(told(&pair).unwrap(), "if all of these are left out, each of which is enough: a; b");
+
+    let race = ExperimentReport { other_latencies: Some((2, 1)), ..stays(&[2]) };
+    assert_eq!(
+        told(&[gone(&[2]), race, gone(&[0]), stays(&[1])]).unwrap(),
+        "without a. By chance, and not with other latencies, it depends on c"
+    );
+}
+
+/// Returns the proof of one experiment that has prevented a symptom by leaving out this fault, or that of no fault.
+pub fn proof_of(fault: Option<Cause>) -> Proof {
+    let mut proof = Proof::default();
+    if let Some(cause) = fault {
+        proof.steps.insert(0, ProofStep { name: "0".to_owned(), cause, kind: ProofStepKind::Fault });
+        proof.experiments.push(experiment(&[0], Seen::Gone));
+    }
+    proof.concluded().unwrap()
+}
+
+fn experiment(without: &[usize], seen: Seen) -> ExperimentReport {
+    let without = without.iter().copied().collect();
+    ExperimentReport {
+        without,
+        omits_later_faults: false,
+        other_latencies: None,
+        seen,
+        arguments: String::new(),
+    }
 }

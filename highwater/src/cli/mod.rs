@@ -14,6 +14,7 @@ mod ci;
 mod cluster_files;
 mod compare;
 mod ctl;
+mod experiment;
 mod explore;
 mod file_kind;
 mod files;

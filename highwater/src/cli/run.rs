@@ -7,11 +7,12 @@ use std::sync::Arc;
 use ::apache::release::Release;
 use clap::Args;
 use reports::terminal::Verbosity;
-use reports::{Answer, RunReport, Verdict};
+use reports::{Answer, RunReport, Unproved, Verdict};
 
 use super::apache::{self, KafkaArgs};
 use super::changes::Changes;
 use super::ci::CiArgs;
+use super::experiment::ExperimentArgs;
 use super::live::{self, LiveArgs};
 use super::verbosity::VerbosityArgs;
 use super::write::{self, Readers};
@@ -86,6 +87,8 @@ pub struct RunArgs {
     #[arg(long)]
     pub verify_remedy: bool,
     #[command(flatten)]
+    experiment: ExperimentArgs,
+    #[command(flatten)]
     pub kafka: KafkaArgs,
     /// Write the logs of Apache Kafka's nodes to this directory, with the times of the report
     #[arg(long, value_name = "DIR", requires = "KafkaArgs")]
@@ -115,7 +118,7 @@ pub fn run(args: &RunArgs) -> u8 {
         &overrides,
         args.variant.as_deref(),
         seed,
-        &(record::build() + &args.kafka.arguments()),
+        &(record::build() + &args.kafka.arguments() + &args.experiment.arguments()),
     );
     if let Err(error) = check_output_paths(args, &mark) {
         return refuse(&error);
@@ -147,10 +150,18 @@ pub fn run(args: &RunArgs) -> u8 {
     let handle = Arc::new(Handle::default());
     if args.live.live {
         return match live::run(args, &scenario, seed, reproduce(args, &scenario, seed), &handle) {
-            Ok(report) => publish_report(args, &file.path, &report, None),
+            Ok(mut report) => {
+                report.unproved = report.has_symptom().then_some(Unproved::RealNodes);
+                publish_report(args, &file.path, &report, None)
+            }
             Err(error) => refuse(&format!("error: {error}")),
         };
     }
+    let experiment = match args.experiment.prepare(&scenario, seed, &handle, args.json) {
+        Ok(experiment) => experiment,
+        Err((super::INTERRUPTED, _)) => return super::INTERRUPTED,
+        Err((_, error)) => return refuse(&error),
+    };
     // The metadata log has the keys that are derived from SCRAM passwords.
     if let Some(dir) = &args.keep_disks
         && let Err(error) = write::directory(dir, Readers::of_run(&file.text, &overrides))
@@ -159,6 +170,7 @@ pub fn run(args: &RunArgs) -> u8 {
     }
     let options = RunOptions {
         seed,
+        experiment,
         keep_disks: args.keep_disks.clone(),
         trace: args.trace.is_some() || args.check_determinism,
         // A second run for the answer would take as long as this one.
@@ -226,8 +238,12 @@ fn effort(args: &RunArgs) -> Effort {
 
 /// Runs the seed again, and changes the verdict if the two runs differ.
 fn check_determinism(scenario: &Scenario, options: &RunOptions, first: &mut Outcome) -> Result<(), RunError> {
-    let again =
-        RunOptions { trace: true, handle: options.handle.clone(), ..RunOptions::of_seed(options.seed) };
+    let again = RunOptions {
+        trace: true,
+        handle: options.handle.clone(),
+        experiment: options.experiment.clone(),
+        ..RunOptions::of_seed(options.seed)
+    };
     let second = runner::run(scenario, &again)?;
     if second.report.verdict == Verdict::Interrupted {
         (first.report.verdict, first.report.reason) = (Verdict::Interrupted, None);
@@ -267,6 +283,7 @@ fn reproduce(args: &RunArgs, scenario: &Scenario, seed: u64) -> String {
         line.push_str(" --live");
     }
     line += &args.kafka.arguments();
+    line += &args.experiment.arguments();
     line
 }
 

@@ -5,6 +5,7 @@
 
 mod mirror;
 mod outage;
+mod proof;
 mod scope;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,7 +44,9 @@ struct Document<'a> {
     #[serde(flatten)]
     unsettled: outage::Unsettled<'a>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    proof: Option<outage::Proof<'a>>,
+    proof: Option<proof::Proof<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unproved: Option<proof::Unproved>,
     virtual_seconds: f64,
     wall_seconds: f64,
     events: u64,
@@ -119,7 +122,7 @@ struct Violation<'a> {
     explanation: &'a str,
     count: u64,
     events: Option<Vec<KeyEvent<'a>>>,
-    proof: outage::Proof<'a>,
+    proof: proof::Proof<'a>,
     remedy: Option<Remedy<'a>>,
 }
 
@@ -259,7 +262,8 @@ impl<'a> Document<'a> {
             why: report.reason.as_deref(),
             unsettled: outage::unsettled(&report.unsettled),
             proof: matches!(report.verdict, crate::Verdict::Expectation | crate::Verdict::Liveness)
-                .then(|| outage::proof(report.proof.as_ref())),
+                .then(|| proof::proof(report.proof.as_ref())),
+            unproved: report.unproved.map(proof::unproved),
             virtual_seconds: round(report.virtual_seconds, 3),
             wall_seconds: round(report.wall_seconds, 4),
             events: report.events,
@@ -356,7 +360,7 @@ fn violation(violation: &ViolationReport) -> Violation<'_> {
         subject: &violation.subject,
         cluster: violation.cluster.as_deref(),
         explanation: &violation.explanation,
-        proof: outage::proof(violation.proof.as_ref()),
+        proof: proof::proof(violation.proof.as_ref()),
         count: violation.count,
         events,
         remedy: remedy.map(|r| Remedy { text: &r.text, settings: &r.settings, helps: r.helps }),

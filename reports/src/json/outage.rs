@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 
+use super::proof::{Proof, proof};
 use super::{Remedy, round};
 use crate::outage::{self, OutagePhase, OutageReport};
 
@@ -40,7 +41,7 @@ struct Phase<'a> {
 }
 
 #[derive(Serialize)]
-struct Cause<'a> {
+pub(super) struct Cause<'a> {
     kind: &'static str,
     text: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -56,22 +57,6 @@ struct Step<'a> {
     index: usize,
     label: &'a str,
     at_seconds: f64,
-}
-
-/// See [`crate::Proof`].
-#[derive(Serialize)]
-pub(super) struct Proof<'a> {
-    certainty: &'static str,
-    faults: Vec<Cause<'a>>,
-    text: Option<String>,
-}
-
-pub(super) fn proof(proof: Option<&crate::Proof>) -> Proof<'_> {
-    Proof {
-        certainty: if proof.is_some() { "proved" } else { "likely" },
-        faults: proof.iter().flat_map(|proof| &proof.faults).map(cause).collect(),
-        text: proof.map(crate::Proof::sentence),
-    }
 }
 
 /// See [`crate::Unsettled`].
@@ -136,7 +121,7 @@ fn phase(phase: &OutagePhase) -> Phase<'_> {
     }
 }
 
-fn cause(cause: &crate::Cause) -> Cause<'_> {
+pub(super) fn cause(cause: &crate::Cause) -> Cause<'_> {
     let step = cause.step.as_ref();
     Cause {
         kind: cause.kind,

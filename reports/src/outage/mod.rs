@@ -99,6 +99,16 @@ impl OutageReport {
         is_partial.then_some(main.total_seconds)
     }
 
+    /// Returns the one cause to name: the last fault that is proved necessary, or else the end of the chain.
+    pub fn root(&self) -> Option<&Cause> {
+        let end = self.causes().last();
+        let last_steps = self.proof.as_ref().map(Proof::last_steps).unwrap_or_default();
+        match end {
+            Some(end) if last_steps.iter().any(|step| step.is_same_step(end)) => Some(end),
+            _ => last_steps.last().copied().or(end),
+        }
+    }
+
     /// Returns true if the phases whose causes end at a step or a setting cover at least half of the outage.
     pub fn is_explained(&self) -> bool {
         let seconds = |explained: bool| -> f64 {

@@ -144,9 +144,7 @@ pub fn clauses(causes: &[Cause]) -> impl Iterator<Item = String> {
 
 /// Returns the sentence about the experiments that follows the chain of an outage.
 pub fn proof(outage: &OutageReport) -> Option<String> {
-    let proof = outage.proof.as_ref()?;
-    let is_in_chain = proof.faults.len() == 1 && !outage.causes().is_empty();
-    Some(if is_in_chain { proof.sentence_without("that step.") } else { proof.sentence() })
+    Some(outage.proof.as_ref()?.sentence_after(outage.causes()))
 }
 
 /// Describes a chain of causes in one sentence, without a full stop.

@@ -1,6 +1,6 @@
 //! The default report of a run: its steps and changes, each finding once, the answer and the verdict.
 
-use super::{Page, answer, changes, found, header, mirror, outages, programs, rates, verdict};
+use super::{Page, answer, changes, found, header, mirror, outages, programs, proofs, rates, verdict};
 use crate::{Answer, RunReport, Tone, Verdict, condense};
 
 /// Optional sections are added while the report, with the line of its seed, stays within this many lines.
@@ -57,6 +57,7 @@ fn render_sections(report: &RunReport, answer: Option<&Answer>, width: usize, se
     if !sections.outages {
         outages::cause_of_worst(&mut page, &report.outages);
     }
+    proofs::why_unproved(&mut page, report);
     verdict::command(&mut page, report);
     page
 }

@@ -3,7 +3,7 @@
 
 use std::fmt::Write;
 
-use super::{BAD, BOLD, DIM, GOOD, Page, Style, wrap_lines, wrapped};
+use super::{BAD, BOLD, DIM, GOOD, Page, Style, proofs, wrap_lines, wrapped};
 use crate::condense;
 use crate::plain::{self, sanitize};
 use crate::related::{self, Related};
@@ -58,8 +58,10 @@ fn explain(page: &mut Page, report: &RunReport, group: &Related<'_>) {
     let same_event =
         all.iter().filter(|it| it.subject == first.subject && std::ptr::eq(it.primary(all), first));
     let mut same_event = [first].into_iter().chain(same_event);
-    let proof = first.proof.as_ref().map_or(UNPROVED.to_owned(), crate::Proof::sentence);
-    wrapped(page, "  ", "    ", &proof, Style::new());
+    match &first.proof {
+        Some(proof) => proofs::proof(page, proof, &[]),
+        None => wrapped(page, "  ", "    ", UNPROVED, Style::new()),
+    }
     if let Some(remedy) = same_event.find_map(|it| it.analysis.as_ref()?.remedy.as_ref()) {
         render_remedy(page, remedy);
     }
@@ -97,7 +99,7 @@ fn findings(page: &mut Page, violations: &[ViolationReport]) {
             wrapped(page, "  ", "  ", &format!("Why this is allowed: {evidence}"), Style::new());
         }
         if let Some(proof) = &v.proof {
-            wrapped(page, "  ", "    ", &proof.sentence(), Style::new());
+            proofs::proof(page, proof, &[]);
         }
         let Some(analysis) = &v.analysis else { continue };
         let mut explanations = above.iter().filter_map(|v| v.analysis.as_ref());

@@ -23,6 +23,7 @@ mod found;
 mod gaps;
 mod mirror;
 mod outages;
+mod proofs;
 mod tidy;
 mod verdict;
 
@@ -110,12 +111,14 @@ fn verbose(report: &RunReport, answer: Option<&Answer>, width: usize) -> Page {
     programs(&mut page, report);
     found::violations(&mut page, report);
     outages::worst(&mut page, &report.outages, crate::outage::MAX_SHOWN);
+    proofs::experiments(&mut page, report);
     answer::ribbon_of_run(&mut page, report, answer);
     if let Some(answer) = answer {
         answer::answer(&mut page, answer);
     }
     verdict::verdict(&mut page, report, report.reason.as_deref());
     outages::conclude(&mut page, &report.outages);
+    proofs::why_unproved(&mut page, report);
     verdict::speed_and_digest(&mut page, report);
     verdict::command(&mut page, report);
     page

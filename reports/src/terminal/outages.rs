@@ -35,8 +35,8 @@ fn block(page: &mut Page, group: &[&OutageReport]) {
         if worst.unsuccessful() > 0 { CAUTION.bold() } else { BOLD },
     );
     why(page, &share(worst), worst.causes());
-    if let Some(proof) = outage::proof(worst) {
-        wrapped(page, "  ", "    ", &proof, Style::new());
+    if let Some(proof) = &worst.proof {
+        super::proofs::proof(page, proof, worst.causes());
     }
     for phase in other_phases(worst) {
         let refused =
@@ -98,7 +98,7 @@ pub(super) fn conclude(page: &mut Page, outages: &[OutageReport]) {
 pub(super) fn cause_of_worst(page: &mut Page, outages: &[OutageReport]) {
     let Some(worst) = outage::grouped(outages).first().map(|group| group[0]) else { return };
     let causes = match worst.causes() {
-        [causes @ .., root] if root.step.is_some() => causes,
+        [causes @ .., end] if worst.root().is_some_and(|root| root.is_same_step(end)) => causes,
         causes => causes,
     };
     if !causes.is_empty() {
@@ -117,7 +117,7 @@ fn conclusion(outages: &[OutageReport]) -> Option<String> {
     };
     // A wait begins with the last message or fetch before its fault.
     let is_during = |step: &crate::CausingStep| step.at_seconds > worst.from_seconds + 1.0;
-    let root = match worst.causes().last().filter(|cause| cause.is_root()) {
+    let root = match worst.root().filter(|cause| cause.is_root()) {
         Some(cause) if cause.step.as_ref().is_some_and(is_during) => {
             format!(", prolonged by {}", outage::describe(cause))
         }

@@ -20,6 +20,7 @@ fn report() -> RunReport {
         reason: Some(long.into()),
         unsettled: Default::default(),
         proof: None,
+        unproved: None,
         virtual_seconds: 61.2,
         wall_seconds: 0.11,
         events: 1,

@@ -29,7 +29,7 @@ pub(super) fn verdict(page: &mut Page, report: &RunReport, reason: Option<&str>)
         wrapped(page, "  ", "    ", advice, CAUTION);
     }
     if let Some(proof) = &report.proof {
-        wrapped(page, "  ", "    ", &proof.sentence(), Style::new());
+        super::proofs::proof(page, proof, &[]);
     }
     if report.verdict == Verdict::Pass {
         allowed::sentences(report).iter().for_each(|sentence| wrapped(page, "  ", "  ", sentence, CAUTION));

@@ -1,7 +1,7 @@
 //! Decides which further runs a report is worth, and makes them: the replay that explains findings, the experiments that
 //! prove causes, and the trials of remedies.
 
-use reports::{RunReport, Verdict};
+use reports::{RunReport, Unproved, Verdict};
 use scenario::Scenario;
 use sim::runner::{self, Outcome, RunError, RunOptions};
 
@@ -9,9 +9,9 @@ use crate::trial::Budget;
 
 /// The size up to which further runs hardly delay a report.
 const SMALL_RUN_FRAMES: u64 = 50_000;
-/// The number of experiments. Twelve find one fault among a hundred.
-const RUNS_FOR_FINDINGS: u64 = 24;
-const RUNS_FOR_OUTAGES: u64 = 12;
+/// The number of experiments. Twelve find one fault among a hundred, and as many tell eight faults apart.
+const RUNS_FOR_FINDINGS: u64 = 36;
+const RUNS_FOR_OUTAGES: u64 = 20;
 /// The frames of all experiments, which bound the wait after a long run.
 const MAX_EXPERIMENT_FRAMES: u64 = 5_000_000;
 
@@ -36,34 +36,43 @@ pub fn investigate(
     outcome: &mut Outcome,
     effort: Effort,
 ) -> Result<(), RunError> {
-    let report = &mut outcome.report;
-    let has_failed = report.verdict != Verdict::Pass;
-    let has_finding = has_failed || !report.violations.is_empty();
-    let has_symptom = has_finding || !report.outages.is_empty();
-    // Another run would use as much processor time, and end somewhere else.
-    let is_cut_short = matches!(outcome.failure, Some(runner::RunFailure::CpuLimit(_)));
-    // Each run on Apache Kafka takes about as long as its virtual time.
-    let is_too_costly = scenario.distribution().is_some() && effort != Effort::Unlimited;
-    if !has_symptom
-        || is_too_costly
-        || is_cut_short
-        || matches!(report.verdict, Verdict::Interrupted | Verdict::Nondeterministic)
-    {
+    let has_question = outcome.report.has_symptom() || options.experiment.is_some();
+    if !has_question || outcome.report.verdict == Verdict::Interrupted {
         return Ok(());
     }
+    outcome.report.unproved = obstacle(scenario, options, outcome, effort);
+    if outcome.report.unproved.is_some() {
+        return Ok(());
+    }
+
+    let report = &mut outcome.report;
     let is_unlimited = effort == Effort::Unlimited;
     crate::explain::explain(scenario, options, &outcome.findings, report, is_unlimited)?;
 
+    let has_failed = report.verdict != Verdict::Pass;
+    let has_finding = has_failed || !report.violations.is_empty();
     // A virtual second of a program costs hundreds of times as much as one of the cluster.
     let has_programs = scenario.programs().next().is_some();
     // Outages are what `chaos` is meant to cause, and nobody can replace its faults.
     let has_chaos = !report.schedule.is_empty();
     let is_affordable = has_failed || report.frames <= SMALL_RUN_FRAMES || effort == Effort::Interactive;
     let wants_outages = is_affordable && !has_chaos && !has_programs;
-    if is_unlimited || wants_outages || (has_finding && !has_programs) {
-        let runs = if has_finding { RUNS_FOR_FINDINGS } else { RUNS_FOR_OUTAGES };
-        let budget = if is_unlimited { Budget::Unlimited } else { experiment_budget(report, runs) };
-        crate::proof::prove(&runner::drawn(scenario, options)?, options, outcome, budget);
+    let runs = experiment_count(report, has_finding);
+
+    let budget = if is_unlimited {
+        Ok(Budget::Unlimited)
+    } else if has_programs {
+        Err(Unproved::Programs)
+    } else if has_chaos && !has_finding {
+        Err(Unproved::Chaos)
+    } else if runs == 0 || !(is_affordable || has_finding) {
+        Err(Unproved::LargeRun)
+    } else {
+        Ok(Budget::Runs(runs))
+    };
+    match budget {
+        Ok(budget) => crate::proof::prove(&runner::drawn(scenario, options)?, options, outcome, budget),
+        Err(reason) => report.unproved = Some(reason),
     }
     if is_unlimited || (wants_outages && effort >= Effort::Remedies) {
         crate::outage_trials::try_remedies(scenario, options, &mut outcome.report, is_unlimited)?;
@@ -71,7 +80,28 @@ pub fn investigate(
     Ok(())
 }
 
-fn experiment_budget(report: &RunReport, runs: u64) -> Budget {
-    let affordable = MAX_EXPERIMENT_FRAMES / report.frames.max(1);
-    Budget::Runs(runs.min(affordable) as usize)
+/// Returns the reason why the seed cannot be run again at all.
+fn obstacle(
+    scenario: &Scenario,
+    options: &RunOptions,
+    outcome: &Outcome,
+    effort: Effort,
+) -> Option<Unproved> {
+    // Another run would use as much processor time, and end somewhere else.
+    let is_cut_short = matches!(outcome.failure, Some(runner::RunFailure::CpuLimit(_)));
+    if options.experiment.is_some() {
+        Some(Unproved::Experiment)
+    } else if is_cut_short || outcome.report.verdict == Verdict::Nondeterministic {
+        Some(Unproved::Unrepeatable)
+    } else if scenario.distribution().is_some() && effort != Effort::Unlimited {
+        // Each run on Apache Kafka takes about as long as its virtual time.
+        Some(Unproved::ApacheKafka)
+    } else {
+        None
+    }
+}
+
+fn experiment_count(report: &RunReport, has_finding: bool) -> usize {
+    let runs = if has_finding { RUNS_FOR_FINDINGS } else { RUNS_FOR_OUTAGES };
+    runs.min(MAX_EXPERIMENT_FRAMES / report.frames.max(1)) as usize
 }

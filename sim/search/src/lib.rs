@@ -25,3 +25,4 @@ mod investigate;
 
 pub use investigate::{Effort, investigate};
 pub use outage_trials::try_remedies;
+pub use proof::names::{ExperimentRequest, OtherLatencies, UnknownStep};

@@ -91,6 +91,10 @@ impl<'a> Trials<'a> {
         outcome.map(|outcome| Trial { report: outcome.report, failure: outcome.failure })
     }
 
+    pub(crate) fn is_spent(&self) -> bool {
+        self.budget.time_limit(self.original.virtual_seconds).is_none()
+    }
+
     /// Leaves only the trials that have run already, unless there is no budget.
     pub(crate) fn stop_unless_unlimited(&mut self) {
         if !matches!(self.budget, Budget::Unlimited) {
@@ -102,10 +106,9 @@ impl<'a> Trials<'a> {
     pub(crate) fn without(
         &mut self,
         scenario: &Scenario,
-        mut experiment: Experiment,
+        experiment: &Experiment,
         until: Option<f64>,
     ) -> Option<&Trial> {
-        experiment.omitted.sort_unstable();
         let is_same = |it: &Experiment| it.omitted == experiment.omitted && it.timing == experiment.timing;
         let until = until.unwrap_or(f64::INFINITY);
         if let Some(known) =
@@ -115,7 +118,9 @@ impl<'a> Trials<'a> {
         }
         let options = RunOptions { experiment: Some(experiment.clone()), ..RunOptions::default() };
         let trial = self.run(scenario, options, until)?;
-        self.experiments.push((experiment, until, trial));
+        // A run that has ended by itself serves any later question.
+        let end = if trial.report.virtual_seconds < until { f64::INFINITY } else { until };
+        self.experiments.push((experiment.clone(), end, trial));
         self.experiments.last().map(|(.., trial)| trial)
     }
 

@@ -1,13 +1,18 @@
 //! Records the steps of a run, and runs the same seed again without some of them.
 //!
-//! Deleting a step from the scenario would change more than that step: expectations would end at other times, roles
-//! such as `leader_of` would select other nodes, and chaos would draw other faults. An experiment therefore follows the
-//! scenario only up to the first omitted step, and so is identical to the original until then. From there on it takes
-//! the recorded steps, at their recorded times and on their recorded nodes.
+//! Deleting a step from the scenario would change more than that step: expectations would end at other times or fail,
+//! and chaos would draw other faults. An experiment therefore follows the scenario only up to the first omitted step,
+//! and so is identical to the original until then. From there on it takes the recorded steps at their recorded times.
+//!
+//! A role such as `leader_of` selects its node anew, as it would in the file. Otherwise a proof could mislead:
+//!
+//! 1. A step kills the leader, broker-1, and loses messages.
+//! 2. A later step kills the leader, now broker-2, and loses more.
+//! 3. Without the first step, broker-2 is a follower. To kill it would lose nothing, and blame all on the first step.
 
 use std::sync::Arc;
 
-use reports::{Cause, CausingStep, StepReport};
+use reports::{Cause, CausingStep, StepReport, Tone};
 use scenario::{Step, Target, Verb};
 use wire::sorted::SortedMap;
 use world::SimTime;
@@ -22,6 +27,8 @@ pub struct StepLog {
     pub ending: Ending,
     /// The end of the last step.
     ended_at: SimTime,
+    /// The number of planned steps that had begun by then.
+    begun: usize,
 }
 
 /// The place at which a run has ended.
@@ -41,11 +48,16 @@ pub enum Ending {
 #[derive(Clone, Debug)]
 pub struct ExecutedStep {
     pub step: Step,
+    /// Its name on the command line: `3`, `3.1#2` in the second round of a `repeat`, or `3/2` for the second part of
+    /// a `roll` or of `chaos`.
+    pub name: String,
     /// The step as the end of a chain of causes.
     pub cause: Cause,
     /// The processes that each of its targets selected.
     pub targets: Vec<(Target, Vec<String>)>,
     at: SimTime,
+    /// The number of planned steps that had begun, with the one to which it belongs.
+    begun: usize,
     aliases: SortedMap<String, Vec<String>>,
     /// The number of commands before it, which names a command's process and thereby its random stream.
     commands: u32,
@@ -94,16 +106,11 @@ pub(super) struct Replay {
     pub experiment: Option<Experiment>,
     /// True from the first omitted step on. A step may then find its process in another state than it did.
     pub has_diverged: bool,
-    /// The recorded step that is being taken in place of the scenario's.
-    current: Option<Arc<ExecutedStep>>,
+    /// The aliases that steps have defined since then. The others keep their recorded processes.
+    new_aliases: SortedMap<String, Vec<String>>,
 }
 
 impl Replay {
-    /// Returns the processes that a target of the current step selected in the original.
-    pub fn recorded_names(&self, target: &Target) -> Option<&Vec<String>> {
-        self.current.as_ref()?.targets.iter().find(|(known, _)| known == target).map(|(_, names)| names)
-    }
-
     /// An experiment checks only the expectation that the original did not meet. Others may expect an omitted fault.
     pub fn checks_final_expectation(&self, index: usize) -> bool {
         self.experiment.as_ref().is_none_or(|it| it.original.ending == Ending::FinalExpectation(index))
@@ -116,8 +123,9 @@ impl Replay {
         }
     }
 
-    pub fn end_steps(&mut self, now: SimTime) {
+    pub fn end_steps(&mut self, now: SimTime, begun: usize) {
         self.log.ended_at = now;
+        self.log.begun = begun;
     }
 }
 
@@ -152,11 +160,21 @@ impl ScenarioRunner {
         let at = probe.now();
         let place = CausingStep { index: step.index, label, path, at_seconds: self.observer.seconds(at) };
         let resolved = |target: &Target| Some((target.clone(), self.resolve_all(probe, target).ok()?));
+
+        let begun = self.steps_executed();
+        let mut name = self.label.replace(' ', "");
+        if self.in_chaos || self.is_in_roll() {
+            let earlier_parts = self.replay.log.steps.iter().rev().take_while(|it| it.begun == begun).count();
+            name = format!("{name}/{}", earlier_parts + 1);
+        }
+
         ExecutedStep {
             step: step.clone(),
+            name,
             cause: Cause { kind: "step", step: Some(place), ..Cause::default() },
             targets: targets_of(&step.verb).into_iter().flatten().filter_map(resolved).collect(),
             at,
+            begun,
             aliases: self.aliases.clone(),
             commands: self.commands,
             in_chaos: self.in_chaos,
@@ -168,36 +186,63 @@ impl ScenarioRunner {
     pub(super) async fn replay_rest<E: Environment>(&mut self, env: &mut E) -> Result<bool, RunFailure> {
         let Experiment { original, omitted, timing } =
             self.replay.experiment.clone().expect("only an experiment diverges");
+        // The step at which the run has diverged has not failed.
+        self.current_report().held = None;
+
         for (index, executed) in original.steps.iter().enumerate().skip(self.replay.log.steps.len()) {
             let has_failed = original.ending == Ending::FailedStep && index + 1 == original.steps.len();
-            let mut step = executed.step.clone();
-            let is_omitted = omitted.contains(&index);
-            if is_omitted {
-                (step.setting_changes, step.address) = (None, None);
-            }
-            if matches!(step.verb, Verb::Expect(_)) && !has_failed {
+            if matches!(executed.step.verb, Verb::Expect(_)) && !has_failed {
                 continue;
             }
             self.wait_until(env, executed.at)?;
+            self.pass_over_steps(executed.begun, env.now());
             if let Some(timing) = timing.filter(|timing| timing.from_step == index && timing.salt != 0) {
-                env.simulator()
-                    .expect("only simulated steps are recorded")
-                    .world_mut()
-                    .reseed_links(timing.salt);
+                let simulation = env.simulator().expect("only simulated steps are recorded");
+                simulation.world_mut().reseed_links(timing.salt);
             }
+
             // An omitted step still begins the windows of later expectations.
-            self.mark_change(env.now(), &step);
-            if is_omitted && !executed.reconfigures() {
-                continue;
-            }
+            self.mark_change(env.now(), &executed.step);
+            let step = match omitted.contains(&index) {
+                true => self.omit(env.now(), executed),
+                false => Some(executed.step.clone()),
+            };
+            let Some(step) = step else { continue };
             match self.replay_step(env, executed, &step).await {
                 // It needed an omitted step, as the wipe of a disk needs the kill before it.
-                Err(RunFailure::Expectation(_)) if !has_failed => {}
+                Err(RunFailure::Expectation(reason)) if !has_failed => {
+                    self.current_report().held = None;
+                    self.add_remark(env.now(), executed, format!("has no effect now: {reason}"));
+                }
                 result => result?,
             }
         }
+
         self.wait_until(env, original.ended_at)?;
+        self.pass_over_steps(original.begun, env.now());
         Ok(matches!(original.ending, Ending::Finish | Ending::FinalExpectation(_)))
+    }
+
+    /// Returns what is left of an omitted step: of a `start` with new settings, the plain start.
+    fn omit(&mut self, now: SimTime, executed: &ExecutedStep) -> Option<Step> {
+        if executed.reconfigures() {
+            self.add_remark(now, executed, format!("left out: the changes of {}", executed.cause.text));
+            return Some(Step { setting_changes: None, address: None, ..executed.step.clone() });
+        }
+
+        self.add_remark(now, executed, format!("left out: {}", executed.cause.text));
+        if let Some(alias) = &executed.step.alias {
+            self.replay.new_aliases.remove(alias);
+        }
+        None
+    }
+
+    fn add_remark(&mut self, now: SimTime, executed: &ExecutedStep, text: String) {
+        self.observer.add_entry(now, &executed.place().label, text, Tone::Step);
+    }
+
+    fn current_report(&mut self) -> &mut StepReport {
+        self.reports.last_mut().expect("an experiment diverges in a step")
     }
 
     fn wait_until<E: Environment>(&mut self, env: &mut E, at: SimTime) -> Result<(), RunFailure> {
@@ -213,11 +258,22 @@ impl ScenarioRunner {
         executed: &Arc<ExecutedStep>,
         step: &Step,
     ) -> Result<(), RunFailure> {
-        self.replay.current = Some(executed.clone());
         self.aliases.clone_from(&executed.aliases);
+        for (alias, names) in self.replay.new_aliases.iter() {
+            self.aliases.insert(alias.clone(), names.clone());
+        }
         self.commands = executed.commands;
         self.in_chaos = executed.in_chaos;
-        let result = self.count_and_apply(env, step, &mut StepReport::default()).await;
+
+        let mut report = self.current_report().clone();
+        let result = self.count_and_apply(env, step, &mut report).await;
+        report.at_seconds = self.observer.seconds(env.now());
+        report.held = Some(result.is_ok());
+        *self.current_report() = report;
+
+        if let Some((alias, names)) = step.alias.as_ref().and_then(|it| Some((it, self.aliases.get(it)?))) {
+            self.replay.new_aliases.insert(alias.clone(), names.clone());
+        }
         self.in_chaos = false;
         self.select(scenario::ClusterId::FIRST);
         if executed.in_roll {
@@ -226,7 +282,6 @@ impl ScenarioRunner {
                 self.observer.restarts.cancel(name);
             }
         }
-        self.replay.current = None;
         result
     }
 }

@@ -266,7 +266,7 @@ impl ScenarioRunner {
     ) -> Result<(), RunFailure> {
         self.begin(env).await?;
         let stepped = self.run_steps(env, script).await;
-        self.replay.end_steps(env.now());
+        self.replay.end_steps(env.now(), self.next_step);
         if !self.replay.has_diverged {
             stepped?;
         } else if !Box::pin(self.replay_rest(env)).await? {
@@ -402,6 +402,18 @@ impl ScenarioRunner {
 
     pub(super) fn remaining_steps(&self) -> &[PlannedStep] {
         &self.plan[self.next_step..]
+    }
+
+    /// Moves on in the plan until `count` steps have begun, without taking them. Only their waits count as done.
+    pub(super) fn pass_over_steps(&mut self, count: usize, now: SimTime) {
+        let at_seconds = self.observer.seconds(now);
+        for planned in &self.plan[self.next_step..count] {
+            let held = matches!(planned.step.verb, Verb::Wait(_)).then_some(true);
+            self.reports.push(StepReport { at_seconds, held, ..empty_report(&planned.step) });
+            self.label.clone_from(&planned.label);
+            self.path.clone_from(&planned.path);
+        }
+        self.next_step = count;
     }
 
     /// Returns a report for each step that the run did not reach.

@@ -53,9 +53,6 @@ impl ScenarioRunner {
         probe: &impl ClusterProbe,
         target: &Target,
     ) -> Result<Vec<String>, TargetError> {
-        if let Some(names) = self.replay.recorded_names(target) {
-            return Ok(names.clone());
-        }
         let name = match target {
             Target::Rack(rack) => return Ok(self.nodes_in_rack(rack)),
             Target::Name(name) => return self.resolve_name(name),

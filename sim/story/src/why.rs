@@ -33,7 +33,7 @@ impl Chain {
         Chain { from: links[0].at, title: title.to_owned(), links, proof: None }
     }
 
-    /// Marks the faults of a proof, and adds the one that the rules have missed.
+    /// Marks the faults of a proof, and adds the necessary ones that the rules have missed.
     fn adopt(&mut self, run: &Run, proof: &Value) {
         let Some(mut steps) = proved_steps(run, proof) else { return };
         let needs_fault = !steps.is_empty();
@@ -44,11 +44,13 @@ impl Chain {
         }
         let mut causes = self.links.split_off(1);
         causes.retain(|link| needs_fault || link.step(run).is_none());
-        // Of several faults that are each enough, the others may have caused other occurrences.
-        if let [step] = steps[..]
-            && causes.iter().all(|link| link.step(run) != Some(step))
-        {
-            causes.push(Dated { is_further: true, ..Dated::fact(run, step) });
+        // Of several faults that can replace each other, the others may have caused other occurrences.
+        let is_each_necessary =
+            proof["needs"].as_array().map(Vec::len) == proof["faults"].as_array().map(Vec::len);
+        for step in steps.iter().rev().filter(|_| is_each_necessary || steps.len() == 1) {
+            if causes.iter().all(|link| link.step(run) != Some(*step)) {
+                causes.push(Dated { is_further: true, ..Dated::fact(run, *step) });
+            }
         }
         for link in &mut causes {
             let Some(step) = link.step(run) else { continue };

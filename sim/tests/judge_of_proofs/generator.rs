@@ -279,7 +279,10 @@ impl Plan {
             Some(expectation) if self.below(2) == 0 => {
                 self.base["finally"] = json!({ "expect": [expectation] })
             }
-            Some(expectation) => steps.push((Purpose::Frame, json!({ "expect": expectation }))),
+            // Without `within`, each unmet one would cost a look at whether it holds later.
+            Some(expectation) => {
+                steps.push((Purpose::Frame, json!({ "expect": expectation, "within": "1ms" })))
+            }
             None => {}
         }
         Draw { seed, base: self.base, steps }

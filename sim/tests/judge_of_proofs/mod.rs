@@ -23,13 +23,16 @@ use generator::Draw;
 use table::Table;
 use verdict::Judgement;
 
-/// The draws of a plain `cargo test`.
-const DEFAULT_DRAWS: Range<u64> = 0..6;
+/// The number of draws in a plain `cargo test`, which has one of each family, and in a full sweep.
+const EVERYDAY_DRAWS: u64 = 6;
+const FULL_DRAWS: u64 = 300;
 /// A page so wide that no sentence is wrapped.
 const UNWRAPPED: usize = 10_000;
 
 fn numbers() -> Range<u64> {
-    let Some(text) = std::env::var_os("PROOF_DRAWS") else { return DEFAULT_DRAWS };
+    let Some(text) = std::env::var_os("PROOF_DRAWS") else {
+        return 0..crate::sweeps::size(EVERYDAY_DRAWS, FULL_DRAWS);
+    };
     let text = text.to_str().unwrap();
     let (first, end) = text.split_once("..").unwrap_or(("0", text));
     first.parse().unwrap()..end.parse().unwrap()

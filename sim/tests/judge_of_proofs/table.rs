@@ -131,7 +131,7 @@ fn aligned(draw: &Draw, original: &Value) -> Draw {
     let (_, last) = draw.steps.last_mut().unwrap();
     assert!(last.get("expect").is_some(), "only an expectation ends a run early");
     let sent = if has_reached_its_end(original) { json!({ "at_least": 0 }) } else { json!(0) };
-    *last = json!({ "expect": { "client": "shop", "sent": sent } });
+    *last = json!({ "expect": { "client": "shop", "sent": sent }, "within": "1ms" });
     draw
 }
 

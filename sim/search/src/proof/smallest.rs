@@ -4,23 +4,20 @@
 const TRIED_ALONE: usize = 3;
 
 /// Returns a set of `suspects` that `prevents` accepts and from which none can be dropped, or an empty set if omitting
-/// all of them does not prevent the symptom. Earlier suspects are preferred.
+/// all of them does not prevent the symptom. Earlier suspects are preferred, and there must be one.
 ///
 /// `prevents` returns `None` if it cannot tell, as when the budget is spent. It is asked for some sets more than once.
 pub(super) fn smallest_set(
     suspects: &[usize],
     prevents: &mut dyn FnMut(&[usize]) -> Option<bool>,
 ) -> Option<Vec<usize>> {
-    let Some(&first) = suspects.first() else { return Some(Vec::new()) };
-    if prevents(&[first]) == Some(true) {
-        return Some(vec![first]);
-    }
     let without_all = prevents(suspects);
     if without_all == Some(false) {
         return Some(Vec::new());
     }
-    let (likely, unlikely) = suspects.split_at(TRIED_ALONE.min(suspects.len()));
-    if let Some(alone) = likely.iter().find(|suspect| prevents(&[**suspect]) == Some(true)) {
+    if let Some(alone) =
+        suspects.iter().take(TRIED_ALONE).find(|suspect| prevents(&[**suspect]) == Some(true))
+    {
         return Some(vec![*alone]);
     }
     without_all?;
@@ -29,7 +26,7 @@ pub(super) fn smallest_set(
         return Some(set);
     }
     // Bisection prefers several early suspects to one late one.
-    let alone = unlikely.iter().find(|suspect| prevents(&[**suspect]) == Some(true));
+    let alone = suspects.iter().skip(TRIED_ALONE).find(|suspect| prevents(&[**suspect]) == Some(true));
     Some(alone.map_or(set, |alone| vec![*alone]))
 }
 
@@ -52,10 +49,15 @@ fn bisect(mut suspects: &[usize], prevents: &mut dyn FnMut(&[usize]) -> Option<b
         suspects = earlier;
     }
     // One fault can mask another, so a suspect that was needed beside many may not be needed beside few.
-    for suspect in needed.clone() {
-        let others: Vec<usize> = needed.iter().copied().filter(|other| *other != suspect).collect();
-        if !others.is_empty() && prevents(&others)? {
+    let mut position = 0;
+    while needed.len() > 1 && position < needed.len() {
+        let mut others = needed.clone();
+        others.remove(position);
+        if prevents(&others)? {
             needed = others;
+            position = 0;
+        } else {
+            position += 1;
         }
     }
     Some(needed)
@@ -84,14 +86,13 @@ mod tests {
     }
 
     #[test]
-    fn a_right_first_suspect_takes_one_experiment() {
-        assert_eq!(search(100, &[&[0, 7]], 99), (Some(vec![0]), 1));
+    fn a_right_first_suspect_takes_two_experiments() {
+        assert_eq!(search(100, &[&[0, 7]], 99), (Some(vec![0]), 2));
     }
 
     #[test]
-    fn a_symptom_without_a_fault_takes_two() {
-        assert_eq!(search(100, &[&[]], 99), (Some(vec![]), 2));
-        assert_eq!(search(0, &[&[]], 99), (Some(vec![]), 0));
+    fn a_symptom_without_a_fault_takes_one() {
+        assert_eq!(search(100, &[&[]], 99), (Some(vec![]), 1));
     }
 
     #[test]

@@ -1,20 +1,27 @@
-//! Chooses the steps that experiments omit, and their order. The order saves experiments, and decides between faults
-//! that are each necessary. It proves nothing.
+//! Chooses the steps that experiments omit, and their order. The order saves experiments, and proves nothing.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
 
 use history::run::HARMFUL_DELAY;
-use reports::CausingStep;
-use scenario::{Verb, VerbKind};
+use reports::{CausingStep, OutageReport};
+use scenario::{ClientKind, Scenario, Verb, VerbKind};
 use sim::runner::experiment::{Ending, ExecutedStep, StepLog};
 use world::FaultKind;
 use world::intercept::Action;
+
+/// The number of faults up to which each is left out alone.
+pub(super) const FEW_FAULTS: usize = 8;
+
+/// The seconds between a step and the start of an outage within which the step has evidently set it off.
+const AT_ONCE: f64 = 0.25;
 
 /// What is known about a symptom before any experiment.
 pub(super) struct Clues<'a> {
     /// No later step can be a cause.
     pub until_seconds: f64,
+    /// The start of an outage.
+    pub onset_seconds: Option<f64>,
     /// The steps at which its chains of causes end, the main one first.
     pub roots: Vec<&'a CausingStep>,
     /// The processes in its explanation.
@@ -38,28 +45,21 @@ pub(super) struct Suspect {
     is_bystander: bool,
     harm: Harm,
     index: Reverse<usize>,
+    is_one_of_many: bool,
+    is_at_onset: bool,
 }
 
 impl Suspect {
-    #[cfg(test)]
-    pub fn doubtful(index: usize) -> Suspect {
-        Suspect {
-            root: usize::MAX,
-            only_delays: true,
-            is_bystander: true,
-            harm: Harm::Delays,
-            index: Reverse(index),
-        }
-    }
-
     /// Returns its index in [`StepLog::steps`].
     pub fn index(&self) -> usize {
         self.index.0
     }
 
-    /// Returns true if no known mechanism leads from the step to the symptom.
+    /// Returns true if no known mechanism leads from the step to the symptom, so that it may matter by chance. Among
+    /// many bystanders, one is likely to. Among few, one that matters is rather a voter or a replica that is missed.
     pub fn is_doubtful(&self) -> bool {
-        self.root == usize::MAX && (self.only_delays || self.is_bystander)
+        let has_mechanism = self.root != usize::MAX || (self.is_at_onset && !self.is_bystander);
+        !has_mechanism && (self.only_delays || (self.is_bystander && self.is_one_of_many))
     }
 }
 
@@ -67,10 +67,10 @@ impl Suspect {
 pub(super) fn ranked(log: &StepLog, clues: &Clues<'_>) -> Vec<Suspect> {
     // A step that fails is not its own cause.
     let count = log.steps.len() - usize::from(log.ending == Ending::FailedStep);
-    let is_in_time = |step: &&Arc<ExecutedStep>| step.place().at_seconds <= clues.until_seconds + ROUNDING;
+    let is_in_time = |step: &&Arc<ExecutedStep>| !is_after(step, clues.until_seconds);
     let mut suspects = Vec::new();
     for (index, executed) in log.steps[..count].iter().take_while(is_in_time).enumerate() {
-        let root = clues.roots.iter().position(|root| is_same_step(root, executed.place()));
+        let root = clues.roots.iter().position(|root| root.is_at(executed.place()));
         let Some(harm) = harm(executed, &log.steps[index..]).or(root.map(|_| Harm::Delays)) else { continue };
         let mut names = executed.targets.iter().flat_map(|(_, names)| names);
         suspects.push(Suspect {
@@ -80,24 +80,53 @@ pub(super) fn ranked(log: &StepLog, clues: &Clues<'_>) -> Vec<Suspect> {
                 && !names.any(|it| clues.actors.contains(&it.as_str())),
             harm,
             index: Reverse(index),
+            is_one_of_many: false,
+            is_at_onset: clues
+                .onset_seconds
+                .is_some_and(|at| (at - executed.place().at_seconds).abs() < AT_ONCE),
         });
     }
+
+    let are_many = suspects.len() > FEW_FAULTS;
+    suspects.iter_mut().for_each(|suspect| suspect.is_one_of_many = are_many);
     suspects.sort_unstable();
     suspects
 }
 
-/// Returns the faults after `from` and up to `until`, in seconds.
-pub(super) fn faults_between(log: &StepLog, from: f64, until: f64) -> Vec<usize> {
-    let is_between = |at: f64| from + ROUNDING < at && at <= until;
-    let selects = |step: &ExecutedStep| is_between(step.place().at_seconds) && harm(step, &[]).is_some();
+pub(super) fn faults_after(log: &StepLog, seconds: f64) -> Vec<usize> {
+    let selects = |step: &ExecutedStep| is_after(step, seconds) && is_fault(step);
     (0..log.steps.len()).filter(|index| selects(&log.steps[*index])).collect()
 }
 
-/// The seconds by which two conversions of one instant can differ.
-const ROUNDING: f64 = 1e-6;
+fn is_after(step: &ExecutedStep, seconds: f64) -> bool {
+    step.place().at_seconds > seconds + CausingStep::ROUNDING
+}
 
-pub(super) fn is_same_step(one: &CausingStep, other: &CausingStep) -> bool {
-    one.label == other.label && (one.at_seconds - other.at_seconds).abs() < ROUNDING
+pub(super) fn is_fault(step: &ExecutedStep) -> bool {
+    harm(step, &[]).is_some()
+}
+
+/// Returns the repairs and the new traffic that could have set off an outage, in order.
+pub(super) fn triggers(scenario: &Scenario, log: &StepLog, outage: &OutageReport) -> Vec<usize> {
+    // Other clients can only be in a producer's way. A consumer has no outage without them, which explains nothing.
+    let mut producers = scenario.clients.iter().filter(|it| matches!(it.kind, ClientKind::Producer { .. }));
+    let is_of_producer = producers.any(|client| client.processes().contains(&outage.client));
+    let is_rival = |name: &String| is_of_producer && *name != outage.client;
+
+    let is_trigger = |executed: &ExecutedStep| match &executed.step.verb {
+        Verb::Resume(_) | Verb::Heal(_) | Verb::Release(_) => true,
+        Verb::Start(_) => {
+            let mut names = executed.targets.iter().flat_map(|(_, names)| names);
+            names.all(|name| scenario.cluster_of_node(name).is_some() || is_rival(name))
+        }
+        Verb::Command(command) => is_of_producer && command.words[0].ends_with("perf-test"),
+        _ => false,
+    };
+
+    // A run is the same up to the step that is left out, so a later one cannot remove half of the outage.
+    let middle = outage.from_seconds.midpoint(outage.to_seconds);
+    let selects = |step: &ExecutedStep| !is_after(step, middle) && is_trigger(step);
+    (0..log.steps.len()).filter(|index| selects(&log.steps[*index])).collect()
 }
 
 /// Returns `None` for a repair, a query or traffic. Omitting a producer would prevent any loss, and explain none.
@@ -121,7 +150,7 @@ fn harm(executed: &ExecutedStep, later: &[Arc<ExecutedStep>]) -> Option<Harm> {
 
 /// Returns true for a `kafka-*` command that changes or removes something that exists.
 fn changes_cluster(words: &[String]) -> bool {
-    const ACTIONS: [&str; 17] = [
+    const ACTIONS: [&str; 18] = [
         "kafka-leader-election",
         "kafka-delete-records",
         "--alter",
@@ -131,6 +160,8 @@ fn changes_cluster(words: &[String]) -> bool {
         "--delete-offsets",
         "--execute",
         "--cancel",
+        // It removes the throttles of a move that is complete.
+        "--verify",
         "abort",
         "forceTerminateTransaction",
         "add-controller",

@@ -1,8 +1,8 @@
 //! Recognises a finding, an outage or a failure of one run in another run of the same seed.
 
-use std::mem::discriminant;
-
+use reports::proof::{ProvedSymptom, Seen};
 use reports::{OutageKind, OutageReport, RunReport, ViolationReport};
+use scenario::secrets::Secrets;
 use sim::runner::RunFailure;
 
 use super::suspects::Clues;
@@ -12,6 +12,10 @@ use crate::trial::Trial;
 pub(crate) const SLACK: f64 = 5.0;
 /// The share of an outage that another one in its time must reach to count as it. A long one often hides short ones.
 const SAME_SHARE: f64 = 0.5;
+/// A refusal of fewer seconds is an event, whose length says nothing.
+const SHORT_REFUSAL: f64 = 2.0;
+/// Fewer seconds would be printed as 0.0.
+const NO_TIME: f64 = 0.05;
 
 #[derive(Clone, Copy)]
 pub(super) enum Symptom<'a> {
@@ -22,6 +26,15 @@ pub(super) enum Symptom<'a> {
 }
 
 impl<'a> Symptom<'a> {
+    pub fn kind(self) -> ProvedSymptom {
+        match self {
+            Symptom::Finding(finding) => ProvedSymptom::Finding(finding.subject.clone()),
+            Symptom::Outage(_) => ProvedSymptom::Outage,
+            Symptom::Failure(RunFailure::Expectation(_)) => ProvedSymptom::UnmetExpectation,
+            Symptom::Failure(_) => ProvedSymptom::NoRecovery,
+        }
+    }
+
     pub fn clues(self, original: &'a RunReport) -> Clues<'a> {
         match self {
             Symptom::Finding(finding) => {
@@ -30,6 +43,7 @@ impl<'a> Symptom<'a> {
                 let proofs = related().filter(|it| it.reason == finding.reason).flat_map(|it| &it.proof);
                 Clues {
                     until_seconds: finding.at_seconds,
+                    onset_seconds: None,
                     roots: proofs.flat_map(|proof| &proof.faults).flat_map(|fault| &fault.step).collect(),
                     actors: rows.map(|row| row.actor.as_str()).collect(),
                 }
@@ -38,6 +52,7 @@ impl<'a> Symptom<'a> {
                 let causes = || outage.causes().iter().chain(outage.phases.iter().flat_map(|it| &it.causes));
                 Clues {
                     until_seconds: outage.to_seconds,
+                    onset_seconds: Some(outage.from_seconds),
                     roots: causes().filter_map(|cause| cause.step.as_ref()).collect(),
                     actors: causes().filter_map(|cause| cause.actor.as_deref()).collect(),
                 }
@@ -48,32 +63,54 @@ impl<'a> Symptom<'a> {
                 let causes =
                     proofs.flat_map(|proof| &proof.faults).chain(&original.unsettled.causes).chain(chains);
                 let roots = causes.filter_map(|cause| cause.step.as_ref()).collect();
-                Clues { until_seconds: f64::INFINITY, roots, actors: Vec::new() }
+                Clues { until_seconds: f64::INFINITY, onset_seconds: None, roots, actors: Vec::new() }
             }
         }
     }
 
-    /// Returns `None` if the trial has ended before the symptom could occur.
-    pub fn occurs_in(self, trial: &Trial, original: &RunReport) -> Option<bool> {
+    /// Returns what a trial shows of the symptom. `next_fault` is the time of the first fault after the symptom.
+    pub fn seen_in(
+        self,
+        trial: &Trial,
+        original: &RunReport,
+        next_fault: Option<f64>,
+        secrets: &Secrets,
+    ) -> Seen {
         let report = &trial.report;
         let is_complete = match &trial.failure {
             None | Some(RunFailure::Expectation(_)) => true,
             Some(RunFailure::Liveness(_)) => report.verdict == original.verdict,
             Some(RunFailure::Crash(_) | RunFailure::CpuLimit(_) | RunFailure::Interrupted) => false,
         };
-        let (occurs, could_occur) = match self {
+        let (seen, could_occur) = match self {
             Symptom::Finding(finding) => {
-                (report.violations.iter().any(|other| is_same_finding(finding, other, original)), is_complete)
+                let same = report.violations.iter().filter(|other| is_same_finding(finding, other, original));
+                let count = same.map(|other| other.count).reduce(|sum, count| sum + count);
+                (count.map_or(Seen::Gone, Seen::Finding), is_complete)
             }
             Symptom::Outage(outage) => {
-                (recurs(outage, report, original), is_complete || report.virtual_seconds >= outage.to_seconds)
+                let others = counterparts(outage, report, original, next_fault);
+                (rest_of_outage(outage, &others), is_complete || report.virtual_seconds >= outage.to_seconds)
             }
-            Symptom::Failure(failure) => (
-                trial.failure.as_ref().map(discriminant) == Some(discriminant(failure)),
-                trial.failure.is_none(),
-            ),
+            Symptom::Failure(failure) => {
+                (rest_of_failure(failure, trial.failure.as_ref(), secrets), trial.failure.is_none())
+            }
         };
-        (occurs || could_occur).then_some(occurs)
+        if could_occur || seen.occurs() == Some(true) { seen } else { Seen::EndedEarly }
+    }
+}
+
+fn rest_of_failure(failure: &RunFailure, other: Option<&RunFailure>, secrets: &Secrets) -> Seen {
+    match (failure, other) {
+        // Only an expectation has found something. Other checks fail with the same verdict.
+        (RunFailure::Expectation(unmet), Some(RunFailure::Expectation(other)))
+            if unmet.found.is_some() == other.found.is_some() =>
+        {
+            let found = other.found.as_ref().filter(|_| other.found != unmet.found);
+            Seen::Failure(found.map(|found| secrets.hide_known(found).into_owned()))
+        }
+        (RunFailure::Liveness(_), Some(RunFailure::Liveness(_))) => Seen::Failure(None),
+        _ => Seen::Gone,
     }
 }
 
@@ -103,6 +140,7 @@ fn counterparts<'a>(
     outage: &OutageReport,
     trial: &'a RunReport,
     original: &RunReport,
+    next_fault: Option<f64>,
 ) -> Vec<&'a OutageReport> {
     let is_neighbour = |other: &OutageReport| {
         let distance = |it: &OutageReport| (it.from_seconds - other.from_seconds).abs();
@@ -113,34 +151,64 @@ fn counterparts<'a>(
     };
     // A setting causes its outages again and again, so any of them is this one.
     let repeats = outage.causes().last().is_some_and(|root| root.step.is_none());
-    trial.outages.iter().filter(|other| is_near(outage, other) && (repeats || !is_neighbour(other))).collect()
+    let is_of_next_fault = |other: &OutageReport| {
+        other.from_seconds > outage.to_seconds && next_fault.is_some_and(|at| other.to_seconds >= at)
+    };
+    let is_counterpart = |other: &&OutageReport| {
+        is_near(outage, other) && !is_of_next_fault(other) && (repeats || !is_neighbour(other))
+    };
+    trial.outages.iter().filter(is_counterpart).collect()
 }
 
-fn recurs(outage: &OutageReport, trial: &RunReport, original: &RunReport) -> bool {
+fn rest_of_outage(outage: &OutageReport, counterparts: &[&OutageReport]) -> Seen {
+    let seconds = remaining_seconds(outage, counterparts);
+    let is_event = match outage.kind {
+        OutageKind::Crashed | OutageKind::Reset => true,
+        OutageKind::Refused => outage.seconds() < SHORT_REFUSAL,
+        OutageKind::Stalled | OutageKind::Behind | OutageKind::Uncommitted => false,
+    };
+    let recurs =
+        counterparts.iter().any(|other| other.kind == outage.kind && (is_event || share_time(outage, other)));
+
     match outage.kind {
-        OutageKind::Crashed | OutageKind::Reset | OutageKind::Refused => {
-            counterparts(outage, trial, original).iter().any(|other| other.kind == outage.kind)
-        }
-        OutageKind::Stalled | OutageKind::Behind | OutageKind::Uncommitted => {
-            remaining_seconds(outage, trial, original) >= SAME_SHARE * outage.seconds()
-        }
+        _ if is_event && recurs => Seen::Outage(seconds),
+        _ if seconds < NO_TIME => Seen::Gone,
+        OutageKind::Refused if !recurs => Seen::OnlyWait(seconds),
+        _ if seconds < SAME_SHARE * outage.seconds() => Seen::Shortened(seconds),
+        _ => Seen::Outage(seconds),
     }
 }
 
-/// Returns the longest part of an outage in which its client also waits in another run.
-pub(super) fn remaining_seconds(outage: &OutageReport, trial: &RunReport, original: &RunReport) -> f64 {
+fn share_time(outage: &OutageReport, other: &OutageReport) -> bool {
+    has_moved(outage, other)
+        || (other.from_seconds <= outage.to_seconds && outage.from_seconds <= other.to_seconds)
+}
+
+/// A wait that a setting causes again and again has only moved if it is at another time.
+fn has_moved(outage: &OutageReport, other: &OutageReport) -> bool {
+    let setting = |of: &OutageReport| of.causes().last().and_then(|root| root.setting.clone());
+    setting(outage).is_some() && setting(outage) == setting(other)
+}
+
+/// Returns the seconds of an outage in which its client also waits in another run.
+fn remaining_seconds(outage: &OutageReport, counterparts: &[&OutageReport]) -> f64 {
     use OutageKind::{Behind, Refused, Stalled};
-    let is_related = |other: &&OutageReport| {
+    let is_related = |other: &&&OutageReport| {
         other.kind == outage.kind
             || matches!((outage.kind, other.kind), (Stalled, Refused) | (Refused | Behind, Stalled))
     };
-    let setting = |of: &OutageReport| of.causes().last().and_then(|root| root.setting.clone());
-    let seconds = |other: &OutageReport| {
-        // A wait that a setting causes again and again has only moved.
-        if setting(outage).is_some() && setting(outage) == setting(other) {
-            return other.seconds();
+
+    // Outages are in the order of their start. Those of several members of a group overlap, and count once.
+    let mut seconds = 0.0;
+    let mut counted_until = outage.from_seconds;
+    let mut longest_moved: f64 = 0.0;
+    for other in counterparts.iter().filter(is_related) {
+        let end = other.to_seconds.min(outage.to_seconds);
+        seconds += (end - other.from_seconds.max(counted_until)).max(0.0);
+        counted_until = counted_until.max(end);
+        if has_moved(outage, other) {
+            longest_moved = longest_moved.max(other.seconds());
         }
-        other.to_seconds.min(outage.to_seconds) - other.from_seconds.max(outage.from_seconds)
-    };
-    counterparts(outage, trial, original).into_iter().filter(is_related).map(seconds).fold(0.0, f64::max)
+    }
+    longest_moved.max(seconds)
 }

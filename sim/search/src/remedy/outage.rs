@@ -35,10 +35,14 @@ pub fn candidates(scenario: &Scenario, outage: &OutageReport) -> Vec<Remedy> {
         }
     }
     all.extend(edit_root(StepEdit::KeepSettings));
-    if let Some(root) = root.filter(|root| is_decision(&scenario.steps, &root.path)) {
-        all.extend(
-            edit_root(StepEdit::Remove).map(|it| Remedy { text: format!("without {}", root.label), ..it }),
-        );
+
+    // An earlier step may only have made the last one harmful, as the start of a move does the removal of its throttle.
+    let steps = outage.root().and_then(|cause| cause.step.as_ref()).into_iter().chain(root);
+    for step in steps.filter(|step| is_decision(&scenario.steps, &step.path)) {
+        let CausingStep { path, label, .. } = step.clone();
+        let text = format!("without {label}");
+        let removal = remedy(scenario, &[Change::Step { path, label, edit: StepEdit::Remove }]);
+        all.extend(removal.map(|it| Remedy { text, ..it }));
     }
     all
 }
@@ -73,6 +77,7 @@ fn for_cause(scenario: &Scenario, cause: &Cause) -> Option<Vec<Change>> {
         ("leader_session" | "follower_session" | "old_session", _) => {
             vec![nodes.set(name, 3000), nodes.set("broker.heartbeat.interval.ms", 500)]
         }
+        ("no_quorum", _) => vec![Change::Controllers(SAFE_REPLICAS)],
         ("follower_lag", _) => vec![nodes.set(name, 5000)],
         ("initial_rebalance_delay", _) => vec![nodes.set(name, 0)],
         ("log_recovery", _) => vec![nodes.set("num.recovery.threads.per.data.dir", 8)],

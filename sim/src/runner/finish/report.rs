@@ -62,6 +62,7 @@ impl ScenarioRunner {
             reason: why,
             unsettled: self.unsettled(probe, result),
             proof: None,
+            unproved: None,
             virtual_seconds: self.observer.seconds(probe.now()).max(0.0),
             wall_seconds: 0.0,
             events: 0,

@@ -53,6 +53,7 @@ pub(super) fn write(check: &Check<'_>, mut round: Round, scope: reports::scope::
         reason,
         unsettled: Default::default(),
         proof: None,
+        unproved: None,
         virtual_seconds: seconds(now),
         wall_seconds: seconds(now),
         events: check.entries.len() as u64,

@@ -1,0 +1,78 @@
+//! The experiments of proofs, as the command line prints and repeats them.
+
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::{Value, json};
+
+/// Runs a command line as a report prints it, and returns the exit code and all output.
+fn shell(dir: &Path, line: &str) -> (Option<i32>, String) {
+    let words = shlex::split(line).unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_highwater"));
+    let output = command.args(&words[1..]).current_dir(dir).env("NO_COLOR", "1").output().unwrap();
+    (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+}
+
+/// Writes `s.json`, whose expectation fails only with three voters, of which two are dead.
+fn folder() -> tempfile::TempDir {
+    let kills = json!({ "repeat": { "each": ["controller-101", "controller-102"], "as": "voter", "steps": [{ "kill": "voter" }] } });
+    let scenario = json!({
+        "cluster": { "brokers": 2, "controllers": 5 },
+        "steps": [{ "wait": "1s" }, { "kill": "broker-2" }, kills, { "wait": "9s" },
+            { "expect": { "quorum": true, "leader": { "not": "none" } } }],
+    });
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("s.json"), scenario.to_string()).unwrap();
+    dir
+}
+
+const RUN: &str = "highwater run s.json --seed 1 --set /cluster/controllers=3";
+
+#[test]
+fn each_printed_command_repeats_its_experiment() {
+    let dir = folder();
+    let document: Value = serde_json::from_str(&shell(dir.path(), &format!("{RUN} --json")).1).unwrap();
+    assert_eq!(document["proof"]["needs"], json!([["2.0#2"], ["2.0#1"]]));
+
+    let (_, verbose) = shell(dir.path(), &format!("{RUN} -v"));
+    let experiments = document["proof"]["experiments"].as_array().unwrap();
+    assert_eq!(experiments.len(), 3);
+    for experiment in experiments {
+        let command = experiment["command"].as_str().unwrap();
+        assert!(verbose.contains(&format!("\n  {command}\n")), "{command} is not in\n{verbose}");
+
+        let (code, page) = shell(dir.path(), command);
+        assert_eq!(code, Some(if experiment["occurs"] == true { 1 } else { 0 }), "{page}");
+        assert!(page.contains("left out: kill") && page.ends_with(&format!("{command}\n")), "{page}");
+    }
+
+    let (_, brief) = shell(dir.path(), RUN);
+    assert!(brief.contains("--without '2.0#2'\n") && brief.matches("--without").count() == 1, "{brief}");
+}
+
+#[test]
+fn an_experiment_repeats_and_other_latencies_change_it() {
+    let dir = folder();
+    let digest = |options: &str| {
+        let (code, text) = shell(dir.path(), &format!("{RUN} --json --without 2 {options}"));
+        assert_eq!(code, Some(0), "{text}");
+        serde_json::from_str::<Value>(&text).unwrap()["digest"].take()
+    };
+    assert_eq!(digest(""), digest("--check-determinism"));
+    assert_ne!(digest(""), digest("--other-latencies 1:1"));
+}
+
+#[test]
+fn a_mistaken_experiment_is_refused() {
+    let dir = folder();
+    for (line, words) in [
+        (format!("{RUN} --without 3"), "the faults are 1 (kill broker-2), 2.0#1 "),
+        (format!("{RUN} --other-latencies 1"), "such as 3:1"),
+        (format!("{RUN} --without 1 --record r"), "cannot be used with"),
+        (format!("{RUN} --without 1 --verify-remedy"), "cannot be used with"),
+        ("highwater run s.json --without 1".to_owned(), "--seed"),
+    ] {
+        let (code, text) = shell(dir.path(), &line);
+        assert!(code == Some(2) && text.contains(words), "{line}: {text}");
+    }
+}

@@ -1,0 +1,158 @@
+//! Words the conclusion of a proof. The last necessary step comes first, and the earlier ones follow as conditions.
+
+use super::{ExperimentReport, Proof, ProofStepKind, ProvedSymptom, Seen, StepSet};
+use crate::plain::counted;
+use crate::{Cause, outage};
+
+impl Proof {
+    /// Returns the result of the experiments as one paragraph.
+    pub fn sentence(&self) -> String {
+        self.sentence_after(&[])
+    }
+
+    /// The same, for a reader who has just read this chain of causes.
+    pub(crate) fn sentence_after(&self, chain: &[Cause]) -> String {
+        let mut text = String::new();
+        for sentence in self.sentences(chain) {
+            if !text.is_empty() {
+                text.push_str(if text.ends_with('.') { " " } else { ". " });
+            }
+            text.push_str(&sentence);
+        }
+        text
+    }
+
+    /// A sentence that ends with a step has no full stop, which could be taken for a part of a command.
+    pub(crate) fn sentences(&self, chain: &[Cause]) -> Vec<String> {
+        let conclusion = self.conclusion();
+        let mut sentences = Vec::new();
+        match conclusion.needs.split_first() {
+            None => sentences.push(self.without_any_fault()),
+            Some((last, earlier)) => {
+                let is_aside = self.needs_later_faults_aside(&conclusion.needs);
+                sentences.push(self.lead(last, is_aside, chain));
+                sentences.extend(self.conditions(earlier));
+                sentences.extend(self.recurrence(last));
+            }
+        }
+
+        if !conclusion.by_chance.is_empty() {
+            let steps = self.list(&conclusion.by_chance);
+            sentences.push(format!("By chance, and not with other latencies, it depends on {steps}"));
+        }
+        if !conclusion.untested.is_empty() {
+            let others = counted(conclusion.untested.len() as u64, "other fault");
+            sentences.push(format!("Experiments did not rule out {others}."));
+        }
+        sentences
+    }
+
+    fn without_any_fault(&self) -> String {
+        let seen = self.occurs_with_only(&StepSet::new()).map(|experiment| &experiment.seen);
+        match (&self.symptom, seen) {
+            (_, Some(Seen::Failure(Some(found)))) => {
+                format!("With this seed and no fault, the expectation is unmet in another way: {found}")
+            }
+            (ProvedSymptom::UnmetExpectation, Some(_)) => {
+                "With this seed, the expectation is also unmet without any fault.".to_owned()
+            }
+            (ProvedSymptom::UnmetExpectation, None) => {
+                "With this seed, the expectation is unmet without any fault.".to_owned()
+            }
+            (ProvedSymptom::NoRecovery, _) => {
+                "With this seed, the run does not converge even without any fault.".to_owned()
+            }
+            _ => "With this seed, it happens without any fault.".to_owned(),
+        }
+    }
+
+    fn lead(&self, need: &ExperimentReport, is_aside: bool, chain: &[Cause]) -> String {
+        let effect = match (&self.symptom, &need.seen) {
+            (ProvedSymptom::UnmetExpectation, _) => "the expectation holds".to_owned(),
+            (ProvedSymptom::NoRecovery, _) => "the cluster recovers".to_owned(),
+            (_, Seen::Shortened(seconds)) => format!("only {seconds:.1} s of it remain"),
+            (_, Seen::OnlyWait(seconds)) => format!("only a wait of {seconds:.1} s remains"),
+            _ => "it does not happen".to_owned(),
+        };
+
+        let steps = &need.without;
+        let ends_chain = |step: &usize| {
+            let step = &self.steps[step];
+            step.kind != ProofStepKind::Changes && chain.last().is_some_and(|it| it.is_same_step(&step.cause))
+        };
+        let is_enough = |step: &usize| self.occurs_with_only(&StepSet::from([*step])).is_some();
+        let omission = match steps.len() {
+            1 if steps.iter().all(ends_chain) => "without that step.".to_owned(),
+            1 => format!("without {}", self.list(steps)),
+            _ if steps.iter().all(is_enough) => {
+                format!("if all of these are left out, each of which is enough: {}", self.list(steps))
+            }
+            _ => format!("if all of these are left out: {}", self.list(steps)),
+        };
+
+        let aside = if is_aside { ", later faults aside" } else { "" };
+        format!("Proved with this seed{aside}: {effect} {omission}")
+    }
+
+    /// Neighbouring steps that are each necessary share a sentence.
+    fn conditions(&self, needs: &[&ExperimentReport]) -> Vec<String> {
+        let opening = |need: &ExperimentReport| match (&self.symptom, &need.seen) {
+            (ProvedSymptom::UnmetExpectation | ProvedSymptom::NoRecovery, _) => "The failure also needs",
+            (_, Seen::Shortened(_)) => "Most of it also needs",
+            (_, Seen::OnlyWait(_)) => "Its errors also need",
+            _ => "It also needs",
+        };
+        let are_alike = |one: &&ExperimentReport, next: &&ExperimentReport| {
+            one.without.len() == 1 && next.without.len() == 1 && opening(one) == opening(next)
+        };
+        let sentence = |alike: &[&ExperimentReport]| {
+            let steps: StepSet = alike.iter().flat_map(|need| &need.without).copied().collect();
+            let quantifier = match (alike.len(), steps.len()) {
+                (1, 1) => "",
+                (1, _) => "at least one of these: ",
+                _ => "each of these: ",
+            };
+            format!("{} {quantifier}{}", opening(alike[0]), self.list(&steps))
+        };
+        needs.chunk_by(are_alike).map(sentence).collect()
+    }
+
+    /// Says what a user finds who deletes only the steps of `need`.
+    fn recurrence(&self, need: &ExperimentReport) -> Option<String> {
+        let seen = &self.with_later_faults(&need.without)?.seen;
+        let (ProvedSymptom::Finding(subject), Seen::Finding(count)) = (&self.symptom, seen) else {
+            return None;
+        };
+        Some(format!("With the later faults, it still happens {} on {subject}.", times(*count)))
+    }
+
+    fn list(&self, steps: &StepSet) -> String {
+        let describe = |step: &usize| match &self.steps[step] {
+            step if step.kind == ProofStepKind::Changes => {
+                format!("the changes of {}", outage::describe(&step.cause))
+            }
+            step => outage::describe(&step.cause),
+        };
+        steps.iter().map(describe).collect::<Vec<_>>().join("; ")
+    }
+
+    /// Describes what an experiment has seen, in a few words.
+    pub(crate) fn result(&self, experiment: &ExperimentReport) -> String {
+        match &experiment.seen {
+            Seen::Gone if self.symptom == ProvedSymptom::UnmetExpectation => "holds".to_owned(),
+            Seen::Gone => "does not happen".to_owned(),
+            Seen::Shortened(seconds) => format!("only {seconds:.1} s remain"),
+            Seen::OnlyWait(seconds) => format!("only a wait of {seconds:.1} s remains"),
+            Seen::Outage(seconds) => format!("happens, for {seconds:.1} s of its time"),
+            Seen::Finding(count) => format!("happens {}", times(*count)),
+            Seen::Failure(Some(found)) => format!("is unmet, with {found}"),
+            Seen::Failure(None) if self.symptom == ProvedSymptom::UnmetExpectation => "is unmet".to_owned(),
+            Seen::Failure(None) => "happens".to_owned(),
+            Seen::EndedEarly => "is unknown, because the run ends early".to_owned(),
+        }
+    }
+}
+
+fn times(count: u64) -> String {
+    counted(count, "time")
+}

@@ -1,0 +1,207 @@
+//! Chooses the experiments for one symptom, and lists them in its proof. It draws no conclusion of its own.
+//!
+//! 1. Each fault is left out alone, or only the likeliest if there are many.
+//! 2. All faults that are not known to be needed are left out together. If that prevents the symptom, a smallest such
+//!    set is sought among them, and this step is repeated. It finds faults that replace each other, such as wipes of
+//!    which any two are fatal.
+//! 3. Further experiments test what the sentences could add: whether a fault is enough, whether a repair has set an
+//!    outage off, and whether later faults cause a finding again.
+
+use std::sync::Arc;
+
+use reports::proof::{ExperimentReport, ProofStep, ProofStepKind, StepSet};
+use reports::{Proof, RunReport};
+use scenario::Scenario;
+use sim::runner::experiment::{Experiment, StepLog, Timing};
+
+use super::names::ExperimentRequest;
+use super::smallest::smallest_set;
+use super::suspects::{self, FEW_FAULTS, Suspect};
+use super::symptom::Symptom;
+use crate::trial::Trials;
+
+/// The number of other timings in which a doubtful suspect must matter too. Chance passes each at most one time in four.
+const OTHER_TIMINGS: u64 = 3;
+
+/// What the experiments on all symptoms of a run share.
+pub(super) struct Bench<'a> {
+    pub scenario: &'a Scenario,
+    pub log: Arc<StepLog>,
+    pub trials: Trials<'a>,
+}
+
+/// The experiments on one symptom.
+struct Series<'a, 'b> {
+    bench: &'a mut Bench<'b>,
+    symptom: Symptom<'a>,
+    original: &'a RunReport,
+    /// The likeliest first.
+    suspects: Vec<Suspect>,
+    /// The faults after the symptom. They cannot have caused it, but can cause its like in an experiment.
+    later: Vec<usize>,
+    /// The seconds at which experiments may end.
+    until: Option<f64>,
+    proof: Proof,
+}
+
+impl Bench<'_> {
+    /// Returns `None` if the experiments that the budget allows show nothing. They may end at `until`, in seconds.
+    pub fn prove(&mut self, symptom: Symptom<'_>, original: &RunReport, until: Option<f64>) -> Option<Proof> {
+        let clues = symptom.clues(original);
+        let suspects = suspects::ranked(&self.log, &clues);
+        let later = suspects::faults_after(&self.log, clues.until_seconds);
+
+        // An audit, a record or a test of the library is repeated by a command that knows no experiments.
+        let run_command = Some(original.reproduce.clone()).filter(|it| it.starts_with("highwater run "));
+        let mut proof = Proof { symptom: symptom.kind(), run_command, ..Proof::default() };
+        // An outage is told from later ones by its time. A finding is one count for the whole run.
+        if matches!(symptom, Symptom::Finding(_)) {
+            proof.later_faults = later.iter().map(|index| self.log.steps[*index].name.clone()).collect();
+        }
+
+        let mut series = Series { bench: self, symptom, original, suspects, later, until, proof };
+        series.run();
+        series.proof.concluded()
+    }
+}
+
+impl Series<'_, '_> {
+    fn run(&mut self) {
+        let faults: Vec<usize> = self.suspects.iter().map(Suspect::index).collect();
+        for fault in &faults {
+            let reconfigures = self.bench.log.steps[*fault].reconfigures();
+            self.add_step(*fault, if reconfigures { ProofStepKind::Changes } else { ProofStepKind::Fault });
+        }
+
+        self.try_each_alone(if faults.len() <= FEW_FAULTS { &faults } else { &faults[..1] });
+        self.try_the_rest_together(&faults);
+        // An expectation may need one fault and be spoilt by another, so that it is also unmet without all of them.
+        if matches!(self.symptom, Symptom::Failure(_)) && self.needs().is_empty() {
+            self.try_each_alone(&faults);
+        }
+
+        self.try_whether_each_is_enough(&faults);
+        self.try_triggers();
+        for need in self.needs() {
+            self.prevents_with(&need, None, false);
+        }
+    }
+
+    fn try_each_alone(&mut self, faults: &[usize]) {
+        for fault in faults {
+            if self.prevents(&[*fault]) == Some(true) {
+                self.try_other_timings(&[*fault]);
+            }
+        }
+    }
+
+    fn try_the_rest_together(&mut self, faults: &[usize]) {
+        let mut previous = Vec::new();
+        loop {
+            let untested = self.proof.conclusion().untested;
+            let rest: Vec<usize> = faults.iter().copied().filter(|it| untested.contains(it)).collect();
+            // A set that cannot be shown to be smallest explains nothing, and would be found again.
+            if rest.is_empty() || rest == previous {
+                return;
+            }
+            let Some(set) = smallest_set(&rest, &mut |omitted| self.prevents(omitted)) else { return };
+            self.try_other_timings(&set);
+            previous = rest;
+        }
+    }
+
+    /// Omitting any step shifts all later frames, which alone can prevent a race.
+    fn try_other_timings(&mut self, set: &[usize]) {
+        let doubtful = self.suspects.iter().filter(|it| it.is_doubtful() && set.contains(&it.index()));
+        for step in doubtful.map(Suspect::index).collect::<Vec<_>>() {
+            let others: Vec<usize> = set.iter().copied().filter(|other| *other != step).collect();
+            let is_confirmed = (1..=OTHER_TIMINGS).all(|salt| {
+                let timing = Some(Timing { from_step: step, salt });
+                self.prevents_with(&others, timing, true) == Some(false)
+                    && self.prevents_with(set, timing, true) == Some(true)
+            });
+            if !is_confirmed {
+                return;
+            }
+        }
+    }
+
+    /// Runs each fault alone, if the symptom needs nothing but one of them.
+    fn try_whether_each_is_enough(&mut self, faults: &[usize]) {
+        let needs = self.needs();
+        let [set] = &needs[..] else { return };
+        for fault in set.iter().filter(|_| set.len() > 1) {
+            let others: Vec<usize> = faults.iter().copied().filter(|other| other != fault).collect();
+            if self.prevents(&others) != Some(false) {
+                return;
+            }
+        }
+    }
+
+    /// A fault may only have prepared an outage, as a kill does for a broker that floods the network when it returns.
+    fn try_triggers(&mut self) {
+        let Symptom::Outage(outage) = self.symptom else { return };
+        let last_needed = self.needs().into_iter().flatten().max();
+        let triggers = suspects::triggers(self.bench.scenario, &self.bench.log, outage);
+        let is_open = |step: &usize| Some(*step) > last_needed && !self.proof.steps.contains_key(step);
+        for step in triggers.into_iter().rev().filter(is_open).take(FEW_FAULTS).collect::<Vec<_>>() {
+            self.add_step(step, ProofStepKind::Trigger);
+            self.prevents(&[step]);
+        }
+    }
+
+    fn needs(&self) -> Vec<Vec<usize>> {
+        self.proof.conclusion().needs.iter().map(|need| need.without.iter().copied().collect()).collect()
+    }
+
+    fn add_step(&mut self, index: usize, kind: ProofStepKind) {
+        let executed = &self.bench.log.steps[index];
+        self.proof
+            .steps
+            .insert(index, ProofStep { name: executed.name.clone(), cause: executed.cause.clone(), kind });
+    }
+
+    fn prevents(&mut self, omitted: &[usize]) -> Option<bool> {
+        self.prevents_with(omitted, None, true)
+    }
+
+    /// Makes an experiment, unless the proof has it. Returns `None` if it cannot run, or cannot tell.
+    fn prevents_with(
+        &mut self,
+        omitted: &[usize],
+        timing: Option<Timing>,
+        sets_later_aside: bool,
+    ) -> Option<bool> {
+        let without: StepSet = omitted.iter().copied().collect();
+        let omits_later_faults = sets_later_aside && !self.proof.later_faults.is_empty();
+        let other_latencies = timing.map(|it| (it.from_step, it.salt));
+        let is_same = |it: &&ExperimentReport| {
+            (&it.without, it.omits_later_faults, it.other_latencies)
+                == (&without, omits_later_faults, other_latencies)
+        };
+        if let Some(known) = self.proof.experiments.iter().find(is_same) {
+            return known.seen.occurs().map(|occurs| !occurs);
+        }
+
+        let later = self.later.iter().filter(|_| omits_later_faults);
+        let omitted: Vec<usize> = without.iter().chain(later).copied().collect();
+        assert!(omitted.is_sorted(), "later faults follow all suspects");
+        let experiment = Experiment { original: self.bench.log.clone(), omitted, timing };
+
+        let next_fault = self.later.first().map(|index| self.bench.log.steps[*index].place().at_seconds);
+        let scenario = self.bench.scenario;
+        let trial = self.bench.trials.without(scenario, &experiment, self.until)?;
+        let seen = self.symptom.seen_in(trial, self.original, next_fault, &scenario.secrets);
+        let occurs = seen.occurs();
+
+        let arguments = ExperimentRequest::of(&experiment).arguments();
+        self.proof.experiments.push(ExperimentReport {
+            without,
+            omits_later_faults,
+            other_latencies,
+            seen,
+            arguments,
+        });
+        occurs.map(|occurs| !occurs)
+    }
+}
