@@ -58,9 +58,8 @@ impl ScenarioRunner {
 
     /// Converts the times of steps to those of the report.
     fn since_origin(&self, mut causes: Vec<Cause>) -> Vec<Cause> {
-        let origin_seconds = self.observer.origin.0 as f64 / 1e9;
         for step in causes.iter_mut().filter_map(|cause| cause.step.as_mut()) {
-            step.at_seconds = (step.at_seconds - origin_seconds).max(0.0);
+            step.at_seconds = history::run::step_seconds_since(self.observer.origin, step.at_seconds);
         }
         causes
     }

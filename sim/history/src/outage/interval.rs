@@ -313,7 +313,9 @@ impl Log {
                 shift(&mut phase.from_seconds);
                 shift(&mut phase.to_seconds);
                 let steps = phase.causes.iter_mut().filter_map(|Cause { step, .. }| step.as_mut());
-                steps.for_each(|step| shift(&mut step.at_seconds));
+                steps.for_each(|step| {
+                    step.at_seconds = crate::run::step_seconds_since(origin, step.at_seconds)
+                });
             }
         }
         all

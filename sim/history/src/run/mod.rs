@@ -704,6 +704,12 @@ pub(crate) fn seconds(at: SimTime) -> f64 {
     at.0 as f64 / 1e9
 }
 
+/// Converts the time of a step to that of the report. It is exact to the nanosecond: with the error of a subtraction, a
+/// step at 7.75 s would be printed as 7.7 s in a chain, and as 7.8 s in its proof.
+pub fn step_seconds_since(origin: SimTime, at_seconds: f64) -> f64 {
+    ((at_seconds * 1e9).round() - origin.0 as f64).max(0.0) / 1e9
+}
+
 /// Returns true if `words` call a tool, and name all of `parts` as an option, a value or a setting.
 pub(crate) fn is_command(words: &[String], tool: &str, parts: &[&str]) -> bool {
     let names = |part: &str| words.iter().any(|word| word.split(['=', ',']).any(|it| it == part));
