@@ -87,7 +87,8 @@ pub struct Ledger {
     pub lost: u64,
     /// Messages whose state is not known, for example because their partition has no leader.
     pub unchecked: u64,
-    /// Records that were removed before a group or a mirror had read them, once for each such reader.
+    /// Records that a group or a mirror has skipped or started after, or that expired before it got there, once for each such reader. For a
+    /// mirror, deleted records count too.
     pub missed: u64,
 }
 

@@ -177,3 +177,33 @@ fn a_loss_fails_the_run_although_no_broker_is_left_to_read_from() {
     let (exit, violations) = run("brokers-down", &scenario);
     assert_eq!((exit, reasons(&violations, "lost-write")), (3, vec![Value::Null]));
 }
+
+#[test]
+fn the_verdict_and_the_expectation_agree_on_what_a_group_has_skipped() {
+    let tool = |line: &str| format!("{line} --bootstrap-server broker-1:9092");
+    let scenario = json!({
+        "cluster": { "brokers": 3 },
+        "topics": [{ "name": "orders" }],
+        "clients": { "app": { "consumer": { "topics": ["orders"], "group": "g" } } },
+        "steps": [
+            { "wait": "8s" },
+            { "stop": "app" },
+            { "command": tool("kafka-console-producer --topic orders"), "stdin": ["a", "b", "c"] },
+            { "command": tool("kafka-consumer-groups --group g --topic orders --reset-offsets --to-latest --execute") },
+            { "expect": { "group": "g", "missed": 0 } },
+        ],
+    });
+    let path = format!("{}/verdict-skipped.json", env!("CARGO_TARGET_TMPDIR"));
+    std::fs::write(&path, scenario.to_string()).unwrap();
+
+    let output = highwater(&["run", &path, "--seed", "1"]);
+    let page = text(&output);
+    assert_eq!(output.status.code(), Some(1), "{page}");
+    for expected in [
+        "found missed 3",
+        "all present; 3 missed",
+        "3 records of orders were never processed: group g skipped them.",
+    ] {
+        assert!(page.contains(expected), "{page}");
+    }
+}

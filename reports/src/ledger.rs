@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 pub struct LedgerReport {
     /// Ordered by producer and topic.
     pub accounts: Vec<Account>,
-    pub missed: Vec<Missed>,
+    /// Those of groups and then of mirrors, ordered by reader, topic and reason.
+    pub unread: Vec<Unread>,
 }
 
 /// The acknowledged messages of one producer in one topic.
@@ -66,12 +67,39 @@ impl Unchecked {
     }
 }
 
-/// Records that were removed before a mirror or a group had read them.
+/// Records that a group will never process, or that a mirror will never copy.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Missed {
+pub struct Unread {
     pub reader: Reader,
     pub topic: String,
+    pub reason: UnreadReason,
     pub records: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
+pub enum UnreadReason {
+    /// They are in the log, and the reader has moved past them.
+    Skipped,
+    /// They are in the log, below the first position that the group ever had.
+    BeforeStart,
+    /// Retention removed them.
+    Expired,
+    /// Somebody deleted them, or their topic.
+    Deleted,
+}
+
+impl UnreadReason {
+    /// A group has not missed what was deleted on purpose. A mirror has, since its copy is meant to outlast the source.
+    pub fn is_missed_by_group(self) -> bool {
+        self != UnreadReason::Deleted
+    }
+}
+
+impl Unread {
+    pub fn is_missed(&self) -> bool {
+        matches!(self.reader, Reader::Mirror(_)) || self.reason.is_missed_by_group()
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -81,6 +109,15 @@ pub enum Reader {
 }
 
 impl LedgerReport {
+    /// Returns the number of records that each reader has missed in each topic.
+    pub fn missed(&self) -> Vec<(&Reader, &str, u64)> {
+        let missed: Vec<&Unread> = self.unread.iter().filter(|unread| unread.is_missed()).collect();
+        let topics = missed.chunk_by(|one, next| (&one.reader, &one.topic) == (&next.reader, &next.topic));
+        topics
+            .map(|all| (&all[0].reader, all[0].topic.as_str(), all.iter().map(|it| it.records).sum()))
+            .collect()
+    }
+
     /// Returns the sum of all accounts.
     pub fn total(&self) -> Balance {
         let mut total = Balance::default();

@@ -34,7 +34,7 @@ use std::collections::BTreeMap;
 
 pub use answer::{Answer, ReplicaPhase, Ribbon, RibbonRow};
 pub use cause::{Cause, CausingStep};
-pub use mirror::{CopyCounts, FailoverReads, FailoverReport, GroupFailover, MirrorReport};
+pub use mirror::{CopyCounts, FailoverReads, FailoverReport, GroupFailover, MirrorReport, MissedRecords};
 pub use outage::{OutageKind, OutagePhase, OutageReport};
 pub use program::{
     Crash, DeliveryReport, FinalState, InputOutcome, Outcomes, PlaceRole, ProgramReport, ProgramWarning,

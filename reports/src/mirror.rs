@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::AddAssign;
 
-use crate::ledger::{Missed, Reader};
+use crate::ledger::{Reader, Unread, UnreadReason};
 
 /// A topic and its copy in another cluster.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -23,12 +23,19 @@ pub struct MirrorReport {
 }
 
 impl MirrorReport {
-    /// Returns the ledger's entry for the records that were removed before they had a copy, if there are any.
-    pub fn missed(&self) -> Option<Missed> {
-        (self.counts.missed > 0).then(|| Missed {
+    /// Returns the ledger's entries for the records that will never have a copy.
+    pub fn unread(&self) -> impl Iterator<Item = Unread> {
+        let MissedRecords { skipped, expired, deleted } = self.counts.missed;
+        let all = [
+            (UnreadReason::Skipped, skipped),
+            (UnreadReason::Expired, expired),
+            (UnreadReason::Deleted, deleted),
+        ];
+        all.into_iter().filter(|(_, records)| *records > 0).map(|(reason, records)| Unread {
             reader: Reader::Mirror(self.mirror.clone()),
             topic: format!("{}/{}", self.source, self.topic),
-            records: self.counts.missed,
+            reason,
+            records,
         })
     }
 
@@ -45,10 +52,9 @@ pub struct CopyCounts {
     pub copied: u64,
     /// Records that the mirror has yet to copy.
     pub behind: u64,
-    /// Those of `behind` that were acknowledged to a producer, and `missed`.
+    /// Records without a copy that were acknowledged to a producer, and `missed`.
     pub missing: u64,
-    /// Records that retention or a deletion has removed from the source before they had a copy.
-    pub missed: u64,
+    pub missed: MissedRecords,
     /// Copies beyond the first.
     pub duplicated: u64,
     /// Records of aborted transactions whose copy is an ordinary record.
@@ -57,12 +63,31 @@ pub struct CopyCounts {
     pub shifted: u64,
 }
 
+/// Records of the source that a mirror has not copied, and never will.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct MissedRecords {
+    /// The mirror has moved past them.
+    pub skipped: u64,
+    /// Retention removed them first.
+    pub expired: u64,
+    /// Somebody deleted them first.
+    pub deleted: u64,
+}
+
+impl MissedRecords {
+    pub fn total(self) -> u64 {
+        self.skipped + self.expired + self.deleted
+    }
+}
+
 impl AddAssign for CopyCounts {
     fn add_assign(&mut self, other: CopyCounts) {
         self.copied += other.copied;
         self.behind += other.behind;
         self.missing += other.missing;
-        self.missed += other.missed;
+        self.missed.skipped += other.missed.skipped;
+        self.missed.expired += other.missed.expired;
+        self.missed.deleted += other.missed.deleted;
         self.duplicated += other.duplicated;
         self.aborted += other.aborted;
         self.shifted += other.shifted;

@@ -188,11 +188,11 @@ impl RunReport {
             expired: removed(Removal::Retention),
             compacted: removed(Removal::Compaction),
             deleted: removed(Removal::Deletion),
-            missed: self.ledger.missed.iter().map(|missed| missed.records).sum(),
+            missed: self.ledger.missed().iter().map(|(.., records)| records).sum(),
             not_mirrored: self
                 .mirrors
                 .iter()
-                .map(|mirror| mirror.counts.missing - mirror.counts.missed)
+                .map(|mirror| mirror.counts.missing - mirror.counts.missed.total())
                 .sum(),
             idle_clients: self.scope.idle.len() as u64,
             faults: self.scope.faults(),

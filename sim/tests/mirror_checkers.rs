@@ -182,6 +182,45 @@ fn nothing_that_follows_a_skip_hides_it() {
 }
 
 #[test]
+#[cfg(feature = "mutants")]
+fn a_deleted_topic_excuses_no_bug_in_the_next_one() {
+    let command =
+        |line: &str| json!({ "command": format!("kafka-topics --bootstrap-server dc1:9092 {line}") });
+    let restart =
+        [json!({ "stop": "mm" }), json!({ "wait": "1s" }), json!({ "start": "mm" }), json!({ "wait": "3s" })];
+    let mut file = document(json!({ "refresh.topics.interval.seconds": 1 }));
+    file["clients"]["shop"] = shop(2_000);
+    file["clusters"]["dc1"]["config"]["auto.create.topics.enable"] = json!(false);
+    let again = [
+        json!({ "wait": "10s" }),
+        delete_orders(),
+        command("--create --topic orders"),
+        json!({ "wait": "4s" }),
+    ];
+    file["steps"] = json!([again, restart].concat());
+    assert_eq!(passes(&file).mirrors[0].counts.missed.skipped, 0);
+
+    for cluster in ["dc1", "dc2"] {
+        file["clusters"][cluster]["mutants"] = json!(["resume-skips-record"]);
+    }
+    let report = run(&file);
+    assert_eq!(report.verdict, Verdict::Violation, "{}", reports::terminal::render(&report));
+    assert!(findings(&report).contains(&("mirror-skip", "dc2/dc1.orders-0", 1)));
+    assert_eq!((report.mirrors[0].counts.behind, report.mirrors[0].counts.missed.skipped), (0, 1));
+}
+
+#[test]
+fn copies_that_are_deleted_with_their_topic_were_not_missed() {
+    let mut file = document(json!({}));
+    file["clients"]["shop"] = shop(600);
+    let delete = json!({ "command": "kafka-topics --bootstrap-server dc2:9092 --delete --topic dc1.orders" });
+    file["steps"] = json!([{ "wait": "3s" }, delete, { "wait": "10s" }]);
+    let counts = passes(&file).mirrors[0].counts;
+    assert_eq!((counts.copied, counts.missing, counts.missed.total()), (0, 600, 0));
+    assert!((290..310).contains(&counts.behind), "half of them had been copied: {counts:?}");
+}
+
+#[test]
 fn a_tolerated_error_exempts_its_own_record() {
     let mut file =
         document(json!({ "dc2.producer.max.request.size": 50_000, "dc1->dc2.errors.tolerance": "all" }));

@@ -41,8 +41,8 @@ mod process;
 mod testing;
 
 pub use event::{
-    ClientEvent, FailureOutcome, MessageId, Polled, PolledRecord, Receipt, ReportedError, ResetReason,
-    SubmittedMessage, TopicPartition, WholeRecord,
+    ClientEvent, FailureOutcome, MessageId, Polled, PolledRecord, Receipt, RecordId, ReportedError,
+    ResetReason, SubmittedMessage, TopicEpoch, TopicPartition, WholeRecord,
 };
 pub use io::{Input, Output, Outputs};
 pub use net::NO_BOOTSTRAP;

@@ -147,7 +147,7 @@ impl<'a> RealEnvironment<'a> {
         for (partition, offsets) in &next.offsets {
             let previous = log_starts.insert(partition.clone(), offsets.log_start).unwrap_or(0);
             if previous < offsets.log_start {
-                observer.on_records_expired(partition, previous, offsets.log_start);
+                observer.on_records_expired(partition, offsets.log_start);
             }
         }
     }

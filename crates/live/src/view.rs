@@ -120,9 +120,9 @@ impl View for RealView<'_> {
             partitions.extend(assignment.iter().map(ToString::to_string));
             partitions.sort();
         }
-        if let Some(processed) = self.runner.observer.clients.processing.group(name) {
-            (group.processed, group.reprocessed) = (processed.records, processed.reprocessed);
-        }
+        let processed = self.runner.observer.clients.processing.group(name);
+        group.processed = processed.records;
+        group.reprocessed = processed.reprocessed;
         Ok(group)
     }
 
@@ -137,9 +137,9 @@ impl View for RealView<'_> {
         self.group(name)
     }
 
-    fn missed(&self, group: &str) -> Option<u64> {
-        let committed = &self.env.snapshot.group(group)?.committed;
-        committed.iter().map(|(key, offset)| self.runner.missed_records(self.env, group, key, *offset)).sum()
+    fn account(&self, group: &str) -> sim::runner::GroupAccount {
+        let committed = self.env.snapshot.group(group).map(|known| &known.committed);
+        self.runner.group_account(self.env, group, committed)
     }
 
     fn quorum(&self) -> QuorumView {

@@ -49,7 +49,7 @@ pub(super) fn mirror(report: &MirrorReport) -> Mirror<'_> {
         copied: counts.copied,
         behind: counts.behind,
         missing: counts.missing,
-        missed: counts.missed,
+        missed: counts.missed.total(),
         duplicated: counts.duplicated,
         aborted: counts.aborted,
         shifted: counts.shifted,

@@ -14,6 +14,7 @@ pub(super) struct Ledger<'a> {
     total: Balance,
     accounts: Vec<Account<'a>>,
     missed: Vec<Missed<'a>>,
+    unread: Vec<Unread<'a>>,
 }
 
 #[derive(Serialize)]
@@ -38,6 +39,15 @@ struct Missed<'a> {
     kind: &'static str,
     reader: &'a str,
     topic: &'a str,
+    records: u64,
+}
+
+#[derive(Serialize)]
+struct Unread<'a> {
+    kind: &'static str,
+    reader: &'a str,
+    topic: &'a str,
+    reason: &'static str,
     records: u64,
 }
 
@@ -68,11 +78,20 @@ pub(super) fn ledger(report: &LedgerReport) -> Ledger<'_> {
         topic: &account.topic,
         balance: balance(&account.balance),
     });
-    let missed = report.missed.iter().map(|missed| {
-        let (kind, reader) = missed.reader.parts();
-        Missed { kind, reader, topic: &missed.topic, records: missed.records }
+    let missed = report.missed().into_iter().map(|(reader, topic, records)| {
+        let (kind, reader) = reader.parts();
+        Missed { kind, reader, topic, records }
     });
-    Ledger { total: balance(&report.total()), accounts: accounts.collect(), missed: missed.collect() }
+    let unread = report.unread.iter().map(|unread| {
+        let (kind, reader) = unread.reader.parts();
+        Unread { kind, reader, topic: &unread.topic, reason: unread.reason.into(), records: unread.records }
+    });
+    Ledger {
+        total: balance(&report.total()),
+        accounts: accounts.collect(),
+        missed: missed.collect(),
+        unread: unread.collect(),
+    }
 }
 
 fn balance(balance: &ledger::Balance) -> Balance {

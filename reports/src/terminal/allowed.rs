@@ -19,7 +19,7 @@ pub(super) fn sentences(report: &RunReport) -> Vec<String> {
         ("lost-write", lost_one, lost_many),
         ("duplicate", "duplicate is in the log", "duplicates are in the log"),
         ("mirror-duplicate", "record was copied twice", "records were copied twice"),
-        ("mirror-skip", "record was never copied", "records were never copied"),
+        ("mirror-skip", "record is missing among the copies", "records are missing among the copies"),
         ("unseen", "acknowledged message could not be read", "acknowledged messages could not be read"),
     ];
     let mut sentences = Vec::new();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::ledger::{Missed, Reader};
+use crate::ledger::{Reader, Unread, UnreadReason};
 use crate::plain::thousands;
 use crate::scope::{IdleClient, Unapplied, UnappliedFault};
 use crate::{MirrorReport, RunReport, condense};
@@ -17,7 +17,7 @@ pub(super) fn sentences(report: &RunReport) -> Vec<String> {
     });
     let mut kinds: [Vec<String>; 7] = [
         unchecked.collect(),
-        report.ledger.missed.iter().map(missed).collect(),
+        report.ledger.unread.iter().map(unread).collect(),
         report.mirrors.iter().filter_map(behind).collect(),
         report.scope.idle.iter().map(idle).collect(),
         faults(&report.scope.unapplied_faults),
@@ -37,18 +37,22 @@ fn skipped(checkers: &[&str]) -> Option<String> {
     })
 }
 
-fn missed(Missed { reader, topic, records }: &Missed) -> String {
-    let (noun, verb) = if *records == 1 { ("record", "was") } else { ("records", "were") };
-    let action = if matches!(reader, Reader::Mirror(_)) { "copied" } else { "read" };
+fn unread(Unread { reader, topic, reason, records }: &Unread) -> String {
+    let (noun, verb, pronoun) =
+        if *records == 1 { ("record", "was", "it") } else { ("records", "were", "them") };
+    let action = if matches!(reader, Reader::Mirror(_)) { "copied" } else { "processed" };
     let (kind, name) = reader.parts();
-    format!(
-        "{} {noun} of {topic} {verb} never {action}: removed before {kind} {name} got there.",
-        thousands(*records)
-    )
+    let reason = match reason {
+        UnreadReason::Skipped => format!("{kind} {name} skipped {pronoun}"),
+        UnreadReason::BeforeStart => format!("{kind} {name} began to read at a later offset"),
+        UnreadReason::Expired => format!("retention removed {pronoun} before {kind} {name} got there"),
+        UnreadReason::Deleted => format!("deleted before {kind} {name} got there"),
+    };
+    format!("{} {noun} of {topic} {verb} never {action}: {reason}.", thousands(*records))
 }
 
 fn behind(MirrorReport { source, target, topic, counts, .. }: &MirrorReport) -> Option<String> {
-    let count = counts.missing - counts.missed;
+    let count = counts.missing - counts.missed.total();
     let (noun, verb) = if count == 1 { ("message", "has") } else { ("messages", "have") };
     (count > 0)
         .then(|| format!("{} {noun} of {source}/{topic} {verb} no copy on {target}.", thousands(count)))

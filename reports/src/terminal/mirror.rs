@@ -15,7 +15,7 @@ pub(super) fn mirrors(page: &mut Page, reports: &[MirrorReport]) {
     let mut shown: Vec<&MirrorReport> = reports.iter().collect();
     if shown.len() > MAX_TOPICS {
         shown.sort_by_key(|r| {
-            (r.failover.is_none(), r.counts.behind + r.counts.missed + r.counts.duplicated == 0)
+            (r.failover.is_none(), r.counts.behind + r.counts.missed.total() + r.counts.duplicated == 0)
         });
         shown.truncate(MAX_TOPICS);
     }

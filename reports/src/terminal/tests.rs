@@ -157,7 +157,7 @@ fn a_long_name_is_shortened_before_the_figures_of_its_row() {
 
 #[test]
 fn the_verdict_says_what_it_covers() {
-    use crate::ledger::{Account, Balance, Missed, Reader, Removal, Unchecked};
+    use crate::ledger::{Account, Balance, Reader, Removal, Unchecked, Unread};
     use crate::scope::{IdleClient, Unapplied, UnappliedFault, Work};
 
     let mut report = RunReport { verdict: Verdict::Pass, reason: None, violations: Vec::new(), ..report() };
@@ -175,7 +175,13 @@ fn the_verdict_says_what_it_covers() {
         removed,
         unchecked,
     }));
-    report.ledger.missed.push(Missed { reader: Reader::Group("g".into()), topic: "t".into(), records: 3 });
+    let reason = crate::ledger::UnreadReason::Expired;
+    report.ledger.unread.push(Unread {
+        reader: Reader::Group("g".into()),
+        topic: "t".into(),
+        reason,
+        records: 3,
+    });
     let fault =
         UnappliedFault { step: "2".into(), verb: crate::VerbKind::Kill, reason: Unapplied::AlreadyDown };
     report.scope.unapplied_faults.push(fault);

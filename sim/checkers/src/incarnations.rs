@@ -49,6 +49,11 @@ impl Incarnations {
         deleted.into_iter().map(|(name, _)| name).collect()
     }
 
+    #[inline]
+    pub(crate) fn is_deleted(&self, topic_id: Uuid) -> bool {
+        !self.deleted.is_empty() && self.deleted.contains(&topic_id)
+    }
+
     /// Returns true if a broker's event concerns a replica of a deleted topic.
     #[inline]
     pub(crate) fn is_stale_event(&self, node: i32, event: &Event) -> bool {

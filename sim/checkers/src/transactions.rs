@@ -17,7 +17,6 @@
 
 use std::collections::BTreeMap;
 
-use client::{MessageId, PolledRecord, SubmittedMessage};
 use wire::sorted::{SortedMap, SortedSet};
 use world::SimTime;
 
@@ -88,14 +87,10 @@ struct Transaction {
     producer: Option<i64>,
     /// The transaction's records, with their reads.
     records: BTreeMap<(PartitionIndex, i64), RecordReads>,
-    /// The number of one of its records, and the messages that it has copied from that one on.
-    copies: Option<(u64, Vec<MessageId>)>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 struct RecordReads {
-    /// The message in the record, if [`Transactions::copying`] was called for it.
-    message: Option<MessageId>,
     /// Reads by `read_committed` consumers.
     committed: ReadState,
     /// Reads by `read_uncommitted` consumers.
@@ -168,16 +163,7 @@ impl Transactions {
         let (transactional_id, fate, records) = (transactional_id.to_owned(), Fate::Open, BTreeMap::new());
         self.all.insert(
             self.next,
-            Transaction {
-                transactional_id,
-                began,
-                since,
-                number,
-                fate,
-                producer: None,
-                records,
-                copies: None,
-            },
+            Transaction { transactional_id, began, since, number, fate, producer: None, records },
         );
         self.next += 1;
     }
@@ -233,56 +219,11 @@ impl Transactions {
         }
     }
 
-    /// Starts to note which messages the client's transaction copies, from its record with the number `first` on.
-    ///
-    /// Once a topic has been deleted, an offset no longer identifies a record: a client may still have records of the
-    /// deleted topic in its buffer.
-    pub fn copying(&mut self, client: usize, first: u64) {
-        if let Some(transaction) = self.current_mut(client) {
-            transaction.copies.get_or_insert((first, Vec::new()));
-        }
-    }
-
-    /// Records the sources of the next records of the client's transaction.
-    pub fn copied(&mut self, client: usize, sources: &[PolledRecord]) {
-        if let Some(Transaction { copies: Some((_, messages)), .. }) = self.current_mut(client) {
-            messages.extend(sources.iter().map(|source| source.message));
-        }
-    }
-
-    /// Notes the messages in a batch that was [written](Self::written) at `base`.
-    pub fn identify(&mut self, client: usize, at: PartitionIndex, base: i64, batch: &[SubmittedMessage]) {
-        let Some(Transaction { copies: Some((first, messages)), records, .. }) = self.current_mut(client)
-        else {
-            return;
-        };
-        for (offset, sent) in (base..).zip(batch) {
-            if let Some((record, index)) = records.get_mut(&(at, offset)).zip(sent.number.checked_sub(*first))
-            {
-                record.message = messages.get(index as usize).copied();
-            }
-        }
-    }
-
-    /// Returns true if a transaction is known to have written another message at the offset of a record.
-    pub fn has_other_message(&self, at: PartitionIndex, read: &PolledRecord) -> bool {
-        let key = (at, read.offset);
-        let written = self.by_record.get(&key).and_then(|index| self.all[index].records[&key].message);
-        // The numbers of foreign values cannot be compared.
-        let identity = |message: MessageId| (message.client != MessageId::FOREIGN).then_some(message);
-        written.is_some_and(|written| identity(written) != identity(read.message))
-    }
-
-    fn current_mut(&mut self, client: usize) -> Option<&mut Transaction> {
-        self.all.get_mut(self.current.get(&client)?)
-    }
-
     /// Records the outcome of the client's transaction; `Fate::Open` if it will remain unknown.
     pub fn ended(&mut self, client: usize, fate: Fate) {
         let Some(index) = self.current.remove(&client) else { return };
         let ended = self.all.get_mut(&index).expect("an open transaction is never removed");
         ended.fate = fate;
-        ended.copies = None;
         if fate == Fate::Committed {
             self.last_committed.insert(ended.transactional_id.clone(), ended.began);
         }
@@ -357,6 +298,10 @@ impl Transactions {
     fn marker_after(&self, index: usize, at: PartitionIndex, offset: i64) -> Option<Option<bool>> {
         let producer = self.all[&index].producer?;
         Some(self.next_marker(producer, at, offset).map(|(_, commits)| commits))
+    }
+
+    pub(crate) fn is_abort_marker(&self, at: PartitionIndex, producer: i64, offset: i64) -> bool {
+        self.next_marker(producer, at, offset - 1) == Some((offset, false))
     }
 
     fn next_marker(&self, producer: i64, at: PartitionIndex, offset: i64) -> Option<(i64, bool)> {
@@ -528,22 +473,6 @@ mod tests {
         assert_eq!(taken(&mut transactions), []);
         transactions.log_start(partitions[1], 12);
         assert!(transactions.all.is_empty() && transactions.by_record.is_empty());
-    }
-
-    #[test]
-    fn record_is_told_from_another_one_at_its_offset() {
-        let (mut transactions, [at, _]) = written();
-        let record = |offset, number| PolledRecord { offset, message: MessageId { client: 0, number } };
-        transactions.copying(0, 6);
-        transactions.copied(0, &[record(0, 40)]);
-        transactions.identify(
-            0,
-            at,
-            10,
-            &[5, 6].map(|number| SubmittedMessage { number, at: SimTime::ZERO.mono() }),
-        );
-        let reads = [record(11, 40), record(11, 41), record(10, 41)];
-        assert_eq!(reads.map(|read| transactions.has_other_message(at, &read)), [false, true, false]);
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Statistics of the scenario's clients.
 
 use checkers::history::PartitionIndex;
+use checkers::ledger::Ledger;
 use checkers::suite::Checkers;
 use client::event::TransactionEnd;
 use client::mirror::MirrorEventKind;
@@ -9,7 +10,7 @@ use scenario::Scenario;
 use wire::sorted::SortedSet;
 use world::{ProcEvent, SimEventKind, SimTime};
 
-use super::subscriber::{ClusterChange, Observed, Subscriber};
+use super::subscriber::{Observed, Subscriber};
 use super::{ClientRole, Role};
 use crate::observer::groups::Processing;
 use crate::observer::stats::{ClientStats, LastError};
@@ -87,16 +88,16 @@ impl Clients {
 
     /// Counts the records whose processing has ended by `now`.
     #[inline]
-    pub(super) fn count_processed_until(&mut self, now: SimTime) {
+    pub(super) fn count_processed_until(&mut self, ledger: &mut Ledger, now: SimTime) {
         if self.processing.due().is_some_and(|due| due <= now.0) {
-            self.count_processed(now);
+            self.count_processed(ledger, now);
         }
     }
 
     #[inline(never)]
-    fn count_processed(&mut self, now: SimTime) {
+    fn count_processed(&mut self, ledger: &mut Ledger, now: SimTime) {
         let clients = &mut self.clients;
-        self.processing.advance_to(now.0, |index, count| {
+        self.processing.advance_to(ledger, now.0, |index, count| {
             clients[index].stats.processed += count;
             let parent = clients[index].parent;
             if parent != index {
@@ -113,9 +114,9 @@ impl Clients {
         change(&mut self.clients[role.parent].stats);
     }
 
-    fn count_process_event(&mut self, at: SimTime, role: ClientRole, event: &ProcEvent) {
+    fn count_process_event(&mut self, ledger: &mut Ledger, at: SimTime, role: ClientRole, event: &ProcEvent) {
         if event.ends_client() {
-            self.count_processed_until(at);
+            self.count_processed_until(ledger, at);
             self.processing.client_exited(role.identity.index);
             self.clients[role.identity.index].owned.clear();
         }
@@ -184,7 +185,13 @@ impl Clients {
                 self.update_stats(role, |s| s.read(at.0, polled.records.len() as u64));
                 let partition_index =
                     judge.partition_index(&polled.partition.topic, polled.partition.partition);
-                if self.processing.try_process_immediately(index, partition_index, polled, at.0) {
+                if self.processing.try_process_immediately(
+                    &mut judge.ledger,
+                    index,
+                    partition_index,
+                    polled,
+                    at.0,
+                ) {
                     self.update_stats(role, |s| s.processed += polled.records.len() as u64);
                 } else {
                     self.processing.start(index, partition_index, polled);
@@ -217,7 +224,7 @@ impl Subscriber for Counter<'_> {
         let Role::Client(client) = event.process.role else { return };
         match &event.sim_event.kind {
             SimEventKind::Proc(change) => {
-                self.clients.count_process_event(event.sim_event.at, client, change)
+                self.clients.count_process_event(&mut self.judge.ledger, event.sim_event.at, client, change)
             }
             // The error ends one task, and the mirror's process goes on without it.
             SimEventKind::Client(ClientEvent::Mirror(mirror)) => {
@@ -232,20 +239,5 @@ impl Subscriber for Counter<'_> {
     #[inline(always)]
     fn on_client_event(&mut self, at: SimTime, client: ClientRole, event: &ClientEvent) {
         self.clients.count(self.judge, at, client, event);
-    }
-
-    fn on_change(&mut self, change: &ClusterChange<'_>) {
-        let (processing, judge) = (&mut self.clients.processing, &*self.judge);
-        match *change {
-            ClusterChange::Expired { partition, from, to } => {
-                if let Some(index) = judge.find(&partition.topic, partition.partition) {
-                    processing.expire(index, judge.messages_between(index, from, to));
-                }
-            }
-            ClusterChange::TopicDeleted(topic) => {
-                processing.topic_deleted(|index| judge.topic_of(index) == topic)
-            }
-            ClusterChange::Committed(..) | ClusterChange::Loaded(_) => {}
-        }
     }
 }

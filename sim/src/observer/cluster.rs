@@ -14,17 +14,12 @@ impl Observer {
         self.checkers.features(image);
     }
 
-    /// Applies the deletion of a topic or of records that an event of a node implies. Returns true if the event is about
-    /// a replica of a deleted topic.
-    ///
-    /// This precedes [`Subscriber::on_event`], in which the checkers forget the deleted records.
+    /// Applies the deletion of a topic that an event of a node implies. Returns true if the event is about a replica of a
+    /// deleted topic.
     pub(super) fn apply_deletions(&mut self, node: i32, event: &Event) -> bool {
         let (of_deleted_topic, deleted) = self.checkers.track_incarnation(node, event);
         if let Some(topic) = deleted {
             self.delete_topic(&topic);
-        }
-        if let Event::LogStartOffsetAdvanced { partition, from, to, expired: true } = event {
-            self.on_records_expired(partition, *from, *to);
         }
         of_deleted_topic
     }
@@ -60,8 +55,9 @@ impl Observer {
 
     fn delete_topic(&mut self, topic: &str) {
         self.cluster.remove_topic(topic);
+        self.pass_changes_to_mirrors();
         if let Some(mirrors) = &mut self.mirrors {
-            mirrors.topic_deleted(self.selected, topic);
+            mirrors.topic_deleted(self.selected, topic, self.checkers.deleted_topic_id(topic));
         }
         let change = ClusterChange::TopicDeleted(topic);
         for_each_subscriber!(self, |subscriber| subscriber.on_change(&change));

@@ -137,11 +137,11 @@ impl Observer {
             (SimEventKind::Node(event), _, Some(_)) if self.cluster.is_superseded(proc, event) => return,
             (SimEventKind::Node(event), Role::Node(id), Some(_)) => self.apply_deletions(id, event),
             (
-                SimEventKind::Node(Event::LogStartOffsetAdvanced { partition, from, to, expired: true }),
+                SimEventKind::Node(Event::LogStartOffsetAdvanced { partition, to, expired: true, .. }),
                 _,
                 None,
             ) => {
-                self.on_records_expired(partition, *from, *to);
+                self.on_records_expired(partition, *to);
                 false
             }
             _ => false,

@@ -41,7 +41,6 @@ impl Subscriber for Checkers {
                 self.on_partition_change(*at, update.partition, update.before, update.after);
             }
             ClusterChange::Loaded(update) => self.refresh_partition(update.partition, update.after),
-            ClusterChange::Expired { partition, to, .. } => self.on_records_expired(partition, *to),
             // The checkers detect deletions themselves.
             ClusterChange::TopicDeleted(_) => {}
         }

@@ -3,22 +3,26 @@
 //! A record counts once its processing has finished: record `i` of a poll counts at `processing_from +
 //! (i + 1) · per_record`, if its process is still alive then. Records that a killed consumer had polled but
 //! not processed do not count, regardless of what it had committed. That lets `processed`, `reprocessed` and
-//! `missed` distinguish at-most-once from at-least-once delivery.
+//! `missed` distinguish at-most-once from at-least-once delivery. The finished records go to the group's account in the
+//! ledger.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
+use std::ops::Range;
+use std::sync::Arc;
 
 use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC, partition_for};
 use checkers::history::PartitionIndex;
-use client::{Polled, TopicPartition};
+use checkers::ledger::{Ledger, Records};
+use client::{Polled, PolledRecord, TopicEpoch, TopicPartition};
 use scenario::{ClientKind, Scenario};
 use wire::sorted::{SortedMap, SortedSet};
 
-/// The records of one poll and one partition, while they are being processed.
+/// The records of one poll, partition and epoch, while they are being processed.
 #[derive(Clone, Debug)]
 struct PendingRecords {
-    /// `None` if the topic has been deleted in the meantime.
-    partition: Option<PartitionIndex>,
-    offsets: Vec<i64>,
+    partition: PartitionIndex,
+    epoch: TopicEpoch,
+    records: Vec<PolledRecord>,
     /// Number of records that are finished.
     done: usize,
     /// Start time of the first record, in nanoseconds, like `per_record`.
@@ -33,63 +37,61 @@ impl PendingRecords {
     }
 }
 
-/// The records that one group has processed.
-#[derive(Clone, Debug, Default)]
+/// The numbers of records that a group, or one of its members, has processed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Processed {
-    /// Number of processed records, including repeats.
+    /// Including repeats.
     pub records: u64,
-    /// Number of those that had been processed before.
+    /// Those that the group had processed before.
     pub reprocessed: u64,
-    seen: SortedMap<PartitionIndex, Vec<u64>>,
-    /// Offsets that retention deleted before they were processed.
-    expired: BTreeMap<PartitionIndex, BTreeSet<i64>>,
-}
-
-impl Processed {
-    fn add(&mut self, partition: Option<PartitionIndex>, offset: i64) {
-        self.records += 1;
-        let Some((partition, offset)) = partition.zip(usize::try_from(offset).ok()) else { return };
-        let bits = self.seen.entry(partition).or_default();
-        let (word, bit) = (offset / 64, 1u64 << (offset % 64));
-        if word >= bits.len() {
-            bits.resize(word + 1, 0);
-        }
-        self.reprocessed += u64::from(bits[word] & bit != 0);
-        bits[word] |= bit;
-    }
-
-    /// Returns true if any member processed the record at `offset`.
-    pub fn has(&self, partition: PartitionIndex, offset: i64) -> bool {
-        let Ok(offset) = usize::try_from(offset) else { return false };
-        let word = self.seen.get(&partition).and_then(|bits| bits.get(offset / 64));
-        word.is_some_and(|word| word & (1 << (offset % 64)) != 0)
-    }
-
-    /// Returns the number of records below `end` that retention deleted before they were processed.
-    pub fn expired(&self, partition: PartitionIndex, end: i64) -> u64 {
-        let expired = self.expired.get(&partition).into_iter().flat_map(|offsets| offsets.range(..end));
-        expired.filter(|offset| !self.has(partition, **offset)).count() as u64
-    }
-
-    /// Returns true if all offsets of a partition below `end` were processed.
-    pub(crate) fn has_all(&self, partition: PartitionIndex, end: i64) -> bool {
-        (0..end).all(|offset| self.has(partition, offset))
-    }
 }
 
 /// A consumer process's group and its unfinished records.
 #[derive(Clone, Debug, Default)]
 struct Worker {
-    group: Option<String>,
+    group: Option<Arc<str>>,
+    processed: Processed,
     pending: VecDeque<PendingRecords>,
 }
 
-/// Processing state of all consumers and groups.
+impl Processed {
+    /// Counts finished records, and enters them in the account of the group.
+    #[inline]
+    fn add(
+        &mut self,
+        ledger: &mut Ledger,
+        group: &Arc<str>,
+        at: PartitionIndex,
+        epoch: TopicEpoch,
+        records: &[PolledRecord],
+    ) {
+        self.records += records.len() as u64;
+        for_each_range(records, |offsets| self.reprocessed += ledger.processed(at, group, epoch, offsets));
+    }
+}
+
+/// Calls `visit` with each run of consecutive offsets.
+#[inline]
+fn for_each_range(records: &[PolledRecord], mut visit: impl FnMut(Range<i64>)) {
+    match records {
+        [] => {}
+        // The offsets of a poll ascend, so this means that there is no gap.
+        [first, .., last] if last.offset - first.offset + 1 == records.len() as i64 => {
+            visit(first.offset..last.offset + 1);
+        }
+        _ => {
+            for run in records.chunk_by(|one, next| one.offset + 1 == next.offset) {
+                visit(run[0].offset..run[0].offset + run.len() as i64);
+            }
+        }
+    }
+}
+
+/// Processing state of all consumers.
 #[derive(Clone, Debug, Default)]
 pub struct Processing {
     /// Keyed by client index.
     workers: SortedMap<usize, Worker>,
-    groups: SortedMap<String, Processed>,
     /// Earliest time at which a record is finished.
     due: Option<u64>,
 }
@@ -97,24 +99,43 @@ pub struct Processing {
 impl Processing {
     /// Registers a consumer process with its group, if it has one.
     pub fn register(&mut self, client_index: usize, group: Option<&str>) {
-        self.workers.entry(client_index).or_default().group = group.map(str::to_owned);
+        self.workers.entry(client_index).or_default().group = group.map(Arc::from);
     }
 
-    pub fn group(&self, group: &str) -> Option<&Processed> {
-        self.groups.get(group)
+    pub fn group(&self, group: &str) -> Processed {
+        self.members(group).fold(Processed::default(), |sum, member| Processed {
+            records: sum.records + member.processed.records,
+            reprocessed: sum.reprocessed + member.processed.reprocessed,
+        })
+    }
+
+    /// Returns the records of a partition that members of a group have polled, and have yet to finish.
+    pub(crate) fn in_process(&self, group: &str, at: PartitionIndex) -> Records {
+        let mut records = Records::default();
+        for pending in self.members(group).flat_map(|member| &member.pending).filter(|it| it.partition == at)
+        {
+            for_each_range(&pending.records[pending.done..], |offsets| {
+                _ = records.insert(pending.epoch, offsets)
+            });
+        }
+        records
+    }
+
+    fn members(&self, group: &str) -> impl Iterator<Item = &Worker> {
+        self.workers.values().filter(move |worker| worker.group.as_deref() == Some(group))
     }
 
     /// Starts processing the result of a poll.
     pub fn start(&mut self, client_index: usize, partition: PartitionIndex, polled: &Polled) {
-        let records = PendingRecords {
-            partition: Some(partition),
-            offsets: polled.records.iter().map(|record| record.offset).collect(),
-            done: 0,
-            from: polled.processing_from.0,
-            per_record: polled.per_record.0,
-        };
-        self.due = Some(self.due.map_or(records.next(), |due| due.min(records.next())));
-        self.workers.entry(client_index).or_default().pending.push_back(records);
+        let per_record = polled.per_record.0;
+        let mut from = polled.processing_from.0;
+        for (epoch, records) in polled.by_epoch() {
+            let pending =
+                PendingRecords { partition, epoch, records: records.to_vec(), done: 0, from, per_record };
+            from = from.saturating_add(per_record.saturating_mul(records.len() as u64));
+            self.due = Some(self.due.map_or(pending.next(), |due| due.min(pending.next())));
+            self.workers.entry(client_index).or_default().pending.push_back(pending);
+        }
     }
 
     /// Fast path: counts a poll's records immediately if processing takes no time and no other records are
@@ -122,6 +143,7 @@ impl Processing {
     #[inline]
     pub(crate) fn try_process_immediately(
         &mut self,
+        ledger: &mut Ledger,
         client_index: usize,
         partition: PartitionIndex,
         polled: &Polled,
@@ -130,42 +152,45 @@ impl Processing {
         if polled.per_record.0 > 0 || polled.processing_from.0 > now || self.due.is_some() {
             return false;
         }
-        if let Some(group) = self.workers.get(&client_index).and_then(|worker| worker.group.as_ref()) {
-            let Some(processed) = self.groups.get_mut(group) else { return false };
-            polled.records.iter().for_each(|record| processed.add(Some(partition), record.offset));
+        if let Some(Worker { group: Some(group), processed, .. }) = self.workers.get_mut(&client_index) {
+            for (epoch, records) in polled.by_epoch() {
+                processed.add(ledger, group, partition, epoch, records);
+            }
         }
         true
     }
 
     /// Advances to `now` and counts the finished records. Calls `done` with each client index and its number
     /// of newly finished records.
-    pub fn advance_to(&mut self, now: u64, mut done: impl FnMut(usize, u64)) {
+    pub fn advance_to(&mut self, ledger: &mut Ledger, now: u64, mut done: impl FnMut(usize, u64)) {
         if self.due.is_none_or(|due| due > now) {
             return;
         }
         self.due = None;
-        for (client_index, worker) in &mut self.workers {
-            let mut processed = match &worker.group {
-                Some(name) if !worker.pending.is_empty() => {
-                    Some(self.groups.entry(name.clone()).or_default())
-                }
-                _ => None,
-            };
+        for (client_index, Worker { group, processed, pending }) in &mut self.workers {
             let mut counted = 0;
-            while let Some(records) = worker.pending.front_mut() {
-                while records.done < records.offsets.len() && records.next() <= now {
-                    if let Some(processed) = &mut processed {
-                        processed.add(records.partition, records.offsets[records.done]);
-                    }
-                    records.done += 1;
-                    counted += 1;
+            while let Some(batch) = pending.front_mut() {
+                let first = batch.done;
+                while batch.done < batch.records.len() && batch.next() <= now {
+                    batch.done += 1;
                 }
-                if records.done < records.offsets.len() {
-                    let next = records.next();
+                counted += (batch.done - first) as u64;
+                if let Some(group) = group {
+                    processed.add(
+                        ledger,
+                        group,
+                        batch.partition,
+                        batch.epoch,
+                        &batch.records[first..batch.done],
+                    );
+                }
+
+                if batch.done < batch.records.len() {
+                    let next = batch.next();
                     self.due = Some(self.due.map_or(next, |due| due.min(next)));
                     break;
                 }
-                worker.pending.pop_front();
+                pending.pop_front();
             }
             if counted > 0 {
                 done(*client_index, counted);
@@ -176,26 +201,6 @@ impl Processing {
     /// Returns the time at which the next record is due to be finished, in nanoseconds.
     pub fn due(&self) -> Option<u64> {
         self.due
-    }
-
-    /// Records that retention deleted `messages` from a partition. Groups that consume the partition but have
-    /// not reached them will never get them.
-    pub(crate) fn expire(&mut self, partition: PartitionIndex, messages: impl Iterator<Item = i64> + Clone) {
-        for group in self.groups.values_mut().filter(|group| group.seen.contains_key(&partition)) {
-            let missed: Vec<i64> = messages.clone().filter(|offset| !group.has(partition, *offset)).collect();
-            group.expired.entry(partition).or_default().extend(missed);
-        }
-    }
-
-    /// Forgets the partitions of a deleted topic, since a new topic of the same name has different records.
-    pub(crate) fn topic_deleted(&mut self, in_topic: impl Fn(PartitionIndex) -> bool) {
-        for group in self.groups.values_mut() {
-            group.seen.retain(|partition, _| !in_topic(*partition));
-            group.expired.retain(|partition, _| !in_topic(*partition));
-        }
-        for records in self.workers.values_mut().flat_map(|worker| &mut worker.pending) {
-            records.partition = records.partition.filter(|partition| !in_topic(*partition));
-        }
     }
 
     /// Discards the unfinished records of a process that has exited.
@@ -250,66 +255,61 @@ mod tests {
 
     use super::*;
 
-    fn polled(from_ms: u64, per_record_ms: u64, offsets: std::ops::Range<i64>) -> Polled {
+    fn polled(from_ms: u64, per_record_ms: u64, offsets: Range<i64>) -> Polled {
         let message = client::MessageId { client: client::MessageId::FOREIGN, number: 0 };
         Polled {
             partition: client::TopicPartition::new("t", 0),
             poll: 1,
-            records: offsets.map(|offset| client::PolledRecord { offset, message }).collect(),
+            records: offsets.map(|offset| PolledRecord { offset, message }).collect(),
+            epochs: [(0, EPOCH)].into(),
             foreign: Vec::new(),
             processing_from: wire::sans_io::Instant(from_ms * 1_000_000),
             per_record: wire::sans_io::Nanos::from_millis(per_record_ms),
         }
     }
 
-    fn count(processing: &mut Processing, ms: u64) -> u64 {
+    const EPOCH: TopicEpoch = TopicEpoch { topic_id: wire::Uuid([1; 16]), leader_epoch: 0 };
+
+    fn count(processing: &mut Processing, ledger: &mut Ledger, ms: u64) -> u64 {
         let mut counted = 0;
-        processing.advance_to(ms * 1_000_000, |_, n| counted += n);
+        processing.advance_to(ledger, ms * 1_000_000, |_, n| counted += n);
         counted
     }
 
     #[test]
     fn record_counts_only_if_its_process_survives_the_processing() {
         let partition = History::default().partition("t", 0);
+        let mut ledger = Ledger::default();
         let mut processing = Processing::default();
         processing.register(0, Some("billing"));
         processing.start(0, partition, &polled(1_000, 20, 0..100));
-        assert_eq!(count(&mut processing, 1_019), 0);
-        assert_eq!(count(&mut processing, 1_020), 1);
-        assert_eq!(count(&mut processing, 1_999), 48);
+        assert_eq!([1_019, 1_020, 1_999].map(|ms| count(&mut processing, &mut ledger, ms)), [0, 1, 48]);
+        assert_eq!(processing.in_process("billing", partition).count_from(0), 51);
+
         processing.client_exited(0);
-        assert_eq!(count(&mut processing, 9_000), 0);
-        let group = processing.group("billing").unwrap();
-        assert_eq!((group.records, group.reprocessed), (49, 0));
-        assert_eq!((0..100).filter(|offset| !group.has(partition, *offset)).count(), 51);
+        assert_eq!(count(&mut processing, &mut ledger, 9_000), 0);
+        assert_eq!(processing.group("billing"), Processed { records: 49, reprocessed: 0 });
+        let unread =
+            ledger.reader(partition, "billing").unwrap().unread(EPOCH, Some(0..100).into_iter().collect());
+        assert_eq!(unread.count(), 51);
     }
 
     #[test]
-    fn reprocessed_records_are_counted_separately() {
+    fn only_the_same_record_is_processed_again() {
         let partition = History::default().partition("t", 0);
-        let mut processing = Processing::default();
-        processing.register(0, Some("billing"));
-        processing.register(1, Some("billing"));
-        processing.start(0, partition, &polled(0, 0, 0..70));
-        processing.start(1, partition, &polled(0, 0, 64..130));
-        assert_eq!(count(&mut processing, 0), 136);
-        let group = processing.group("billing").unwrap();
-        assert_eq!((group.records, group.reprocessed), (136, 6));
-        assert!(group.has_all(partition, 130) && !group.has_all(partition, 131));
-    }
-
-    #[test]
-    fn recreated_topic_starts_with_no_processed_records() {
-        let partition = History::default().partition("t", 0);
-        let mut processing = Processing::default();
-        processing.register(0, Some("billing"));
-        processing.start(0, partition, &polled(0, 0, 0..10));
-        assert_eq!(count(&mut processing, 0), 10);
-        processing.topic_deleted(|client_index| client_index == partition);
-        processing.start(0, partition, &polled(1, 0, 0..10));
-        assert_eq!(count(&mut processing, 1), 10);
-        let group = processing.group("billing").unwrap();
-        assert_eq!((group.records, group.reprocessed), (20, 0));
+        let new_leader = TopicEpoch { leader_epoch: 1, ..EPOCH };
+        let new_topic = TopicEpoch { topic_id: wire::Uuid([2; 16]), ..EPOCH };
+        for (epochs, reprocessed) in
+            [(vec![(0, EPOCH)], 6), (vec![(0, EPOCH), (2, new_leader)], 2), (vec![(0, new_topic)], 0)]
+        {
+            let mut processing = Processing::default();
+            processing.register(0, Some("billing"));
+            processing.register(1, Some("billing"));
+            processing.start(0, partition, &polled(0, 0, 0..70));
+            processing.start(1, partition, &Polled { epochs: epochs.into(), ..polled(0, 0, 64..130) });
+            assert_eq!(count(&mut processing, &mut Ledger::default(), 0), 136);
+            assert_eq!(processing.group("billing"), Processed { records: 136, reprocessed });
+        }
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use checkers::ledger::WriterKind;
-use reports::ledger::{Account, Balance, LedgerReport, Missed, Reader};
+use reports::ledger::{Account, Balance, LedgerReport};
 use scenario::Scenario;
 use world::SimTime;
 
@@ -23,9 +23,9 @@ impl Observer {
         self.clients.set_lost(|name| lost.get(name).copied().unwrap_or(0));
     }
 
+    /// Returns the accounts of the producers. Those of groups and mirrors need the logs.
     pub(crate) fn ledger_report(&self, scenario: &Scenario) -> LedgerReport {
         let mut accounts = BTreeMap::<(&str, String), Balance>::new();
-        let mut missed = BTreeMap::<(String, String), u64>::new();
         let mut acknowledged = BTreeMap::<&str, u64>::new();
         for id in self.cluster_ids() {
             let (cluster, checkers) = (scenario.cluster_by_id(id), self.checkers_of(id));
@@ -35,9 +35,6 @@ impl Observer {
                 if matches!(writer.kind, WriterKind::Producer(_) | WriterKind::Program) {
                     *acknowledged.entry(&writer.client).or_default() += balance.acknowledged;
                 }
-            }
-            for (at, group, records) in checkers.ledger.missed() {
-                *missed.entry((cluster.qualify(group), topic(at))).or_default() += records;
             }
         }
         for (client, count) in acknowledged {
@@ -49,11 +46,6 @@ impl Observer {
             topic,
             balance,
         });
-        let missed = missed.into_iter().map(|((group, topic), records)| Missed {
-            reader: Reader::Group(group),
-            topic,
-            records,
-        });
-        LedgerReport { accounts: accounts.collect(), missed: missed.collect() }
+        LedgerReport { accounts: accounts.collect(), unread: Vec::new() }
     }
 }

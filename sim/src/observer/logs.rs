@@ -3,16 +3,18 @@
 //! The final reader at the end of a run is an ordinary client. An expectation in the middle of a run cannot
 //! wait for a client, so it inspects the files instead.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use checkers::history::FinalRead;
-use checkers::ledger::Offsets;
+use checkers::ledger::{Offsets, Records};
 use checkers::mirror::LogRecord;
 use client::workload::{Names, identify_record};
-use client::{MessageId, PolledRecord};
+use client::{MessageId, PolledRecord, TopicEpoch};
 use codecs::StdCodecs;
-use wire::Rope;
 use wire::batch::{Batch, Batches, ControlRecord};
 use wire::sorted::SortedMap;
+use wire::{Rope, Uuid};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// A version, then the producer id, the first and the last offset, and the last stable offset.
@@ -41,6 +43,22 @@ struct StoredBatch {
     aborted: bool,
     /// True if no marker follows the batch of a transaction.
     open: bool,
+}
+
+impl StoredBatch {
+    fn epoch(&self, topic_id: Uuid) -> TopicEpoch {
+        TopicEpoch { topic_id, leader_epoch: self.batch.header.partition_leader_epoch }
+    }
+
+    /// Calls `visit` with the offsets of the records. Only a compacted batch is decompressed for this.
+    fn for_each_range(&self, mut visit: impl FnMut(Range<i64>)) {
+        let header = &self.batch.header;
+        if i64::from(header.record_count) == header.next_offset() - header.base_offset {
+            visit(header.base_offset..header.next_offset());
+        } else if let Ok(records) = self.batch.records(&StdCodecs, MAX_BATCH_BYTES) {
+            records.iter().map_while(Result::ok).for_each(|record| visit(record.offset..record.offset + 1));
+        }
+    }
 }
 
 impl LogContent {
@@ -116,21 +134,29 @@ impl LogContent {
         FinalRead { start: self.start, end: self.end, complete: self.complete }
     }
 
-    /// Returns the offsets of all records, also the aborted ones. Only compacted batches are decompressed for this.
+    /// Returns the offsets of all records, also the aborted ones.
     pub fn offset_ranges(&self) -> Offsets {
         let mut offsets = Offsets::default();
-        for StoredBatch { batch, .. } in
-            self.batches.iter().filter(|it| it.batch.header.next_offset() > self.start)
-        {
-            let (base, end) = (batch.header.base_offset, batch.header.next_offset());
-            if i64::from(batch.header.record_count) == end - base {
-                offsets.push(base.max(self.start)..end);
-            } else if let Ok(records) = batch.records(&StdCodecs, MAX_BATCH_BYTES) {
-                let records = records.iter().map_while(Result::ok).filter(|it| it.offset >= self.start);
-                records.for_each(|record| offsets.push(record.offset..record.offset + 1));
-            }
+        for stored in &self.batches {
+            stored.for_each_range(|range| {
+                if range.end > self.start {
+                    offsets.push(range.start.max(self.start)..range.end);
+                }
+            });
         }
         offsets
+    }
+
+    /// Returns the records within `bounds`, without those of aborted transactions.
+    pub fn records(&self, topic_id: Uuid, bounds: Range<i64>) -> Records {
+        let start = bounds.start.max(self.start);
+        let mut records = Records::default();
+        for stored in self.batches.iter().filter(|stored| !stored.aborted) {
+            stored.for_each_range(|range| {
+                records.insert(stored.epoch(topic_id), range.start.max(start)..range.end.min(bounds.end));
+            });
+        }
+        records
     }
 
     /// Returns the offset at which a leader epoch began.
@@ -159,13 +185,19 @@ impl LogContent {
     }
 
     /// Returns all records, each with a hash of its key, value and headers.
-    pub fn hashed_records(&self) -> Vec<LogRecord> {
+    pub fn hashed_records(&self, topic_id: Uuid) -> Vec<LogRecord> {
         let mut all = Vec::new();
         for stored in &self.batches {
             let Ok(records) = stored.batch.records(&StdCodecs, MAX_BATCH_BYTES) else { continue };
             let committed = !stored.aborted && !stored.open;
             let records = records.iter().map_while(Result::ok).filter(|r| r.offset >= self.start);
-            all.extend(records.map(|r| LogRecord { offset: r.offset, content: content_hash(&r), committed }));
+            let epoch = stored.epoch(topic_id);
+            all.extend(records.map(|r| LogRecord {
+                epoch,
+                offset: r.offset,
+                content: content_hash(&r),
+                committed,
+            }));
         }
         all
     }

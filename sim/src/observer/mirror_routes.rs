@@ -67,8 +67,9 @@ impl Route<'_> {
             mirrors.writes.get(&self.target).into_iter().flat_map(|writes| writes.until(SimTime::END));
         let other_routes =
             mirrors.journals.iter().filter(|((from, to), _)| *to == self.target && *from != self.source);
-        let foreign: Vec<Range<i64>> =
-            by_clients.chain(other_routes.flat_map(|(_, journal)| journal.target_offsets())).collect();
+        let foreign: Vec<Range<i64>> = by_clients
+            .chain(other_routes.flat_map(|(_, journal)| journal.target_offsets(target.deleted_until)))
+            .collect();
         let (unstarted, reads_committed) = (Journal::default(), self.flow.config().reads_committed());
         inspect(&Comparison::new(
             self.journal.unwrap_or(&unstarted),
@@ -117,16 +118,19 @@ impl Route<'_> {
 /// Reads a partition from the disk of its leader, which need not run. Without a leader, it is the longest log of a replica.
 fn read_log(observer: &Observer, mirrors: &Mirrors, world: &World, (cluster, partition): &Place) -> Log {
     let key = (partition.topic.to_string(), partition.partition);
-    let Some(state) = observer.state_of(*cluster).partitions.get(&key) else { return Log::default() };
-    let (start, intact_from) = observer.checkers_of(*cluster).removed_offsets(partition);
+    let checkers = observer.checkers_of(*cluster);
+    let empty = Log { deleted_until: checkers.deleted_until(&partition.topic), ..Log::default() };
+    let Some(state) = observer.state_of(*cluster).partitions.get(&key) else { return empty };
+    let intact_from = checkers.intact_from(partition);
     let brokers = if state.leader >= 0 { std::slice::from_ref(&state.leader) } else { &state.replicas };
     let nodes =
         mirrors.scenario.cluster_by_id(*cluster).nodes.iter().filter(|node| brokers.contains(&node.id));
-    let logs = nodes.filter_map(|node| stored_log(world, &node.name, partition, start));
-    let Some(log) = logs.max_by_key(|log| log.last_batch_end()) else { return Log::default() };
+    let logs = nodes
+        .filter_map(|node| stored_log(world, &node.name, partition, checkers.log_start(node.id, partition)));
+    let Some(log) = logs.max_by_key(|log| log.last_batch_end()) else { return empty };
     let end = log.complete.then(|| log.last_batch_end().unwrap_or(0).max(intact_from));
-    let dropped = observer.checkers_of(*cluster).dropped_offsets(partition);
-    Log { records: log.hashed_records(), intact_from, end, dropped }
+    let epochs = checkers.epochs_of(partition);
+    Log { epochs, records: log.hashed_records(checkers.topic_id_of(partition)), intact_from, end, ..empty }
 }
 
 pub(crate) fn stored_log(
@@ -169,15 +173,10 @@ impl Observer {
         }
         let Some(mirrors) = &mut self.mirrors else { return };
         for (key, found) in results {
-            let journal = mirrors.journals.get_mut(&key).expect("only routes with a journal were compared");
+            let journal = mirrors.journals.get(&key).expect("only routes with a journal were compared");
             let established = mirrors.established.entry(key).or_default();
             established.compared_at = journal.irregularities;
             for (violation, exemption, defect) in found {
-                if let Defect::Skipped { origin, .. } = defect
-                    && exemption.is_none()
-                {
-                    journal.backlog.passed_over(origin);
-                }
                 established.violations.entry(defect.key()).or_insert((violation, exemption));
             }
         }

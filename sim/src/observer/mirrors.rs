@@ -2,20 +2,18 @@
 //! the other checkers, this state spans all clusters.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 use std::sync::Arc;
 
-use broker_core::event::Event;
 use checkers::Violation;
 use checkers::evidence::Exemption;
-use checkers::ledger::Ack;
-use checkers::mirror::traffic::{Extent, Moves, Reads, Writes};
+use checkers::ledger::{Ack, LogChange};
+use checkers::mirror::traffic::{Moves, Reads, Writes};
 use checkers::mirror::{Checkpoint, DefectKey, Journal};
-use client::event::TransactionEnd;
 use client::mirror::{Flow, FlowConfig, Level, MirrorConfig, MirrorEvent, MirrorEventKind, is_own_topic};
-use client::{ClientEvent, SubmittedMessage, TopicPartition};
+use client::{ClientEvent, TopicPartition};
 use reports::{MirrorReport, Tone};
 use scenario::{ClusterId, Scenario};
+use wire::Uuid;
 use wire::sorted::{SortedMap, SortedSet};
 use world::{ProcId, SimEventKind, SimTime, World};
 
@@ -101,9 +99,6 @@ pub struct Mirrors {
     pub journals: SortedMap<(Place, Place), Journal>,
     pub established: SortedMap<(Place, Place), Established>,
     pub writes: SortedMap<Place, Writes>,
-    extents: SortedMap<Place, Extent>,
-    /// The writes of each open transaction.
-    transactions: SortedMap<Member, Vec<(Place, Range<i64>)>>,
     /// By group.
     pub reads: SortedMap<Arc<str>, SortedMap<Place, Reads>>,
     /// By topic.
@@ -128,8 +123,6 @@ impl Mirrors {
                 journals: SortedMap::new(),
                 established: SortedMap::new(),
                 writes: SortedMap::new(),
-                extents: SortedMap::new(),
-                transactions: SortedMap::new(),
                 reads: SortedMap::new(),
                 write_moves: SortedMap::new(),
                 read_moves: SortedMap::new(),
@@ -159,13 +152,7 @@ impl Mirrors {
                 self.write_moves.entry(partition.topic.clone()).or_default().active(cluster.index(), at);
                 if *base_offset >= 0 {
                     let offsets = *base_offset..base_offset + records.len() as i64;
-                    self.written(at, member, (cluster, partition.clone()), offsets);
-                }
-            }
-            ClientEvent::TransactionBegan { .. } => _ = self.transactions.insert(member, Vec::new()),
-            ClientEvent::TransactionEnded { end: TransactionEnd::Committed, .. } => {
-                for (place, offsets) in self.transactions.remove(&member).unwrap_or_default() {
-                    self.extents.entry(place).or_default().void.remove(offsets);
+                    self.writes.entry((cluster, partition.clone())).or_default().acknowledged(at, offsets);
                 }
             }
             ClientEvent::GroupJoined { group, .. } => _ = self.groups.insert(member, group.clone()),
@@ -186,56 +173,25 @@ impl Mirrors {
         }
     }
 
-    fn written(&mut self, at: SimTime, member: Member, place: Place, offsets: Range<i64>) {
-        let extent = self.extents.entry(place.clone()).or_default();
-        extent.end = offsets.end;
-        if let Some(open) = self.transactions.get_mut(&member) {
-            extent.void.insert(offsets.clone());
-            open.push((place.clone(), offsets.clone()));
-        }
-        self.writes.entry(place).or_default().acknowledged(at, offsets);
-    }
-
-    fn on_log_event(&mut self, cluster: ClusterId, event: &Event) {
-        match event {
-            Event::LogStartOffsetAdvanced { partition, to, .. } => {
-                self.removed(&(cluster, partition.clone()), *to)
-            }
-            Event::TransactionMarkerAppended { partition, offset, .. }
-                if !partition.topic.starts_with("__") =>
-            {
-                self.extents
-                    .entry((cluster, partition.clone()))
-                    .or_default()
-                    .void
-                    .insert(*offset..offset + 1);
-            }
-            _ => {}
+    /// Enters a change of a partition in the account of each mirror that copies it, or will once it has found it.
+    fn source_changed(&mut self, place: &Place, change: &LogChange) {
+        let flows = self.flows.iter().filter(|flow| flow.source == place.0 && flow.copies(&place.1.topic));
+        for flow in flows {
+            self.journals
+                .entry((place.clone(), flow.target_of(&place.1)))
+                .or_default()
+                .source_changed(change);
         }
     }
 
-    /// Counts the records below `until` that the mirrors of a partition can no longer copy.
-    fn removed(&mut self, place: &Place, until: i64) {
-        let extent = self.extents.entry(place.clone()).or_default();
-        let offsets = extent.start..until;
-        extent.start = extent.start.max(until);
-        for flow in self.flows.iter().filter(|flow| flow.source == place.0 && flow.copies(&place.1.topic)) {
-            let journal = self.journals.entry((place.clone(), flow.target_of(&place.1))).or_default();
-            journal.backlog.removed(offsets.clone(), &extent.void);
-        }
-        extent.void.remove(offsets);
-    }
-
-    pub(super) fn topic_deleted(&mut self, cluster: ClusterId, topic: &str) {
+    pub(super) fn topic_deleted(&mut self, cluster: ClusterId, topic: &str, topic_id: Uuid) {
         let is_deleted = |place: &Place| place.0 == cluster && *place.1.topic == *topic;
-        let deleted = self.extents.iter().filter(|(place, _)| is_deleted(place));
-        let ends: Vec<(Place, i64)> = deleted.map(|(place, extent)| (place.clone(), extent.end)).collect();
-        for (place, end) in ends {
-            self.removed(&place, end);
-            self.extents.remove(&place);
+        for (_, journal) in self.journals.iter_mut().filter(|((source, _), _)| is_deleted(source)) {
+            journal.source_deleted(topic_id);
         }
-        let journals = self.journals.iter_mut().filter(|((source, _), _)| is_deleted(source));
-        journals.for_each(|(_, journal)| journal.backlog.topic_deleted());
+        for (_, writes) in self.writes.iter_mut().filter(|(place, _)| is_deleted(place)) {
+            writes.topic_deleted(topic_id);
+        }
     }
 
     fn received(&mut self, at: SimTime, member: Member, place: Place, offsets: impl Iterator<Item = i64>) {
@@ -286,22 +242,26 @@ impl Mirrors {
             ((flow.source, source.clone()), (flow.target, target.clone()))
         };
         match event {
-            MirrorEventKind::Assigned { source, target, from } if flow.copies(&source.topic) => {
+            MirrorEventKind::Assigned { source, target, from, stored } if flow.copies(&source.topic) => {
                 let journal = self.journals.entry(route(source, target)).or_default();
-                journal.started(process, at, *from, flow.config().exactly_once);
+                journal.started(process, at, *from, *stored, flow.config().exactly_once);
                 self.flows[flow_index].has_task = true;
             }
-            MirrorEventKind::Copied { source, target, base_offset, records, .. } => {
+            MirrorEventKind::Polled { source, target, epoch, offsets, sets_position } => {
                 if let Some(journal) = self.journals.get_mut(&route(source, target)) {
-                    let extent = self.extents.entry((flow.target, target.clone())).or_default();
-                    extent.end = base_offset + records.len() as i64;
+                    journal.polled(process, at, *epoch, offsets.clone(), *sets_position);
+                }
+            }
+            MirrorEventKind::Copied { source, target, base_offset, receipt, records } => {
+                if let Some(journal) = self.journals.get_mut(&route(source, target)) {
                     self.flows[flow_index].has_copied = true;
-                    return journal.copied(process, at, *base_offset, origins(records));
+                    let ack = Ack { base_offset: *base_offset, count: records.len(), receipt: *receipt, at };
+                    return journal.copied(process, ack, records);
                 }
             }
             MirrorEventKind::Retried { source, target, records, .. } => {
                 if let Some(journal) = self.journals.get_mut(&route(source, target)) {
-                    journal.retried(origins(records));
+                    journal.retried(records);
                 }
             }
             MirrorEventKind::SourceReset { source, from, to, .. } => {
@@ -326,7 +286,7 @@ impl Mirrors {
                 if let Some((_, journal)) =
                     journals.find(|((from, to), _)| from.0 == flow.source && *to == target)
                 {
-                    journal.failed(*error, origins(records));
+                    journal.failed(*error, records);
                 }
             }
             other => self.flows[flow_index].note_problem(other),
@@ -338,7 +298,7 @@ impl Mirrors {
     fn narrate(&mut self, flow: &StartedFlow, event: &MirrorEventKind) -> Option<(String, Tone)> {
         let Flow { source: from_alias, target: to_alias } = &flow.config().name;
         let (text, tone) = match event {
-            MirrorEventKind::Assigned { source, target, from: None } if flow.copies(&source.topic) => (
+            MirrorEventKind::Assigned { source, target, from: None, .. } if flow.copies(&source.topic) => (
                 format!("copies {} of {from_alias} to {} on {to_alias}", source.topic, target.topic),
                 Tone::Plain,
             ),
@@ -360,21 +320,12 @@ impl Mirrors {
     }
 }
 
-fn origins(records: &[SubmittedMessage]) -> impl Iterator<Item = i64> + Clone {
-    records.iter().map(|record| record.number as i64)
-}
-
 impl Subscriber for Mirrors {
     fn on_event(&mut self, event: &Observed<'_>) {
         let (at, cluster) = (event.sim_event.at, event.process.cluster);
-        match (&event.sim_event.kind, event.process.role) {
-            (SimEventKind::Client(client_event), Role::Other) => {
-                self.on_traffic(at, cluster, Member::Command(event.proc), client_event);
-            }
-            (SimEventKind::Node(node_event), _) if event.is_checked() => {
-                self.on_log_event(cluster, node_event)
-            }
-            _ => {}
+        if let (SimEventKind::Client(client_event), Role::Other) = (&event.sim_event.kind, event.process.role)
+        {
+            self.on_traffic(at, cluster, Member::Command(event.proc), client_event);
         }
     }
 
@@ -385,6 +336,15 @@ impl Subscriber for Mirrors {
 }
 
 impl Observer {
+    /// Tells the mirrors which records the selected cluster has removed since the last call.
+    pub(super) fn pass_changes_to_mirrors(&mut self) {
+        let changes = self.checkers.ledger.changes_for_mirrors.as_mut().map(std::mem::take);
+        let Some((mirrors, changes)) = self.mirrors.as_mut().zip(changes) else { return };
+        for (at, change) in changes {
+            mirrors.source_changed(&(self.selected, self.checkers.partition_of(at)), &change);
+        }
+    }
+
     /// Handles an event of a mirror, which is a client or a command. It concerns the checkers of the target too.
     pub(super) fn on_mirror_event(
         &mut self,

@@ -321,7 +321,7 @@ impl Observer {
     /// Counts the records whose processing has finished by `now`.
     #[inline]
     pub fn advance_to(&mut self, now: SimTime) {
-        self.clients.count_processed_until(now);
+        self.clients.count_processed_until(&mut self.checkers.ledger, now);
     }
 
     /// Adds an entry to the timeline, if the timeline has started.

@@ -5,7 +5,6 @@ use wire::sorted::SortedMap;
 use world::SimTime;
 
 use super::Observer;
-use super::subscriber::{ClusterChange, Subscriber, for_each_subscriber};
 use crate::observer::narrator;
 
 impl Observer {
@@ -45,9 +44,8 @@ impl Observer {
         }
     }
 
-    /// Records that retention has deleted the offsets `from..to` of a partition.
-    pub fn on_records_expired(&mut self, partition: &TopicPartition, from: i64, to: i64) {
-        let change = ClusterChange::Expired { partition, from, to };
-        for_each_subscriber!(self, |subscriber| subscriber.on_change(&change));
+    /// Records that retention has deleted the offsets of a partition below `to`.
+    pub fn on_records_expired(&mut self, partition: &TopicPartition, to: i64) {
+        self.checkers.on_records_expired(partition, to);
     }
 }

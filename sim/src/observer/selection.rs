@@ -149,6 +149,7 @@ impl Observer {
             if self.dispatch_traffic(world, proc, at) {
                 world.clear_traffic();
             }
+            self.pass_changes_to_mirrors();
         }
         if world.has_events() {
             let mut events = std::mem::take(&mut self.event_buffer);
@@ -156,6 +157,7 @@ impl Observer {
             for event in &events {
                 self.select(event.proc.map_or(self.selected, |proc| self.cluster_of(proc)));
                 self.dispatch(Some(world), event);
+                self.pass_changes_to_mirrors();
             }
             self.event_buffer = events;
         }

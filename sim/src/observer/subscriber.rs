@@ -61,8 +61,6 @@ pub(super) enum ClusterChange<'a> {
     Committed(SimTime, PartitionUpdate<'a>),
     /// A new controller loaded this state, which its predecessor may have committed without reporting it.
     Loaded(PartitionUpdate<'a>),
-    /// Retention deleted the offsets `from..to`.
-    Expired { partition: &'a TopicPartition, from: i64, to: i64 },
     /// A topic was deleted. A new one with the same name may exist already.
     TopicDeleted(&'a str),
 }

@@ -46,6 +46,7 @@ pub use census::CensusEntry;
 use environment::apache;
 pub use failure::{Mismatch, RunFailure, StepFailure};
 pub use finish::report::effective_options;
+pub use finish::unread::GroupAccount;
 use handle::Handle;
 pub use scenario_runner::{PlannedStep, ScenarioRunner, StepListener};
 use script::{NoScript, Script};

@@ -107,7 +107,7 @@ fn idle_mirror(flows: &[StartedFlow], report: &RunReport) -> Option<IdleClient> 
     let reason = match flows.iter().filter_map(|flow| flow.problem.as_ref()).max_by_key(|(level, _)| *level) {
         Some((_, problem)) => problem,
         None if topics().next().is_none() => "its settings select no topic, or only those of another mirror",
-        None if topics().all(|topic| topic.counts.behind + topic.counts.missed == 0) => {
+        None if topics().all(|topic| topic.counts.behind + topic.counts.missed.total() == 0) => {
             "there was no record to copy"
         }
         None if flows.iter().any(|flow| flow.has_task) => "the target had acknowledged no copy when it ended",

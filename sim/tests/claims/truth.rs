@@ -152,8 +152,9 @@ impl Truth<'_> {
             }
             Divergent { broker, records } => {
                 let (own, leaders) = (self.stored(broker)?, self.stored(&self.leader()?)?);
-                let records_of =
-                    |log: &LogContent| log.hashed_records().into_iter().map(|it| (it.offset, it.content));
+                let records_of = |log: &LogContent| {
+                    log.hashed_records(wire::Uuid::ZERO).into_iter().map(|it| (it.offset, it.content))
+                };
                 let leaders: BTreeMap<i64, u64> = records_of(&leaders).collect();
                 // A retry may write an equal record at the same offset, but in another epoch. Markers are not listed.
                 let differing =
@@ -184,7 +185,7 @@ impl Truth<'_> {
             }
             Compacted { records } => {
                 let log = self.stored(&self.leader()?)?;
-                (1..=self.state()?.log_end? - log.hashed_records().len() as i64)
+                (1..=self.state()?.log_end? - log.hashed_records(wire::Uuid::ZERO).len() as i64)
                     .contains(&self.value(records))
             }
             LogStart { offset } => {
@@ -281,8 +282,9 @@ impl Truth<'_> {
     fn holds_of_transactions(&self, claim: &Claim) -> Option<bool> {
         let leader = self.leader()?;
         let log = self.stored(&leader)?;
-        let committed = log.hashed_records().iter().filter(|record| record.committed).count() as i64;
-        let others = log.hashed_records().len() as i64 - committed;
+        let committed =
+            log.hashed_records(wire::Uuid::ZERO).iter().filter(|record| record.committed).count() as i64;
+        let others = log.hashed_records(wire::Uuid::ZERO).len() as i64 - committed;
         let Some(live) = self.replica(&leader).and_then(|replica| replica.log) else { return Some(true) };
         let first_open = live.open_transactions().map(|(first, _)| first).min();
         Some(match claim {
@@ -361,8 +363,11 @@ impl Truth<'_> {
             Lag { messages } | LagIn { messages, .. } => {
                 let held = |name: &String| {
                     let state = self.now.partitions.iter().find(|it| it.partition == *name)?;
-                    Some(self.stored_of(&self.broker_of(name, state.leader?), name)?.hashed_records().len()
-                        as i64)
+                    Some(
+                        self.stored_of(&self.broker_of(name, state.leader?), name)?
+                            .hashed_records(wire::Uuid::ZERO)
+                            .len() as i64,
+                    )
                 };
                 let Some(held) = rows().map(held).sum::<Option<i64>>() else { return Some(true) };
                 let committed_lag =

@@ -36,6 +36,8 @@ pub struct Clients {
     uncommitted: BTreeMap<(String, u64), Acknowledged>,
     /// Without those that the end of their process has interrupted.
     pub processings: Vec<Processing>,
+    /// The time at which each process first had a position in a partition.
+    pub first_positions: BTreeMap<(String, TopicPartition), SimTime>,
     /// The highest position that the mirror has ever had on its source, in any topic of that name.
     pub mirror_positions: BTreeMap<TopicPartition, i64>,
 }
@@ -67,6 +69,9 @@ impl Clients {
                     self.acknowledged.push(message.expect("a commit follows all acknowledgements"));
                 }
             }
+            ClientEvent::PositionReset { partition, .. } => {
+                self.first_positions.entry((process.to_owned(), partition.clone())).or_insert(world.now());
+            }
             ClientEvent::Polled(polled) => self.on_poll(logs, process, polled),
             ClientEvent::Mirror(event) => self.on_mirror_event(world, logs, process, &event.kind),
             _ => {}
@@ -83,7 +88,7 @@ impl Clients {
                 format!("{}-{}", self.producers[record.message.client as usize], record.message.number);
             self.processings.push(Processing {
                 process: process.to_owned(),
-                record: logs.latest_at(&polled.partition, record.offset, |it| it.value == value),
+                record: logs.polled_at(&polled.partition, record.offset, &value),
                 done_at: SimTime(polled.processing_from.0 + count * polled.per_record.0),
             });
         }

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use codecs::StdCodecs;
 use wire::batch::{Batches, ControlRecord};
 use wire::{Rope, TopicPartition, Uuid};
-use world::{ProcId, World};
+use world::{ProcId, SimTime, World};
 
 /// An index into [`Logs::records`].
 pub type RecordId = usize;
@@ -34,6 +34,9 @@ pub struct Stored {
     /// The nodes that have ever had the record.
     pub nodes: BTreeSet<ProcId>,
     pub fate: Fate,
+    /// The last time at which the record left the log of its partition.
+    left_at: Option<SimTime>,
+    written_at: SimTime,
     /// True if the record entered the partition's log when an equal value had been written there, and was not lost.
     pub is_repeat: bool,
     /// True if the record was compacted, and a later leader had not compacted it and may never have had it.
@@ -89,16 +92,19 @@ pub struct Logs {
     ids: BTreeMap<(PartitionId, i64, i32), RecordId>,
     replicas: BTreeMap<(ProcId, PartitionId), Replica>,
     leaders: BTreeMap<PartitionId, Leader>,
-    deleted_topics: BTreeSet<Uuid>,
+    /// With the time of the deletion.
+    deleted_topics: BTreeMap<Uuid, SimTime>,
+    now: SimTime,
     /// The partitions that have a running leader at the end.
     pub led: BTreeSet<PartitionId>,
 }
 
 impl Logs {
     pub fn on_event(&mut self, world: &World, node: ProcId, event: &Event) {
+        self.now = world.now();
         match (event, event.replica()) {
             (Event::TopicDeleted { topic_id, .. }, _) => {
-                self.deleted_topics.insert(*topic_id);
+                self.deleted_topics.insert(*topic_id, self.now);
             }
             (Event::HighWatermarkAdvanced { .. }, _) | (_, None) => {}
             (_, Some(partition)) if is_internal(&partition.topic) => {}
@@ -114,7 +120,7 @@ impl Logs {
     fn on_expiry(&mut self, node: ProcId, partition: &TopicPartition, offsets: Range<i64>) {
         let replicas = self.replicas.iter_mut().filter(|((owner, _), _)| *owner == node);
         for ((_, partition_id), replica) in
-            replicas.filter(|((_, (topic_id, _)), _)| !self.deleted_topics.contains(topic_id))
+            replicas.filter(|((_, (topic_id, _)), _)| !self.deleted_topics.contains_key(topic_id))
         {
             let leads = self.leaders.get(partition_id).is_some_and(|leader| leader.node == node);
             for (id, fate) in replica.removed.iter_mut().filter(|(_, fate)| **fate == Fate::Deleted) {
@@ -135,7 +141,7 @@ impl Logs {
 
         let kept: BTreeSet<&RecordId> = self.replicas.values().flat_map(|replica| &replica.log).collect();
         for (id, record) in self.records.iter_mut().enumerate() {
-            let exists = !self.deleted_topics.contains(&record.topic_id);
+            let exists = !self.deleted_topics.contains_key(&record.topic_id);
             if record.fate == Fate::Present && exists && !kept.contains(&id) {
                 record.fate = Fate::Lost;
             }
@@ -151,7 +157,9 @@ impl Logs {
         }
 
         for record in &mut self.records {
-            if record.fate == Fate::Present && self.deleted_topics.contains(&record.topic_id) {
+            // After the deletion, it no longer matters which broker leads.
+            let deleted_at = self.deleted_topics.get(&record.topic_id);
+            if deleted_at.is_some_and(|at| record.fate == Fate::Present || *at <= record.written_at) {
                 record.fate = Fate::Deleted;
             }
 
@@ -185,10 +193,22 @@ impl Logs {
         found.unwrap_or_else(|| panic!("a client knows {partition} at {offset}, which no disk has had"))
     }
 
+    /// Returns the record that a consumer has got. A deposed leader may have an equal one at the same offset.
+    pub fn polled_at(&self, partition: &TopicPartition, offset: i64, value: &str) -> RecordId {
+        let is_equal = |it: &Stored| it.partition == *partition && it.offset == offset && it.value == value;
+        let present = self.records.iter().rposition(|it| it.fate == Fate::Present && is_equal(it));
+        present.unwrap_or_else(|| self.latest_at(partition, offset, is_equal))
+    }
+
+    /// Returns the time at which a record left the log of its partition, or its topic was deleted.
+    pub fn left_at(&self, record: &Stored) -> Option<SimTime> {
+        record.left_at.into_iter().chain(self.deleted_topics.get(&record.topic_id).copied()).min()
+    }
+
     /// Returns true if a record's topic was deleted, or its log now starts above it.
     pub fn is_cut_off(&self, record: &Stored) -> bool {
         let leader = self.leaders.get(&record.partition_id());
-        self.deleted_topics.contains(&record.topic_id)
+        self.deleted_topics.contains_key(&record.topic_id)
             || leader.is_some_and(|it| record.offset < it.log_start)
     }
 
@@ -266,6 +286,7 @@ impl Logs {
         let before = self.leaders.remove(&partition_id).map(|it| it.log).unwrap_or_default();
         for id in vanished(&before, &leader.log) {
             self.records[id].fate = removed.get(&id).copied().unwrap_or(Fate::Lost);
+            self.records[id].left_at = Some(self.now);
         }
 
         for &id in &leader.log {
@@ -279,6 +300,7 @@ impl Logs {
             let is_repeat = others.any(|(_, it)| it.fate != Fate::Lost && is_equal(it));
             self.records[id].is_repeat |= is_repeat;
             self.records[id].fate = Fate::Present;
+            self.records[id].left_at = None;
         }
         self.leaders.insert(partition_id, leader);
     }
@@ -316,6 +338,8 @@ impl Logs {
                         marker,
                         nodes: BTreeSet::new(),
                         fate: Fate::Lost,
+                        left_at: None,
+                        written_at: self.now,
                         is_repeat: false,
                         is_disowned: false,
                     });

@@ -150,9 +150,8 @@ impl Judgement {
             judgement.doubts.extend(&count.doubts);
             judgement.occurred.extend((count.certain > 0).then(|| kind.clone()));
 
-            let is_reported = !kind.starts_with("ledger.unread.") || report["ledger"]["unread"].is_array();
             match reported.number(kind, subject) {
-                Some(number) if is_reported && !range.contains(&number) => {
+                Some(number) if !range.contains(&number) => {
                     judgement
                         .errors
                         .push((kind.clone(), format!("{subject}: reported {number}, counted {range:?}")));

@@ -26,11 +26,9 @@ impl Reported {
             reported.add("ledger.missed", &reader(entry), &entry["records"]);
         }
         for entry in list(&ledger["unread"]) {
-            reported.add(
-                &format!("ledger.unread.{}", name(&entry["reason"])),
-                &reader(entry),
-                &entry["records"],
-            );
+            // Both are in the log, and below the group's offset.
+            let reason = name(&entry["reason"]).replace("before_start", "skipped");
+            reported.add(&format!("ledger.unread.{reason}"), &reader(entry), &entry["records"]);
         }
 
         for (client, numbers) in fields(&report["clients"]).filter(|(client, _)| *client != MIRROR) {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use wire::TopicPartition;
 
 use super::clients::{Acknowledged, Clients};
-use super::generator::{COPIER, COPY, GroupPlan, INPUT, MIRROR, OUTPUT, Plan};
+use super::generator::{COPY, GroupPlan, INPUT, MIRROR, OUTPUT, Plan};
 use super::logs::{Fate, Logs, RecordId, Stored, Visibility};
 
 const DELETED: &str = "ledger.removed.deletion";
@@ -26,7 +26,7 @@ pub enum Doubt {
     DuplicateIsGone,
     /// A copy is matched by value, and its source has two records with that value.
     EqualSources,
-    /// A record's transaction has no marker.
+    /// A record's transaction has no marker, or that of an earlier record, at which a `read_committed` reader stops.
     OpenTransaction,
     /// A record had a copy on the mirror's target, and the record or the copy is gone.
     MirroredRecordIsGone,
@@ -95,7 +95,13 @@ impl Truth {
             .filter(|record| Some(&record.value) == message.value.as_ref())
             .collect();
         let present = with_value.iter().copied().find(|record| record.fate == Fate::Present);
-        let record = present.or(message.record.map(|id| &logs.records[id])).or(with_value.last().copied());
+        let acknowledged = message.record.map(|id| &logs.records[id]);
+        // The leader that lacks the acknowledged record may have an earlier attempt of the same message.
+        let lost_at = acknowledged.filter(|it| it.fate == Fate::Lost).and_then(|it| logs.left_at(it));
+        let outlasts =
+            |it: &&Stored| it.fate != Fate::Lost && lost_at.is_some() && logs.left_at(it) > lost_at;
+        let attempt = with_value.iter().copied().find(outlasts);
+        let record = present.or(attempt).or(acknowledged).or(with_value.last().copied());
         let fate = record.map_or(Fate::Lost, |record| record.fate);
 
         let state = match fate {
@@ -110,6 +116,9 @@ impl Truth {
         let is_absent_without_offset = message.record.is_none() && fate != Fate::Present;
         let (states, doubt) = match record {
             Some(record) if is_leaderless(logs, record) => (vec![UNCHECKED, LOST], Some(Doubt::NoLeader)),
+            Some(record) if is_behind_open_transaction(logs, record) => {
+                (vec![state, UNCHECKED], Some(Doubt::OpenTransaction))
+            }
             _ if is_absent_without_offset && in_topic(&|it| it.fate == Fate::Deleted) => {
                 (vec![state, UNCHECKED, DELETED], Some(Doubt::NoOffset))
             }
@@ -121,7 +130,11 @@ impl Truth {
             Some(record) if fate == Fate::Compacted => {
                 let is_cut_off = logs.is_cut_off(record);
                 let has_no_leader = !is_cut_off && !logs.led.contains(&record.partition_id());
-                let others = [(DELETED, is_cut_off), (LOST, record.is_disowned), (UNCHECKED, has_no_leader)];
+                let others = [
+                    (DELETED, is_cut_off),
+                    (LOST, record.is_disowned || has_no_leader),
+                    (UNCHECKED, has_no_leader),
+                ];
                 let others: Vec<&str> =
                     others.into_iter().filter(|(_, applies)| *applies).map(|(it, _)| it).collect();
                 let doubt = if has_no_leader { Doubt::NoLeader } else { Doubt::CompactedThenGone };
@@ -139,7 +152,7 @@ impl Truth {
         }
     }
 
-    /// Counts the copies beyond the first, for the plain producers, the copier and the mirror.
+    /// Counts the copies beyond the first, for the producers and the mirror. A message is its producer's in any topic.
     fn count_duplicates(&mut self, evidence: &Evidence<'_>) {
         let logs = evidence.logs;
         for topic in [INPUT, OUTPUT, COPY] {
@@ -153,27 +166,22 @@ impl Truth {
             for (value, records) in by_value.into_iter().filter(|(_, records)| records.len() > 1) {
                 let producer = value.split_once('-').unwrap().0;
                 let (kind, subject) = match topic {
-                    INPUT => ("clients.duplicated", producer),
-                    OUTPUT => ("clients.duplicated", COPIER),
+                    INPUT | OUTPUT => ("clients.duplicated", producer),
                     _ => ("mirror.duplicated", MIRROR),
                 };
                 let is_readable = |it: &&&Stored| {
                     it.fate == Fate::Present
                         && !is_leaderless(logs, it)
-                        && logs.visibility(it) == Visibility::Committed
+                        && !is_behind_open_transaction(logs, it)
                 };
                 let in_log = records.iter().filter(is_readable).count().saturating_sub(1);
                 let ever = records.iter().filter(|it| it.is_repeat).count().min(records.len() - 1);
                 let has_equal_sources =
-                    topic != INPUT && logs.of_topic(INPUT).filter(|(_, it)| it.value == value).count() > 1;
+                    topic == COPY && logs.of_topic(INPUT).filter(|(_, it)| it.value == value).count() > 1;
 
                 (0..in_log)
                     .for_each(|_| self.add(kind, subject, has_equal_sources.then_some(Doubt::EqualSources)));
                 (in_log..ever).for_each(|_| self.add(kind, subject, Some(Doubt::DuplicateIsGone)));
-                if topic == OUTPUT && has_equal_sources {
-                    // The copier has passed the producer's duplicate on, so the output has extra copies of its message too.
-                    (0..ever).for_each(|_| self.add(kind, producer, Some(Doubt::EqualSources)));
-                }
             }
         }
     }
@@ -199,7 +207,18 @@ impl Truth {
             };
             let is_passed =
                 committed.and_then(|it| it.get(&record.partition)).is_some_and(|it| record.offset < *it);
+            // A group's account of a partition begins with its first position there.
+            let began = evidence
+                .clients
+                .first_positions
+                .iter()
+                .filter(|((process, partition), _)| is_member(process) && *partition == record.partition);
+            let has_begun = began
+                .map(|(_, at)| *at)
+                .min()
+                .is_some_and(|at| logs.left_at(record).is_none_or(|left| at <= left));
             let reason = match record.fate {
+                Fate::Expired | Fate::Deleted | Fate::Compacted if !has_begun => continue,
                 Fate::Present if committed.is_none() || is_passed && is_leaderless(logs, record) => {
                     doubt = Some(Doubt::NoLeader);
                     "skipped"
@@ -239,7 +258,13 @@ impl Truth {
         };
         let deleted = &["mirror.missing", "mirror.missed", "ledger.missed", "ledger.unread.deleted"];
         let uncopied: &[&str] = match record.fate {
-            Fate::Present => &["mirror.missing", "mirror.behind", "ledger.unread.skipped"],
+            Fate::Present => &[
+                "mirror.missing",
+                "mirror.behind",
+                "mirror.missed",
+                "ledger.missed",
+                "ledger.unread.skipped",
+            ],
             Fate::Expired => &["mirror.missing", "mirror.missed", "ledger.missed", "ledger.unread.expired"],
             Fate::Deleted => deleted,
             Fate::Compacted if logs.is_cut_off(record) => deleted,
@@ -274,13 +299,15 @@ impl Truth {
                 .of_topic(INPUT)
                 .any(|(_, it)| is_later(it) && it.fate == Fate::Present && !copies_of(logs, it).is_empty());
             let furthest = evidence.clients.mirror_positions.get(&record.partition);
+            let skipped = ["mirror.missed", "ledger.missed", "ledger.unread.skipped"];
             add_all(&["mirror.missing"], None);
             if is_skipped {
-                add_all(&["ledger.unread.skipped"], None);
+                add_all(&skipped, None);
             } else if furthest.is_none_or(|position| *position <= record.offset) {
                 add_all(&["mirror.behind"], None);
             } else {
-                add_all(&["mirror.behind", "ledger.unread.skipped"], Some(Doubt::MirrorPosition));
+                add_all(&["mirror.behind"], Some(Doubt::MirrorPosition));
+                add_all(&skipped, Some(Doubt::MirrorPosition));
             }
         }
     }
@@ -294,4 +321,12 @@ fn copies_of<'a>(logs: &'a Logs, record: &Stored) -> Vec<&'a Stored> {
 
 fn is_leaderless(logs: &Logs, record: &Stored) -> bool {
     record.fate == Fate::Present && !logs.led.contains(&record.partition_id())
+}
+
+fn is_behind_open_transaction(logs: &Logs, record: &Stored) -> bool {
+    let is_open = |it: &Stored| it.fate == Fate::Present && logs.visibility(it) == Visibility::Open;
+    let mut earlier =
+        logs.of_topic(&record.partition.topic).map(|(_, it)| it).filter(|it| it.offset <= record.offset);
+    record.fate == Fate::Present
+        && earlier.any(|it| it.partition_id() == record.partition_id() && is_open(it))
 }

@@ -1,6 +1,7 @@
 //! Every acknowledged message has one state, whoever produced it and however the run ends.
 
 mod appended;
+mod groups;
 
 use std::path::Path;
 
@@ -238,7 +239,8 @@ fn a_group_misses_what_expires_while_it_is_away() {
         tool("kafka-console-consumer --topic orders --group billing --from-beginning --max-messages 2");
     let report =
         passes(&document(json!({}), &[console_producer(2, ""), read, console_producer(3, ""), expire()]));
-    let missed: Vec<_> = report.ledger.missed.iter().map(|it| (&it.reader, it.records)).collect();
+    let missed: Vec<_> =
+        report.ledger.missed().into_iter().map(|(reader, _, records)| (reader, records)).collect();
     assert_eq!(missed, [(&Reader::Group("billing".to_owned()), 3)]);
 }
 

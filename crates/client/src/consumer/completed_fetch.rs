@@ -7,11 +7,11 @@ use alloc::vec::Vec;
 use wire::batch::{Batch, BatchError, ControlRecordType, Record, RecordPosition, Records};
 use wire::messages::fetch_response::AbortedTransaction;
 use wire::sorted::SortedSet;
-use wire::{Codecs, Rope};
+use wire::{Codecs, Rope, Uuid};
 
 use super::PartitionKey;
 use crate::error::ClientError;
-use crate::event::TopicPartition;
+use crate::event::{TopicEpoch, TopicPartition};
 
 /// Maximum decompressed size of a batch. Kafka has no limit, but a decompression bomb must not kill the
 /// process.
@@ -20,6 +20,8 @@ const MAX_DECOMPRESSED: usize = 256 << 20;
 #[derive(Clone, Debug)]
 pub(super) struct CompletedFetch {
     pub key: PartitionKey,
+    /// The id at the time of the response. The name may belong to another topic when the records are polled.
+    topic_id: Uuid,
     /// Lowest offset that the next returned record may have.
     pub next_offset: i64,
     /// Leader epoch of the last batch that was read.
@@ -49,6 +51,7 @@ impl CompletedFetch {
     #[inline]
     pub fn new(
         key: PartitionKey,
+        topic_id: Uuid,
         offset: i64,
         records: Rope,
         aborted: Option<Vec<AbortedTransaction>>,
@@ -59,6 +62,7 @@ impl CompletedFetch {
         });
         CompletedFetch {
             key,
+            topic_id,
             next_offset: offset,
             last_epoch: None,
             rest: records,
@@ -76,7 +80,7 @@ impl CompletedFetch {
         limit: usize,
         check_crcs: bool,
         codecs: &dyn Codecs,
-        sink: &mut impl FnMut(&TopicPartition, &Record<'_>),
+        sink: &mut impl FnMut(&TopicPartition, &TopicEpoch, &Record<'_>),
     ) -> Result<usize, ClientError> {
         let mut remaining = limit;
         while !self.is_consumed() {
@@ -88,6 +92,8 @@ impl CompletedFetch {
                     (records, unread)
                 }
             };
+            let epoch =
+                TopicEpoch { topic_id: self.topic_id, leader_epoch: records.header().partition_leader_epoch };
             let mut iter = records.iter_from(unread);
             while remaining > 0
                 && let Some(record) = iter.next()
@@ -95,7 +101,7 @@ impl CompletedFetch {
                 let record = record.map_err(|error| corrupt(partition, error))?;
                 // A batch may start before the position; skip the records that were already consumed.
                 if record.offset >= self.next_offset {
-                    sink(partition, &record);
+                    sink(partition, &epoch, &record);
                     self.next_offset = record.offset.saturating_add(1);
                     remaining -= 1;
                 }
@@ -234,11 +240,11 @@ mod tests {
     }
 
     fn read(records: &Rope, from: i64, aborted: Option<Vec<AbortedTransaction>>) -> (Vec<i64>, i64) {
-        let mut fetched = CompletedFetch::new((TopicIndex(0), 0), from, records.clone(), aborted);
+        let mut fetched = CompletedFetch::new((TopicIndex(0), 0), Uuid::ZERO, from, records.clone(), aborted);
         let partition = TopicPartition::new("t", 0);
         let mut offsets = Vec::new();
         fetched
-            .take(&partition, 100, true, &StdCodecs, &mut |_, record| offsets.push(record.offset))
+            .take(&partition, 100, true, &StdCodecs, &mut |_, _, record| offsets.push(record.offset))
             .unwrap();
         assert!(fetched.is_consumed());
         (offsets, fetched.next_offset)
@@ -276,12 +282,12 @@ mod tests {
     #[test]
     fn remaining_records_come_with_the_next_poll() {
         let records = batch(0, -1, false, &["a", "b", "c"]);
-        let mut fetched = CompletedFetch::new((TopicIndex(0), 0), 0, records, None);
+        let mut fetched = CompletedFetch::new((TopicIndex(0), 0), Uuid::ZERO, 0, records, None);
         let partition = TopicPartition::new("t", 0);
         let mut offsets = Vec::new();
         for expected in [2, 1] {
             let taken = fetched
-                .take(&partition, 2, true, &StdCodecs, &mut |_, record| offsets.push(record.offset))
+                .take(&partition, 2, true, &StdCodecs, &mut |_, _, record| offsets.push(record.offset))
                 .unwrap();
             assert_eq!(taken, expected);
         }

@@ -294,8 +294,9 @@ impl Consumer {
             _ if self.config.common.mutants.has(Mutant::AbortedNotFiltered) => Some(Vec::new()),
             Isolation::ReadCommitted => Some(aborted),
         };
-        self.buffer
-            .push_back((node, CompletedFetch::new(key, offset, core::mem::take(&mut data.records), aborted)));
+        let topic_id = self.net.metadata.topic(key.0).id;
+        let records = core::mem::take(&mut data.records);
+        self.buffer.push_back((node, CompletedFetch::new(key, topic_id, offset, records, aborted)));
     }
 
     #[cold]

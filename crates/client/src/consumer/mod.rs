@@ -349,6 +349,16 @@ impl Consumer {
         out: &mut Outputs,
         sink: &mut impl FnMut(&TopicPartition, &Record<'_>),
     ) -> Result<usize, ClientError> {
+        self.poll_with_epochs(codecs, out, &mut |partition, _, record| sink(partition, record))
+    }
+
+    /// Like [`poll`](Self::poll), with the epoch that completes the identity of each record.
+    pub fn poll_with_epochs(
+        &mut self,
+        codecs: &dyn Codecs,
+        out: &mut Outputs,
+        sink: &mut impl FnMut(&TopicPartition, &crate::TopicEpoch, &Record<'_>),
+    ) -> Result<usize, ClientError> {
         if let Some(error) = self.error.take() {
             return Err(error);
         }

@@ -3,10 +3,11 @@
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::ops::Range;
 
 use wire::ErrorCode;
 
-use super::{ClientEvent, Receipt, ResetReason, SubmittedMessage, TopicPartition};
+use super::{ClientEvent, Receipt, ResetReason, SubmittedMessage, TopicEpoch, TopicPartition};
 use crate::config::mirror::{Flow, MirrorConfig};
 
 /// Severity of a log line.
@@ -35,6 +36,17 @@ pub enum MirrorEventKind {
         target: TopicPartition,
         /// `None` without a stored position: `auto.offset.reset` applies.
         from: Option<i64>,
+        /// The offset in the stored position, which is that of the last record that was copied.
+        stored: Option<i64>,
+    },
+    /// A poll has returned records of one epoch, from the first to the last of `offsets`.
+    Polled {
+        source: TopicPartition,
+        target: TopicPartition,
+        epoch: TopicEpoch,
+        offsets: Range<i64>,
+        /// True if the last offset is the position to store. Otherwise the position follows the acknowledgements.
+        sets_position: bool,
     },
     /// The target acknowledged a batch or, in exactly-once mode, committed it. A retry or a crash can leave
     /// copies that no event names.

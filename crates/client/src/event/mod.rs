@@ -4,6 +4,7 @@
 //! partition, never one per record. Together they record for each message its producer, its partition, the
 //! result that the producer received, and the consumers that read it at which offset.
 
+mod identity;
 pub mod mirror;
 
 use alloc::boxed::Box;
@@ -12,6 +13,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use bytes::Bytes;
+pub use identity::{EpochStarts, RecordId, TopicEpoch};
 pub use wire::TopicPartition;
 use wire::batch::{Record, TimestampType};
 use wire::sans_io::{Endpoint, Instant, Nanos};
@@ -104,12 +106,30 @@ pub struct Polled {
     pub poll: u64,
     /// In offset order.
     pub records: Vec<PolledRecord>,
+    /// Nearly always there is one. All are of the same topic.
+    pub epochs: EpochStarts,
     /// Values that are not messages of a scenario.
     pub foreign: Vec<Bytes>,
     /// Time at which processing of the first record starts.
     pub processing_from: Instant,
     /// Processing time per record: record `i` is done at `processing_from + (i + 1) * per_record`.
     pub per_record: Nanos,
+}
+
+impl Polled {
+    /// Returns the records of each leader epoch.
+    #[inline]
+    pub fn by_epoch(&self) -> impl Iterator<Item = (TopicEpoch, &[PolledRecord])> {
+        self.epochs.iter().enumerate().map(|(index, (first, epoch))| {
+            let end = self.epochs.get(index + 1).map_or(self.records.len(), |(next, _)| *next as usize);
+            (*epoch, &self.records[*first as usize..end])
+        })
+    }
+
+    /// Returns the id of the topic that the records were fetched from, which may have been deleted since.
+    pub fn topic_id(&self) -> wire::Uuid {
+        self.epochs.first().map_or(wire::Uuid::ZERO, |(_, epoch)| epoch.topic_id)
+    }
 }
 
 /// A record with its whole content. An absent key or value is empty.

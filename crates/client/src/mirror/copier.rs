@@ -8,6 +8,7 @@ use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::ops::Range;
 
 use smallvec::SmallVec;
 use wire::batch::Record;
@@ -23,7 +24,7 @@ use super::worker::PooledTask;
 use super::writer::Writer;
 use super::{Level, MirrorEventKind};
 use crate::consumer::{Consumer, StartAt};
-use crate::event::{ClientEvent, SubmittedMessage, TopicPartition};
+use crate::event::{ClientEvent, SubmittedMessage, TopicEpoch, TopicPartition};
 use crate::io::Outputs;
 use crate::metadata::TopicIndex;
 use crate::mutant::Mutant;
@@ -194,10 +195,11 @@ impl Copier {
         consumer.keep_notices();
         let step = 1 + i64::from(cx.mutants.has(Mutant::ResumeSkipsRecord));
         for partition in &self.partitions {
-            let from = positions[&key(partition)].map(|last| last.saturating_add(step));
+            let stored = positions[&key(partition)];
+            let from = stored.map(|last| last.saturating_add(step));
             consumer.change().assign(&partition.source, from.map_or(StartAt::Reset, StartAt::Offset));
             let (source, target) = (partition.source.clone(), partition.target.clone());
-            cx.event(|| MirrorEventKind::Assigned { source, target, from });
+            cx.event(|| MirrorEventKind::Assigned { source, target, from, stored });
         }
         let names: Vec<String> = self.partitions.iter().map(|p| format!("{}", p.source)).collect();
         let (task, count, names) = (self.writer.name(), names.len(), names.join(", "));
@@ -217,28 +219,45 @@ impl Copier {
         let reorders = cx.mutants.has(Mutant::MirrorReorders);
         let sets_position_now = cx.flow.exactly_once || cx.mutants.has(Mutant::PositionBeforeAck);
         while consumer.has_records() && writer.is_ready() {
-            // The partitions of this poll, each with its last offset.
-            let mut polled: SmallVec<[(usize, i64); 8]> = SmallVec::new();
-            let result = consumer.change().poll(cx.codecs, &mut Outputs::default(), &mut |source, record| {
-                if polled.last().is_none_or(|(index, _)| partitions[*index].source != *source) {
-                    let index = partitions.binary_search_by(|partition| partition.source.cmp(source));
-                    polled.push((index.expect("the consumer returns only assigned partitions"), 0));
-                }
-                let (index, last) = polled.last_mut().expect("the partition was added above");
-                *last = record.offset;
-                let partition = &mut partitions[*index];
-                partition.unacknowledged.offsets.push_back(record.offset);
-                with_copy(record, source.partition, now, |copy| match reorders {
-                    true => writer.sender.enqueue(partition.topic, copy),
-                    false => writer.send(now, partition.topic, copy),
+            // The records of this poll, by the index of their partition and by epoch.
+            let mut polled: SmallVec<[(usize, TopicEpoch, Range<i64>); 4]> = SmallVec::new();
+            let no_events = &mut Outputs::default();
+            let result =
+                consumer.change().poll_with_epochs(cx.codecs, no_events, &mut |source, epoch, record| {
+                    let continues = |(index, known, _): &(usize, TopicEpoch, _)| {
+                        partitions[*index].source == *source && known == epoch
+                    };
+                    if !polled.last().is_some_and(continues) {
+                        let index = partitions.binary_search_by(|partition| partition.source.cmp(source));
+                        let index = index.expect("the consumer returns only assigned partitions");
+                        polled.push((index, *epoch, record.offset..record.offset));
+                    }
+                    let (index, _, offsets) = polled.last_mut().expect("the partition was added above");
+                    offsets.end = record.offset.saturating_add(1);
+
+                    let partition = &mut partitions[*index];
+                    partition.unacknowledged.offsets.push_back(record.offset);
+                    with_copy(record, source.partition, now, |copy| match reorders {
+                        true => writer.sender.enqueue(partition.topic, copy),
+                        false => writer.send(now, partition.topic, copy),
+                    });
                 });
-            });
             if reorders && !polled.is_empty() {
                 writer.begin_batch();
                 writer.sender.submit_reordered(now);
             }
-            for (index, last) in polled.into_iter().filter(|_| sets_position_now) {
-                writer.set_position(PositionKey::Source(partitions[index].source.clone()), last);
+            for (index, epoch, offsets) in polled {
+                let Partition { source, target, .. } = &partitions[index];
+                if sets_position_now {
+                    writer.set_position(PositionKey::Source(source.clone()), offsets.end - 1);
+                }
+                cx.event(|| MirrorEventKind::Polled {
+                    source: source.clone(),
+                    target: target.clone(),
+                    epoch,
+                    offsets,
+                    sets_position: sets_position_now,
+                });
             }
             writer.end_batch(cx);
             if let Err(error) = result {

@@ -273,8 +273,8 @@ impl ConsumerClient {
             return false;
         }
         let collector = &mut self.collector;
-        let polled = self.consumer.poll(codecs, out, &mut |partition, record| {
-            collector.push(partition, record);
+        let polled = self.consumer.poll_with_epochs(codecs, out, &mut |partition, epoch, record| {
+            collector.push(partition, epoch, record);
         });
         match polled {
             Ok(0) => {}

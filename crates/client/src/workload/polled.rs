@@ -9,7 +9,7 @@ use wire::same_name;
 use wire::sans_io::{Instant, Nanos};
 
 use super::{MESSAGE_HEADER, Names, Poison, PoisonEffect, PoisonedRecord};
-use crate::event::{ClientEvent, MessageId, Polled, PolledRecord, TopicPartition};
+use crate::event::{ClientEvent, EpochStarts, MessageId, Polled, PolledRecord, TopicEpoch, TopicPartition};
 use crate::io::Outputs;
 
 /// Byte that pads a value to the configured size.
@@ -149,7 +149,18 @@ pub(super) struct Collector {
     names: Names,
     likely: u32,
     polls: u64,
-    parts: Vec<(TopicPartition, Vec<PolledRecord>, Vec<Bytes>)>,
+    parts: Vec<Part>,
+    /// The leader epoch of the last record.
+    leader_epoch: i32,
+}
+
+/// The records of one partition.
+#[derive(Clone, Debug)]
+struct Part {
+    partition: TopicPartition,
+    records: Vec<PolledRecord>,
+    epochs: EpochStarts,
+    foreign: Vec<Bytes>,
 }
 
 impl Collector {
@@ -157,16 +168,21 @@ impl Collector {
         Collector { names, ..Collector::default() }
     }
 
-    /// Adds a record. The records of one partition must be consecutive.
+    /// Adds a record. The records of one partition must be consecutive, and come from one fetch.
     #[inline(always)]
-    pub fn push(&mut self, partition: &TopicPartition, record: &Record<'_>) {
-        let same = |last: &TopicPartition| {
-            last.partition == partition.partition && Arc::ptr_eq(&last.topic, &partition.topic)
+    pub fn push(&mut self, partition: &TopicPartition, epoch: &TopicEpoch, record: &Record<'_>) {
+        let is_same = |last: &Part| {
+            last.partition.partition == partition.partition
+                && Arc::ptr_eq(&last.partition.topic, &partition.topic)
         };
-        if !self.parts.last().is_some_and(|(last, _, _)| same(last)) {
-            self.start_partition(partition);
+        if !self.parts.last().is_some_and(is_same) {
+            self.start_partition(partition, *epoch);
+        } else if self.leader_epoch != epoch.leader_epoch {
+            self.start_epoch(*epoch);
         }
-        let (_, records, foreign) = self.parts.last_mut().expect("the record's partition was pushed above");
+
+        let Part { records, foreign, .. } =
+            self.parts.last_mut().expect("the record's partition was pushed above");
         let message = match identify_record(&self.names, record, self.likely) {
             Some(message) => {
                 self.likely = message.client;
@@ -178,19 +194,40 @@ impl Collector {
     }
 
     #[inline(never)]
-    fn start_partition(&mut self, partition: &TopicPartition) {
-        self.parts.push((partition.clone(), Vec::with_capacity(TYPICAL_POLL_SIZE), Vec::new()));
+    fn start_partition(&mut self, partition: &TopicPartition, epoch: TopicEpoch) {
+        self.leader_epoch = epoch.leader_epoch;
+        self.parts.push(Part {
+            partition: partition.clone(),
+            records: Vec::with_capacity(TYPICAL_POLL_SIZE),
+            epochs: EpochStarts::from_buf([(0, epoch)]),
+            foreign: Vec::new(),
+        });
+    }
+
+    #[cold]
+    fn start_epoch(&mut self, epoch: TopicEpoch) {
+        self.leader_epoch = epoch.leader_epoch;
+        let part = self.parts.last_mut().expect("an epoch follows another one of its partition");
+        part.epochs.push((part.records.len() as u32, epoch));
     }
 
     /// Emits the events of the poll. Returns the time at which the application has processed all its records.
     pub fn emit(&mut self, now: Instant, per_record: Nanos, out: &mut Outputs) -> Instant {
         self.polls += 1;
         let mut from = now;
-        for (partition, records, foreign) in self.parts.drain(..) {
+        for Part { partition, records, epochs, foreign } in self.parts.drain(..) {
             let until = from + Nanos(per_record.0.saturating_mul(records.len() as u64));
             out.event(|| {
                 let (poll, processing_from) = (self.polls, from);
-                ClientEvent::Polled(Polled { partition, poll, records, foreign, processing_from, per_record })
+                ClientEvent::Polled(Polled {
+                    partition,
+                    poll,
+                    records,
+                    epochs,
+                    foreign,
+                    processing_from,
+                    per_record,
+                })
             });
             from = until;
         }
@@ -209,7 +246,10 @@ impl Collector {
     ) -> (Instant, Vec<(Instant, PoisonedRecord)>) {
         self.polls += 1;
         let (mut from, mut found) = (now, Vec::new());
-        for (partition, records, foreign) in self.parts.drain(..) {
+        for Part { partition, records, epochs, foreign } in self.parts.drain(..) {
+            let mut epoch_of_each = (0..records.len() as u32).map(|index| {
+                epochs.iter().rfind(|(first, _)| *first <= index).expect("the first record starts an epoch").1
+            });
             let is_usual = |record: &PolledRecord| poison.effect(record.message).is_none();
             for run in records.chunk_by(|a, b| is_usual(a) && is_usual(b)) {
                 found.extend(poison.find(run[0].message, &partition, run[0].offset).map(|it| (from, it)));
@@ -218,6 +258,7 @@ impl Collector {
                     Some(PoisonEffect::Slow(time)) => time,
                     Some(PoisonEffect::Fatal) => return (from, found),
                 };
+                let epochs = epoch_starts(epoch_of_each.by_ref().take(run.len()));
                 out.event(|| {
                     let (partition, records, foreign) = (partition.clone(), run.to_vec(), foreign.clone());
                     let (poll, processing_from) = (self.polls, from);
@@ -225,6 +266,7 @@ impl Collector {
                         partition,
                         poll,
                         records,
+                        epochs,
                         foreign,
                         processing_from,
                         per_record,
@@ -235,6 +277,17 @@ impl Collector {
         }
         (from, found)
     }
+}
+
+/// Returns the starts of the epochs, given the epoch of each record.
+pub(super) fn epoch_starts(epochs: impl Iterator<Item = TopicEpoch>) -> EpochStarts {
+    let mut starts = EpochStarts::new();
+    for (index, epoch) in (0..).zip(epochs) {
+        if starts.last().is_none_or(|(_, last)| *last != epoch) {
+            starts.push((index, epoch));
+        }
+    }
+    starts
 }
 
 /// Stores a value that no producer of the scenario has sent.

@@ -145,8 +145,8 @@ impl ReaderClient {
     fn read(&mut self, now: Now, codecs: &dyn Codecs, out: &mut Outputs) -> bool {
         while self.consumer.has_records() {
             let (collector, in_full, mut whole) = (&mut self.collector, &self.in_full, Vec::new());
-            let polled = self.consumer.poll(codecs, out, &mut |partition, record| {
-                collector.push(partition, record);
+            let polled = self.consumer.poll_with_epochs(codecs, out, &mut |partition, epoch, record| {
+                collector.push(partition, epoch, record);
                 if !in_full.is_empty() {
                     keep_whole(in_full, partition, record, &mut whole);
                 }

@@ -17,7 +17,7 @@ use wire::error::ErrorCode;
 use wire::sans_io::{Endpoint, Instant, Nanos, Now};
 use wire::sorted::{SortedMap, SortedSet};
 
-use super::polled::{identify_record, message_header};
+use super::polled::{epoch_starts, identify_record, message_header};
 use super::{Names, Poison, PoisonEffect, PoisonedRecord, transactional_config};
 use crate::Rng;
 use crate::backoff::fork;
@@ -25,8 +25,8 @@ use crate::config::{ConfigError, Settings};
 use crate::consumer::{Consumer, OffsetAndMetadata, Subscription};
 use crate::error::ClientError;
 use crate::event::{
-    ClientEvent, MessageId, Polled, PolledRecord, ReportedError, SubmittedMessage, TopicPartition,
-    TransactionEnd,
+    ClientEvent, MessageId, Polled, PolledRecord, ReportedError, SubmittedMessage, TopicEpoch,
+    TopicPartition, TransactionEnd,
 };
 use crate::io::{Input, Output, Outputs};
 use crate::metadata::TopicIndex;
@@ -70,6 +70,7 @@ pub struct TransactionalSpec {
 #[derive(Clone, Debug)]
 struct SourceRecord {
     partition: TopicPartition,
+    epoch: TopicEpoch,
     offset: i64,
     key: Option<Bytes>,
     value: Option<Bytes>,
@@ -359,7 +360,7 @@ impl TransactionalClient {
         let before = self.buffer.len();
         let (names, buffer) = (&self.spec.names, &mut self.buffer);
         let mut likely = 0;
-        let polled = self.consumer.poll(codecs, out, &mut |partition, record| {
+        let polled = self.consumer.poll_with_epochs(codecs, out, &mut |partition, epoch, record| {
             let foreign = MessageId { client: MessageId::FOREIGN, number: 0 };
             let message = identify_record(names, record, likely).unwrap_or(foreign);
             if message.client != MessageId::FOREIGN {
@@ -373,6 +374,7 @@ impl TransactionalClient {
             };
             buffer.push_back(SourceRecord {
                 partition: partition.clone(),
+                epoch: *epoch,
                 offset: record.offset,
                 key: record.key.map(Bytes::copy_from_slice),
                 value: record.value.map(Bytes::copy_from_slice),
@@ -538,7 +540,9 @@ impl TransactionalClient {
         let (first, count) = (self.first + self.sent - records.len() as u64, records.len() as u32);
         out.event(|| ClientEvent::MessagesMade { topic: self.spec.to.clone(), first, count });
         let are_alike = |a: &SourceRecord, b: &SourceRecord| {
-            a.partition == b.partition && self.processing_time(a) == self.processing_time(b)
+            a.partition == b.partition
+                && a.epoch.topic_id == b.epoch.topic_id
+                && self.processing_time(a) == self.processing_time(b)
         };
         for run in self.batch[records].chunk_by(are_alike) {
             let (poll, processing_from, per_record) = (self.polls, started_at, self.processing_time(&run[0]));
@@ -546,7 +550,16 @@ impl TransactionalClient {
                 let records =
                     run.iter().map(|s| PolledRecord { offset: s.offset, message: s.message }).collect();
                 let (partition, foreign) = (run[0].partition.clone(), Vec::new());
-                ClientEvent::Polled(Polled { partition, poll, records, foreign, processing_from, per_record })
+                let epochs = epoch_starts(run.iter().map(|source| source.epoch));
+                ClientEvent::Polled(Polled {
+                    partition,
+                    poll,
+                    records,
+                    epochs,
+                    foreign,
+                    processing_from,
+                    per_record,
+                })
             });
             started_at += Nanos(per_record.0.saturating_mul(run.len() as u64));
         }

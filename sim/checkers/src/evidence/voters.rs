@@ -126,6 +126,18 @@ impl Voters {
         Some(election.exemption("a committed change of this partition", clock))
     }
 
+    /// Returns why a topic that existed at the time `since` may be missing from the metadata, although nobody has deleted it.
+    pub(crate) fn lost_topic_exemption(
+        &self,
+        topic: &str,
+        since: SimTime,
+        clock: &Clock,
+    ) -> Option<Exemption> {
+        let election =
+            self.elections.iter().rfind(|election| election.damage.log_end > 0 && election.at >= since)?;
+        Some(election.exemption(&format!("the metadata of topic {topic}"), clock))
+    }
+
     /// Returns why an epoch may have two leaders.
     pub(crate) fn double_election_exemption(&self, epoch: i32, clock: &Clock) -> Option<Exemption> {
         let election = self.elections.iter().rfind(|e| e.epoch == epoch && epoch <= e.damage.epoch)?;

@@ -229,14 +229,21 @@ impl Groups {
     }
 
     /// Records a process's committed transaction, which consumed the records before these offsets.
-    pub(crate) fn transaction_committed(&mut self, process: usize, offsets: &[(TopicPartition, i64)]) {
+    ///
+    /// `consumed` is `offsets` without those that the transaction has read in a deleted topic.
+    pub(crate) fn transaction_committed(
+        &mut self,
+        process: usize,
+        offsets: &[(TopicPartition, i64)],
+        consumed: &[(TopicPartition, i64)],
+    ) {
         let Some(group) = self.group_of.get(&process).cloned() else { return };
         self.group(&group).copied.extend(offsets.iter().cloned());
         let group = &group;
         if self.is_resetting(group) || self.checked.as_ref().is_some_and(|checked| !checked.contains(group)) {
             return;
         }
-        if let Some((partition, observation, expired)) = self.exactly_once.committed(group, offsets) {
+        if let Some((partition, observation, expired)) = self.exactly_once.committed(group, consumed) {
             let detail = Detail::Group { group: group.clone(), since: SimTime::ZERO, previous: None };
             let violation = observation.with(detail).on_partition(&partition.topic, partition.partition);
             self.violations.push(if expired {

@@ -128,9 +128,9 @@ fn reconsuming_after_offset_expiry_is_exempt() {
     let shared_partitions = |between: &dyn Fn(&mut Groups)| {
         let mut groups = Groups::default();
         groups.on_joined(0, &billing(), 1);
-        groups.transaction_committed(0, &[(tp(0), 5)]);
+        groups.transaction_committed(0, &[(tp(0), 5)], &[(tp(0), 5)]);
         between(&mut groups);
-        groups.transaction_committed(0, &[(tp(0), 5)]);
+        groups.transaction_committed(0, &[(tp(0), 5)], &[(tp(0), 5)]);
         groups.take().iter().map(|violation| violation.cause).collect::<Vec<_>>()
     };
     let removed = || Event::OffsetsRemoved { group: billing(), partitions: vec![tp(0)], expired: true };
@@ -152,7 +152,7 @@ fn reconsuming_after_offset_expiry_is_exempt() {
 fn offset_reset_of_transactional_group_is_recorded() {
     let mut groups = Groups::default();
     groups.on_joined(0, &billing(), 1);
-    groups.transaction_committed(0, &[(tp(0), 5)]);
+    groups.transaction_committed(0, &[(tp(0), 5)], &[(tp(0), 5)]);
     groups.on_reset_start(ProcId(7), Some("billing"));
     for (offset, again) in [(0, 1), (0, 0)] {
         commit(&mut groups, offset);
@@ -165,7 +165,7 @@ fn deletion_of_transactional_group_is_recorded_as_reset() {
     for (named, again) in [("billing", 1), ("shipping", 0)] {
         let mut groups = Groups::default();
         groups.on_joined(0, &billing(), 1);
-        groups.transaction_committed(0, &[(tp(0), 5), (tp(1), 5)]);
+        groups.transaction_committed(0, &[(tp(0), 5), (tp(1), 5)], &[(tp(0), 5), (tp(1), 5)]);
         groups.on_reset_start(ProcId(7), Some(named));
         groups.on_event(&Event::GroupDeleted { group: billing() });
         assert_eq!(groups.take_resets().len(), again, "{named}");

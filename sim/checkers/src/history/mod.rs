@@ -377,18 +377,6 @@ impl History {
             .find(|offset| partition.slots.slots[(offset - base) as usize] != EMPTY_SLOT && matters(*offset))
     }
 
-    /// Returns the offsets in `from..to` that hold a known message.
-    pub(crate) fn known_between(
-        &self,
-        at: PartitionIndex,
-        from: i64,
-        to: i64,
-    ) -> impl Iterator<Item = i64> + Clone + '_ {
-        let slots = &self.partitions[at.0].slots;
-        let (from, to) = (from.max(slots.base), to.min(slots.base + slots.slots.len() as i64));
-        (from..to).filter(|offset| slots.slots[(offset - slots.base) as usize] != EMPTY_SLOT)
-    }
-
     /// Returns the message that clients saw last at an offset.
     pub(crate) fn message_at(&self, at: PartitionIndex, offset: i64) -> Option<Message> {
         let slots = &self.partitions[at.0].slots;
@@ -477,6 +465,16 @@ impl History {
             .filter(|(_, message)| self.is_expected(at, *message) && !self.was_found(at, *message))
             .map(|record| (record, is_replaced(record)))
             .collect()
+    }
+
+    /// Returns the offsets of the known records that a cleaner has removed if it has come as far as `cleaned`.
+    pub(crate) fn replaced_below(&self, at: PartitionIndex, cleaned: i64) -> Vec<i64> {
+        let mut last = BTreeMap::new();
+        let records = (self.start(at)..cleaned)
+            .filter_map(|offset| Some((self.key(self.message_at(at, offset)?)?, offset)));
+        let mut replaced: Vec<i64> = records.filter_map(|(key, offset)| last.insert(key, offset)).collect();
+        replaced.sort_unstable();
+        replaced
     }
 
     /// Returns the offset below which a replica's log was compacted.

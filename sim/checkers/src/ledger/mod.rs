@@ -9,11 +9,13 @@
 mod entries;
 mod offsets;
 mod readers;
+mod records;
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
-use client::Receipt;
+use client::{Receipt, TopicEpoch};
 use reports::ledger::{Balance, Removal, Unchecked};
 use wire::TopicPartition;
 use wire::sorted::SortedMap;
@@ -25,6 +27,8 @@ use crate::history::{Message, PartitionIndex};
 pub(crate) use entries::{Entries, Entry};
 pub use offsets::Offsets;
 use readers::Readers;
+pub use readers::{LogChange, Reader, UnreadCounts};
+pub use records::Records;
 
 /// A process that may produce.
 #[derive(Clone, Debug)]
@@ -89,7 +93,7 @@ pub(crate) struct Unplaced {
     pub numbers: Range<u32>,
     /// The time at which the last one was sent.
     pub sent: SimTime,
-    /// The leader's log end offset when the first one was sent.
+    /// The lowest log end offset that the leader had when one of them was sent.
     pub log_end: i64,
     /// True if the log was seen without them after they should have arrived.
     pub was_absent: bool,
@@ -102,6 +106,14 @@ pub(crate) struct KnownLeader {
     pub epoch: i32,
     /// True if the last acknowledgement came from another broker, which is a former leader or the next one.
     pub is_contested: bool,
+}
+
+/// Records that a leader has removed on purpose, and that may come back with another leader.
+#[derive(Clone, Debug)]
+pub(crate) struct Removed {
+    pub entry: Entry,
+    pub epoch: TopicEpoch,
+    pub removal: Removal,
 }
 
 /// The ledger of one partition, across the topics that have had its name.
@@ -121,6 +133,19 @@ pub(crate) struct Book {
     pub of_programs: Vec<Loss>,
     /// The highest log start offset of any replica, and what has moved it there.
     pub removal: Option<(i64, Removal)>,
+    /// The log start offset of each broker, and what has moved it there.
+    pub log_starts: SortedMap<i32, (i64, Removal)>,
+    /// Oldest first.
+    pub removed: Vec<Removed>,
+    /// The latest records that leaders have removed, also those without an acknowledgement.
+    pub removed_records: Records,
+    /// The leader's records whose batches the model has forgotten, because some replica has removed or compacted them.
+    /// Markers and aborted records are left out.
+    pub expiring: Records,
+    /// Those that were in an open transaction when they were noted, by its producer id.
+    pub undecided: SortedMap<i64, Records>,
+    /// The offset below which each broker has compacted its log.
+    pub cleaned: SortedMap<i32, i64>,
     pub readers: Readers,
 }
 
@@ -135,16 +160,17 @@ impl Book {
         add(self.balances.get_or_default(writer), count, state);
     }
 
-    /// Closes the records below `offset` as removed on purpose.
-    pub fn remove_below(&mut self, offset: i64, removal: Removal) {
-        for entry in self.entries.take(0..offset) {
-            self.remove(&entry, removal);
-        }
+    pub fn log_start(&self, broker: i32) -> i64 {
+        self.log_starts.get(&broker).map_or(0, |(start, _)| *start)
     }
 
-    pub fn remove(&mut self, entry: &Entry, removal: Removal) {
-        self.readers.removed(entry.offsets.clone());
-        self.close_entry(entry, State::Removed(removal));
+    /// Opens records again that were closed as removed.
+    pub fn reopen(&mut self, entry: Entry, removal: Removal) {
+        let removed = &mut self.balances.get_or_default(entry.writer).removed;
+        let count = removed.get_mut(&removal).expect("only removed records are opened again");
+        *count -= entry.len();
+        removed.retain(|_, count| *count > 0);
+        self.entries.add(entry);
     }
 
     pub fn close_entry(&mut self, entry: &Entry, state: State) {
@@ -160,8 +186,11 @@ impl Book {
         let key = |it: &Unplaced| (it.writer, it.was_absent, it.sent.0 / 1_000_000_000);
         match self.unplaced.last_mut() {
             Some(last) if key(last) == key(&new) && last.numbers.end == new.numbers.start => {
-                *last =
-                    Unplaced { numbers: last.numbers.start..new.numbers.end, log_end: last.log_end, ..new };
+                *last = Unplaced {
+                    numbers: last.numbers.start..new.numbers.end,
+                    log_end: last.log_end.min(new.log_end),
+                    ..new
+                };
             }
             _ => self.unplaced.push(new),
         }
@@ -205,11 +234,17 @@ pub struct Ledger {
     lost_messages: Vec<Message>,
     /// The lost records that have no name: those of commands, mirrors, programs and transactions.
     pub(crate) lost_records: Vec<(PartitionIndex, Entry)>,
+    /// The changes that the observer has yet to pass on to the mirrors; `None` in a scenario that cannot have any.
+    pub changes_for_mirrors: Option<Vec<(PartitionIndex, LogChange)>>,
     /// True once the open messages have been compared with the logs.
     pub is_closed: bool,
 }
 
 impl Ledger {
+    pub(crate) fn new(may_have_mirrors: bool) -> Ledger {
+        Ledger { changes_for_mirrors: may_have_mirrors.then(Vec::new), ..Ledger::default() }
+    }
+
     pub fn register(&mut self, proc: ProcId, writer: Writer) {
         self.writers.insert(proc, writer);
     }
@@ -268,11 +303,43 @@ impl Ledger {
         })
     }
 
-    /// Returns the number of records that were removed before a group had read them.
-    pub fn missed(&self) -> impl Iterator<Item = (PartitionIndex, &str, u64)> {
-        self.partitions().flat_map(move |at| {
-            self.books[at.0].readers.missed().map(move |(group, count)| (at, group, count))
-        })
+    /// Records that one of the scenario's consumers has processed records. Returns how many its group had processed before.
+    #[inline]
+    pub fn processed(
+        &mut self,
+        at: PartitionIndex,
+        group: &Arc<str>,
+        epoch: TopicEpoch,
+        offsets: Range<i64>,
+    ) -> u64 {
+        self.book_mut(at).readers.processed(group, epoch, offsets)
+    }
+
+    /// Returns whether anybody needs the [`LogChange`]s of a partition.
+    pub(crate) fn has_readers(&self, at: PartitionIndex) -> bool {
+        self.changes_for_mirrors.is_some() || self.book(at).is_some_and(|book| !book.readers.is_empty())
+    }
+
+    pub(crate) fn publish(&mut self, at: PartitionIndex, change: LogChange) {
+        self.book_mut(at).readers.apply(&change);
+        if let Some(changes) = &mut self.changes_for_mirrors {
+            changes.push((at, change));
+        }
+    }
+
+    /// Returns the account of a group in a partition, if a member has had a position there.
+    pub fn reader(&self, at: PartitionIndex, group: &str) -> Option<&Reader> {
+        self.book(at)?.readers.get(group)
+    }
+
+    /// Returns the account of a group in each partition in which a member has had a position.
+    pub fn partitions_of<'a>(&'a self, group: &'a str) -> impl Iterator<Item = (PartitionIndex, &'a Reader)> {
+        self.partitions().filter_map(move |at| Some((at, self.reader(at, group)?)))
+    }
+
+    /// Returns the groups that have an account.
+    pub fn groups(&self) -> BTreeSet<&str> {
+        self.books.iter().flat_map(|book| book.readers.groups()).collect()
     }
 }
 
@@ -293,10 +360,16 @@ mod tests {
     }
 
     #[test]
-    fn a_record_is_removed_once() {
+    fn a_removed_record_can_return() {
         let mut ledger = with_ten_messages();
-        ledger.book_mut(AT).remove_below(4, Removal::Retention);
-        ledger.book_mut(AT).remove_below(7, Removal::Deletion);
+        let book = ledger.book_mut(AT);
+        for (end, removal) in [(4, Removal::Retention), (9, Removal::Deletion)] {
+            book.entries
+                .take(0..end)
+                .iter()
+                .for_each(|entry| book.close_entry(entry, State::Removed(removal)));
+        }
+        book.reopen(Entry::new(DESK, -1, 7..9), Removal::Deletion);
         let (_, _, balance) = ledger.balances().next().unwrap();
         assert_eq!(balance.removed, [(Removal::Retention, 4), (Removal::Deletion, 3)].into());
         assert_eq!(balance.unchecked, [(Unchecked::NotRead, 3)].into());

@@ -21,14 +21,27 @@ impl Offsets {
         last.is_some_and(|last| range.end <= self.0[last].end)
     }
 
-    pub fn insert(&mut self, new: Range<i64>) {
-        if new.is_empty() {
-            return;
+    /// Adds offsets, and returns the number of those that were in the set already.
+    #[inline]
+    pub fn insert(&mut self, new: Range<i64>) -> u64 {
+        match self.0.last_mut() {
+            _ if new.is_empty() => 0,
+            Some(last) if last.end == new.start => {
+                last.end = new.end;
+                0
+            }
+            _ => self.insert_anywhere(new),
         }
+    }
+
+    #[inline(never)]
+    fn insert_anywhere(&mut self, new: Range<i64>) -> u64 {
+        let known = self.count_within(new.clone());
         let touching = self.overlapping(&(new.start - 1..new.end + 1));
         let join = |all: Range<i64>, old: &Range<i64>| all.start.min(old.start)..all.end.max(old.end);
         let joined = self.0[touching.clone()].iter().fold(new, join);
         self.0.splice(touching, [joined]);
+        known
     }
 
     pub fn remove(&mut self, gone: Range<i64>) {
@@ -39,12 +52,44 @@ impl Offsets {
         }
     }
 
+    /// Removes the offsets of another set, in time proportional to the ranges that overlap.
+    pub fn remove_all(&mut self, other: &Offsets) {
+        let mut rest = Vec::new();
+        for range in &self.0 {
+            let mut start = range.start;
+            for gone in other.within(range.clone()) {
+                rest.push(start..gone.start);
+                start = gone.end;
+            }
+            rest.push(start..range.end);
+        }
+        rest.retain(|range| !range.is_empty());
+        self.0 = rest;
+    }
+
     pub fn contains(&self, offset: i64) -> bool {
         !self.overlapping(&(offset..offset + 1)).is_empty()
     }
 
     pub fn count(&self) -> u64 {
         self.0.iter().map(|range| range.end.abs_diff(range.start)).sum()
+    }
+
+    pub fn count_within(&self, bounds: Range<i64>) -> u64 {
+        self.within(bounds).map(|range| range.end.abs_diff(range.start)).sum()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Returns the offset after the highest one.
+    pub fn end(&self) -> Option<i64> {
+        self.0.last().map(|last| last.end)
+    }
+
+    pub fn ranges(&self) -> impl Iterator<Item = Range<i64>> {
+        self.0.iter().cloned()
     }
 
     /// Returns the intersection with `bounds`.
@@ -60,6 +105,16 @@ impl Offsets {
         }
         let first = self.0.partition_point(|range| range.end <= bounds.start);
         first..self.0.partition_point(|range| range.start < bounds.end)
+    }
+}
+
+impl FromIterator<Range<i64>> for Offsets {
+    fn from_iter<I: IntoIterator<Item = Range<i64>>>(ranges: I) -> Offsets {
+        let mut offsets = Offsets::default();
+        for range in ranges {
+            offsets.insert(range);
+        }
+        offsets
     }
 }
 

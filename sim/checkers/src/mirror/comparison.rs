@@ -3,16 +3,26 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use super::journal::Journal;
+use client::{RecordId, TopicEpoch};
+use world::SimTime;
+
+use super::journal::{Batch, Journal};
 
 /// A record of a log. Transaction markers are none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogRecord {
+    pub epoch: TopicEpoch,
     pub offset: i64,
     /// A hash of the key, the value and the headers.
     pub content: u64,
     /// False in a transaction that was aborted or is still open.
     pub committed: bool,
+}
+
+impl LogRecord {
+    pub fn id(&self) -> RecordId {
+        RecordId { epoch: self.epoch, offset: self.offset }
+    }
 }
 
 /// The log of a partition.
@@ -24,8 +34,10 @@ pub struct Log {
     pub intact_from: i64,
     /// The log end offset; `None` if a corrupt batch hides it.
     pub end: Option<i64>,
-    /// Offsets at which a new leader dropped committed records. Other records may be there now.
-    pub dropped: Vec<Range<i64>>,
+    /// The epoch at each offset, in offset order. Unlike `records`, this covers what was removed on purpose.
+    pub epochs: Vec<(TopicEpoch, Range<i64>)>,
+    /// The last time at which a deleted topic of this name took records.
+    pub deleted_until: Option<SimTime>,
 }
 
 impl Log {
@@ -43,14 +55,29 @@ impl Log {
         Some(self.position(offset))
             .filter(|index| self.records.get(*index).is_some_and(|r| r.offset == offset))
     }
+
+    /// Returns the index of this very record, and not of another one at its offset.
+    pub(super) fn find(&self, record: RecordId) -> Option<usize> {
+        self.index_of(record.offset).filter(|index| self.records[*index].epoch.may_be(record.epoch))
+    }
+
+    /// Returns whether a record is in this log, or was until retention or compaction removed it.
+    pub(super) fn has_had(&self, record: RecordId) -> bool {
+        let part = self.epochs.get(self.epochs.partition_point(|(_, offsets)| offsets.end <= record.offset));
+        part.is_some_and(|(epoch, _)| epoch.may_be(record.epoch))
+    }
+
+    /// Returns whether a batch of copies may have gone to a deleted topic of this name.
+    pub(super) fn may_predate(&self, batch: &Batch) -> bool {
+        Some(batch.sent) <= self.deleted_until
+    }
 }
 
 /// A record on the target that a mirror has written.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Mirrored {
     pub record: LogRecord,
-    /// The offset of the source record.
-    pub origin: i64,
+    pub origin: RecordId,
     /// The index of the source record; `None` if the source no longer has it.
     pub source: Option<usize>,
     /// The pass in which the copy was acknowledged; `None` if it is known only by its content.
@@ -119,7 +146,7 @@ impl<'a> Comparison<'a> {
 
     /// Returns whether the target may have removed the copy of a source record on purpose.
     pub(super) fn has_expired_copy(&self, record: &LogRecord) -> bool {
-        record.offset < self.expired_until && !self.journal.backlog.passed.contains(record.offset)
+        record.offset < self.expired_until && self.journal.account.processed.may_contain(record.id())
     }
 
     fn align(&mut self, foreign: &[Range<i64>]) {
@@ -128,36 +155,33 @@ impl<'a> Comparison<'a> {
         // After a truncation, a later claim replaces an earlier one.
         for (batch, origin, offset) in self.journal.acknowledged() {
             if let Some(index) = target.index_of(offset) {
-                claims[index] = Some((origin, batch.pass));
+                claims[index] = Some((origin, batch));
             }
         }
         let mut is_foreign = vec![false; target.records.len()];
         for offsets in foreign {
             is_foreign[target.position(offsets.start)..target.position(offsets.end)].fill(true);
         }
+        let confirmed: Vec<Option<Mirrored>> = (target.records.iter().zip(claims))
+            .map(|(record, claim)| claim.and_then(|(origin, batch)| self.confirm(record, origin, batch)))
+            .collect();
+        // A record that the source no longer has is known only by its acknowledged copy.
+        let orphans = confirmed.iter().flatten().filter(|copy| copy.source.is_none());
+        let orphans: BTreeMap<u64, RecordId> =
+            orphans.map(|copy| (copy.record.content, copy.origin)).collect();
+
         let mut by_content = None;
         // The index of the source record that would continue the previous copy.
         let mut next = 0;
-        for ((record, claim), is_foreign) in target.records.iter().zip(claims).zip(is_foreign) {
-            let confirmed = claim.and_then(|(origin, pass)| {
-                let present = source.index_of(origin);
-                let index = present.filter(|index| source.records[*index].content == record.content);
-                // The copy of a record that is gone must not pass for a copy of another one with equal content.
-                let is_gone = (present.is_none() && origin < source.intact_from)
-                    || source.dropped.iter().any(|offsets| offsets.contains(&origin));
-                let copy = Mirrored { record: *record, origin, source: index, pass: Some(pass) };
-                (index.is_some() || is_gone).then_some(copy)
-            });
+        for ((record, confirmed), is_foreign) in target.records.iter().zip(confirmed).zip(is_foreign) {
             let copy = confirmed.or_else(|| {
                 let by_content =
                     (!is_foreign).then(|| by_content.get_or_insert_with(|| index_by_content(source)))?;
-                let index = nearest(by_content.get(&record.content)?, next);
-                Some(Mirrored {
-                    record: *record,
-                    origin: source.records[index].offset,
-                    source: Some(index),
-                    pass: None,
-                })
+                let index = by_content.get(&record.content).map(|equal| nearest(equal, next));
+                let origin = index
+                    .map(|index| source.records[index].id())
+                    .or(orphans.get(&record.content).copied())?;
+                Some(Mirrored { record: *record, origin, source: index, pass: None })
             });
             let Some(copy) = copy else { continue };
             if let Some(index) = copy.source {
@@ -169,6 +193,25 @@ impl<'a> Comparison<'a> {
             }
             self.copies.push(copy);
         }
+    }
+
+    /// Returns the copy if a record of the target is what the mirror has reported at its offset.
+    fn confirm(&self, record: &LogRecord, origin: RecordId, batch: &Batch) -> Option<Mirrored> {
+        // The leader epoch may differ: after a loss, a producer's retry can put the same message at the same offset.
+        let is_source = |index: &usize| {
+            let source = &self.source.records[*index];
+            source.content == record.content && source.epoch.may_be_of_topic(origin.epoch.topic_id)
+        };
+        let source = self.source.index_of(origin.offset).filter(is_source);
+
+        // The copy of a record that is gone must not pass for a copy of another one with equal content.
+        let is_gone = self.source.find(origin).is_none() && !self.target.may_predate(batch);
+        (source.is_some() || is_gone).then_some(Mirrored {
+            record: *record,
+            origin,
+            source,
+            pass: Some(batch.pass),
+        })
     }
 }
 
@@ -190,9 +233,16 @@ fn expired_until(journal: &Journal, target: &Log) -> i64 {
     if target.intact_from <= 0 {
         return 0;
     }
-    let removed = journal.acknowledged().filter(|(.., offset)| *offset < target.intact_from);
-    let after_removed = removed.map(|(_, origin, _)| origin + 1).max();
+    let copies = || {
+        let all = journal.acknowledged();
+        let present = all.filter(|(batch, origin, _)| {
+            !target.may_predate(batch) && !journal.is_of_deleted_source(*origin)
+        });
+        present.map(|(_, origin, offset)| (origin.offset, offset))
+    };
+    let removed = copies().filter(|(_, offset)| *offset < target.intact_from);
+    let after_removed = removed.map(|(origin, _)| origin + 1).max();
     // A mirror that is killed while it commits a transaction does not report the copies in it.
-    let first_kept = journal.acknowledged().find(|(.., offset)| *offset >= target.intact_from);
-    after_removed.max(first_kept.map(|(_, origin, _)| origin)).unwrap_or(0)
+    let first_kept = copies().find(|(_, offset)| *offset >= target.intact_from);
+    after_removed.max(first_kept.map(|(origin, _)| origin)).unwrap_or(0)
 }

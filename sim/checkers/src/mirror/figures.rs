@@ -1,10 +1,13 @@
 //! The counts that say how a copy differs from its source, and what a failover has cost.
 
-use reports::{CopyCounts, FailoverReads};
+use reports::{CopyCounts, FailoverReads, MissedRecords};
 use world::SimTime;
 
-use super::comparison::Comparison;
+use super::comparison::{Comparison, LogRecord};
+use super::invariants::Defect;
+use super::journal::Journal;
 use super::traffic::{Reads, Writes};
+use crate::ledger::Offsets;
 
 impl Comparison<'_> {
     /// Counts the records of the source by the state of their copies.
@@ -15,12 +18,21 @@ impl Comparison<'_> {
             all.filter_map(|(record, copy)| Some((record, &self.copies[(*copy)?])))
         };
         let wanted = records.iter().filter(|record| self.is_wanted(record)).count() as u64;
-        let behind = self.uncopied().count() as u64;
-        let missed = self.journal.backlog.missed();
+        let uncopied: Vec<&LogRecord> = self.uncopied().collect();
+        let (skipped, lost_copies) = self.left_behind(&uncopied);
+        let skipped_records =
+            uncopied.iter().filter(|record| record.committed && skipped.contains(record.offset));
+        let missed = MissedRecords {
+            skipped: skipped_records.count() as u64,
+            expired: self.journal.account.expired.count_from(0),
+            deleted: self.journal.account.deleted.count_from(0),
+        };
+        let missing_in_log =
+            self.missing_in_log(SimTime::END, writes).filter(|offset| !skipped.contains(*offset));
         CopyCounts {
-            copied: wanted - behind,
-            behind,
-            missing: self.missing_in_log(SimTime::END, writes) + missed,
+            copied: wanted - uncopied.len() as u64,
+            behind: uncopied.len() as u64 - skipped.count() - lost_copies,
+            missing: missing_in_log.count() as u64 + missed.total(),
             missed,
             duplicated: self.duplicated().len() as u64,
             aborted: first_copies().filter(|(record, _)| !record.committed).count() as u64,
@@ -29,13 +41,52 @@ impl Comparison<'_> {
         }
     }
 
-    /// Returns the number of messages that the source had acknowledged by `time`, and that had no copy then.
-    pub fn missing_at(&self, time: SimTime, writes: &Writes) -> u64 {
-        let missed = writes.until(time).flat_map(|offsets| self.journal.backlog.missed.within(offsets));
-        self.missing_in_log(time, writes) + missed.flatten().count() as u64
+    /// Returns the uncopied records that the mirror will not come back to: the offsets of those that it has passed over, and
+    /// the number of those whose copies the target has lost, or deleted with their topic.
+    fn left_behind(&self, uncopied: &[&LogRecord]) -> (Offsets, u64) {
+        if uncopied.is_empty() {
+            return (Offsets::default(), 0);
+        }
+        let Journal { passes, jumps, .. } = self.journal;
+        let mut passed: Offsets =
+            jumps.iter().filter(|(pass, _)| pass + 1 == passes.len()).map(|(_, jump)| jump.clone()).collect();
+        for defect in self.skipped().iter().filter(|defect| self.journal.is_final(defect)) {
+            if let Defect::Skipped { origin, .. } = defect {
+                passed.insert(origin.offset..origin.offset + 1);
+            }
+        }
+
+        // A mirror that has started again copies a record once more, unless it starts beyond it.
+        let acknowledged = self.acknowledged_copies();
+        let last_pass = passes.last().map(|pass| (pass.at, pass.from.unwrap_or(0)));
+        let is_lost = |offset: i64| {
+            let sent = acknowledged.get(&offset).map(|(_, sent)| *sent);
+            sent.zip(last_pass).is_some_and(|(sent, (started, from))| sent >= started || offset < from)
+        };
+        let offsets = || uncopied.iter().map(|record| record.offset);
+        let skipped = offsets().filter(|offset| passed.contains(*offset) && !is_lost(*offset));
+        (
+            skipped.map(|offset| offset..offset + 1).collect(),
+            offsets().filter(|offset| is_lost(*offset)).count() as u64,
+        )
     }
 
-    fn missing_in_log(&self, time: SimTime, writes: &Writes) -> u64 {
+    /// Returns the number of messages that the source had acknowledged by `time`, and that had no copy then.
+    pub fn missing_at(&self, time: SimTime, writes: &Writes) -> u64 {
+        let Journal { account, deleted_sources, .. } = self.journal;
+        let mut removed = 0;
+        for (epoch, offsets) in account.expired.iter().chain(account.deleted.iter()) {
+            let deleted_topic = Some(epoch.topic_id).filter(|id| deleted_sources.contains(id));
+            removed += writes
+                .in_topic(deleted_topic, time)
+                .map(|written| offsets.count_within(written))
+                .sum::<u64>();
+        }
+        self.missing_in_log(time, writes).count() as u64 + removed
+    }
+
+    /// Returns the offsets of such messages that the source still has.
+    fn missing_in_log(&self, time: SimTime, writes: &Writes) -> impl Iterator<Item = i64> {
         let records = &self.source.records;
         let mut is_missing = vec![false; records.len()];
         for offsets in writes.until(time) {
@@ -43,15 +94,17 @@ impl Comparison<'_> {
         }
         let mut first_acknowledged = vec![None; records.len()];
         for (batch, origin, _) in self.journal.acknowledged() {
-            if let Some(index) = self.source.index_of(origin) {
+            if let Some(index) = self.source.find(origin) {
                 first_acknowledged[index].get_or_insert(batch.at);
             }
         }
-        let had_copy = |index: usize| {
+        let had_copy = move |index: usize| {
             let exists = self.first_copy[index].is_some() || self.has_expired_copy(&records[index]);
             exists && first_acknowledged[index].is_none_or(|at| at <= time)
         };
-        (0..records.len()).filter(|i| is_missing[*i] && records[*i].committed && !had_copy(*i)).count() as u64
+        let missing =
+            (0..records.len()).filter(move |i| is_missing[*i] && records[*i].committed && !had_copy(*i));
+        missing.map(|index| records[index].offset)
     }
 
     /// Counts the records that a group has received on both clusters, and those that it has passed on both.

@@ -11,7 +11,6 @@
 //! | `mirror-duplicate` | a record has one copy. Without exactly-once mode, a restart or a retry exempts a second one |
 //! | `mirror-offset-too-high` | a group that continues at a translated offset skips nothing that it had not committed |
 
-mod backlog;
 mod comparison;
 mod figures;
 mod invariants;
@@ -21,5 +20,5 @@ mod tests;
 pub mod traffic;
 
 pub use comparison::{Comparison, Log, LogRecord};
-pub use invariants::{Defect, DefectKey, Repetition};
+pub use invariants::{Defect, DefectKey, Passage, Repetition};
 pub use journal::{Checkpoint, Journal, Pass, PassStart};

@@ -1,34 +1,68 @@
 //! A log is written as one character for each offset: a lowercase letter is a record, an uppercase letter the same
 //! record in an aborted transaction, and a dot a marker or a hole.
 
-use reports::{CopyCounts, FailoverReads};
-use wire::ErrorCode;
+use client::{Receipt, SubmittedMessage, TopicEpoch};
+use reports::{CopyCounts, FailoverReads, MissedRecords};
+use wire::{ErrorCode, Uuid};
 use world::SimTime;
 
 use super::traffic::{Moves, Pause, Reads, Writes};
 use super::*;
+use crate::ledger::{Ack, LogChange, Records};
+
+/// Returns the epoch of the records in the topic that came after this many deletions.
+fn epoch(deletions: u8) -> TopicEpoch {
+    TopicEpoch { topic_id: Uuid([deletions + 1; 16]), leader_epoch: 0 }
+}
 
 fn log(text: &str) -> Log {
+    log_in(epoch(0), text)
+}
+
+fn log_in(epoch: TopicEpoch, text: &str) -> Log {
     let record = |(offset, letter): (i64, u8)| LogRecord {
+        epoch,
         offset,
         content: u64::from(letter.to_ascii_lowercase()),
         committed: letter.is_ascii_lowercase(),
     };
     let records = (0..).zip(text.bytes()).filter(|(_, letter)| *letter != b'.').map(record).collect();
-    Log { records, intact_from: 0, end: Some(text.len() as i64), dropped: Vec::new() }
+    Log {
+        records,
+        epochs: vec![(epoch, 0..text.len() as i64)],
+        intact_from: 0,
+        end: Some(text.len() as i64),
+        deleted_until: None,
+    }
 }
 
-/// Builds a journal from words, the Nth of which happens at time N: `start`, `start:FROM`, `retry:ORIGINS`,
-/// `fail:ORIGINS`, `remove:FROM,TO,MARKERS`, `delete`,
-/// `reset:FROM,TO`, `checkpoint:UPSTREAM,DOWNSTREAM`, and `BASE_OFFSET:ORIGINS` for an acknowledged batch.
+/// Builds a journal from words, the Nth of which happens at time N: `start`, `start:FROM`, `start:FROM,STORED`,
+/// `poll:ORIGINS`, `store:ORIGINS` for a poll that sets the position,
+/// `retry:ORIGINS`, `fail:ORIGINS`, `remove:FROM,TO,MARKERS`, `delete`, `reset:FROM,TO`,
+/// `checkpoint:UPSTREAM,DOWNSTREAM`, and `BASE_OFFSET:ORIGINS` for an acknowledged batch. After `delete`, the mirror
+/// polls the deleted topic until the word `new`.
 fn journal(text: &str) -> Journal {
     let mut journal = Journal::default();
+    let mut polled = epoch(0);
     for (at, word) in (0..).map(SimTime).zip(text.split(' ')) {
         let (name, numbers) = word.split_once(':').unwrap_or((word, ""));
         let numbers: Vec<i64> = numbers.split(',').filter_map(|number| number.parse().ok()).collect();
+        let poll = |journal: &mut Journal| -> Vec<SubmittedMessage> {
+            numbers
+                .iter()
+                .for_each(|offset| journal.polled(0, at, polled, *offset..offset + 1, name == "store"));
+            numbers.iter().map(|offset| SubmittedMessage { number: *offset as u64, at: at.mono() }).collect()
+        };
         match name {
-            "start" => journal.started(0, at, numbers.first().copied(), false),
-            "retry" => journal.retried(numbers.into_iter()),
+            "start" => {
+                let from = numbers.first().copied();
+                journal.started(0, at, from, numbers.get(1).copied().or(from.map(|from| from - 1)), false);
+            }
+            "poll" | "store" => _ = poll(&mut journal),
+            "retry" => {
+                let copies = poll(&mut journal);
+                journal.retried(&copies);
+            }
             "reset" => journal.reset(0, at, Some(numbers[0]), numbers[1]),
             "checkpoint" => {
                 journal.checkpointed(Checkpoint {
@@ -37,30 +71,47 @@ fn journal(text: &str) -> Journal {
                     downstream: numbers[1],
                 });
             }
-            "fail" => journal.failed(ErrorCode::MESSAGE_TOO_LARGE, numbers.into_iter()),
-            "remove" => {
-                let mut void = crate::ledger::Offsets::default();
-                numbers[2..].iter().for_each(|marker| void.insert(*marker..marker + 1));
-                journal.backlog.removed(numbers[0]..numbers[1], &void);
+            "fail" => {
+                let copies = poll(&mut journal);
+                journal.failed(ErrorCode::MESSAGE_TOO_LARGE, &copies);
             }
-            "delete" => journal.backlog.topic_deleted(),
-            base_offset => _ = journal.copied(0, at, base_offset.parse().unwrap(), numbers.into_iter()),
+            "remove" => {
+                let mut records = Records::of(polled, numbers[0]..numbers[1]);
+                numbers[2..].iter().for_each(|marker| records.remove(polled, *marker..marker + 1));
+                journal.source_changed(&LogChange::Expired(records));
+            }
+            "delete" => journal.source_deleted(epoch(0).topic_id),
+            "new" => polled = epoch(1),
+            base_offset => {
+                let copies = poll(&mut journal);
+                let receipt = Receipt {
+                    broker: 1,
+                    sent: at.mono(),
+                    acks: -1,
+                    is_retry: false,
+                    is_transactional: false,
+                };
+                let ack = Ack { base_offset: base_offset.parse().unwrap(), count: copies.len(), receipt, at };
+                journal.copied(0, ack, &copies);
+            }
         }
     }
     journal
 }
 
 fn describe(defect: &Defect) -> String {
+    let origin = defect.key().1.map_or(-1, |record| record.offset);
     match defect {
-        Defect::Skipped { origin, jumped: true, .. } => format!("jumped {origin}"),
-        Defect::Skipped { origin, acknowledged: Some(at), .. } => format!("lost {origin} at {at}"),
-        Defect::Skipped { origin, failure: Some(_), .. } => format!("failed {origin}"),
-        Defect::Skipped { origin, .. } => format!("skipped {origin}"),
-        Defect::Reordered { origin, retried: true, .. } => format!("retried {origin} late"),
-        Defect::Reordered { origin, .. } => format!("reordered {origin}"),
-        Defect::Duplicated { origin, cause: Some(Repetition::Retry), .. } => format!("retried {origin}"),
-        Defect::Duplicated { origin, cause: Some(Repetition::Reread(_)), .. } => format!("reread {origin}"),
-        Defect::Duplicated { origin, cause: None, .. } => format!("doubled {origin}"),
+        Defect::Skipped { acknowledged: Some((at, _)), .. } => format!("lost {origin} at {at}"),
+        Defect::Skipped { passage: Passage::Reset, .. } => format!("jumped {origin}"),
+        Defect::Skipped { passage: Passage::AfterRecord(_), .. } => format!("displaced {origin}"),
+        Defect::Skipped { failure: Some(_), .. } => format!("failed {origin}"),
+        Defect::Skipped { .. } => format!("skipped {origin}"),
+        Defect::Reordered { retried: true, .. } => format!("retried {origin} late"),
+        Defect::Reordered { .. } => format!("reordered {origin}"),
+        Defect::Duplicated { cause: Some(Repetition::Retry), .. } => format!("retried {origin}"),
+        Defect::Duplicated { cause: Some(Repetition::Reread(_)), .. } => format!("reread {origin}"),
+        Defect::Duplicated { cause: None, .. } => format!("doubled {origin}"),
         Defect::TooHigh { passed: Some(origin), .. } => format!("passes {origin}"),
         Defect::TooHigh { passed: None, .. } => "beyond the end".to_owned(),
     }
@@ -140,10 +191,50 @@ fn removed_and_foreign_records_are_no_defects() {
 
 #[test]
 fn the_copy_of_a_lost_record_is_no_duplicate_of_an_equal_one() {
-    let (target, events) = (log("abab"), journal("start 0:0,1,2,3"));
-    let found = |source: &Log| defects(&Comparison::new(&events, source, &target, false, &[]));
-    assert_eq!(found(&Log { dropped: std::iter::once(2..4).collect(), ..log("ab") }), "");
-    assert_eq!(found(&log("ab")), "doubled 0, doubled 1");
+    let (source, target) = (log("ab"), log("abab"));
+    let found = |events| defects(&Comparison::new(&journal(events), &source, &target, false, &[]));
+    assert_eq!(found("start 0:0,1,2,3"), "");
+    assert_eq!(found("start 0:0,1"), "doubled 0, doubled 1");
+
+    let (events, target) = (journal("start 0:0,1 retry:2 3:2"), log("abcc"));
+    assert_eq!(defects(&Comparison::new(&events, &source, &target, false, &[])), "retried 2");
+}
+
+#[test]
+fn a_deleted_topic_explains_only_what_its_position_has_passed() {
+    for (target, events, expected) in [
+        // The mirror keeps its position, or finds it stored.
+        ("xyzd", "new 3:3", "displaced 0, displaced 1, displaced 2"),
+        ("xyzad", "new reset:3,0 3:0 start:3 4:3", "displaced 1, displaced 2"),
+        // It has begun the new topic, and then starts too far or loses what it has polled.
+        ("xyzabd", "new reset:3,0 3:0,1 start:3,1 5:3", "skipped 2"),
+        ("xyzabd", "new reset:3,0 3:0,1 store:2 start:3 5:3", "skipped 2"),
+        // It is killed with a copy in flight, and its stored position is still that of the deleted topic.
+        ("xyzabd", "new reset:3,0 3:0,1 poll:2 start:3 5:3", "displaced 2"),
+        // A failure or a retry in the deleted topic is none in the new one.
+        ("xyzacd", "fail:1 new reset:3,0 3:0,2,3", "skipped 1"),
+        ("xyzbacd", "retry:0 new reset:3,0 3:1,0,2,3", "reordered 0"),
+    ] {
+        let journal = journal(&format!("start 0:0,1,2 delete {events}"));
+        let (source, target) = (log_in(epoch(1), "abcd"), log(target));
+        assert_eq!(defects(&Comparison::new(&journal, &source, &target, false, &[])), expected, "{events}");
+    }
+}
+
+#[test]
+fn only_what_will_be_copied_is_behind() {
+    let source = log("abcde");
+    for (target, deleted_until, events, expected) in [
+        ("ac", None, "start 0:0,2", (2, 2, 1)),
+        ("a", None, "start 0:0 reset:1,4", (1, 1, 3)),
+        // The target has lost two copies.
+        ("a", None, "start 0:0,1,2", (1, 2, 0)),
+        ("d", Some(SimTime(1)), "start 0:0,1,2 0:3", (1, 1, 0)),
+    ] {
+        let (journal, target) = (journal(events), Log { deleted_until, ..log(target) });
+        let counts = Comparison::new(&journal, &source, &target, false, &[]).counts(&Writes::default());
+        assert_eq!((counts.copied, counts.behind, counts.missed.skipped), expected, "{events}");
+    }
 }
 
 #[test]
@@ -154,8 +245,15 @@ fn counts_say_how_the_copy_differs() {
     let (source, target) = (log("aB.c.def"), log("abccd"));
     let events = journal("start 0:0,1 2:3 start:3 3:3,5");
     let comparison = Comparison::new(&events, &source, &target, false, &[]);
-    let counts =
-        CopyCounts { copied: 4, behind: 2, missing: 1, missed: 0, duplicated: 1, aborted: 1, shifted: 2 };
+    let counts = CopyCounts {
+        copied: 4,
+        behind: 2,
+        missing: 1,
+        missed: MissedRecords::default(),
+        duplicated: 1,
+        aborted: 1,
+        shifted: 2,
+    };
     assert_eq!(comparison.counts(&writes), counts);
     assert_eq!([0, 1, 2].map(|time| comparison.missing_at(SimTime(time), &writes)), [2, 1, 0]);
 
@@ -200,7 +298,7 @@ fn the_longest_pause_of_each_direction_is_kept() {
 fn records_that_are_removed_without_a_copy_are_missed() {
     for (events, missed) in [
         ("remove:0,4", 4),
-        ("start 0:0,1,3 remove:0,4", 0),
+        ("start 0:0,1,3 remove:0,4,2", 0),
         ("start 0:0,1 remove:0,3 remove:3,9,4,8", 5),
         // The mirror had fetched them already.
         ("start 0:0,1 remove:0,6 2:2,3", 2),
@@ -209,10 +307,10 @@ fn records_that_are_removed_without_a_copy_are_missed() {
         ("start fail:1 0:0,2 remove:0,3", 1),
         ("start fail:1 0:0,2 start:1 2:1,2 remove:0,3", 0),
         ("start 0:0,1 start fail:0,1 remove:0,2", 0),
-        ("start 0:0 remove:0,4 delete 1:1 reset:2,0 2:0,1,2 remove:0,4", 3),
+        ("start 0:0 remove:0,4 delete 1:1 new reset:2,0 2:0,1,2 remove:0,4", 3),
     ] {
         let (journal, empty) = (journal(events), Log::default());
         let counts = Comparison::new(&journal, &empty, &empty, false, &[]).counts(&Writes::default());
-        assert_eq!((counts.missed, counts.missing), (missed, missed), "{events}");
+        assert_eq!((counts.missed.total(), counts.missing), (missed, missed), "{events}");
     }
 }

@@ -2,36 +2,43 @@
 
 use std::ops::Range;
 
+use wire::Uuid;
 use wire::sorted::SortedMap;
 use world::SimTime;
 
 use crate::history::Bits;
-use crate::ledger::Offsets;
 
 /// The offsets of a partition that were acknowledged to producers.
 #[derive(Clone, Debug, Default)]
-pub struct Writes(Vec<(SimTime, Range<i64>)>);
+pub struct Writes {
+    present: Vec<(SimTime, Range<i64>)>,
+    /// Those of each deleted topic of the same name, by its id.
+    deleted: SortedMap<Uuid, Vec<(SimTime, Range<i64>)>>,
+}
 
 impl Writes {
     pub fn acknowledged(&mut self, at: SimTime, offsets: Range<i64>) {
-        self.0.push((at, offsets));
+        self.present.push((at, offsets));
     }
 
-    /// Returns the offsets that were acknowledged up to and including `time`.
+    pub fn topic_deleted(&mut self, topic_id: Uuid) {
+        self.deleted.insert(topic_id, std::mem::take(&mut self.present));
+    }
+
+    /// Returns the offsets of the present topic that were acknowledged up to and including `time`.
     pub fn until(&self, time: SimTime) -> impl Iterator<Item = Range<i64>> {
-        self.0.iter().take_while(move |(at, _)| *at <= time).map(|(_, offsets)| offsets.clone())
+        self.in_topic(None, time)
     }
-}
 
-/// The offsets of a partition that have not been removed.
-#[derive(Clone, Debug, Default)]
-pub struct Extent {
-    /// The highest log start offset of any replica.
-    pub start: i64,
-    /// The offset after the last acknowledged record.
-    pub end: i64,
-    /// The offsets of markers, and of records whose transaction is not known to be committed.
-    pub void: Offsets,
+    /// Like [`until`](Self::until), for the deleted topic with this id if there is one.
+    pub(super) fn in_topic(&self, deleted: Option<Uuid>, time: SimTime) -> impl Iterator<Item = Range<i64>> {
+        let writes = deleted.map_or(Some(&self.present), |topic_id| self.deleted.get(&topic_id));
+        writes
+            .into_iter()
+            .flatten()
+            .take_while(move |(at, _)| *at <= time)
+            .map(|(_, offsets)| offsets.clone())
+    }
 }
 
 /// The offsets of a partition that the members of a group have received.

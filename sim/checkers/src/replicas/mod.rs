@@ -154,7 +154,12 @@ impl Replicas {
                     replica.truncate(*log_end_offset);
                 }
             }
-            Event::LogOpened { partition, log_start_offset, log_end_offset, epochs, .. } => {
+            Event::LogOpened { partition, topic_id, log_start_offset, log_end_offset, epochs } => {
+                let model = self.topics.partition(partition);
+                if let Some(topic_id) = topic_id.filter(|_| model.topic_id.is_zero()) {
+                    model.topic_id = topic_id;
+                    model.opened_at = self.clock.now;
+                }
                 let (log_start, log_end) = (*log_start_offset, *log_end_offset);
                 self.opened(partition, &OpenedLog { node, log_start, log_end, epochs })
             }

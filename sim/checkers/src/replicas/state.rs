@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::ops::Range;
 
 use broker_core::event::{BatchMark, PartitionState};
+use wire::Uuid;
 use wire::sorted::SortedMap;
 use world::SimTime;
 
@@ -156,6 +157,10 @@ fn above(epochs: &[(i32, i64)], start: i64) -> &[(i32, i64)] {
 /// The model of one partition.
 #[derive(Clone, Debug, Default)]
 pub struct Partition {
+    /// Zero until a broker has opened a log.
+    pub topic_id: Uuid,
+    /// The time at which the first broker opened a log.
+    pub opened_at: SimTime,
     /// Keyed by broker id.
     pub replicas: SortedMap<i32, Replica>,
     /// The batches that are in any replica's log.
@@ -238,18 +243,26 @@ pub struct Batches(VecDeque<BatchSummary>);
 /// The properties of a batch by which two logs are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BatchSummary {
-    base_offset: i64,
+    pub base_offset: i64,
     pub last_offset: i64,
-    epoch: i32,
+    pub epoch: i32,
     /// Size in bytes.
     pub size: u32,
     /// CRC-32C of the batch.
     pub crc: u32,
+    /// -1 if the batch has none.
+    pub producer_id: i64,
+    /// True for the marker of a transaction, in a topic that no coordinator writes.
+    pub is_marker: bool,
     /// The broker that appended it first.
     pub node: i32,
 }
 
 impl BatchSummary {
+    pub fn offsets(&self) -> Range<i64> {
+        self.base_offset..self.last_offset + 1
+    }
+
     /// Returns true if `mark` describes the same batch.
     pub fn matches(&self, mark: &BatchMark) -> bool {
         (self.last_offset, self.size, self.crc) == (mark.last_offset, mark.size, mark.crc)
@@ -260,8 +273,9 @@ impl Batches {
     /// Records a batch, or returns the one already known at its offset and epoch.
     #[inline(always)]
     pub fn record(&mut self, mark: &BatchMark, node: i32) -> Option<BatchSummary> {
-        let BatchMark { base_offset, last_offset, epoch, size, crc, .. } = *mark;
-        let new = BatchSummary { base_offset, last_offset, epoch, size, crc, node };
+        let BatchMark { base_offset, last_offset, epoch, size, crc, producer_id, sequence, .. } = *mark;
+        let is_marker = producer_id >= 0 && sequence < 0;
+        let new = BatchSummary { base_offset, last_offset, epoch, size, crc, producer_id, is_marker, node };
         let key = |known: &BatchSummary| (known.base_offset, known.epoch);
         match self.0.back() {
             Some(last) if key(last) == key(&new) => Some(*last),
@@ -311,6 +325,15 @@ impl Batches {
             .into_iter()
             .flat_map(move |own| candidates().filter(move |it| content(it) == content(own) && *it != own));
         equal.map(|it| (it.base_offset..it.last_offset + 1, it.epoch))
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &BatchSummary> {
+        self.0.iter()
+    }
+
+    /// Returns the batches that start above an offset.
+    pub(crate) fn after(&self, offset: i64) -> impl Iterator<Item = &BatchSummary> {
+        self.0.range(self.0.partition_point(|batch| batch.base_offset <= offset)..)
     }
 
     /// Drops the oldest batch if there are more than `count`.

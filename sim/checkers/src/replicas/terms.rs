@@ -5,6 +5,7 @@
 
 use std::ops::Range;
 
+use client::TopicEpoch;
 use world::SimTime;
 
 use super::state::{Partition, Replica};
@@ -26,6 +27,24 @@ pub(crate) fn epoch_at(epochs: &[(i32, i64)], offset: i64) -> Option<i32> {
 }
 
 impl Partition {
+    /// Splits offsets of the newest leader's log by the epoch of their records.
+    pub(crate) fn by_epoch(&self, offsets: Range<i64>) -> Vec<(TopicEpoch, Range<i64>)> {
+        let epochs = &self.leader_log.epochs;
+        // A log forgets the epochs below its start.
+        let known_from = epochs.first().map_or(i64::MAX, |(_, start)| *start);
+        let ends = epochs.iter().skip(1).map(|(_, start)| *start).chain([i64::MAX]);
+        let known = epochs.iter().zip(ends).map(|((epoch, start), end)| (*epoch, *start..end));
+
+        let mut parts = Vec::new();
+        for (leader_epoch, range) in [(-1, 0..known_from)].into_iter().chain(known) {
+            let part = range.start.max(offsets.start)..range.end.min(offsets.end);
+            if !part.is_empty() {
+                parts.push((TopicEpoch { topic_id: self.topic_id, leader_epoch }, part));
+            }
+        }
+        parts
+    }
+
     /// Records that a broker no longer leads, if it did.
     pub(super) fn end_term(&mut self, broker: i32, now: SimTime) {
         let Some(replica) = self.replicas.get_mut(&broker) else { return };

@@ -42,21 +42,21 @@ impl Checkers {
         match event {
             ClientEvent::BatchAcked { partition, base_offset, receipt, records } => {
                 let at = self.history.partition(&partition.topic, partition.partition);
-                if client.transactional {
-                    self.transactions.written(client.index, at, *base_offset, records.len());
-                    self.transactions.identify(client.index, at, *base_offset, records);
-                }
-                let Some(producer) = client.producer else { return self.on_writer_event(client.proc, event) };
                 let now = self.replicas.clock.now;
                 let ack = Ack { base_offset: *base_offset, count: records.len(), receipt: *receipt, at: now };
-                self.acked((client.proc, producer), partition, at, ack, records);
-                self.positions.acked(producer, at, *base_offset, records, &self.history);
+                match client.producer {
+                    Some(producer) => self.acked((client.proc, producer), partition, at, ack, records),
+                    None => {
+                        if client.transactional && !self.is_ack_of_deleted_topic(partition, ack) {
+                            self.transactions.written(client.index, at, *base_offset, records.len());
+                        }
+                        self.on_writer_event(client.proc, event);
+                    }
+                }
             }
             ClientEvent::MessagesMade { first, count, .. } => {
                 if let Some(producer) = client.producer {
                     self.replicas.clock.created(producer, first + u64::from(*count));
-                } else if !self.deletions.is_empty() {
-                    self.transactions.copying(client.index, *first);
                 }
             }
             ClientEvent::BatchSent { .. } => {}
@@ -136,7 +136,13 @@ impl Checkers {
             TransactionEnd::Indefinite => Fate::Open,
         };
         if fate == Fate::Committed {
-            self.groups.transaction_committed(index, offsets);
+            let is_present = |(partition, _): &&(TopicPartition, i64)| {
+                let at = self.history.find(&partition.topic, partition.partition);
+                let topic_id = at.and_then(|at| self.polled_topics.get(&(index, at)));
+                topic_id.is_none_or(|topic_id| !self.incarnations.is_deleted(*topic_id))
+            };
+            let consumed: Vec<_> = offsets.iter().filter(is_present).cloned().collect();
+            self.groups.transaction_committed(index, offsets, &consumed);
         }
         self.transactions.ended(index, fate);
         self.positions.transaction_ended(index, fate == Fate::Committed);
@@ -151,6 +157,10 @@ impl Checkers {
         ack: Ack,
         records: &Arc<[SubmittedMessage]>,
     ) {
+        // A record of a deleted topic says nothing about the log of the next topic of that name.
+        if self.is_ack_of_deleted_topic(partition, ack) {
+            return self.enter(writer, partition, at, ack, records);
+        }
         if !self.unchecked && ack.base_offset >= 0 {
             self.history.acked(
                 at,
@@ -160,25 +170,25 @@ impl Checkers {
             );
         }
         self.enter(writer, partition, at, ack, records);
+        self.positions.acked(producer, at, ack.base_offset, records, &self.history);
     }
 
     #[inline(never)]
     fn polled(&mut self, client: ClientInfo, polled: &Polled) {
         let (topic, partition) = (&polled.partition.topic, polled.partition.partition);
         let at = self.history.partition(topic, partition);
+        self.record_owners_across_deletion();
+        if client.transactional {
+            self.polled_topics.insert((client.index, at), polled.topic_id());
+        }
+        // A consumer can still have records of a deleted topic in its buffer, or get them from a broker that is behind.
+        if self.incarnations.is_deleted(polled.topic_id()) {
+            return;
+        }
+
         if !self.unchecked {
-            self.record_owners_across_deletion();
-            let deletion = self.deletions.get(topic);
-            // A record of a deleted topic says nothing about the log of the next topic of that name.
-            let is_current = |last: &&PolledRecord| {
-                let message = messages(std::slice::from_ref(*last)).next().map(|(_, message)| message);
-                deletion.is_none_or(|deletion| !deletion.may_have_held(partition, last.offset, message))
-            };
-            if let Some(last) = polled.records.last().filter(is_current) {
+            if let Some(last) = polled.records.last() {
                 self.replicas.read(&polled.partition, last.offset + 1);
-                if let Some(group) = self.groups.group_of(client.index) {
-                    self.ledger.book_mut(at).readers.read(group, polled.records[0].offset..last.offset + 1);
-                }
             }
             let transactions = &self.transactions;
             // If a producer exited before the acknowledgement, the transaction of its record is unknown.
@@ -187,26 +197,16 @@ impl Checkers {
                 |offset| !client.reads_committed || transactions.is_committed(at, offset).unwrap_or(unknown);
             self.positions.polled(client.index, at, &polled.records, &self.history, matters);
         }
-        let reader = if client.reads_committed { Reader::Committed } else { Reader::Uncommitted };
-        let program = client.transactional.then_some(client.index);
-        if client.transactional {
-            self.transactions.copied(client.index, &polled.records);
-        }
         if self.transactions.has_records() {
-            let deletion = self.deletions.get(topic);
+            let reader = if client.reads_committed { Reader::Committed } else { Reader::Uncommitted };
+            let program = client.transactional.then_some(client.index);
             for record in &polled.records {
-                let is_of_deleted_topic = deletion
-                    .is_some_and(|it| it.may_have_held(partition, record.offset, None))
-                    && self.transactions.has_other_message(at, record);
-                if !is_of_deleted_topic {
-                    self.transactions.read(at, record.offset, reader, program);
-                }
+                self.transactions.read(at, record.offset, reader, program);
             }
         }
-        if self.unchecked {
-            return;
+        if !self.unchecked {
+            self.history.read_all(at, messages(&polled.records));
         }
-        self.history.read_all(at, messages(&polled.records));
     }
 
     /// Handles an event of the final reader.

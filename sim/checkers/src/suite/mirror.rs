@@ -1,6 +1,9 @@
 //! Tells the checkers of a cluster what mirrors have written to it. [`crate::mirror`] checks those records.
 
-use wire::TopicPartition;
+use std::ops::Range;
+
+use client::TopicEpoch;
+use wire::{TopicPartition, Uuid};
 
 use super::Checkers;
 use crate::history::PartitionIndex;
@@ -24,10 +27,31 @@ impl Checkers {
         self.mirrored.get(&at).zip(u32::try_from(offset).ok()).is_some_and(|(all, offset)| all.has(offset))
     }
 
-    /// Returns the log start offset of a partition, and the offset below which retention or compaction may have removed
-    /// records.
-    pub fn removed_offsets(&self, partition: &TopicPartition) -> (i64, i64) {
+    /// Returns the id of the topic that a partition belongs to now, or zero.
+    pub fn topic_id_of(&self, partition: &TopicPartition) -> Uuid {
+        let model = self.replicas.partitions(&partition.topic).get(partition.partition as usize);
+        model.map_or(Uuid::ZERO, |model| model.topic_id)
+    }
+
+    /// Returns the id of the last deleted topic of this name, or zero.
+    pub fn deleted_topic_id(&self, topic: &str) -> Uuid {
+        self.deletions.get(topic).map_or(Uuid::ZERO, |deletion| deletion.topic_id)
+    }
+
+    /// Splits the offsets that the newest leader's log has or has had by the epoch of their records.
+    pub fn epochs_of(&self, partition: &TopicPartition) -> Vec<(TopicEpoch, Range<i64>)> {
+        let model = self.replicas.partitions(&partition.topic).get(partition.partition as usize);
+        model.map(|model| model.by_epoch(0..model.leader_log.end)).unwrap_or_default()
+    }
+
+    /// Returns the log start offset of a broker's replica.
+    pub fn log_start(&self, broker: i32, partition: &TopicPartition) -> i64 {
         let at = self.history.find(&partition.topic, partition.partition);
-        at.map_or((0, 0), |at| (self.history.start(at), self.history.intact_from(at)))
+        at.and_then(|at| self.ledger.book(at)).map_or(0, |book| book.log_start(broker))
+    }
+
+    /// Returns the offset below which retention or compaction may have removed records.
+    pub fn intact_from(&self, partition: &TopicPartition) -> i64 {
+        self.history.find(&partition.topic, partition.partition).map_or(0, |at| self.history.intact_from(at))
     }
 }

@@ -19,6 +19,7 @@ use std::sync::Arc;
 
 use scenario::{ClientKind, Scenario};
 use wire::sorted::{SortedMap, SortedSet};
+use wire::{TopicPartition, Uuid};
 use world::SimTime;
 
 use crate::evidence::Exemption;
@@ -112,6 +113,8 @@ pub struct Checkers {
     out_of_isr: OutOfIsrIntervals,
     min_isr_changes: MinIsrChanges,
     readded: ReaddedReplicas,
+    /// The topic that each transactional client has last polled under the name of a partition. Its commits are about that one.
+    polled_topics: SortedMap<(usize, PartitionIndex), Uuid>,
     /// The index of the producer that has each producer id.
     producer_ids: SortedMap<i64, u32>,
     /// The transactional ids of each group's members.
@@ -153,7 +156,7 @@ impl Checkers {
             })),
             final_reads: BTreeMap::new(),
             final_offsets: BTreeMap::new(),
-            ledger: Ledger::default(),
+            ledger: Ledger::new(scenario.has_named_clusters()),
             earlier: EarlierFindings::default(),
             replicas: Replicas::default(),
             incarnations: Incarnations::default(),
@@ -168,6 +171,7 @@ impl Checkers {
             out_of_isr: OutOfIsrIntervals::default(),
             min_isr_changes: MinIsrChanges::default(),
             readded: ReaddedReplicas::default(),
+            polled_topics: SortedMap::new(),
             producer_ids: SortedMap::new(),
             transactional_ids: SortedMap::new(),
             program_writes: BTreeMap::new(),
@@ -220,20 +224,14 @@ impl Checkers {
         self.history.name(index).0
     }
 
+    pub fn partition_of(&self, index: PartitionIndex) -> TopicPartition {
+        let (topic, partition) = self.history.topic_and_number(index);
+        TopicPartition::new(topic, partition)
+    }
+
     /// Returns true if a topic of this name was ever deleted, which also deletes its groups' offsets.
     pub fn was_deleted(&self, topic: &str) -> bool {
         self.deletions.get(topic).is_some()
-    }
-
-    /// Returns the offsets in `from..to` that hold messages not known to be aborted.
-    pub fn messages_between(
-        &self,
-        at: PartitionIndex,
-        from: i64,
-        to: i64,
-    ) -> impl Iterator<Item = i64> + Clone + '_ {
-        let known = self.history.known_between(at, from, to);
-        known.filter(move |offset| self.transactions.is_committed(at, *offset) != Some(false))
     }
 
     /// Returns the index of a partition in the history, and adds the partition if it is new.

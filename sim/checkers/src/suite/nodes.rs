@@ -5,6 +5,7 @@ use std::sync::Arc;
 use broker_core::event::{ConfigResource, Event, PartitionState, TopicPartition};
 use broker_core::metadata::MetadataImage;
 use broker_core::node::Node;
+use reports::ledger::Removal;
 use wire::sorted::SortedMap;
 use world::{NodeView, ProcId, World};
 
@@ -48,9 +49,16 @@ impl Checkers {
     /// Tracks topic incarnations. Returns whether the event concerns a deleted topic, and the name of a topic
     /// whose deletion it reveals.
     pub fn track_incarnation(&mut self, id: i32, event: &Event) -> (bool, Option<Arc<str>>) {
+        if let Event::LogOpened { partition, .. } = event
+            && self.incarnations.is_stale_event(id, event)
+        {
+            self.deletions.replaced(&partition.topic, self.replicas.clock.now);
+        }
         let deleted = self.incarnations.on_event(id, event);
-        if let Some(topic) = &deleted {
-            self.on_topic_deleted(topic);
+        match &deleted {
+            Some(topic) if matches!(event, Event::TopicDeleted { .. }) => self.on_topic_deleted(topic, None),
+            Some(topic) => self.on_topic_vanished(topic),
+            None => {}
         }
         (self.is_of_deleted_topic(id, event), deleted)
     }
@@ -59,17 +67,32 @@ impl Checkers {
     #[inline(always)]
     fn is_of_deleted_topic(&mut self, id: i32, event: &Event) -> bool {
         let stale = self.incarnations.is_stale_event(id, event);
-        if stale && let Event::RecordsAppended { partition, log_end_offset, .. } = event {
+        if stale && let Event::RecordsAppended { partition, log_end_offset, batches, as_leader, .. } = event {
             self.deletions.appended(partition, *log_end_offset, self.replicas.clock.moment());
+            if *as_leader {
+                self.on_append_to_deleted_topic(partition, batches);
+            }
         }
         stale
     }
 
-    /// Handles the deletion of a topic. A new topic of the same name may exist already.
-    pub(super) fn on_topic_deleted(&mut self, topic: &Arc<str>) {
-        self.close_deleted_topic(topic);
-        let ends = self.replicas.partitions(topic).iter().map(|partition| partition.highest_offset());
-        self.deletions.deleted(topic, ends, self.replicas.clock.moment());
+    /// Handles a topic that is gone without an event. Either a controller has ended before it reported the deletion, or the
+    /// quorum has lost the topic.
+    fn on_topic_vanished(&mut self, topic: &Arc<str>) {
+        let since = self.replicas.partitions(topic).iter().map(|partition| partition.opened_at).min();
+        let metadata_loss =
+            self.voters.lost_topic_exemption(topic, since.unwrap_or_default(), &self.replicas.clock);
+        self.on_topic_deleted(topic, metadata_loss);
+    }
+
+    /// Handles the end of a topic. A new topic of the same name may exist already.
+    pub(super) fn on_topic_deleted(&mut self, topic: &Arc<str>, metadata_loss: Option<Exemption>) {
+        self.close_topic(topic, metadata_loss.as_ref());
+
+        let partitions = self.replicas.partitions(topic);
+        let ends = partitions.iter().map(|partition| partition.highest_offset());
+        let topic_id = partitions.iter().map(|partition| partition.topic_id).max().unwrap_or_default();
+        self.deletions.deleted(topic, topic_id, ends, self.replicas.clock.moment(), metadata_loss);
         self.replicas.topic_deleted(topic);
         self.groups.topic_deleted(topic);
         self.expiries.topic_deleted(topic);
@@ -94,8 +117,16 @@ impl Checkers {
     /// Handles a node's event that does not concern a deleted topic.
     pub fn on_node_event(&mut self, nodes: Nodes<'_>, id: i32, event: &Event) {
         self.poll_settings(nodes);
-        if let Event::LogStartOffsetAdvanced { partition, to, expired, .. } = event {
-            self.on_log_start(id, partition, *to, *expired);
+        // These come first, since the model then forgets the batches.
+        match event {
+            Event::LogStartOffsetAdvanced { partition, to, expired, .. } => {
+                self.on_log_start(id, partition, *to, *expired);
+            }
+            Event::LogCleaningBegan { partition, up_to } if !partition.topic.starts_with("__") => {
+                let at = self.history.partition(&partition.topic, partition.partition);
+                self.note_expiring(at, *up_to);
+            }
+            _ => {}
         }
         if !self.unchecked {
             self.check(nodes, id, event);
@@ -122,13 +153,15 @@ impl Checkers {
             | Event::LogCleaned { partition, first_dirty, .. } => {
                 let at = self.history.partition(&partition.topic, partition.partition);
                 self.history.cleaned(at, *first_dirty);
+                if matches!(event, Event::LogCleaned { .. }) {
+                    self.ledger.book_mut(at).cleaned.insert(id, *first_dirty);
+                }
                 let (now, at) = (nodes.world.now(), partition);
                 self.out_of_isr.on_cleaned(now, &at.topic, at.partition, id, *first_dirty);
             }
-            Event::LogTruncated { partition, .. } | Event::LogOpened { partition, .. } if self.replicas.any_drop => {
-                if let Some(at) = self.history.find(&partition.topic, partition.partition) {
-                    self.lose_stranded_without_copy(at);
-                }
+            Event::LogTruncated { partition, to, .. } => self.on_log_replaced(id, partition, |start| start.min(*to)),
+            Event::LogOpened { partition, log_start_offset, .. } => {
+                self.on_log_replaced(id, partition, |_| *log_start_offset);
             }
             Event::OffsetsCommitted { group, offsets } => {
                 for (partition, offset) in offsets {
@@ -146,9 +179,26 @@ impl Checkers {
             {
                 let at = self.history.partition(&partition.topic, partition.partition);
                 self.transactions.marker(at, *producer_id, *offset, *commit);
+                self.on_marker(at, *producer_id, *commit);
                 self.earlier.transaction_ended(partition, *producer_id);
             }
             _ => {}
+        }
+    }
+
+    /// Handles a log that was truncated or opened. `new_start` gives its log start offset from the previous one.
+    fn on_log_replaced(
+        &mut self,
+        broker: i32,
+        partition: &TopicPartition,
+        new_start: impl FnOnce(i64) -> i64,
+    ) {
+        let Some(at) = self.history.find(&partition.topic, partition.partition) else { return };
+        let (start, _) = self.ledger.book_mut(at).log_starts.entry(broker).or_insert((0, Removal::Retention));
+        *start = new_start(*start);
+
+        if self.replicas.any_drop {
+            self.lose_stranded_without_copy(at);
         }
     }
 
@@ -270,7 +320,7 @@ impl Checkers {
     pub fn controller_activated(&mut self, nodes: Nodes<'_>, image: &MetadataImage) -> Vec<Arc<str>> {
         let topics = image.topics.iter().map(|topic| (&topic.name, topic.id));
         let deleted = self.incarnations.refresh(topics);
-        deleted.iter().for_each(|topic| self.on_topic_deleted(topic));
+        deleted.iter().for_each(|topic| self.on_topic_vanished(topic));
         self.settings.refresh(image, &self.replicas.written_topics().collect::<Vec<_>>());
         for broker in nodes.registered_and_running(image) {
             self.replicas.on_registered_without_event(broker);

@@ -25,8 +25,7 @@ impl Checkers {
     }
 
     pub fn on_program_read(&mut self, GroupRead { group, partition, offsets }: GroupRead) {
-        let at = self.history.partition(&partition.topic, partition.partition);
-        self.ledger.book_mut(at).readers.read(&group, offsets);
+        self.read_by_other(&group, &partition, offsets);
     }
 
     /// Returns whether programs write to a topic, and no simulated client does. A message in it is then a program's

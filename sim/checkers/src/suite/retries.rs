@@ -101,7 +101,7 @@ impl Checkers {
     pub(super) fn position_reset(&mut self, client: ClientInfo, partition: &TopicPartition, reset: Reset) {
         let at = self.history.partition(&partition.topic, partition.partition);
         if let Some(group) = self.groups.group_of(client.index) {
-            self.ledger.book_mut(at).readers.read(group, reset.to..reset.to);
+            self.ledger.book_mut(at).readers.positioned(group, reset.to);
         }
         if reset.reason == ResetReason::Committed {
             self.groups.resumed(client.index, partition, reset.to);

@@ -153,11 +153,9 @@ impl View for SimView<'_> {
         self.group_with(name, &|wanted| expect.has(wanted))
     }
 
-    fn missed(&self, group: &str) -> Option<u64> {
-        let committed = self.group_view(group)?.committed;
-        let missed =
-            |(at, end): (&TopicPartition, &i64)| self.runner.missed_records(self.world, group, at, *end);
-        committed.iter().map(missed).sum()
+    fn account(&self, group: &str) -> crate::runner::GroupAccount {
+        let committed = self.group_view(group).map(|view| view.committed);
+        self.runner.group_account(self.world, group, committed.as_ref())
     }
 
     fn quorum(&self) -> QuorumView {
@@ -290,9 +288,9 @@ impl SimView<'_> {
         if wanted(ExpectField::Lag) {
             group.lag = self.lag(name, &view.committed);
         }
-        if let Some(done) = self.runner.observer.clients.processing.group(name) {
-            (group.processed, group.reprocessed) = (done.records, done.reprocessed);
-        }
+        let processed = self.runner.observer.clients.processing.group(name);
+        group.processed = processed.records;
+        group.reprocessed = processed.reprocessed;
         Ok(group)
     }
 

@@ -11,6 +11,7 @@ mod progress;
 pub(crate) mod report;
 mod requests;
 mod results;
+pub mod unread;
 
 use scenario::{ClientKind, ClusterId};
 use wire::sans_io::Nanos;

@@ -1,11 +1,10 @@
-//! Measures the progress of clients: finds those that made none, and the records that a group has skipped.
+//! Finds the clients that made no progress.
 //!
 //! A run in which a client fails at its start, or never gets a message through, has not tested what it was
 //! written for. Such a run does not pass unless an expectation of the scenario allows zero progress. Clients
 //! that were never started, and consumers of empty topics, are exempt.
 
-use broker_core::event::TopicPartition;
-use scenario::{Client, ClientKind, Cluster, Expect, ExpectField, Matcher, Scenario, Subject, Verb};
+use scenario::{Client, ClientKind, Cluster, Expect, ExpectField, Matcher, Subject, Verb};
 use wire::ErrorCode;
 
 use crate::observer::stats::ClientStats;
@@ -118,45 +117,6 @@ impl ScenarioRunner {
         };
         inputs.into_iter().map(never_existed).collect::<Option<Vec<String>>>()?.into_iter().next()
     }
-
-    /// Counts the records below the offset `committed` that a group has not processed, including those that retention
-    /// has deleted. Records that were compacted, deleted on request, or aborted and hidden from the group do not count.
-    /// Returns `None` if the partition has no running leader.
-    pub fn missed_records(
-        &self,
-        probe: &impl ClusterProbe,
-        group: &str,
-        partition: &TopicPartition,
-        committed: i64,
-    ) -> Option<u64> {
-        let index = self.observer.partition_index(&partition.topic, partition.partition);
-        let processed = self.observer.clients.processing.group(group).zip(index);
-        if processed.is_some_and(|(processed, index)| processed.has_all(index, committed)) {
-            return Some(0);
-        }
-        let mirrors = self.observer.mirrors.as_ref();
-        let start =
-            mirrors.map_or(0, |mirrors| mirrors.start_of_group(group, (self.selected(), partition.clone())));
-        let is_missed = |offset: &i64| {
-            (start..committed).contains(offset)
-                && !processed.is_some_and(|(processed, index)| processed.has(index, *offset))
-        };
-        let content = probe.log_content(self, &partition.topic, partition.partition)?;
-        let in_log =
-            content.offsets(reads_committed(&self.scenario, group)).into_iter().filter(is_missed).count();
-        let expired = processed.map_or(0, |(processed, index)| processed.expired(index, committed));
-        Some(expired + in_log as u64)
-    }
-}
-
-/// Returns whether all consumers of a group have `isolation.level=read_committed`.
-fn reads_committed(scenario: &Scenario, group: &str) -> bool {
-    scenario.local_clients().all(|client| match &client.kind {
-        ClientKind::Consumer { group: Some(name), .. } if name == group => {
-            client.config.get("isolation.level").is_some_and(|level| level == "read_committed")
-        }
-        _ => true,
-    })
 }
 
 fn message(client: &Client, field: ExpectField, reason: &str) -> String {

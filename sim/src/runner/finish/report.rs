@@ -9,6 +9,7 @@ use reports::{ClientReport, GroupReport, PartitionReport, RunReport, Verdict, Vi
 use scenario::{ClientKind, Cluster, ClusterId, ExpectedViolation, ExpectedViolations, Scenario};
 
 use super::liveness;
+use super::unread::{GroupAccounts, unread_by_groups};
 use crate::runner::environment::ClusterProbe;
 use crate::runner::steps::chaos::Scheduled;
 use crate::runner::steps::evaluate::View;
@@ -36,10 +37,13 @@ impl ScenarioRunner {
         };
         let scenario = &self.scenario;
         let (mut programs, mut groups, mut partitions) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
+        let mut ledger = self.observer.ledger_report(scenario);
         self.inspect_each_cluster(|runner| {
             let view = probe.view(runner);
+            let accounts = runner.group_accounts(probe, &view);
+            ledger.unread.extend(unread_by_groups(&runner.scenario.cluster, &accounts));
             programs.extend(runner.observer.verdicts.iter().flat_map(|verdicts| verdicts.reports.clone()));
-            groups.extend(group_reports(&runner.scenario, &view));
+            groups.extend(group_reports(&runner.scenario, &view, &accounts));
             partitions.extend(runner.partition_reports(&view));
         });
         for (index, (client, _)) in scenario.programs().enumerate() {
@@ -76,7 +80,7 @@ impl ScenarioRunner {
             steps: self.reports.iter().cloned().chain(self.skipped_steps()).collect(),
             violations: self.violation_reports(),
             outages: self.observer.outages.reports(self.observer.origin, probe.now()),
-            ledger: self.observer.ledger_report(scenario),
+            ledger,
             clients: self.client_reports(),
             programs,
             groups,
@@ -101,7 +105,7 @@ impl ScenarioRunner {
             reproduce: reproduce.to_owned(),
             schedule: self.schedule.iter().map(Scheduled::report).collect(),
         };
-        report.ledger.missed.extend(report.mirrors.iter().filter_map(reports::MirrorReport::missed));
+        report.ledger.unread.extend(report.mirrors.iter().flat_map(reports::MirrorReport::unread));
         if let Some(world) = probe.world().filter(|world| world.has_observed_nodes()) {
             // The causes come from the inner state of nodes, and would take these for dead.
             report.outages.iter_mut().for_each(|outage| outage.phases.clear());
@@ -352,7 +356,11 @@ pub(crate) fn client_groups(scenario: &Scenario) -> impl Iterator<Item = &String
 }
 
 /// Reports the groups of the scenario's clients, except those without a running coordinator.
-fn group_reports(scenario: &Scenario, view: &dyn View) -> BTreeMap<String, GroupReport> {
+fn group_reports(
+    scenario: &Scenario,
+    view: &dyn View,
+    accounts: &GroupAccounts,
+) -> BTreeMap<String, GroupReport> {
     let mut groups = BTreeMap::new();
     for name in client_groups(scenario) {
         let Ok(group) = view.group(name) else { continue };
@@ -364,7 +372,7 @@ fn group_reports(scenario: &Scenario, view: &dyn View) -> BTreeMap<String, Group
             lag: group.lag,
             processed: group.processed,
             reprocessed: group.reprocessed,
-            missed: view.missed(name),
+            missed: accounts[name].missed(),
         };
         groups.insert(scenario.cluster.qualify(name), report);
     }

@@ -5,7 +5,7 @@ use scenario::{Duration, Expect, ExpectField, Matcher, Subject, Target};
 use wire::sorted::{SortedMap, SortedSet};
 
 use crate::observer::stats::{ClientStats, LastError};
-use crate::runner::TargetError;
+use crate::runner::{GroupAccount, TargetError};
 
 /// The state that expectations are evaluated against.
 pub trait View {
@@ -39,9 +39,8 @@ pub trait View {
     fn group_for(&self, name: &str, _expect: &Expect) -> Result<GroupState, GroupUnavailable> {
         self.group(name)
     }
-    /// Returns the number of records below a group's committed offsets that it should have processed but did
-    /// not, or `None` if a partition has no running leader.
-    fn missed(&self, group: &str) -> Option<u64>;
+    /// Returns the records that a group will never process.
+    fn account(&self, group: &str) -> GroupAccount;
     /// Returns the quorum's leader, epoch and voters, and the lag of the slowest voter.
     fn quorum(&self) -> QuorumView;
     /// Returns the number of hits of an intercept, or `None` if no step has started it.
@@ -283,7 +282,7 @@ fn on_group(expect: &Expect, view: &dyn View, name: &str) -> Result<String, Stri
     let mut found = Vec::new();
     for &(field, ref matcher) in &expect.fields {
         let checked = match field {
-            ExpectField::Missed => counted(field, matcher, view.missed(name)),
+            ExpectField::Missed => counted(field, matcher, view.account(name).missed()),
             ExpectField::LongestOutage => longest_outage(matcher, view, &expect.subject),
             ExpectField::Lag => counted(field, matcher, group.lag),
             _ => group_field(field, matcher, &group),

@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use broker_core::coordinator::GROUP_TOPIC;
+use client::{RecordId, TopicEpoch};
 use world::SimTime;
 
 use super::PartitionView;
@@ -43,7 +44,9 @@ impl PartitionView<'_> {
     ) -> Option<Exemption> {
         (self.checkers.offsets_loss(group, |dropped| dropped.until.at >= since))
             .or_else(|| self.committed_loss_at(undone.end - 1))
-            .or_else(|| self.in_deleted_topic(undone.end - 1, None))
+            .or_else(|| {
+                self.in_deleted_topic(undone.end - 1, |_| self.is_commit_of_deleted_topic(group, &undone))
+            })
             .or_else(|| self.owned_across_deletion(group, Some(undone.start)))
             .or_else(|| self.corrupt_on_leader(undone.start - 1))
     }
@@ -52,8 +55,20 @@ impl PartitionView<'_> {
     pub(super) fn consumed_twice(self, group: &str, offset: i64) -> Option<Exemption> {
         (self.committed_loss_at(offset))
             .or_else(|| self.checkers.group_went_back(group, self.topic, self.message_at(offset)))
-            .or_else(|| self.in_deleted_topic(offset, None))
             .or_else(|| self.corrupt_on_leader(offset))
+    }
+
+    /// Returns whether one of two commits may be a position in a deleted topic: the higher one if the group has not
+    /// processed the present topic's record before it, the lower one if it is where the group ended there.
+    fn is_commit_of_deleted_topic(self, group: &str, undone: &Range<i64>) -> bool {
+        let Some((at, reader)) =
+            self.index().and_then(|at| Some((at, self.checkers.ledger.reader(at, group)?)))
+        else {
+            return true;
+        };
+        let epoch = TopicEpoch { topic_id: self.checkers.topic_id(at), ..TopicEpoch::UNKNOWN };
+        !reader.processed.may_contain(RecordId { epoch, offset: undone.end - 1 })
+            || reader.processed.end_in_other_topics(epoch.topic_id) == Some(undone.start)
     }
 
     fn owned_across_deletion(self, group: &str, offset: Option<i64>) -> Option<Exemption> {

@@ -71,7 +71,6 @@ impl<'a> PartitionView<'a> {
         (self.record_gone(missing, self.message_at(missing)))
             .or_else(|| resets.find_map(|reset| self.reset_exemption(reset)))
             .or_else(aborted)
-            .or_else(|| self.in_deleted_topic(last.min(next), None))
             .or_else(|| self.corrupt_on_leader(last.min(next)))
     }
 
@@ -90,6 +89,7 @@ impl<'a> PartitionView<'a> {
         let mut drops = self.drops().filter(|dropped| dropped.until.at >= since);
         drops
             .find_map(|dropped| self.drop_exemption(dropped, offset))
+            .or_else(|| self.in_deleted_topic(offset, |deletion| deletion.may_have_existed(since)))
             .or_else(|| self.missing_without_drop(offset, None))
     }
 
@@ -125,7 +125,11 @@ impl<'a> PartitionView<'a> {
     }
 
     pub(super) fn missing_without_drop(self, offset: i64, message: Option<Message>) -> Option<Exemption> {
-        let deleted = self.in_deleted_topic(offset, message);
+        // The simulator shows in which topic a record was acknowledged or polled, and real nodes do not.
+        let deleted = self.in_deleted_topic(offset, |deletion| {
+            self.checkers.real_nodes.is_some()
+                && message.is_none_or(|message| deletion.may_have_held(self.partition, offset, message))
+        });
         deleted.or_else(|| self.corrupt_on_leader(offset)).or_else(|| self.missing_on_real_nodes(message))
     }
 

@@ -1,17 +1,15 @@
 //! Turns the defects of a mirrored partition into violations, and decides which are exempt. The evidence is in the
 //! checkers of both clusters.
 
-use std::ops::Range;
-
 use broker_core::coordinator::TRANSACTION_TOPIC;
+use client::RecordId;
 use wire::{ErrorCode, TopicPartition};
 use world::SimTime;
 
 use super::PartitionView;
 use crate::evidence::Exemption;
-use crate::evidence::drops::Dropped;
 use crate::history::Message;
-use crate::mirror::{Checkpoint, Defect, PassStart, Repetition};
+use crate::mirror::{Checkpoint, Defect, PassStart, Passage, Repetition};
 use crate::suite::Checkers;
 use crate::{Checker, ExemptionKind, Observation, Violation};
 
@@ -43,20 +41,43 @@ impl<'a> RouteEnd<'a> {
         exemption.and(&format!("This was in {self}."))
     }
 
-    /// Returns why the committed record at `offset` may be gone.
-    fn loss_at(self, offset: i64) -> Option<Exemption> {
-        self.view().committed_record_gone(offset, SimTime::ZERO).map(|loss| self.located(loss))
+    /// Returns why the record that was acknowledged at `offset`, to a request of the time `sent`, may be gone.
+    fn loss_of_write(self, offset: i64, sent: SimTime) -> Option<Exemption> {
+        let view = self.view();
+        let mut drops = view.drops().filter(|dropped| dropped.until.at >= sent);
+        (drops.find_map(|dropped| view.drop_exemption(dropped, offset)))
+            .or_else(|| view.in_deleted_topic(offset, |deletion| sent <= deletion.until.at))
+            .or_else(|| view.corrupt_on_leader(offset))
+            .map(|loss| self.located(loss))
     }
 
-    /// Returns why offsets of the partition may have been used twice.
+    /// Returns why this very record is gone.
+    fn loss_of(self, record: RecordId) -> Option<Exemption> {
+        let view = self.view();
+        let is_deleted = self.checkers.incarnations.is_deleted(record.epoch.topic_id);
+        let loss = match is_deleted {
+            true => self.deletion(),
+            false => view.dropped_record(record).map(|loss| self.located(loss)),
+        };
+        loss.or_else(|| view.corrupt_on_leader(record.offset).map(|loss| self.located(loss)))
+    }
+
+    fn deletion(self) -> Option<Exemption> {
+        let deletion = self.checkers.deletions.get(&self.partition.topic)?;
+        Some(self.located(deletion.exemption(&self.partition.topic, self.view().clock())))
+    }
+
+    /// Returns why offsets of the present topic may have been used twice.
     fn any_loss(self) -> Option<Exemption> {
-        self.view().committed_loss(|_| true).map(|loss| self.located(loss)).or_else(|| self.loss_at(0))
+        let view = self.view();
+        view.committed_loss(|_| true).or_else(|| view.corrupt_on_leader(0)).map(|loss| self.located(loss))
     }
 
     /// Returns a loss of committed records in any partition of another topic of this cluster.
     fn loss_in(self, topic: &str) -> Option<Exemption> {
         (0..self.checkers.replicas.partitions(topic).len() as i32).find_map(|partition| {
-            RouteEnd { partition: &TopicPartition::new(topic, partition), ..self }.any_loss()
+            let other = RouteEnd { partition: &TopicPartition::new(topic, partition), ..self };
+            other.any_loss().or_else(|| other.deletion())
         })
     }
 }
@@ -72,28 +93,34 @@ impl RouteEvidence<'_> {
     pub fn violation(&self, defect: &Defect) -> Violation {
         let (source, target) = (self.source, self.target);
         let observation = match *defect {
-            Defect::Skipped { origin, .. } => Observation::new(
+            Defect::Skipped { origin: RecordId { offset: origin, .. }, .. } => Observation::new(
                 Checker::MirrorSkip,
                 format!(
                     "The record at offset {origin} of {source} has no copy in {target}, although later records have one."
                 ),
             ),
-            Defect::Reordered { origin, offset, overtaken_by, .. } => Observation::at(
-                Checker::MirrorReorder,
-                offset,
-                format!(
-                    "The record at offset {origin} of {source} was copied to offset {offset}, behind the one at offset \
+            Defect::Reordered { origin: RecordId { offset: origin, .. }, offset, overtaken_by, .. } => {
+                Observation::at(
+                    Checker::MirrorReorder,
+                    offset,
+                    format!(
+                        "The record at offset {origin} of {source} was copied to offset {offset}, behind the one at offset \
                      {overtaken_by}."
-                ),
-            ),
-            Defect::Duplicated { origin, offset, first, .. } => Observation::at(
-                Checker::MirrorDuplicate,
-                offset,
-                format!(
-                    "The record at offset {origin} of {source} was copied to the offsets {first} and {offset}."
-                ),
-            ),
-            Defect::TooHigh { checkpoint: Checkpoint { ref group, upstream, downstream }, passed } => {
+                    ),
+                )
+            }
+            Defect::Duplicated { origin: RecordId { offset: origin, .. }, offset, first, .. } => {
+                Observation::at(
+                    Checker::MirrorDuplicate,
+                    offset,
+                    format!(
+                        "The record at offset {origin} of {source} was copied to the offsets {first} and {offset}."
+                    ),
+                )
+            }
+            Defect::TooHigh {
+                checkpoint: Checkpoint { ref group, upstream, downstream }, passed, ..
+            } => {
                 let problem = passed.map_or("That is beyond the end of the log.".to_owned(), |origin| {
                     format!(
                         "From there, the group would never get the record at offset {origin} of the source."
@@ -113,24 +140,25 @@ impl RouteEvidence<'_> {
     /// Returns why a defect is not a broken guarantee; `None` if it is one.
     pub fn exemption(&self, defect: &Defect) -> Option<Exemption> {
         match *defect {
-            Defect::Skipped { origin, jumped: true, .. } => Some(
-                ExemptionKind::OutOfRange.because(format!("auto.offset.reset moved the mirror past offset {origin}.")),
-            ),
-            Defect::Skipped { origin, acknowledged: Some(offset), .. } => {
-                self.copy_lost(offset).or_else(|| self.source.loss_at(origin))
+            Defect::Skipped { acknowledged: Some((offset, sent)), .. } => self.copy_lost(offset, sent),
+            Defect::Skipped { origin, passage, failure, .. } => {
+                self.never_acknowledged(origin.offset, passage, failure)
             }
-            Defect::Skipped { origin, acknowledged: None, failure, .. } => self.never_acknowledged(origin, failure),
             Defect::Reordered { origin, retried, .. } => (retried && !self.exactly_once).then(|| {
                 ExemptionKind::NotIdempotent.because(format!(
-                    "The mirror retried offset {origin} without idempotence, with more than one request in flight."
+                    "The mirror retried offset {} without idempotence, with more than one request in flight.",
+                    origin.offset
                 ))
             }),
-            Defect::Duplicated { origin, cause, .. } => self.repeated(origin, cause?),
-            Defect::TooHigh { .. } => self.source.any_loss().or_else(|| self.target.any_loss()),
+            Defect::Duplicated { origin, cause, .. } => self.repeated(origin.offset, cause?),
+            Defect::TooHigh { of_deleted_source, of_deleted_target, .. } => (self.source.any_loss())
+                .or_else(|| self.target.any_loss())
+                .or_else(|| self.source.deletion().filter(|_| of_deleted_source))
+                .or_else(|| self.target.deletion().filter(|_| of_deleted_target)),
         }
     }
 
-    fn copy_lost(&self, offset: i64) -> Option<Exemption> {
+    fn copy_lost(&self, offset: i64, sent: SimTime) -> Option<Exemption> {
         let uncommitted = || {
             let mut drops = self.target.view().drops();
             let dropped = drops.find(|dropped| self.leader_acks && dropped.offsets.contains(&offset))?;
@@ -139,10 +167,15 @@ impl RouteEvidence<'_> {
                 dropped.takeover.leader, dropped.takeover.epoch
             )))
         };
-        self.target.loss_at(offset).or_else(uncommitted).or_else(|| self.transaction_lost())
+        self.target.loss_of_write(offset, sent).or_else(uncommitted).or_else(|| self.transaction_lost())
     }
 
-    fn never_acknowledged(&self, origin: i64, failure: Option<ErrorCode>) -> Option<Exemption> {
+    fn never_acknowledged(
+        &self,
+        origin: i64,
+        passage: Passage,
+        failure: Option<ErrorCode>,
+    ) -> Option<Exemption> {
         let failed = || {
             let error = failure?.name();
             Some(
@@ -150,7 +183,23 @@ impl RouteEvidence<'_> {
                     .because(format!("The mirror could not write offset {origin}: {error}.")),
             )
         };
-        self.source.loss_at(origin).or_else(failed).or_else(|| self.transaction_lost())
+        let passed = match passage {
+            Passage::Reset => Some(
+                ExemptionKind::OutOfRange
+                    .because(format!("auto.offset.reset moved the mirror past offset {origin}.")),
+            ),
+            Passage::AfterRecord(record) => self.source.loss_of(record).map(|loss| {
+                loss.and(&format!("The mirror's position came from its record at offset {}.", record.offset))
+            }),
+            // A mirror that is killed while it commits a transaction does not report the copies in it.
+            Passage::Polled(at) if self.exactly_once => {
+                let deleted_until = self.target.checkers.deleted_until(&self.target.partition.topic);
+                self.target.deletion().filter(|_| Some(at) <= deleted_until)
+            }
+            Passage::Polled(_) | Passage::Unexplained => None,
+        };
+        let corrupt = || self.source.view().corrupt_on_leader(origin).map(|loss| self.source.located(loss));
+        passed.or_else(corrupt).or_else(failed).or_else(|| self.transaction_lost())
     }
 
     /// Returns why only a part of one of the mirror's transactions may have had effect.
@@ -187,9 +236,9 @@ impl RouteEvidence<'_> {
 }
 
 impl Checkers {
-    /// Returns the offsets at which new leaders of a partition have dropped committed records.
-    pub fn dropped_offsets(&self, partition: &TopicPartition) -> Vec<Range<i64>> {
-        self.view(&partition.topic, partition.partition).drops().map(Dropped::committed).collect()
+    /// Returns the last time at which a deleted topic of this name took records.
+    pub fn deleted_until(&self, topic: &str) -> Option<SimTime> {
+        self.deletions.get(topic).map(|deletion| deletion.until.at)
     }
 
     /// Returns the exemption for a message that a transactional client has read twice in a mirrored topic.

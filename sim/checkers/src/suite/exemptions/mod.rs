@@ -12,16 +12,19 @@ mod transactions;
 mod writes;
 
 use broker_core::coordinator::partition_for;
+use client::RecordId;
 use world::SimTime;
 
 use super::Checkers;
 use crate::evidence::Exemption;
 use crate::evidence::clock::Clock;
 use crate::evidence::copies::{Durability, FaultKind};
+use crate::evidence::deletions::Deletion;
 use crate::evidence::drops::Dropped;
 use crate::history::{Message, PartitionIndex};
 use crate::replicas::losses::Evidence;
 use crate::replicas::state::Partition;
+use crate::replicas::terms::epoch_at;
 use crate::{Cause, Checker, Detail, ExemptionKind, Subject, Violation};
 pub(super) use writes::unconfirmed_write;
 
@@ -175,6 +178,13 @@ impl<'a> PartitionView<'a> {
         self.drops().find_map(|dropped| self.drop_exemption(dropped, offset))
     }
 
+    /// Returns why this very record may have been dropped, although it was committed.
+    fn dropped_record(self, record: RecordId) -> Option<Exemption> {
+        let epoch = Some(record.epoch.leader_epoch);
+        let mut drops = self.drops().filter(|dropped| epoch_at(&dropped.epochs, record.offset) == epoch);
+        drops.find_map(|dropped| self.drop_exemption(dropped, record.offset))
+    }
+
     /// Returns the newest allowed loss of committed records among the drops that matter.
     fn committed_loss(self, matters: impl Fn(&Dropped) -> bool) -> Option<Exemption> {
         let mut drops = self.drops().filter(|dropped| matters(dropped));
@@ -200,12 +210,12 @@ impl<'a> PartitionView<'a> {
         )))
     }
 
-    /// Returns the exemption for a record of a deleted topic of this name.
-    fn in_deleted_topic(self, offset: i64, message: Option<Message>) -> Option<Exemption> {
+    /// Returns the exemption for a record of a deleted topic of this name. The next topic has the same offsets, so
+    /// `is_old` must show that the record of the finding is not one of those.
+    fn in_deleted_topic(self, offset: i64, is_old: impl FnOnce(&Deletion) -> bool) -> Option<Exemption> {
         let deletion = self.checkers.deletions.get(self.topic)?;
-        deletion
-            .may_have_held(self.partition, offset, message)
-            .then(|| deletion.exemption(self.topic, self.clock()))
+        let applies = deletion.had_offset(self.partition, offset) && is_old(deletion);
+        applies.then(|| deletion.exemption(self.topic, self.clock()))
     }
 }
 

@@ -26,11 +26,7 @@ impl PartitionView<'_> {
             };
             self.shared_epoch(outcome).filter(|_| contradicts)
         };
-        let deleted = || {
-            let deletion =
-                self.checkers.deletions.get(self.topic).filter(|deletion| outcome.began <= deletion.until.at);
-            deletion.and_then(|_| self.in_deleted_topic(offset, None))
-        };
+        let deleted = || self.in_deleted_topic(offset, |deletion| outcome.began <= deletion.until.at);
         ended_by_another().or_else(|| self.wrong_end(offset, outcome)).or_else(deleted)
     }
 

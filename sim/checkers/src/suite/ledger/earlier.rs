@@ -103,7 +103,7 @@ impl Checkers {
                 && flip.is_none()
         };
         let broker = [model.newest()?.1].iter().chain(assigned).copied().find(is_intact)?;
-        Some((broker, model.log_start))
+        Some((broker, self.log_start(broker, &TopicPartition::new(topic, partition))))
     }
 
     /// Returns the offset from which the transaction indexes of an intact copy must be complete. Recovery and the cleaner

@@ -1,18 +1,20 @@
 //! Decides on the state of each message in the [`ledger`](crate::ledger).
 //!
-//! This file follows the events of a run: acknowledgements, takeovers and removals. A loss is judged when a leader takes
-//! over without the record, so no later fault can become its excuse. `settle` compares what is still open with the logs,
-//! and `earlier` keeps what only a log shows before that log is destroyed. `real_nodes` does without drops.
+//! This file follows acknowledgements and takeovers. A loss is judged when a leader takes over without the record, so no
+//! later fault can become its excuse. `removals` follows retention and deletions. `settle` compares what is still open with
+//! the logs, and `earlier` keeps what only a log shows before that log is destroyed. `real_nodes` does without drops.
 
 mod earlier;
 mod real_nodes;
+mod removals;
 mod settle;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::Arc;
 
 use client::event::TransactionEnd;
-use client::{ClientEvent, SubmittedMessage};
+use client::{ClientEvent, SubmittedMessage, TopicEpoch};
 use reports::ledger::{Removal, Unchecked};
 use wire::TopicPartition;
 use world::{ProcId, SimTime};
@@ -20,6 +22,7 @@ use world::{ProcId, SimTime};
 use super::Checkers;
 use crate::Detail;
 use crate::evidence::Exemption;
+use crate::evidence::deletions::Deletion;
 use crate::history::{Message, PartitionIndex};
 use crate::ledger::{Ack, Entry, Loss, State, Unplaced, WriterKind};
 use crate::replicas::state::Partition;
@@ -76,7 +79,7 @@ impl Checkers {
         }
     }
 
-    /// Follows what a console consumer reads. Without `--group`, it makes up a group that nobody returns to.
+    /// Follows what a command reads. Without `--group`, the console consumer makes up a group that nobody returns to.
     pub(super) fn on_console_event(&mut self, command: ProcId, event: &ClientEvent) {
         match event {
             ClientEvent::GroupJoined { group, .. } if !group.starts_with("console-consumer-") => {
@@ -85,12 +88,39 @@ impl Checkers {
             ClientEvent::RecordsPrinted { partition, offsets } => {
                 let group = self.ledger.groups.get(&command).cloned();
                 if let (Some(group), Some(first), Some(last)) = (group, offsets.first(), offsets.last()) {
-                    let at = self.history.partition(&partition.topic, partition.partition);
-                    self.ledger.book_mut(at).readers.read(&group, *first..last + 1);
+                    self.read_by_other(&group, partition, *first..last + 1);
+                }
+            }
+            ClientEvent::OffsetsCommitted { group, offsets, .. }
+                if self.ledger.groups.contains_key(&command) =>
+            {
+                for (partition, offset) in offsets {
+                    self.read_by_other(group, partition, *offset..*offset);
                 }
             }
             _ => {}
         }
+    }
+
+    /// Records that a program or a command has received these offsets of the present topic.
+    pub(super) fn read_by_other(
+        &mut self,
+        group: &Arc<str>,
+        partition: &TopicPartition,
+        offsets: Range<i64>,
+    ) {
+        let at = self.history.partition(&partition.topic, partition.partition);
+        let epoch = TopicEpoch { topic_id: self.topic_id(at), ..TopicEpoch::UNKNOWN };
+        self.ledger.book_mut(at).readers.read_by_other(group, epoch, offsets);
+    }
+
+    /// Returns whether a broker has acknowledged a batch in a log of a topic that is deleted by now.
+    #[inline]
+    pub(super) fn is_ack_of_deleted_topic(&self, partition: &TopicPartition, ack: Ack) -> bool {
+        !self.deletions.is_empty()
+            && self.real_nodes.is_none()
+            && ack.base_offset >= 0
+            && matches!(self.place(partition, ack), Place::DeletedTopic)
     }
 
     /// Enters an acknowledged batch. `records` is needed for a scenario's producer.
@@ -123,10 +153,15 @@ impl Checkers {
                 self.lose_stranded_without_copy(at);
             }
             Place::DeletedTopic => {
-                for message in self.names_of_batch(&entry, records).into_values() {
-                    self.history.set_expected(at, message, false);
+                match self.deletions.get(&partition.topic).and_then(Deletion::metadata_loss) {
+                    Some(exemption) => {
+                        let names = self.names_of_batch(&entry, records);
+                        self.lose_with_topic(at, &entry, &names, &exemption.clone());
+                    }
+                    None => {
+                        self.ledger.book_mut(at).close(writer, entry.len(), State::Removed(Removal::Deletion))
+                    }
                 }
-                self.ledger.book_mut(at).close(writer, entry.len(), State::Removed(Removal::Deletion));
             }
         }
     }
@@ -136,7 +171,7 @@ impl Checkers {
         let model = self.replicas.partitions(&partition.topic).get(partition.partition as usize);
         let log = model.and_then(|model| model.acknowledging_log(ack.receipt.broker, sent, offset));
         if let Some(deletion) = self.deletions.get(&partition.topic)
-            && deletion.may_have_held(partition.partition, offset, None)
+            && deletion.had_offset(partition.partition, offset)
             && log.is_none_or(|log| sent <= deletion.until.at && sent < log.leads_since)
         {
             return Place::DeletedTopic;
@@ -178,20 +213,23 @@ impl Checkers {
         let new = std::mem::take(&mut self.ledger.book_mut(at).stranded);
         earlier.into_iter().for_each(|loss| self.restore_if_back(at, loss));
         self.ledger.book_mut(at).stranded.extend(new);
+        self.adopt_log_start(at);
         self.lose_stranded_without_copy(at);
     }
 
     fn on_drop(&mut self, at: PartitionIndex, offsets: Range<i64>, epochs: &[(i32, i64)]) {
         let names = self.names(at, offsets.clone());
         let book = self.ledger.book_mut(at);
-        // What retention has taken from one replica, the next leader need not have.
-        if let Some((start, removal)) = book.removal.filter(|(start, _)| *start > offsets.start) {
-            book.entries.take(offsets.start..start).iter().for_each(|entry| book.remove(entry, removal));
-            book.removal = Some((offsets.start, removal));
-        }
         book.readers.truncated(offsets.start);
+        book.removal = book.removal.map(|(start, removal)| (start.min(offsets.start), removal));
+
         let model = self.model(at).expect("a drop has a new leader");
         let missing = model.missing_on_leader(offsets, epochs);
+        let topic_id = model.topic_id;
+        for (offsets, leader_epoch) in missing.iter().cloned() {
+            self.ledger.book_mut(at).expiring.remove(TopicEpoch { topic_id, leader_epoch }, offsets);
+        }
+
         // All entries are taken first, because a retry may move to one of these offsets.
         let entries = &mut self.ledger.book_mut(at).entries;
         let taken: Vec<_> =
@@ -305,8 +343,9 @@ impl Checkers {
     fn restore_if_back(&mut self, at: PartitionIndex, loss: Loss) {
         let (model, epoch) =
             self.model(at).zip(loss.epoch).expect("stranded records were dropped by a leader");
+        let in_log = self.leader_log_start(at)..model.leader_log.end;
         let is_back = |offset: &i64| {
-            *offset < model.leader_log.end && epoch_at(&model.leader_log.epochs, *offset) == Some(epoch)
+            in_log.contains(offset) && epoch_at(&model.leader_log.epochs, *offset) == Some(epoch)
         };
         let mut offsets = loss.entry.offsets.clone();
         let Some(start) = offsets.find(is_back) else { return self.ledger.book_mut(at).stranded.push(loss) };
@@ -354,57 +393,20 @@ impl Checkers {
         }
     }
 
-    /// Handles a new log start offset of a broker, before the other checkers forget the records below it.
-    pub(super) fn on_log_start(&mut self, broker: i32, partition: &TopicPartition, to: i64, expired: bool) {
-        let at = self.history.partition(&partition.topic, partition.partition);
-        self.keep_duplicates_below(at, to);
-        let is_leader = !self.replicas.is_deposed(broker, partition);
-        // A former leader removes records of its own.
-        let to = self.model(at).filter(|_| !is_leader).map_or(to, |model| to.min(model.held_by(broker)));
-        let leads = self.model(at).and_then(|model| model.replicas.get(&broker)?.leader_epoch).is_some();
-        let book = self.ledger.book_mut(at);
-        let removal = match book.removal {
-            _ if expired => Removal::Retention,
-            // A follower adopts its leader's log start offset without the reason.
-            Some((_, known)) if !leads => known,
-            _ => Removal::Deletion,
-        };
-        if book.removal.is_none_or(|(start, _)| start < to) {
-            book.removal = Some((to, removal));
-        }
-        if is_leader {
-            book.remove_below(to, removal);
-            self.close_unplaced_below(at, to, State::Unchecked(Unchecked::NoOffset));
-        }
-    }
-
-    /// Closes the books of a topic, before the other checkers forget it.
-    pub(super) fn close_deleted_topic(&mut self, topic: &str) {
-        for at in self.ledger.partitions() {
-            if self.history.topic_and_number(at).0 != topic {
-                continue;
-            }
-            self.lose_unreachable(at);
-            self.close_unplaced_below(at, i64::MAX, State::Removed(Removal::Deletion));
-            let book = self.ledger.book_mut(at);
-            book.remove_below(i64::MAX, Removal::Deletion);
-            book.readers.truncated(0);
-            book.removal = None;
-            book.leader = None;
-        }
-    }
-
-    /// Closes the named messages without an offset that were sent while the log ended below `offset`.
-    fn close_unplaced_below(&mut self, at: PartitionIndex, offset: i64, state: State) {
+    /// Closes the named messages without an offset.
+    fn close_all_unplaced(&mut self, at: PartitionIndex, state: State) {
         for unplaced in std::mem::take(&mut self.ledger.book_mut(at).unplaced) {
             match self.ledger.kind(unplaced.writer) {
-                WriterKind::Producer(client) if unplaced.log_end < offset => {
-                    self.close_unplaced(
-                        at,
-                        client,
-                        &unplaced,
-                        if unplaced.was_absent { State::Lost } else { state },
-                    );
+                WriterKind::Producer(client) => {
+                    let state = match unplaced {
+                        Unplaced { was_absent: true, .. } => State::Lost,
+                        // Retention or compaction may have taken them before.
+                        Unplaced { log_end, .. } if log_end < self.history.intact_from(at) => {
+                            State::Unchecked(Unchecked::NoOffset)
+                        }
+                        _ => state,
+                    };
+                    self.close_unplaced(at, client, &unplaced, state);
                 }
                 _ => self.ledger.book_mut(at).unplaced.push(unplaced),
             }

@@ -4,7 +4,6 @@
 //! be distinguished from a loss, so it counts as unchecked.
 
 use broker_core::event::Event;
-use reports::ledger::Removal;
 use wire::TopicPartition;
 
 use super::Checkers;
@@ -29,7 +28,10 @@ impl Checkers {
                 let at = self.history.partition(&partition.topic, partition.partition);
                 self.history.cleaned(at, *up_to);
             }
-            Event::TopicDeleted { topic, .. } => self.on_topic_deleted(topic),
+            Event::TopicDeleted { topic, .. } => {
+                self.incarnations.on_event(node, event);
+                self.on_topic_deleted(topic, None);
+            }
             _ => {}
         }
     }
@@ -74,13 +76,5 @@ impl Checkers {
             }
         }
         self.ledger.book_mut(at).entries.add(entry);
-    }
-
-    /// Handles a log start offset that retention has moved. In the simulator, `on_log_start` has seen it.
-    pub fn on_records_expired(&mut self, partition: &TopicPartition, to: i64) {
-        if self.real_nodes.is_some() {
-            let at = self.history.partition(&partition.topic, partition.partition);
-            self.ledger.book_mut(at).remove_below(to, Removal::Retention);
-        }
     }
 }

@@ -263,11 +263,12 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    /// Returns the offset below which a replica has removed records, and the way in which the log start has moved.
+    /// Returns the log start offset of the newest leader, and the way in which it has moved.
     fn removal(&self) -> (i64, Removal) {
         let seen = self.checkers.ledger.book(self.at).and_then(|book| book.removal);
         let is_requested = self.checkers.settings.deletion_requested;
-        seen.unwrap_or((0, if is_requested { Removal::Deletion } else { Removal::Retention }))
+        let likely = if is_requested { Removal::Deletion } else { Removal::Retention };
+        (self.checkers.leader_log_start(self.at), seen.map_or(likely, |(_, removal)| removal))
     }
 
     fn unread(&self) -> State {
@@ -281,7 +282,7 @@ impl<'a> Comparison<'a> {
     /// Decides on each named message without an offset. The number is the index of its producer.
     pub fn unplaced(&self, may_arrive: impl Fn(&Unplaced) -> bool) -> Vec<(u32, Unplaced, State)> {
         let Checkers { history, ledger, .. } = self.checkers;
-        let intact_from = self.read.start.max(history.cleaned_below(self.at));
+        let intact_from = self.read.start.max(history.intact_from(self.at));
         // A message is not in flight if a later one of its producer has arrived.
         let (mut decisions, mut overtaken) = (Vec::new(), BTreeSet::new());
         for unplaced in ledger.book(self.at).into_iter().flat_map(|book| &book.unplaced).rev() {

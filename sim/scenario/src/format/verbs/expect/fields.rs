@@ -208,11 +208,11 @@ pub(crate) const EXPECT: Schema = Schema::Object(&Object {
         opt("lost", NUMBER, "Messages that were acknowledged but are missing from the log."),
         opt("duplicated", NUMBER, "Extra copies of messages in the log, or of records on a mirror's target."),
         opt("processed", NUMBER, "Records processed."),
-        opt("reprocessed", NUMBER, "Records that were processed more than once."),
+        opt("reprocessed", NUMBER, "Repeats: each time that the group processed a record again."),
         opt(
             "missed",
             NUMBER,
-            "Records below the committed offsets that were never processed, including expired ones.",
+            "Records that the group never processed, because it skipped them or they expired first.",
         ),
         opt(
             "committed",

@@ -1,0 +1,135 @@
+//! Sums up what a group will never process. The verdict and the expectation `missed` both take their numbers from here.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use checkers::history::PartitionIndex;
+use checkers::ledger::{Offsets, Reader, Records, UnreadCounts};
+use client::TopicPartition;
+use reports::ledger::{Unread, UnreadReason};
+use scenario::Cluster;
+use wire::sorted::SortedMap;
+
+use super::report::client_groups;
+use crate::runner::ScenarioRunner;
+use crate::runner::environment::ClusterProbe;
+use crate::runner::steps::evaluate::View;
+
+/// The records that a group will never process.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct GroupAccount {
+    /// The numbers of records, by topic and reason.
+    pub unread: BTreeMap<(String, UnreadReason), u64>,
+    /// False if skipped records may be left out, because the coordinator or a leader is not running.
+    pub is_complete: bool,
+}
+
+/// The accounts of the groups of one cluster, by name.
+pub(super) type GroupAccounts = BTreeMap<String, GroupAccount>;
+
+impl GroupAccount {
+    /// Returns the number of missed records, if it is known.
+    pub fn missed(&self) -> Option<u64> {
+        let missed = self.unread.iter().filter(|((_, reason), _)| reason.is_missed_by_group());
+        self.is_complete.then(|| missed.map(|(_, records)| records).sum())
+    }
+
+    fn add(&mut self, topic: &str, counts: UnreadCounts) {
+        for (reason, records) in counts.into_iter().filter(|(_, records)| *records > 0) {
+            *self.unread.entry((topic.to_owned(), reason)).or_default() += records;
+        }
+    }
+}
+
+/// Returns the accounts in the form of a report.
+pub(super) fn unread_by_groups(cluster: &Cluster, accounts: &GroupAccounts) -> Vec<Unread> {
+    let mut all = Vec::new();
+    for (group, account) in accounts {
+        all.extend(account.unread.iter().map(|((topic, reason), records)| Unread {
+            reader: reports::ledger::Reader::Group(cluster.qualify(group)),
+            topic: cluster.qualify(topic),
+            reason: *reason,
+            records: *records,
+        }));
+    }
+    all
+}
+
+impl ScenarioRunner {
+    /// Returns the accounts of all groups of the selected cluster.
+    pub(super) fn group_accounts(&self, probe: &impl ClusterProbe, view: &dyn View) -> GroupAccounts {
+        let own: BTreeSet<&String> = client_groups(&self.scenario).collect();
+        let mut accounts: GroupAccounts =
+            own.into_iter().map(|group| (group.clone(), view.account(group))).collect();
+        // Programs and commands do not show what they skip, so their committed offsets are not needed.
+        for group in self.observer.checkers.ledger.groups() {
+            accounts.entry(group.to_owned()).or_insert_with(|| self.group_account(probe, group, None));
+        }
+        accounts
+    }
+
+    /// Returns the account of a group of the selected cluster. `committed` is `None` without a coordinator.
+    pub fn group_account(
+        &self,
+        probe: &impl ClusterProbe,
+        group: &str,
+        committed: Option<&SortedMap<TopicPartition, i64>>,
+    ) -> GroupAccount {
+        let checkers = &self.observer.checkers;
+        let mut account = GroupAccount { unread: BTreeMap::new(), is_complete: committed.is_some() };
+
+        for (at, reader) in checkers.ledger.partitions_of(group) {
+            let partition = checkers.partition_of(at);
+            let in_process = self.observer.clients.processing.in_process(group, at);
+            account
+                .add(&partition.topic, reader.removed(self.first_offset_for(group, &partition), &in_process));
+        }
+        for (partition, offset) in committed.into_iter().flatten() {
+            match self.skipped_records(probe, group, partition, *offset) {
+                Some(counts) => account.add(&partition.topic, counts),
+                None => account.is_complete = false,
+            }
+        }
+        account
+    }
+
+    /// Counts the records below the offset `committed` that a group has not processed. Returns `None` if the partition has
+    /// no running leader.
+    fn skipped_records(
+        &self,
+        probe: &impl ClusterProbe,
+        group: &str,
+        partition: &TopicPartition,
+        committed: i64,
+    ) -> Option<UnreadCounts> {
+        let checkers = &self.observer.checkers;
+        let at = checkers.find(&partition.topic, partition.partition);
+        let never_positioned = Reader::default();
+        let reader = at.and_then(|at| checkers.ledger.reader(at, group)).unwrap_or(&never_positioned);
+        if committed <= 0 || at.is_some_and(|at| self.has_read_all(reader, at, committed)) {
+            return Some(reader.skipped(&Records::default()));
+        }
+
+        let log = probe.log_content(self, &partition.topic, partition.partition)?;
+        let bounds = self.first_offset_for(group, partition)..committed;
+        let mut passed = log.records(checkers.topic_id_of(partition), bounds);
+        if let Some(at) = at {
+            passed.remove_all(&self.observer.clients.processing.in_process(group, at));
+        }
+        Some(reader.skipped(&passed))
+    }
+
+    /// Returns whether a group has read every offset of the leader's log below `end`, which saves reading that log.
+    fn has_read_all(&self, reader: &Reader, at: PartitionIndex, end: i64) -> bool {
+        let mut epochs = self.observer.checkers.leader_epochs(at, end).into_iter();
+        // A leader epoch that is not known would match the records that an election has replaced.
+        epochs.all(|(epoch, offsets)| {
+            epoch.leader_epoch >= 0 && reader.unread(epoch, Offsets::from_iter([offsets])).is_empty()
+        })
+    }
+
+    /// Returns the first offset that a group has to process. It is above 0 if a mirror has moved the group here.
+    fn first_offset_for(&self, group: &str, partition: &TopicPartition) -> i64 {
+        let mirrors = self.observer.mirrors.as_ref();
+        mirrors.map_or(0, |mirrors| mirrors.start_of_group(group, (self.selected(), partition.clone())))
+    }
+}
