@@ -9,6 +9,8 @@ pub struct Unsettled {
     pub causes: Vec<Cause>,
     /// What to change in an expectation that was checked too early, as sentences.
     pub advice: Option<String>,
+    /// True if that expectation has held in a copy of the run that went on.
+    pub would_have_held: bool,
     /// In a run that has reached its end: the chain of a replica that stays out of sync although its broker runs.
     pub out_of_sync: Vec<Cause>,
 }

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use reports::proof::{ExperimentReport, ProofStep, ProofStepKind, Seen};
-use reports::{Cause, Proof, RunReport, Unproved, Verdict};
+use reports::terminal::Verbosity;
+use reports::{Cause, OutageKind, Proof, RunReport, Unproved, Verdict};
 use scenario::{Scenario, Verb};
 use search::{Effort, ExperimentRequest};
 use serde_json::{Value, json};
@@ -106,7 +107,9 @@ fn two_faults_that_are_each_enough_are_both_named() {
         { "wait": "1s" }, { "pause": "broker-1" }, { "pause": "broker-2" }, { "wait": "5s" }, { "resume": "brokers" },
     ] }));
     assert_eq!(faults(&report.outages[0].proof), ["pause broker-1", "pause broker-2"]);
-    assert!(sentence(&report.outages[0].proof).contains("each of which is enough"));
+    assert!(
+        sentence(&report.outages[0].proof).ends_with("pause broker-2. Each of them alone causes the outage.")
+    );
 }
 
 #[test]
@@ -250,7 +253,87 @@ fn a_new_setting_is_blamed_before_the_stop_that_it_needs() {
     let refusal = report.outages.iter().find(|outage| outage.unsuccessful() > 0).unwrap();
     let text = sentence(&refusal.proof);
     assert!(text.contains("without the changes of step 1 at "), "{text}");
+    assert!(text.contains("start broker-1 (message.max.bytes=50)"), "{text}");
     assert_eq!(faults(&refusal.proof), ["stop broker-1", "start broker-1"]);
+}
+
+#[test]
+fn a_new_setting_is_blamed_before_the_later_stop_of_its_roll() {
+    let report = investigated(json!({ "steps": [
+        { "wait": "2s" }, { "roll": "brokers", "config": { "message.max.bytes": 50 } },
+        { "expect": { "client": "shop", "failed": 0 } },
+    ] }));
+    let text = sentence(&report.proof);
+    let (lead, _) = text.split_once("also needs").expect(&text);
+    assert!(lead.contains("the changes of step 1") && lead.contains("(message.max.bytes=50)"), "{text}");
+}
+
+#[test]
+fn a_reset_that_only_moves_is_neither_gone_nor_remedied() {
+    let scenario = |last: &[Value]| {
+        let steps = [&[json!({ "wait": "10s" }), json!({ "kill": "c.1" }), json!({ "wait": "10s" })], last];
+        json!({
+            "cluster": { "brokers": 3 },
+            "topics": [{ "name": "orders", "partitions": 4, "replication_factor": 3 }],
+            "clients": { "c": { "consumer": { "topics": ["orders"], "group": "g", "instances": 2 } } },
+            "steps": steps.concat(),
+        })
+    };
+    let reset =
+        |report: RunReport| report.outages.into_iter().find(|it| it.kind == OutageKind::Reset).unwrap();
+    let steps = [json!({ "stop": { "coordinator_of": "g" } }), json!({ "wait": "50s" })];
+
+    let with_stop = reset(investigated_with(Effort::Unlimited, scenario(&steps)));
+    let without_stop = reset(run(&load(scenario(&steps[1..]))).report);
+    assert!(with_stop.from_seconds > without_stop.to_seconds + 10.0);
+    assert_eq!(faults(&with_stop.proof), ["kill c.1"]);
+    assert!(with_stop.remedy.is_none_or(|remedy| !remedy.text.contains("without step 3")));
+}
+
+#[test]
+fn a_remedy_inside_a_repeat_is_said_to_change_every_round() {
+    let steps = json!([{ "kill": { "leader_of": "orders-0" }, "as": "x" }, { "wait": "12s" }, { "start": "x" }, { "wait": "3s" }]);
+    let steps = json!([{ "wait": "1s" }, { "repeat": { "times": 2, "steps": steps } }]);
+    let report = investigated_with(Effort::Remedies, json!({ "steps": steps }));
+
+    let text = &report.outages.iter().find_map(|outage| outage.remedy.as_ref()).unwrap().text;
+    assert!(text.starts_with("with stop instead of kill in step 1.0 in every round, "), "{text}");
+}
+
+#[test]
+fn a_replica_that_stays_out_of_sync_is_said_to_have_no_experiment() {
+    let report = investigated(json!({ "steps": [
+        { "stop": "broker-2" }, { "cut": { "between": [["broker-2"], ["broker-1"]] } }, { "start": "broker-2" },
+        { "wait": "25s" },
+    ] }));
+    assert_eq!(reports::json::document(&report)["unproved"]["reason"], "out_of_sync");
+    assert!(reports::terminal::render(&report).contains("No experiment was made on this replica."));
+}
+
+#[test]
+fn an_expectation_that_came_too_early_ends_with_the_advice_and_has_its_proof_only_on_request() {
+    let report = investigated(json!({ "steps": [
+        { "wait": "1s" }, { "kill": "broker-1" }, { "expect": { "partition": "orders-0", "leader": 2 } },
+    ] }));
+    let text = |verbosity| reports::terminal::render_at(verbosity, &report, None, 1000);
+    let proof = sentence(&report.proof);
+
+    let brief = text(Verbosity::Normal);
+    assert!(
+        !brief.contains(&proof) && brief.lines().nth_back(1).unwrap().contains("would have held"),
+        "{brief}"
+    );
+    let verbose = text(Verbosity::Verbose);
+    assert!(verbose.split_once(&proof).expect(&verbose).1.contains("would have held"), "{verbose}");
+}
+
+#[test]
+fn an_experiment_gives_no_advice_on_within() {
+    let scenario = load(json!({ "steps": [
+        { "kill": "broker-2" }, { "expect": { "partition": "orders-0", "isr_size": 3 } },
+    ] }));
+    let trial = without(&scenario, &run(&scenario), 0);
+    assert_eq!((trial.verdict, trial.unsettled.advice), (Verdict::Expectation, None));
 }
 
 #[test]
@@ -262,6 +345,9 @@ fn one_of_three_voters_is_not_called_enough() {
     let text = sentence(&report.proof);
     assert_eq!(faults(&report.proof).len(), 2, "{text}");
     assert!(text.contains("the expectation holds if all of these are left out: step "), "{text}");
+
+    let (_, other_pair) = text.split_once("Leaving out all of these works too: ").expect(&text);
+    assert!(other_pair.contains("kill controller-101") && !text.contains("alone"), "{text}");
 }
 
 #[test]
@@ -305,8 +391,8 @@ fn wipes_that_replace_each_other_are_named_beside_the_power_loss() {
     ] }));
     let worst = reports::outage::grouped(&report.outages)[0][0];
     let text = sentence(&worst.proof);
-    let (_, conditions) = text.split_once("needs at least one of these: ").expect(&text);
-    let (wipes, earlier) = conditions.split_once("also needs").expect(&text);
+    let (wipes, earlier) = text.split_once("also needs").expect(&text);
+    assert!(!wipes.contains("start ") && earlier.contains("It begins only with step 6 at"), "{text}");
     assert!(wipes.contains("wipe controller-") && earlier.contains("power off"), "{text}");
     assert!(worst.root().unwrap().text.starts_with("wipe "));
 }
@@ -435,7 +521,10 @@ fn a_sentence_claims_no_more_than_its_experiments() {
     let mut pair = vec![gone(&[0, 1]), stays(&[0]), stays(&[1]), stays(&[2]), stays(&[0, 2])];
     assert_eq!(told(&pair).unwrap(), "if all of these are left out: a; b");
     pair.push(stays(&[1, 2]));
-    assert_eq!(told(&pair).unwrap(), "if all of these are left out, each of which is enough: a; b");
+    assert_eq!(
+        told(&pair).unwrap(),
+        "if all of these are left out: a; b. Each of them alone causes the outage."
+    );
 
     let race = ExperimentReport { other_latencies: Some((2, 1)), ..stays(&[2]) };
     assert_eq!(

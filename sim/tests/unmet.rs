@@ -136,6 +136,22 @@ fn an_expectation_that_waiting_would_not_meet_gets_no_advice() {
     }
 }
 
+/// A busy run uses the frames of its copy within a moment, so looking ahead would show nothing.
+#[test]
+fn a_figure_that_only_grows_gets_advice_only_below_its_bound() {
+    let advice = |bound: Value| {
+        let report = run(json!({
+            "clients": { "shop": { "producer": { "rate": "2000/s", "config": { "linger.ms": 0 } } } },
+            "steps": [{ "wait": "200ms" }, { "pause": "broker-1" }, { "wait": "2s" }, { "resume": "broker-1" },
+                { "wait": "100ms" }, { "expect": bound }],
+        }));
+        assert_eq!(report.verdict, Verdict::Expectation);
+        report.unsettled.advice
+    };
+    assert_eq!(advice(json!({ "client": "shop", "longest_outage": { "at_most": "1s" } })), None);
+    assert!(advice(json!({ "client": "shop", "failed": 1 })).is_some());
+}
+
 #[test]
 fn last_error_is_the_error_that_ended_a_client() {
     let copy = json!({ "transactional": { "from": "orders", "to": "out", "group": "g", "config": { "transactional.id": "t" } } });

@@ -6,6 +6,7 @@
 mod text;
 mod unproved;
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::Cause;
@@ -20,7 +21,7 @@ pub struct Proof {
     pub symptom: ProvedSymptom,
     /// All faults before the symptom, and any other step that an experiment has left out, by position.
     pub steps: BTreeMap<usize, ProofStep>,
-    /// The names of the faults after a finding, which could cause it again.
+    /// The names of the faults after a finding, a crash or a reset, which could cause it again.
     pub later_faults: Vec<String>,
     /// In the order in which they were made.
     pub experiments: Vec<ExperimentReport>,
@@ -49,11 +50,11 @@ pub struct ProofStep {
     pub kind: ProofStepKind,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProofStepKind {
     Fault,
-    /// A `start` with new settings. Only the settings are left out, and they count as a fault.
-    Changes,
+    /// A `start` with these new settings. Only the settings are left out, and they count as a fault.
+    Changes(String),
     /// A repair or new traffic, which a run "without any fault" still has.
     Trigger,
 }
@@ -104,8 +105,10 @@ impl Seen {
 #[derive(Debug, Default)]
 pub struct Conclusion<'a> {
     /// The experiments that have prevented the symptom, and have left out nothing in vain. The symptom needs at least
-    /// one step of each. They share no step, and the one with the latest step is first.
+    /// one step of each. They share no step. The one with the latest fault is first, and triggers are last.
     pub needs: Vec<&'a ExperimentReport>,
+    /// Further such experiments, which share a step with one of `needs`.
+    pub alternatives: Vec<&'a ExperimentReport>,
     /// The steps whose effect other latencies have not confirmed.
     pub by_chance: StepSet,
     /// The faults that may be needed as well, because the symptom has not been seen without them.
@@ -133,10 +136,10 @@ impl Proof {
                     needed.extend(&experiment.without);
                     conclusion.needs.push(experiment);
                 }
-                None => {}
+                None => conclusion.alternatives.push(experiment),
             }
         }
-        conclusion.needs.sort_by_key(|it| std::cmp::Reverse(it.without.last().copied()));
+        self.sort_needs(&mut conclusion.needs);
 
         let others = &(&self.all_faults() - &needed) - &conclusion.by_chance;
         if !self.comparable().any(|it| it.seen.occurs() == Some(true) && it.without.is_superset(&others)) {
@@ -145,13 +148,30 @@ impl Proof {
         conclusion
     }
 
+    /// Puts first what says most. The wipe of a disk says more than the start that follows it, and the new settings of
+    /// a roll say more than the stops that bring them into effect.
+    fn sort_needs(&self, needs: &mut [&ExperimentReport]) {
+        needs.sort_by_key(|need| (self.is_trigger(need), Reverse(need.without.last().copied())));
+
+        let last_step = |need: &ExperimentReport| need.without.last().map(|step| &self.steps[step]);
+        let label = |step: &ProofStep| step.cause.step.as_ref().map(|place| place.label.clone());
+        let Some(lead) = needs.first().and_then(|need| last_step(need)) else { return };
+        let is_its_change =
+            |step: &ProofStep| matches!(step.kind, ProofStepKind::Changes(_)) && label(step) == label(lead);
+        if let Some(position) = needs.iter().position(|need| last_step(need).is_some_and(is_its_change)) {
+            needs[..=position].rotate_right(1);
+        }
+    }
+
+    fn is_trigger(&self, need: &ExperimentReport) -> bool {
+        need.without.iter().any(|step| self.steps[step].kind == ProofStepKind::Trigger)
+    }
+
     /// Returns the last necessary fault, or several that can replace each other. A repair or new traffic counts only if
-    /// no fault is needed: the wipe of a disk says more than the start that follows it.
+    /// no fault is needed.
     pub fn last_steps(&self) -> Vec<&Cause> {
         let needs = self.conclusion().needs;
-        let faults = self.all_faults();
-        let last = needs.iter().find(|need| need.without.is_subset(&faults)).or(needs.first());
-        last.iter().flat_map(|need| &need.without).map(|step| &self.steps[step].cause).collect()
+        needs.iter().take(1).flat_map(|need| &need.without).map(|step| &self.steps[step].cause).collect()
     }
 
     /// Returns the command that repeats an experiment.

@@ -1,6 +1,6 @@
-//! Words the conclusion of a proof. The last necessary step comes first, and the earlier ones follow as conditions.
+//! Words the conclusion of a proof. The last necessary fault comes first, and the other steps follow as conditions.
 
-use super::{ExperimentReport, Proof, ProofStepKind, ProvedSymptom, Seen, StepSet};
+use super::{ExperimentReport, Proof, ProofStep, ProofStepKind, ProvedSymptom, Seen, StepSet};
 use crate::plain::counted;
 use crate::{Cause, outage};
 
@@ -31,8 +31,14 @@ impl Proof {
             Some((last, earlier)) => {
                 let is_aside = self.needs_later_faults_aside(&conclusion.needs);
                 sentences.push(self.lead(last, is_aside, chain));
+                sentences.extend(self.sufficiency(last));
                 sentences.extend(self.conditions(earlier));
                 sentences.extend(self.recurrence(last));
+
+                // Alternatives have been tried only without the later faults.
+                if is_aside || self.later_faults.is_empty() {
+                    sentences.extend(conclusion.alternatives.iter().map(|it| self.alternative(it)));
+                }
             }
         }
 
@@ -78,15 +84,12 @@ impl Proof {
         let steps = &need.without;
         let ends_chain = |step: &usize| {
             let step = &self.steps[step];
-            step.kind != ProofStepKind::Changes && chain.last().is_some_and(|it| it.is_same_step(&step.cause))
+            !matches!(step.kind, ProofStepKind::Changes(_))
+                && chain.last().is_some_and(|it| it.is_same_step(&step.cause))
         };
-        let is_enough = |step: &usize| self.occurs_with_only(&StepSet::from([*step])).is_some();
         let omission = match steps.len() {
             1 if steps.iter().all(ends_chain) => "without that step.".to_owned(),
             1 => format!("without {}", self.list(steps)),
-            _ if steps.iter().all(is_enough) => {
-                format!("if all of these are left out, each of which is enough: {}", self.list(steps))
-            }
             _ => format!("if all of these are left out: {}", self.list(steps)),
         };
 
@@ -94,10 +97,30 @@ impl Proof {
         format!("Proved with this seed{aside}: {effect} {omission}")
     }
 
+    /// Says so if each of several steps has caused the symptom as the only fault.
+    fn sufficiency(&self, need: &ExperimentReport) -> Option<String> {
+        let is_enough = |step: &usize| self.occurs_with_only(&StepSet::from([*step])).is_some();
+        let symptom = match self.symptom {
+            ProvedSymptom::Finding(_) => "the finding",
+            ProvedSymptom::Outage => "the outage",
+            ProvedSymptom::UnmetExpectation | ProvedSymptom::NoRecovery => "the failure",
+        };
+        (need.without.len() > 1 && need.without.iter().all(is_enough))
+            .then(|| format!("Each of them alone causes {symptom}."))
+    }
+
+    fn alternative(&self, experiment: &ExperimentReport) -> String {
+        let effect = if experiment.seen == Seen::Gone { "works" } else { "helps" };
+        format!("Leaving out all of these {effect} too: {}", self.list(&experiment.without))
+    }
+
     /// Neighbouring steps that are each necessary share a sentence.
     fn conditions(&self, needs: &[&ExperimentReport]) -> Vec<String> {
         let opening = |need: &ExperimentReport| match (&self.symptom, &need.seen) {
             (ProvedSymptom::UnmetExpectation | ProvedSymptom::NoRecovery, _) => "The failure also needs",
+            (_, Seen::Shortened(_)) if self.is_trigger(need) => "Most of it begins only with",
+            (_, Seen::OnlyWait(_)) if self.is_trigger(need) => "Its errors begin only with",
+            _ if self.is_trigger(need) => "It begins only with",
             (_, Seen::Shortened(_)) => "Most of it also needs",
             (_, Seen::OnlyWait(_)) => "Its errors also need",
             _ => "It also needs",
@@ -128,8 +151,8 @@ impl Proof {
 
     fn list(&self, steps: &StepSet) -> String {
         let describe = |step: &usize| match &self.steps[step] {
-            step if step.kind == ProofStepKind::Changes => {
-                format!("the changes of {}", outage::describe(&step.cause))
+            ProofStep { kind: ProofStepKind::Changes(changes), cause, .. } => {
+                format!("the changes of {} ({changes})", outage::describe(cause))
             }
             step => outage::describe(&step.cause),
         };

@@ -17,6 +17,8 @@ pub enum Unproved {
     Experiment,
     /// The verdict comes from a check that experiments do not make.
     OtherCheck,
+    /// A replica stays out of sync, which has not failed the run.
+    OutOfSync,
     Budget,
     Interrupted,
     Inconclusive,
@@ -56,6 +58,9 @@ impl Unproved {
             Unproved::OtherCheck => {
                 "No experiment was made on the verdict, because experiments do not repeat this check."
                     .to_owned()
+            }
+            Unproved::OutOfSync => {
+                "No experiment was made on this replica. Expect its isr_size to get a proof.".to_owned()
             }
             Unproved::Budget => partly("the experiments of a run are limited. To make all, run it with --verify-remedy."),
             Unproved::Interrupted => partly("the experiments were interrupted."),

@@ -52,12 +52,13 @@ fn render_sections(report: &RunReport, answer: Option<&Answer>, width: usize, se
         }
         answer::answer(&mut page, &answer);
     }
-    verdict::verdict(&mut page, report, found::short_reason(report).as_deref());
+    verdict::verdict(&mut page, report, found::short_reason(report).as_deref(), super::Verbosity::Normal);
     outages::conclude(&mut page, &report.outages);
     if !sections.outages {
         outages::cause_of_worst(&mut page, &report.outages);
     }
     proofs::why_unproved(&mut page, report);
+    verdict::advice(&mut page, report);
     verdict::command(&mut page, report);
     page
 }

@@ -90,9 +90,10 @@ pub fn render_at(verbosity: Verbosity, report: &RunReport, answer: Option<&Answe
 
 fn quiet(report: &RunReport, width: usize) -> Page {
     let mut page = Page { text: String::new(), width };
-    verdict::verdict(&mut page, report, report.reason.as_deref());
+    verdict::verdict(&mut page, report, report.reason.as_deref(), Verbosity::Quiet);
     warnings(&mut page, report);
     program_warnings(&mut page, report);
+    verdict::advice(&mut page, report);
     if report.verdict != Verdict::Pass {
         verdict::command(&mut page, report);
     }
@@ -116,9 +117,10 @@ fn verbose(report: &RunReport, answer: Option<&Answer>, width: usize) -> Page {
     if let Some(answer) = answer {
         answer::answer(&mut page, answer);
     }
-    verdict::verdict(&mut page, report, report.reason.as_deref());
+    verdict::verdict(&mut page, report, report.reason.as_deref(), Verbosity::Verbose);
     outages::conclude(&mut page, &report.outages);
     proofs::why_unproved(&mut page, report);
+    verdict::advice(&mut page, report);
     verdict::speed_and_digest(&mut page, report);
     verdict::command(&mut page, report);
     page

@@ -2,10 +2,10 @@
 
 use std::fmt::Write;
 
-use super::{BAD, CAUTION, DIM, GOOD, Page, Style, allowed, gaps, outages, wrapped};
+use super::{BAD, CAUTION, DIM, GOOD, Page, Style, Verbosity, allowed, gaps, outages, wrapped};
 use crate::{RunReport, Verdict, plain};
 
-pub(super) fn verdict(page: &mut Page, report: &RunReport, reason: Option<&str>) {
+pub(super) fn verdict(page: &mut Page, report: &RunReport, reason: Option<&str>, verbosity: Verbosity) {
     page.end_paragraph();
     let gaps = gaps::sentences(report);
     let word = report.verdict.label();
@@ -25,10 +25,9 @@ pub(super) fn verdict(page: &mut Page, report: &RunReport, reason: Option<&str>)
         wrapped(page, "  ", "  ", reason, Style::new());
     }
     outages::why(page, "", &report.failure_causes());
-    if let Some(advice) = &report.unsettled.advice {
-        wrapped(page, "  ", "    ", advice, CAUTION);
-    }
-    if let Some(proof) = &report.proof {
+    // If the expectation has only come too early, its proof would distract from the advice.
+    let shows_proof = !report.unsettled.would_have_held || matches!(verbosity, Verbosity::Verbose);
+    if let Some(proof) = report.proof.as_ref().filter(|_| shows_proof) {
         super::proofs::proof(page, proof, &[]);
     }
     if report.verdict == Verdict::Pass {
@@ -38,6 +37,13 @@ pub(super) fn verdict(page: &mut Page, report: &RunReport, reason: Option<&str>)
     if let [effect, causes @ ..] = report.unsettled.out_of_sync.as_slice() {
         wrapped(page, "  ", "    ", &format!("At the end, {}.", effect.text), CAUTION);
         outages::why(page, "", causes);
+    }
+}
+
+/// Says what to write in an expectation without `within`. It is the reader's next step, and so comes last.
+pub(super) fn advice(page: &mut Page, report: &RunReport) {
+    if let Some(advice) = &report.unsettled.advice {
+        wrapped(page, "  ", "    ", advice, CAUTION);
     }
 }
 

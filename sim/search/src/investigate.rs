@@ -36,6 +36,21 @@ pub fn investigate(
     outcome: &mut Outcome,
     effort: Effort,
 ) -> Result<(), RunError> {
+    investigate_symptoms(scenario, options, outcome, effort)?;
+
+    let report = &mut outcome.report;
+    if !report.unsettled.out_of_sync.is_empty() {
+        report.unproved.get_or_insert(Unproved::OutOfSync);
+    }
+    Ok(())
+}
+
+fn investigate_symptoms(
+    scenario: &Scenario,
+    options: &RunOptions,
+    outcome: &mut Outcome,
+    effort: Effort,
+) -> Result<(), RunError> {
     let has_question = outcome.report.has_symptom() || options.experiment.is_some();
     if !has_question || outcome.report.verdict == Verdict::Interrupted {
         return Ok(());

@@ -4,7 +4,7 @@ use reports::{OutageKind, OutageReport, RemedyReport, RunReport, Verdict};
 use scenario::Scenario;
 use sim::runner::{self, RunError, RunOptions};
 
-use crate::proof::symptom::is_near;
+use crate::proof::symptom::{is_event, may_be_same};
 use crate::remedy::outage::candidates;
 use crate::trial::{Budget, Remedy, Trials};
 
@@ -31,8 +31,8 @@ pub fn try_remedies(
         Trials::new(options, report, if unlimited { Budget::Unlimited } else { Budget::Runs(MAX_TRIALS) });
     let try_for = |index: &usize| {
         let outage = &report.outages[*index];
-        let (Remedy { text, settings, .. }, result) =
-            trials.first_effective(candidates(&scenario, outage), |trial| improvement(outage, trial))?;
+        let (Remedy { text, settings, .. }, result) = trials
+            .first_effective(candidates(&scenario, outage), |trial| improvement(outage, report, trial))?;
         Some(RemedyReport { text: format!("{text}, {result}"), settings, helps: Some(true) })
     };
     let remedies: Vec<Option<RemedyReport>> = worst.iter().map(try_for).collect();
@@ -43,7 +43,7 @@ pub fn try_remedies(
 }
 
 /// Describes what has become of an outage in another run, if it is at most half as bad.
-fn improvement(outage: &OutageReport, after: &RunReport) -> Option<String> {
+fn improvement(outage: &OutageReport, before: &RunReport, after: &RunReport) -> Option<String> {
     let is_same = |other: &&OutageReport| {
         // A consumer may be behind for a reason of its own, which a remedy for its stall does not address.
         let is_related = other.kind != OutageKind::Behind || outage.kind == OutageKind::Behind;
@@ -51,9 +51,13 @@ fn improvement(outage: &OutageReport, after: &RunReport) -> Option<String> {
             && (outage.kind != OutageKind::Reset
                 || other.kind == OutageKind::Reset
                 || other.kind == OutageKind::Crashed);
-        is_related && is_near(outage, other)
+        is_related && may_be_same(outage, other, before)
     };
     let remaining: Vec<&OutageReport> = after.outages.iter().filter(is_same).collect();
+    if is_event(outage) && remaining.iter().any(|other| other.kind == outage.kind) {
+        return None;
+    }
+
     let seconds = remaining.iter().map(|other| other.seconds()).fold(0.0, f64::max);
     let failed: u64 = remaining.iter().map(|other| other.unsuccessful()).sum();
     let is_gone = remaining.is_empty() || (seconds < 0.05 && failed == 0 && outage.kind != OutageKind::Reset);

@@ -9,7 +9,8 @@ use super::table::Steps;
 /// The words with which a sentence about experiments begins.
 pub static OPENING: LazyLock<Regex> = LazyLock::new(|| {
     let openings = "Proved with this seed|With this seed|With the later faults|It also needs|Most of it also needs|\
-        Its errors also need|The failure also needs|By chance|Experiments did not";
+        Its errors also need|The failure also needs|By chance|Experiments did not|Each of them alone|\
+        Leaving out all of these|It begins only with|Most of it begins only with|Its errors begin only with";
     Regex::new(openings).unwrap()
 });
 static STEP: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"step (\d+) at [\d.]+ s").unwrap());
@@ -30,6 +31,8 @@ pub enum Rest {
 pub enum Claim {
     /// Deleting these steps together leaves only `rest`.
     Prevents { steps: Steps, rest: Rest },
+    /// The same for a further set, which overlaps one of the others.
+    AlsoPrevents { steps: Steps, rest: Rest },
     /// The same, but other latencies would change the result.
     PreventsByChance(Steps),
     /// The symptom occurs if this is the only fault.
@@ -47,6 +50,8 @@ pub struct Claims {
     pub all: Vec<Claim>,
     /// True if the claims hold only when later faults are deleted too.
     pub sets_later_faults_aside: bool,
+    /// The steps that are said only to set an outage off.
+    pub triggers: Steps,
 }
 
 /// Returns the sentence that it does not understand as the error.
@@ -58,15 +63,25 @@ pub fn read(text: &str) -> Result<Claims, String> {
     starts.push(text.len());
 
     let mut all = Vec::new();
+    let mut triggers = Steps::new();
+    let mut previous = "";
     for bounds in starts.windows(2) {
         let sentence = text[bounds[0]..bounds[1]].trim_end();
-        all.extend(claims_of(sentence).ok_or_else(|| sentence.to_owned())?);
+        all.extend(claims_of(sentence, previous).ok_or_else(|| sentence.to_owned())?);
+        if OPENING.find(sentence).is_some_and(|opening| opening.as_str().ends_with("only with")) {
+            triggers.extend(steps_in(sentence));
+        }
+        previous = sentence;
     }
-    Ok(Claims { all, sets_later_faults_aside: text.contains("later faults aside") })
+    Ok(Claims { all, sets_later_faults_aside: text.contains("later faults aside"), triggers })
 }
 
-fn claims_of(sentence: &str) -> Option<Vec<Claim>> {
-    let steps: Steps = STEP.captures_iter(sentence).map(|found| found[1].parse().unwrap()).collect();
+fn steps_in(sentence: &str) -> Steps {
+    STEP.captures_iter(sentence).map(|found| found[1].parse().unwrap()).collect()
+}
+
+fn claims_of(sentence: &str, previous: &str) -> Option<Vec<Claim>> {
+    let steps = steps_in(sentence);
     // The steps are quoted, and may contain any words.
     let words = &sentence[..STEP.find(sentence).map_or(sentence.len(), |found| found.start())];
     let figure = FIGURE.find(words).map(|found| found.as_str().parse::<f64>().unwrap());
@@ -79,7 +94,13 @@ fn claims_of(sentence: &str) -> Option<Vec<Claim>> {
         "With the later faults" => return Some(vec![Claim::Recurs(figure?)]),
         "Experiments did not" => return Some(vec![Claim::Incomplete]),
         "By chance" => return Some(vec![Claim::PreventsByChance(steps)]),
-        "It also needs" | "The failure also needs" => Rest::Nothing,
+        "Each of them alone" => return Some(steps_in(previous).into_iter().map(Claim::Enough).collect()),
+        "Leaving out all of these" => {
+            let rest = if words.contains("works too") { Rest::Nothing } else { Rest::Little };
+            return Some(vec![Claim::AlsoPrevents { steps, rest }]);
+        }
+        "It also needs" | "The failure also needs" | "It begins only with" => Rest::Nothing,
+        "Most of it begins only with" | "Its errors begin only with" => Rest::Little,
         "Most of it also needs" | "Its errors also need" => Rest::Little,
         _ if words.contains("only a wait of") => Rest::Wait(figure?),
         _ if words.contains("s of it remain") => Rest::Seconds(figure?),

@@ -108,9 +108,11 @@ fn false_sentences_are_rejected() {
 
     let start = "Proved with this seed: it does not happen without";
     let two = "step 2 at 1.0 s: kill controller-102; step 3 at 1.0 s: kill controller-103";
-    let enough = format!("{start} all of these, each of which is enough: {two}");
+    let enough = format!("{start} all of these: {two}. Each of them alone causes the failure.");
     assert_eq!(rules_against(&format!("{start} all of these: {two}")), [""; 0]);
     assert_eq!(rules_against(&enough), [verdict::ENOUGH; 2]);
     assert!(rules_against(&format!("{start} step 1 at 1.0 s: kill")).contains(&verdict::PREVENTS));
+    let one = "Leaving out all of these works too: step 1 at 1.0 s: kill controller-101";
+    assert_eq!(rules_against(&format!("{start} all of these: {two}. {one}")), [verdict::PREVENTS]);
     assert!(rules_against("With this seed, it happens without any fault.").contains(&verdict::NO_FAULT));
 }

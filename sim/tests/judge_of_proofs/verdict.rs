@@ -14,7 +14,8 @@ pub const JSON: &str = "the JSON differs from the sentence";
 const NEEDLESS: &str = "a set names a step that it does not need";
 const UNNAMED: &str = "a necessary step is not named";
 const UNNAMED_SET: &str = "the named steps alone do not cause the symptom";
-const ORDER: &str = "the proof does not lead with its last step";
+const ORDER: &str = "the proof does not lead with its last fault";
+const TRIGGER: &str = "a fault is said only to set an outage off";
 const RECURS: &str = "the count with later faults is wrong";
 const WORDING: &str = "an unmet expectation reads as if its symptom happened";
 const EXPERIMENT: &str = "a listed experiment has another result";
@@ -117,6 +118,8 @@ impl Case<'_> {
             }
             Symptom::Finding(_) | Symptom::Verdict => true,
         };
+        // A replica is none of the symptoms here, so a word about it excuses nothing.
+        let text = text.replace("No experiment was made on this replica", "");
         if ["No experiment", "no experiment", "Not every cause"].iter().any(|words| text.contains(words)) {
             self.judgement.undecided.push(Undecided::AdmittedGap);
         } else if is_printed {
@@ -133,8 +136,11 @@ impl Case<'_> {
         for claim in &claims.all {
             self.judge_claim(claim, &aside, sets.first().copied());
         }
-        if sets.first().is_some_and(|lead| lead.last() != named.last()) {
+        if sets.first().is_some_and(|lead| lead.last() != (&named - &claims.triggers).last()) {
             self.object(ORDER, String::new());
+        }
+        if !claims.triggers.is_disjoint(&faults) {
+            self.object(TRIGGER, String::new());
         }
         self.judge_json(&named);
 
@@ -169,7 +175,7 @@ impl Case<'_> {
     fn judge_claim(&mut self, claim: &Claim, aside: &Steps, lead: Option<&Steps>) {
         let faults = self.table.steps_for(Purpose::Fault);
         let kind = match claim {
-            Claim::Prevents { steps, rest } => {
+            Claim::Prevents { steps, rest } | Claim::AlsoPrevents { steps, rest } => {
                 self.require(PREVENTS, &(steps | aside), |left| agrees(left, *rest));
                 for step in steps.iter().filter(|_| steps.len() > 1) {
                     self.require(NEEDLESS, &(&without(steps, *step) | aside), |left| left.persists);

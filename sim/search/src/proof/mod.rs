@@ -21,7 +21,7 @@ use sim::runner::{Outcome, RunFailure, RunOptions};
 
 use crate::trial::{Budget, Trials};
 use series::Bench;
-use symptom::{SLACK, Symptom};
+use symptom::{SLACK, Symptom, is_event};
 
 /// Adds a proof to the findings, the failure and the outages of a run, as far as the budget allows, or says why not.
 pub(crate) fn prove(scenario: &Scenario, options: &RunOptions, outcome: &mut Outcome, budget: Budget) {
@@ -114,8 +114,8 @@ fn shown_outages(outages: &[OutageReport]) -> Vec<(usize, f64)> {
 
 fn prove_outage(bench: &mut Bench<'_>, report: &mut RunReport, index: usize, end: f64) {
     let outage = &report.outages[index];
-    // A message that still waits when a run is cut off may yet fail.
-    let until = (outage.kind != OutageKind::Refused).then_some(end + SLACK);
+    // A message that still waits when a run is cut off may yet fail, and an event may only have been put off.
+    let until = (outage.kind != OutageKind::Refused && !is_event(outage)).then_some(end + SLACK);
     if outage.proof.is_none()
         && let Some(proof) = bench.prove(Symptom::Outage(outage), report, until)
     {

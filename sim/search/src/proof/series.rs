@@ -12,7 +12,7 @@ use std::sync::Arc;
 use reports::proof::{ExperimentReport, ProofStep, ProofStepKind, StepSet};
 use reports::{Proof, RunReport};
 use scenario::Scenario;
-use sim::runner::experiment::{Experiment, StepLog, Timing};
+use sim::runner::experiment::{ExecutedStep, Experiment, StepLog, Timing};
 
 use super::names::ExperimentRequest;
 use super::smallest::smallest_set;
@@ -54,8 +54,8 @@ impl Bench<'_> {
         // An audit, a record or a test of the library is repeated by a command that knows no experiments.
         let run_command = Some(original.reproduce.clone()).filter(|it| it.starts_with("highwater run "));
         let mut proof = Proof { symptom: symptom.kind(), run_command, ..Proof::default() };
-        // An outage is told from later ones by its time. A finding is one count for the whole run.
-        if matches!(symptom, Symptom::Finding(_)) {
+        // A wait is told from later ones by its time.
+        if symptom.counts_at_any_time() {
             proof.later_faults = later.iter().map(|index| self.log.steps[*index].name.clone()).collect();
         }
 
@@ -65,12 +65,27 @@ impl Bench<'_> {
     }
 }
 
+fn kind_of_fault(executed: &ExecutedStep, scenario: &Scenario) -> ProofStepKind {
+    if !executed.reconfigures() {
+        return ProofStepKind::Fault;
+    }
+
+    let mut changes = Vec::new();
+    if let Some(settings) = &executed.step.setting_changes {
+        changes.extend(settings.set.iter().map(|(name, value)| format!("{name}={value}")));
+        changes.extend(settings.unset.iter().map(|name| format!("no {name}")));
+    }
+    changes.extend(executed.step.address.iter().map(|address| format!("address {address}")));
+
+    let changes: Vec<_> = changes.iter().map(|change| scenario.secrets.hide(change)).collect();
+    ProofStepKind::Changes(changes.join(", "))
+}
+
 impl Series<'_, '_> {
     fn run(&mut self) {
         let faults: Vec<usize> = self.suspects.iter().map(Suspect::index).collect();
         for fault in &faults {
-            let reconfigures = self.bench.log.steps[*fault].reconfigures();
-            self.add_step(*fault, if reconfigures { ProofStepKind::Changes } else { ProofStepKind::Fault });
+            self.add_step(*fault, kind_of_fault(&self.bench.log.steps[*fault], self.bench.scenario));
         }
 
         self.try_each_alone(if faults.len() <= FEW_FAULTS { &faults } else { &faults[..1] });
@@ -188,7 +203,8 @@ impl Series<'_, '_> {
         assert!(omitted.is_sorted(), "later faults follow all suspects");
         let experiment = Experiment { original: self.bench.log.clone(), omitted, timing };
 
-        let next_fault = self.later.first().map(|index| self.bench.log.steps[*index].place().at_seconds);
+        let next_fault = self.later.first().filter(|_| !self.symptom.counts_at_any_time());
+        let next_fault = next_fault.map(|index| self.bench.log.steps[*index].place().at_seconds);
         let scenario = self.bench.scenario;
         let trial = self.bench.trials.without(scenario, &experiment, self.until)?;
         let seen = self.symptom.seen_in(trial, self.original, next_fault, &scenario.secrets);

@@ -8,8 +8,10 @@ use sim::runner::RunFailure;
 use super::suspects::Clues;
 use crate::trial::Trial;
 
-/// The seconds by which a crash, a reset or a refusal may move in another run and still be the same one.
+/// The seconds by which a wait or a refusal may move in another run and still be the same one.
 pub(crate) const SLACK: f64 = 5.0;
+/// Crashes or resets of one subject within this many seconds are one incident, and move together.
+const ONE_INCIDENT: f64 = 1.0;
 /// The share of an outage that another one in its time must reach to count as it. A long one often hides short ones.
 const SAME_SHARE: f64 = 0.5;
 /// A refusal of fewer seconds is an event, whose length says nothing.
@@ -32,6 +34,15 @@ impl<'a> Symptom<'a> {
             Symptom::Outage(_) => ProvedSymptom::Outage,
             Symptom::Failure(RunFailure::Expectation(_)) => ProvedSymptom::UnmetExpectation,
             Symptom::Failure(_) => ProvedSymptom::NoRecovery,
+        }
+    }
+
+    /// Returns true if the symptom counts at any time of another run, so that later faults could cause it again.
+    pub fn counts_at_any_time(self) -> bool {
+        match self {
+            Symptom::Finding(_) => true,
+            Symptom::Outage(outage) => is_event(outage),
+            Symptom::Failure(_) => false,
         }
     }
 
@@ -122,17 +133,34 @@ fn is_same_finding(finding: &ViolationReport, other: &ViolationReport, original:
     is_like(other) && !is_sibling
 }
 
-/// Returns true if two outages concern the same client or group, at about the same time.
-pub(crate) fn is_near(outage: &OutageReport, other: &OutageReport) -> bool {
+/// Returns true for an outage whose harm is the same whenever it happens.
+pub(crate) fn is_event(outage: &OutageReport) -> bool {
+    matches!(outage.kind, OutageKind::Crashed | OutageKind::Reset)
+}
+
+/// Returns true if two outages concern the same client or group.
+fn share_subject(outage: &OutageReport, other: &OutageReport) -> bool {
     fn parent(process: &str) -> &str {
         let instance = process.rsplit_once('.').filter(|(_, number)| number.parse::<u32>().is_ok());
         instance.map_or(process, |(parent, _)| parent)
     }
-    let has_subject = parent(&other.client) == parent(&outage.client)
-        || (other.group.is_some() && other.group == outage.group);
-    has_subject
-        && other.from_seconds <= outage.to_seconds + SLACK
-        && outage.from_seconds <= other.to_seconds + SLACK
+    parent(&other.client) == parent(&outage.client) || (other.group.is_some() && other.group == outage.group)
+}
+
+/// Returns true if an outage of another run may be `outage`: it has the same subject, and is at about the same time.
+/// An event may have moved to any time, unless the original run has a nearer one of its kind.
+pub(crate) fn may_be_same(outage: &OutageReport, other: &OutageReport, original: &RunReport) -> bool {
+    let is_near =
+        other.from_seconds <= outage.to_seconds + SLACK && outage.from_seconds <= other.to_seconds + SLACK;
+
+    let distance = |it: &OutageReport| (it.from_seconds - other.from_seconds).abs();
+    let is_nearer = |it: &OutageReport| {
+        it.kind == other.kind && share_subject(it, other) && distance(it) + ONE_INCIDENT < distance(outage)
+    };
+    let is_moved_event =
+        || is_event(outage) && other.kind == outage.kind && !original.outages.iter().any(is_nearer);
+
+    share_subject(outage, other) && (is_near || is_moved_event())
 }
 
 /// Returns the outages of a trial that may be `outage`, and are not rather one of its neighbours in the original run.
@@ -147,7 +175,8 @@ fn counterparts<'a>(
         let overlaps = other.from_seconds <= outage.to_seconds && outage.from_seconds <= other.to_seconds;
         let mut similar =
             original.outages.iter().filter(|it| (&it.client, it.kind) == (&other.client, other.kind));
-        !overlaps && similar.any(|it| distance(it) < distance(outage))
+        let margin = if is_event(outage) { ONE_INCIDENT } else { 0.0 };
+        !overlaps && similar.any(|it| distance(it) + margin < distance(outage))
     };
     // A setting causes its outages again and again, so any of them is this one.
     let repeats = outage.causes().last().is_some_and(|root| root.step.is_none());
@@ -155,18 +184,15 @@ fn counterparts<'a>(
         other.from_seconds > outage.to_seconds && next_fault.is_some_and(|at| other.to_seconds >= at)
     };
     let is_counterpart = |other: &&OutageReport| {
-        is_near(outage, other) && !is_of_next_fault(other) && (repeats || !is_neighbour(other))
+        may_be_same(outage, other, original) && !is_of_next_fault(other) && (repeats || !is_neighbour(other))
     };
     trial.outages.iter().filter(is_counterpart).collect()
 }
 
 fn rest_of_outage(outage: &OutageReport, counterparts: &[&OutageReport]) -> Seen {
     let seconds = remaining_seconds(outage, counterparts);
-    let is_event = match outage.kind {
-        OutageKind::Crashed | OutageKind::Reset => true,
-        OutageKind::Refused => outage.seconds() < SHORT_REFUSAL,
-        OutageKind::Stalled | OutageKind::Behind | OutageKind::Uncommitted => false,
-    };
+    let is_event =
+        is_event(outage) || (outage.kind == OutageKind::Refused && outage.seconds() < SHORT_REFUSAL);
     let recurs =
         counterparts.iter().any(|other| other.kind == outage.kind && (is_event || share_time(outage, other)));
 

@@ -39,7 +39,6 @@ pub enum Change {
     /// `path` is that of [`reports::CausingStep`].
     Step {
         path: Vec<usize>,
-        label: String,
         edit: StepEdit,
     },
 }
@@ -63,8 +62,15 @@ pub enum StepEdit {
 
 impl StepEdit {
     pub fn of(self, step: &Step) -> Change {
-        Change::Step { path: vec![step.index], label: format!("step {}", step.index), edit: self }
+        Change::Step { path: vec![step.index], edit: self }
     }
+}
+
+/// Names the step at a path. A change is made in the file, and so in all rounds of a `repeat`.
+pub(super) fn step_name(path: &[usize]) -> String {
+    let indexes: Vec<String> = path.iter().map(usize::to_string).collect();
+    let rounds = if path.len() > 1 { " in every round" } else { "" };
+    format!("step {}{rounds}", indexes.join("."))
 }
 
 /// The words for a change that had an effect.
@@ -196,8 +202,8 @@ impl Change {
                 }
                 Some(Applied::in_cluster(format!("no mutant {mutant}"), &scenario.cluster))
             }
-            Change::Step { path, label, edit } => {
-                Some(Applied::new(edit_step(&mut scenario.steps, path, *edit)?, "in", label.clone()))
+            Change::Step { path, edit } => {
+                Some(Applied::new(edit_step(&mut scenario.steps, path, *edit)?, "in", step_name(path)))
             }
         }
     }

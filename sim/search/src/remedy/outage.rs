@@ -1,9 +1,9 @@
 //! The changes that address the causes of an outage.
 
-use reports::{Cause, CausingStep, OutageReport};
+use reports::{Cause, OutageReport};
 use scenario::{BROKER_PORT, Client, ClientKind, Scenario, Step, Verb};
 
-use super::change::StepEdit;
+use super::change::{StepEdit, step_name};
 use super::{Change, MIN_ISR, SAFE_REPLICAS, Scope, finding, remedy, replicas};
 use crate::trial::Remedy;
 
@@ -11,10 +11,7 @@ use crate::trial::Remedy;
 pub fn candidates(scenario: &Scenario, outage: &OutageReport) -> Vec<Remedy> {
     let causes = outage.causes();
     let root = causes.last().and_then(|cause| cause.step.as_ref());
-    let edit_root = |edit| {
-        let CausingStep { path, label, .. } = root?.clone();
-        remedy(scenario, &[Change::Step { path, label, edit }])
-    };
+    let edit_root = |edit| remedy(scenario, &[Change::Step { path: root?.path.clone(), edit }]);
     let mut all = Vec::new();
     let ends_session =
         ["leader_session", "follower_session", "member_session", "log_recovery", "transaction_timeout"];
@@ -39,9 +36,8 @@ pub fn candidates(scenario: &Scenario, outage: &OutageReport) -> Vec<Remedy> {
     // An earlier step may only have made the last one harmful, as the start of a move does the removal of its throttle.
     let steps = outage.root().and_then(|cause| cause.step.as_ref()).into_iter().chain(root);
     for step in steps.filter(|step| is_decision(&scenario.steps, &step.path)) {
-        let CausingStep { path, label, .. } = step.clone();
-        let text = format!("without {label}");
-        let removal = remedy(scenario, &[Change::Step { path, label, edit: StepEdit::Remove }]);
+        let text = format!("without {}", step_name(&step.path));
+        let removal = remedy(scenario, &[Change::Step { path: step.path.clone(), edit: StepEdit::Remove }]);
         all.extend(removal.map(|it| Remedy { text, ..it }));
     }
     all

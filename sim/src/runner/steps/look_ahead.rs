@@ -3,12 +3,13 @@
 //! The run ends at the unmet expectation. Afterwards, copies of its world and its runner go on without further steps, so
 //! neither the digest nor the verdict can change.
 
-use scenario::{Duration, Expect};
+use scenario::{Duration, Expect, ExpectField, Matcher};
 use wire::sans_io::Nanos;
 use world::{Runtime, World};
 
+use super::evaluate::{self, View};
 use super::expectation::ExpectationPoller;
-use crate::runner::environment::Environment;
+use crate::runner::environment::{ClusterProbe, Environment};
 use crate::runner::{RunFailure, ScenarioRunner};
 
 /// The virtual time for which the copy goes on. Kafka's default sessions and its limit on a follower's lag are shorter.
@@ -41,7 +42,11 @@ enum Later {
 impl ScenarioRunner {
     /// Notes that the failure which was just [explained](Self::explain_failure) is an expectation without `within`.
     pub(super) fn on_missing_within<E: Environment>(&mut self, env: &mut E, expect: &Expect) {
-        self.set_advice(advice(&Later::Unknown, E::EXPECTATION_GRACE));
+        // An experiment repeats a step whose advice belongs to the original run.
+        if self.replay.experiment.is_some() || is_past_a_bound(expect, &env.probe().view(self)) {
+            return;
+        }
+        self.set_advice(&Later::Unknown, E::EXPECTATION_GRACE);
 
         // A program, and so a node of Apache Kafka, cannot be copied.
         let has_programs = self.scenario.programs().next().is_some();
@@ -63,13 +68,30 @@ impl ScenarioRunner {
             go_on(&mut runner, simulation, &expect)
         });
         let later = result.ok().and_then(|(_, later)| later.ok());
-        self.set_advice(advice(&later.unwrap_or(Later::Unknown), None));
+        self.set_advice(&later.unwrap_or(Later::Unknown), None);
     }
 
-    fn set_advice(&mut self, advice: Option<String>) {
+    fn set_advice(&mut self, later: &Later, grace: Option<Duration>) {
         let (_, unsettled) = self.explained.as_mut().expect("an unmet expectation is explained first");
-        unsettled.advice = advice;
+        unsettled.advice = advice(later, grace);
+        unsettled.would_have_held = matches!(later, Later::HoldsAfter(_));
     }
+}
+
+/// Returns true if a figure that only grows is above its bound, so that no wait can help.
+fn is_past_a_bound(expect: &Expect, view: &dyn View) -> bool {
+    use ExpectField::{Duplicated, Failed, Indefinite, LongestOutage, Lost, Missed, Reprocessed};
+
+    expect.fields.iter().any(|(field, matcher)| {
+        let only_grows =
+            matches!(field, Duplicated | Failed | Indefinite | LongestOutage | Lost | Missed | Reprocessed);
+        let (Matcher::Number(bound) | Matcher::Between(_, Some(bound))) = matcher else { return false };
+
+        // These figures are whole numbers. One that is still unknown is neither within its bound nor above it.
+        let above = Matcher::Between(Some(bound.floor() + 1.0), None);
+        only_grows
+            && evaluate::holds(&Expect { fields: vec![(*field, above)], ..expect.clone() }, view).is_ok()
+    })
 }
 
 /// Waits for an expectation as its step would with `within`.
