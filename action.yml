@@ -16,8 +16,7 @@ inputs:
     default: ""
   budget:
     description: >-
-      Time for starting runs (30s, 10m, 2h; default 5m). The sweep gets it once for each line of `scenario`.
-      The step fails if seeds remain.
+      Time limit for starting runs of each line of `scenario` (30s, 10m, 2h; default 5m). The step fails if seeds remain.
       A command without seeds has no default: with a budget, it is searched until the time is used.
     default: ""
   fail-on-loss:

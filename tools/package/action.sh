@@ -4,7 +4,7 @@
 #   tools/package/action.sh prepare    print the binary's path and its cache key
 #   tools/package/action.sh download   install the binary of the release ACTION_REF of ACTION_REPOSITORY, if there is one
 #   tools/package/action.sh install    install the binary from WHEEL, or build it from this checkout
-#   tools/package/action.sh sweep      sweep all of SCENARIO, or test COMMAND or highwater.args
+#   tools/package/action.sh sweep      sweep each line of SCENARIO, or test COMMAND or highwater.args; the first failure gives the exit code
 set -euo pipefail
 here=$(cd "$(dirname "$0")/../.." && pwd)
 # shellcheck source=tools/package/platform.sh
@@ -75,7 +75,7 @@ install() {
 split_words() { xargs -n 1 printf '%s\n' <<<"$1"; }
 
 sweep() {
-  local word words scenario code=0 reports args=() scenarios=() command=()
+  local word words scenario code=0 this count=0 reports pages names="/" args=() scenarios=() command=()
   words=$(split_words "${ARGS:-}") || fail "a quotation mark in args is not closed"
   [ -z "$words" ] || while IFS= read -r word; do args+=("$word"); done <<<"$words"
   # shellcheck disable=SC2153 # COMMAND is an input.
@@ -102,29 +102,41 @@ sweep() {
     [ -z "${SEEDS:-}" ] || args+=(--seeds "$SEEDS")
     # Without seeds, the default budget would not limit the test but prolong it.
     [ -z "${BUDGET:-}${SEEDS:-}" ] || args+=(--budget "${BUDGET:-5m}")
-    "$program" test --github --sarif "$reports/sarif" --junit "$reports/junit" \
+    "$program" test --github --sarif "$reports/1.sarif" --junit "$reports/1.xml" \
       --jsonl "$reports/runs" "${args[@]}" -- ${command[@]+"${command[@]}"} || code=$?
     keep_saved_runs "$reports/runs"
-  else
-    # Before bash 4.4, an empty array counts as unset.
-    "$program" sweep --seeds "${SEEDS:-1..200}" --budget "$(multiply "${BUDGET:-5m}" ${#scenarios[@]})" --github \
-      --sarif "$reports/sarif" --junit "$reports/junit" --html "$PAGES" ${args[@]+"${args[@]}"} -- "${scenarios[@]}" || code=$?
   fi
+  # Before bash 4.4, an empty array counts as unset.
+  for scenario in ${scenarios[@]+"${scenarios[@]}"}; do
+    count=$((count + 1))
+    echo "== $scenario"
+    this=0
+    # Keep the pages of equally named scenarios from different folders apart.
+    # shellcheck disable=SC2153 # PAGES is an input.
+    pages=$PAGES
+    [[ "$names" != *"/$(basename "$scenario")/"* ]] || pages=$PAGES/$count
+    # The scenarios in a folder can have any name.
+    [ ${#scenarios[@]} = 1 ] || [ ! -d "$scenario" ] || pages=$PAGES/$count
+    names+="$(basename "$scenario")/"
+    "$program" sweep --seeds "${SEEDS:-1..200}" --budget "${BUDGET:-5m}" --github --sarif "$reports/$count.sarif" \
+      --junit "$reports/$count.xml" --html "$pages" ${args[@]+"${args[@]}"} -- "$scenario" || this=$?
+    # The next sweep would replace this overview.
+    if [ ${#scenarios[@]} -gt 1 ] && grep -qsx -e '<!--highwater:overview-->' -- "$pages/index.html"; then
+      mv -- "$pages/index.html" "$pages/index-$(basename -- "$scenario" .json).html"
+    fi
+    # Any other failure takes precedence over an incomplete sweep (7).
+    if [ "$code" = 0 ] || { [ "$code" = 7 ] && [ "$this" != 0 ]; }; then code=$this; fi
+    [ "$this" != 130 ] || break
+  done
 
   output name "$(report_name "$JUNIT")-${GITHUB_JOB:-job}-${JOB_INDEX:-0}"
-  collect sarif "$SARIF" "$reports/sarif"
-  collect junit "$JUNIT" "$reports/junit"
+  collect sarif "$SARIF" "$reports"/*.sarif
+  collect junit "$JUNIT" "$reports"/*.xml
   rm -rf "$reports"
   # An invalid scenario leaves no page.
   find "$PAGES" -type d -empty -delete 2>/dev/null || true
   [ ! -d "$PAGES" ] || output pages "$PAGES"
   return "$code"
-}
-
-# Prints a duration such as 5m, multiplied by a number. What is no duration is left for Highwater to refuse.
-multiply() {
-  [[ $1 =~ ^([0-9.]+)([a-z]+)$ ]] || { printf '%s' "$1" && return; }
-  LC_ALL=C awk -v time="${BASH_REMATCH[1]}" -v unit="${BASH_REMATCH[2]}" -v times="$2" 'BEGIN { printf "%.10g%s", time * times, unit }'
 }
 
 # Prints a name for the artifact and the SARIF category. Different paths give different names.
@@ -146,12 +158,13 @@ keep_saved_runs() {
   done < <(sed -n 's/.*"reproduce":"highwater run \([A-Za-z0-9_-]*\)\.json .*/\1/p' "$1" 2>/dev/null)
 }
 
-# Copies a report to the requested file. After a mistake in the options, there is none.
+# Copies or merges reports into the requested file. An invalid scenario may have no report.
 collect() {
-  local kind=$1 into=$2 report=$3
-  [ -e "$report" ] || return 0
+  local kind=$1 into=$2
+  shift 2
+  [ -e "$1" ] || return 0
   mkdir -p "$(dirname "$into")"
-  cp "$report" "$into"
+  if [ $# = 1 ]; then cp "$1" "$into"; else "$here/tools/package/merge" "$into" "$@"; fi
   output "$kind" "$into"
 }
 
