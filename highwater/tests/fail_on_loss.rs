@@ -80,3 +80,20 @@ fn a_shrunk_loss_fails_without_the_option() {
         .assert(0, &["shows lost-write"]);
     project.highwater("run small.json --seed 1 -q").assert(3, &["finally.fail_on_loss"]);
 }
+
+#[test]
+fn a_variant_keeps_the_rule_unless_it_sets_it() {
+    let mut scenario = loses_ten_messages();
+    scenario["finally"] = json!({ "fail_on_loss": true });
+    scenario["variants"] = json!({
+        "own": { "finally": { "within": "30s" } },
+        "pointer": { "set": { "/finally": { "within": "30s" } } },
+        "off": { "finally": { "fail_on_loss": false } },
+        "set-off": { "set": { "/finally/fail_on_loss": false }, "finally": { "within": "30s" } },
+    });
+
+    let project = Project::with(&[("loss.json", scenario)]);
+    for (variant, code) in [("own", 3), ("pointer", 3), ("off", 0), ("set-off", 0)] {
+        project.highwater(&format!("run loss.json --variant {variant} --seed 1 -q")).assert(code, &[]);
+    }
+}

@@ -47,6 +47,7 @@ pub use format::end::{ExpectedViolation, ExpectedViolations, Finally};
 pub use format::mirror::MirrorSpec;
 pub use format::model::*;
 pub use format::names::{LAB, RESERVED, Target};
+pub use format::overrides::SettingOwner;
 pub use format::placement::MoveError;
 pub use format::program;
 pub use format::properties::{BROKER_PORT, CONTROLLER_PORT, node_config};

@@ -99,7 +99,8 @@ pub(crate) const FINALLY: Schema = Schema::Object(&Object {
             "fail_on_loss",
             Schema::Bool,
             "If true, a run that loses an acknowledged message fails, even if Kafka allows the loss or `violations` \
-             lists it. The option `--fail-on-loss` sets this key. Default: false.",
+             lists it. The option `--fail-on-loss` sets this key. A variant with its own `finally` keeps the \
+             scenario's value unless it sets this key. Default: false.",
         ),
         opt(
             "expect",

@@ -552,7 +552,7 @@ const VARIANT: Schema = Schema::Object(&Object {
     fields: &[
         opt("about", Schema::Text, "What is different, and why."),
         opt("set", Schema::Map(&Schema::Json), "Maps JSON pointers into this file to their new values."),
-        opt("finally", FINALLY, "Replaces the scenario's finally."),
+        opt("finally", FINALLY, "Replaces the scenario's finally, but inherits its `fail_on_loss`."),
     ],
 });
 

@@ -22,7 +22,7 @@ const CONFIGURED_CLIENTS: [(&str, &[ClientKind]); 4] = [
 
 /// What a setting configures, if `--set` gives only its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum SettingOwner {
+pub enum SettingOwner {
     Nodes,
     Topics,
     Clients,
@@ -31,7 +31,7 @@ pub(crate) enum SettingOwner {
 impl SettingOwner {
     /// A name that nodes share with topics or clients means the nodes. So does an unknown name, which their
     /// validation then refuses.
-    pub(crate) fn of(name: &str) -> SettingOwner {
+    pub fn of(name: &str) -> SettingOwner {
         if node_key(name).is_some() {
             SettingOwner::Nodes
         } else if topic_key(name).is_some() {
@@ -137,13 +137,23 @@ pub(crate) fn pointer_segment(key: &str) -> String {
     key.replace('~', "~0").replace('/', "~1")
 }
 
+/// Applies a variant's `set` and `finally`. A variant that replaces `finally` keeps `fail_on_loss` unless it sets that key,
+/// since a loss would otherwise pass unnoticed.
 pub(crate) fn apply_variant(root: &mut Tree, variant: &Tree) -> Result<(), Diagnostic> {
+    let loss_rule = |root: &Tree| root.field("finally")?.field("fail_on_loss").cloned();
+    let of_file = loss_rule(root);
     for change in variant.field("set").map_or(&[][..], Tree::entries) {
         set(root, &change.key, change.key_span.clone(), change.value.clone())?;
     }
-    variant
-        .field("finally")
-        .map_or(Ok(()), |finally| root.set("/finally", finally.span.clone(), finally.clone()))
+
+    let inherited = loss_rule(root).or(of_file);
+    if let Some(finally) = variant.field("finally") {
+        root.set("/finally", finally.span.clone(), finally.clone())?;
+    }
+    match (loss_rule(root), inherited) {
+        (None, Some(rule)) => set(root, "/finally/fail_on_loss", rule.span.clone(), rule),
+        _ => Ok(()),
+    }
 }
 
 /// Like [`Tree::set`], but either name of a topic's replicas replaces the other, and a missing `config` or `finally`
