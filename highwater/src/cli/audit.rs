@@ -37,7 +37,10 @@ pub struct AuditArgs {
     /// Range of seeds for every fault, inclusive
     #[arg(long, value_name = "A..B", value_parser = parse_seeds, default_value = "1..1")]
     pub seeds: Seeds,
-    #[arg(long = "set", value_name = "KEY=VALUE", help = super::changes::SET_HELP)]
+    /// Change a setting of all nodes (num.partitions=3) or of all declared topics (retention.ms=1000), or the value at
+    /// a JSON pointer into the scenario (/topics/0/partitions=3); may be repeated. As in Kafka, the settings of a topic
+    /// win over those of nodes. An audit uses its own clients, whose settings cannot be changed
+    #[arg(long = "set", value_name = "KEY=VALUE")]
     pub overrides: Vec<String>,
     /// Leave out a fault whose risk you accept, such as kill-rack-a, or transactions or auto-created-topics if you
     /// use none; may be repeated

@@ -25,7 +25,7 @@ pub struct Changes {
     pub programs: Permission,
 }
 
-/// The help of `--set`, in every command that simulates a scenario.
+/// The help of `--set`, in every command that runs the clients of a scenario.
 pub const SET_HELP: &str = "Change a setting of all nodes (num.partitions=3), of all declared topics (retention.ms=1000) or \
     of all clients (acks=all), or the value at a JSON pointer into the scenario (/topics/0/partitions=3); may be repeated. \
     As in Kafka, the settings of a topic win over those of nodes";

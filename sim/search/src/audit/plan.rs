@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC};
-use scenario::{ClientKind, Duration, LoadError, Scenario, ScenarioFile, Topic};
+use scenario::{ClientKind, Duration, LoadError, Scenario, ScenarioFile, SettingOwner, Topic};
 use serde_json::{Value, json};
 
 use crate::audit::faults::{Fault, wait_for};
@@ -25,6 +25,10 @@ pub enum AuditError {
         "error: {0}: an audit takes one cluster, and this scenario has \"clusters\"\n  = help: copy each into a file of its own"
     )]
     SeveralClusters(String),
+    #[error(
+        "error: --set {0}: this is a setting of clients, and an audit uses its own clients\n  = help: set it with `highwater run` or `highwater sweep`, which run the scenario's clients"
+    )]
+    ClientSetting(String),
     #[error(transparent)]
     Invalid(#[from] LoadError),
 }
@@ -54,6 +58,11 @@ impl Audit {
         probes: Vec<Probe>,
         max_outage: Duration,
     ) -> Result<Audit, AuditError> {
+        let mut names = overrides.iter().filter_map(|change| Some(change.split_once('=')?.0.trim()));
+        if let Some(name) = names.find(|name| SettingOwner::of(name) == SettingOwner::Clients) {
+            return Err(AuditError::ClientSetting(name.to_owned()));
+        }
+
         let mut scenario = file.with_overrides(None, overrides)?;
         if scenario.has_named_clusters() {
             return Err(AuditError::SeveralClusters(file.path.display().to_string()));
