@@ -165,6 +165,7 @@ fn no_output_has_a_command_for_the_runner_from_a_scenario() {
         "run a.json --seed 1 --github --json",
         "run a.json --seed 1 --junit /dev/stdout --sarif /dev/stderr",
         "sweep a.json --seeds 1..1 --github --jsonl -",
+        "sweep a.json --seeds 1..1 --jsonl /dev/stdout",
         "run invalid.json --github",
         "run a.json --seed ##[error]b",
         "shell sheet.md --seed 1",

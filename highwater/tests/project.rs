@@ -28,6 +28,10 @@ impl Project {
         std::fs::write(path, text).unwrap();
     }
 
+    pub fn link(&self, name: &str, target: &str) {
+        std::os::unix::fs::symlink(target, self.0.path().join(name)).unwrap();
+    }
+
     pub fn read(&self, name: &str) -> String {
         std::fs::read_to_string(self.0.path().join(name)).unwrap()
     }

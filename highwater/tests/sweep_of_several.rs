@@ -27,6 +27,7 @@ fn each_scenario_has_the_runs_of_its_own_sweep() {
     sweep.assert(1, &["all/package.json is not a scenario"]);
     let document = sweep.json();
     assert_eq!(document["scenarios"], json!(FILES));
+    assert_eq!(document["skipped"], json!(["all/package.json"]));
 
     for file in FILES {
         let mut runs = document["runs"].as_array().unwrap().clone();
@@ -46,14 +47,19 @@ fn there_is_one_verdict_and_each_report_names_the_failed_files() {
         1,
         &["all/a.json: 12 runs failed", "all/deep/a.json: 12 runs failed", "::error file=all/deep/a.json,"],
     );
-    sweep.assert(1, &["FAIL 24 of 60 runs failed in 2 of 4 scenarios, seeds 1..12"]);
+    sweep.assert(1, &["FAIL 24 of 60 runs failed in 2 of 4 scenarios, seeds 1..12, 1 path skipped"]);
+    sweep.assert(1, &["::warning file=all/package.json,"]);
 
     let junit = project.read("j.xml");
     assert!(
-        junit.contains("<testsuites name=\"highwater\" tests=\"5\" skipped=\"0\" failures=\"2\""),
+        junit.contains("<testsuites name=\"highwater\" tests=\"6\" skipped=\"0\" failures=\"2\""),
         "{junit}"
     );
-    assert_eq!(junit.matches("<testsuite ").count(), FILES.len());
+    assert_eq!(
+        junit.matches("<testsuite ").count(),
+        FILES.len() + 1,
+        "one has the warning about package.json"
+    );
     let sarif = project.read_json("s");
     for file in ["all/a.json", "all/deep/a.json"] {
         assert!(junit.contains(&format!("highwater run {file} --seed 10")), "{junit}");
@@ -89,6 +95,11 @@ fn merged_shards_are_the_whole_sweep() {
     for key in ["done", "digest", "verdicts", "cases"] {
         assert_eq!(merged[key], whole[key], "{key}");
     }
+    let respelled = sweep.replace("all", "./all");
+    assert_eq!(
+        project.highwater(&format!("{respelled} --json --merge two one")).json()["done"],
+        whole["done"]
+    );
     project.highwater(&format!("{sweep} --merge one")).assert(2, &["the first is seed 2 of all/a.json"]);
 }
 
@@ -116,4 +127,35 @@ fn nothing_runs_unless_everything_can() {
     sweep.assert(2, &["all/cut.json", "all/typo.json"]);
     assert_eq!(sweep.stdout, "");
     assert_eq!(project.read("j.xml").matches("type=\"invalid\"").count(), 2);
+}
+
+#[test]
+fn a_broken_scenario_is_not_taken_for_another_kind_of_file() {
+    let project = project();
+    project.write("all/conflict.json", &format!("<<<<<<< HEAD\n{}\n=======\n", expects_leader(1)));
+    project.write("all/capitals.json", r#"{ "Cluster": { "brokers": 3 }, "Steps": [] }"#);
+    project.highwater("sweep all --junit j.xml").assert(2, &["all/conflict.json", "all/capitals.json"]);
+    assert_eq!(project.read("j.xml").matches("type=\"invalid\"").count(), 2);
+    project.highwater("run all/conflict.json").assert(2, &["not JSON"]);
+}
+
+#[test]
+fn a_link_to_a_folder_is_reported_as_skipped() {
+    let project = Project::with(&[("own/a.json", expects_leader(1)), ("shared/b.json", expects_leader(2))]);
+    project.link("own/shared", "../shared");
+    let sweep = project.highwater("sweep own --seeds 1..1 -q --github");
+    sweep.assert(0, &["in 1 scenario, seeds 1..1, 1 path skipped", "::warning file=own/shared,"]);
+
+    // What is named is swept, so nothing is left to report.
+    let named = project.highwater("sweep own own/shared --seeds 1..1 -q");
+    assert!(named.code == 1 && !named.text().contains("skipped"), "{named:?}");
+}
+
+#[test]
+fn a_scenario_without_runs_is_not_counted_as_passed() {
+    let project = project();
+    project.highwater("sweep all/b.json loss.json --seeds 1..1 --jsonl lines");
+    project.write("first", project.read("lines").lines().next().unwrap());
+    let merged = project.highwater("sweep all/b.json loss.json --seeds 1..1 -q --merge first");
+    merged.assert(2, &["1 run passed in 1 of 2 scenarios"]);
 }

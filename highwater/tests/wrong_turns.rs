@@ -87,3 +87,19 @@ fn set_acks_reaches_the_producer() {
     let report = project.highwater("run a.json --seed 1 --json --set acks=all").json();
     assert_eq!((&report["ledger"]["acknowledged"], &report["ledger"]["lost"]), (&json!(10), &json!(0)));
 }
+
+#[test]
+fn a_mistake_in_the_options_of_replay_leads_to_run() {
+    let project = Project::with(&[("a.json", expects_leader(1))]);
+    let conflict = project.highwater("replay a.json --seed 1 --verbose --quiet");
+    conflict.assert(2, &["'--verbose' cannot be used with '--quiet'"]);
+    project.highwater("replay /dev/stdin --seed 1").assert(2, &["use `highwater run`"]);
+}
+
+#[test]
+fn an_audit_refuses_a_setting_of_clients() {
+    let project = Project::with(&[("a.json", loses_ten_messages())]);
+    project
+        .highwater("audit a.json --set acks=0")
+        .assert(2, &["--set acks", "an audit uses its own clients"]);
+}

@@ -10,6 +10,8 @@ pub const RETRIABLE_CRASH_WARNING: &str = "crash-under-retriable-faults";
 /// The rules of an audit's findings, and of the differences between its cluster and the real one.
 pub const AUDIT_FINDING: &str = "audit";
 pub const DIFFERENCE_WARNING: &str = "difference";
+/// The warning about something in a folder that a sweep has left out.
+pub const SKIPPED_WARNING: &str = "skipped";
 
 /// A scenario as a test suite.
 #[derive(Clone, Debug, PartialEq)]

@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 
 use crate::Verdict;
 use crate::ci::{
-    AUDIT_FINDING, CRASH_WARNING, DIFFERENCE_WARNING, Failure, Outcome, RETRIABLE_CRASH_WARNING, Suite,
+    AUDIT_FINDING, CRASH_WARNING, DIFFERENCE_WARNING, Failure, Outcome, RETRIABLE_CRASH_WARNING,
+    SKIPPED_WARNING, Suite,
 };
 use crate::plain::sanitize;
 
@@ -51,6 +52,10 @@ fn rule(id: &str, outcome: &Outcome) -> Value {
         (Outcome::Warned(_), _) if id == DIFFERENCE_WARNING => (
             "The audited cluster differs from the real one".to_owned(),
             "The verdict holds only if this makes no difference. Import the cluster, and correct the scenario.",
+        ),
+        (Outcome::Warned(_), _) if id == SKIPPED_WARNING => (
+            "A sweep has skipped something in a folder".to_owned(),
+            "The verdict does not cover it. If it should, name it in the command.",
         ),
         (Outcome::Warned(_), _) => (
             format!("A program has the risky habit {id}"),

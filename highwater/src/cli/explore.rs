@@ -279,7 +279,8 @@ impl Outputs {
             super::write::scenario(&path, &run.text).map_err(|e| cannot_write(&path, &e))?;
         }
         let Some((path, lines)) = &mut self.lines else { return Ok(()) };
-        let line = json::to_line(&json::ExploreRun::new(run));
+        let line =
+            reports::plain::escape_workflow_commands_in_json(&json::to_line(&json::ExploreRun::new(run)));
         writeln!(lines, "{line}").and_then(|()| lines.flush()).map_err(|e| cannot_write(path, &e))
     }
 }

@@ -12,6 +12,8 @@ const GZIP: &[u8] = b"\x1f\x8b";
 const PCAPNG: &[u8] = b"\x0a\x0d\x0d\x0a";
 /// The number of hexadecimal digits with which each line of a record begins.
 const CHECKSUM_DIGITS: usize = 8;
+/// A file with one of these keys is meant to be a scenario, also if the key has capitals by mistake.
+const SCENARIO_KEYS: [&str; 5] = ["cluster", "clusters", "steps", "clients", "topics"];
 
 /// What a file is meant to be. It may be invalid as such.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,7 +64,7 @@ impl FileKind {
             }
             Some("film") => FileKind::Film,
             Some("of" | "variant") if first_line.contains("\"verdict\"") => FileKind::SweepLines,
-            _ if text.starts_with('<') => FileKind::Output,
+            _ if is_markup(text) => FileKind::Output,
             _ if text.starts_with(';') || text.trim_start_matches(['[', '\n']).starts_with("{:") => {
                 FileKind::History
             }
@@ -71,8 +73,7 @@ impl FileKind {
     }
 
     fn of_json(text: &str) -> FileKind {
-        let is_scenario_key =
-            |key: &str| ["cluster", "clusters", "steps", "clients", "topics"].contains(&key);
+        let is_scenario_key = |key: &str| SCENARIO_KEYS.iter().any(|known| known.eq_ignore_ascii_case(key));
         let Ok(root) = tree::parse(text) else {
             // A scenario with a syntax error still has its keys.
             let has_key = text.trim_start().starts_with(['{', '/']) && text.split('"').any(is_scenario_key);
@@ -113,6 +114,12 @@ impl FileKind {
         };
         Some(format!("error: {}: found {kind}, expected {expected}\n  = help: {help}", path.display()))
     }
+}
+
+/// True if the text begins like XML or HTML. The marker of a merge conflict, `<<<<<<<`, does not.
+fn is_markup(text: &str) -> bool {
+    let begins_tag = |next: char| next.is_ascii_alphabetic() || matches!(next, '?' | '!');
+    text.strip_prefix('<').is_some_and(|rest| rest.starts_with(begins_tag))
 }
 
 fn has_checksum(line: &str) -> bool {

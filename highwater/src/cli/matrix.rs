@@ -117,6 +117,7 @@ fn plan(args: &MatrixArgs) -> Result<(Plan, Vec<Cell>, String), String> {
         cases,
         shard: (1, 1),
         fingerprint: file.fingerprint(&[]),
+        skipped: Vec::new(),
     };
     Ok((plan, cells, producer))
 }

@@ -83,7 +83,7 @@ struct Cli {
 #[derive(Subcommand, Debug)]
 enum Command {
     /// Run a scenario once and show what happened
-    Run(run::RunArgs),
+    Run(Box<run::RunArgs>),
     /// Test your own Kafka program under faults, without a scenario file
     ///
     /// Starts three brokers and topics with three replicas. A run without faults shows which results each input
@@ -199,8 +199,8 @@ pub fn command() -> clap::Command {
 
 /// Formatting the help of all commands costs half as much as a short run, so only an error or `--help` pays for it.
 fn parse(arguments: &[OsString]) -> Result<Cli, clap::Error> {
-    if let Some(args) = parse_run(arguments) {
-        return Ok(Cli { command: Some(Command::Run(args)) });
+    if let Some(args) = parse_as_run("run", arguments) {
+        return Ok(Cli { command: Some(Command::Run(Box::new(args))) });
     }
     Cli::try_parse_from(arguments).or_else(|_| {
         let matches = command().try_get_matches_from(arguments)?;
@@ -208,23 +208,41 @@ fn parse(arguments: &[OsString]) -> Result<Cli, clap::Error> {
     })
 }
 
-/// Returns the options of a valid `run`. Defining those of all other commands costs a tenth of a short run.
-///
-/// To replay a scenario is to run it, so `replay` with a scenario is a `run` too.
-fn parse_run(arguments: &[OsString]) -> Option<run::RunArgs> {
+/// Returns the options of the command `name`, if they are valid for `run`. Defining those of all other commands costs a
+/// tenth of a short run.
+fn parse_as_run(name: &str, arguments: &[OsString]) -> Option<run::RunArgs> {
     let words = arguments.get(1..)?;
-    let name = words.first().filter(|name| *name == "run" || *name == "replay")?;
+    words.first().filter(|first| *first == name)?;
     let command = <run::RunArgs as clap::Args>::augment_args(clap::Command::new("run"));
-    let args = run::RunArgs::from_arg_matches(&command.try_get_matches_from(words).ok()?).ok()?;
+    run::RunArgs::from_arg_matches(&command.try_get_matches_from(words).ok()?).ok()
+}
 
-    if name == "replay" {
-        if FileKind::of_path(&args.scenario) != FileKind::Scenario {
-            return None;
-        }
-        let scenario = args.scenario.display();
-        out::eprintln(&format!("note: {scenario} is a scenario and no record, so this is `highwater run`"));
+/// Returns the scenario that `replay` was given in place of a record. To replay a scenario is to run it.
+fn replayed_scenario(arguments: &[OsString]) -> Option<PathBuf> {
+    arguments.get(1).filter(|name| *name == "replay")?;
+    let path = parse_as_run("replay", arguments).map(|args| args.scenario).or_else(|| {
+        // The options have a mistake, and the first input decides which command reports it.
+        let is_input =
+            |path: &PathBuf| matches!(FileKind::of_path(path), FileKind::Scenario | FileKind::Record);
+        arguments[2..].iter().map(PathBuf::from).find(is_input)
+    });
+    path.filter(|path| FileKind::of_path(path) == FileKind::Scenario)
+}
+
+/// Returns the message for arguments that cannot be parsed.
+fn describe(error: &clap::Error, arguments: &[OsString]) -> String {
+    let is_unknown = error.kind() == clap::error::ErrorKind::InvalidSubcommand;
+    let guess = is_unknown.then(|| guesses::error(&Cli::command(), &arguments[1..])).flatten();
+    let message = guess.unwrap_or_else(|| error.render().ansi().to_string());
+
+    // A scenario in a pipe is not recognised, since it can be read only once.
+    match parse_as_run("replay", arguments) {
+        Some(_) => format!(
+            "{}\n  = help: a record has its own seed and options; to run a scenario with these, use `highwater run`",
+            message.trim_end()
+        ),
+        None => message,
     }
-    Some(args)
 }
 
 /// Runs the command line of this process.
@@ -246,12 +264,15 @@ pub fn main() -> ExitCode {
             Err(error) => return ExitCode::from(out::finish(usage_error(&error.to_string()))),
         }
     }
+    if let Some(scenario) = replayed_scenario(&arguments) {
+        let scenario = scenario.display();
+        out::eprintln(&format!("note: {scenario} is a scenario and no record, so this is `highwater run`"));
+        arguments[1] = "run".into();
+    }
     let cli = match parse(&arguments) {
         Ok(cli) => cli,
-        Err(e) if e.use_stderr() => {
-            let is_unknown = e.kind() == clap::error::ErrorKind::InvalidSubcommand;
-            let guess = is_unknown.then(|| guesses::error(&Cli::command(), &arguments[1..])).flatten();
-            return ExitCode::from(usage_error(&guess.unwrap_or_else(|| e.render().ansi().to_string())));
+        Err(error) if error.use_stderr() => {
+            return ExitCode::from(usage_error(&describe(&error, &arguments)));
         }
         Err(help) => {
             out::styled(&help.render().ansi().to_string());

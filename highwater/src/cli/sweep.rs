@@ -9,12 +9,13 @@ use clap::Args;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use reports::Verdict;
 use reports::ci::{Suite, invalid_scenario_suite};
+use reports::plain::escape_workflow_commands_in_json;
 use serde_json::{Value, json};
 
 use super::changes::Changes;
 use super::ci::CiArgs;
 use super::pages::{self, Page};
-use super::sweep_inputs::{self, Refusals};
+use super::sweep_inputs::{self, Inputs, Refusals};
 use super::verbosity::VerbosityArgs;
 use super::{INTERRUPTED, UNFINISHED, files, out, overview};
 use crate::{Error, ErrorKind};
@@ -117,11 +118,11 @@ pub fn parse_budget(text: &str) -> Result<f64, String> {
 
 /// Runs all seeds of all cases, or merges the results of shards. On ^C, reports the results so far.
 pub fn sweep(args: &SweepArgs) -> u8 {
-    let paths = sweep_inputs::paths(&args.scenarios);
-    let scenarios = paths.as_ref().unwrap_or(&args.scenarios);
+    let inputs = sweep_inputs::find(&args.scenarios);
+    let scenarios = inputs.as_ref().map_or(&args.scenarios, |inputs| &inputs.paths);
     let reads: Vec<&Path> = scenarios.iter().chain(&args.merge).map(PathBuf::as_path).collect();
 
-    let prepared = paths.clone().and_then(|paths| prepare(args, &paths, &reads));
+    let prepared = inputs.as_ref().map_err(Refusals::clone).and_then(|inputs| prepare(args, inputs, &reads));
     let (files, plan) = match prepared {
         Ok(prepared) => prepared,
         Err(refusals) => return args.ci.report_all_invalid(&reads, &refusals, json_on_stdout(args)),
@@ -131,15 +132,15 @@ pub fn sweep(args: &SweepArgs) -> u8 {
     code.unwrap_or_else(|error| super::usage_error(&error))
 }
 
-/// Loads the scenarios at `paths`, and checks that the outputs can be written without harm to the files in `reads`.
+/// Loads the scenarios, and checks that the outputs can be written without harm to the files in `reads`.
 fn prepare(
     args: &SweepArgs,
-    paths: &[PathBuf],
+    inputs: &Inputs,
     reads: &[&Path],
 ) -> Result<(Vec<ScenarioFile>, Plan), Refusals> {
-    let refuse = |error: String| vec![(paths[0].clone(), Error::new(ErrorKind::Invalid, error))];
+    let refuse = |error: String| vec![(inputs.paths[0].clone(), Error::new(ErrorKind::Invalid, error))];
     args.html.as_ref().map_or(Ok(()), |dir| pages::prepare(dir)).map_err(refuse)?;
-    let loaded = sweep_inputs::load(args, paths)?;
+    let loaded = sweep_inputs::load(args, inputs)?;
 
     let jsonl = args.jsonl.as_ref();
     let writes =
@@ -341,6 +342,10 @@ fn head(plan: &Plan, info: &SweepInfo) -> serde_json::Map<String, Value> {
     if !members.is_empty() {
         head.insert("scenarios".to_owned(), members.iter().map(|member| member.name.as_str()).collect());
     }
+    if !plan.skipped.is_empty() {
+        let paths = plan.skipped.iter().map(|skipped| skipped.path.display().to_string());
+        head.insert("skipped".to_owned(), paths.collect());
+    }
     head
 }
 
@@ -397,7 +402,8 @@ impl RunWriter {
         if let Some((path, file)) = &mut self.file {
             // Flush each line, so that readers see it immediately and a killed process leaves only complete
             // lines.
-            let written = writeln!(file, "{value}").and_then(|()| file.flush());
+            let line = escape_workflow_commands_in_json(&value.to_string());
+            let written = writeln!(file, "{line}").and_then(|()| file.flush());
             written.map_err(|e| cannot_write(path, &e))?;
         }
         if self.document {

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use scenario::ScenarioFile;
 use scenario::text::shell_quote;
-use search::sweep::plan::{self, Case, Member, Plan};
+use search::sweep::plan::{self, Case, Member, Plan, Skipped};
 use sim::runner::RunError;
 
 use super::file_kind::FileKind;
@@ -19,10 +19,18 @@ use crate::{Error, ErrorKind};
 /// The errors of a sweep that cannot start, each with the file or folder that has it.
 pub type Refusals = Vec<(PathBuf, Error)>;
 
-/// Returns the files and built-in names among `named`, with each folder replaced by its scenarios. A file that is named
-/// twice counts once.
-pub fn paths(named: &[PathBuf]) -> Result<Vec<PathBuf>, Refusals> {
+/// What the arguments of a sweep stand for.
+pub struct Inputs {
+    /// Files and built-in names.
+    pub paths: Vec<PathBuf>,
+    skipped: Vec<Skipped>,
+}
+
+/// Replaces each folder among `named` by its scenarios, and warns of what is skipped. A file that is named twice counts
+/// once.
+pub fn find(named: &[PathBuf]) -> Result<Inputs, Refusals> {
     let mut paths = Vec::new();
+    let mut skipped = Vec::new();
     for path in named {
         if !path.is_dir() {
             paths.push(path.clone());
@@ -33,22 +41,34 @@ pub fn paths(named: &[PathBuf]) -> Result<Vec<PathBuf>, Refusals> {
             let message = format!("error: {}: {problem}\n  = help: {help}", path.display());
             vec![(path.clone(), Error::new(ErrorKind::Unreadable, message))]
         };
-        let found =
-            scenarios_in(path).map_err(|error| refuse(error.to_string(), "name the files instead"))?;
+        let found = scenarios_in(path, &mut skipped)
+            .map_err(|error| refuse(error.to_string(), "name the files instead"))?;
         if found.is_empty() {
+            warn_of_skipped(&skipped);
             let help = "a sweep takes the files that end in .json, also from the folders inside it";
             return Err(refuse("this folder has no scenario".to_owned(), help));
         }
         paths.extend(found);
     }
 
+    let identity = |path: &PathBuf| path.canonicalize().unwrap_or_else(|_| path.clone());
     let mut seen = BTreeSet::new();
-    paths.retain(|path| seen.insert(path.canonicalize().unwrap_or_else(|_| path.clone())));
-    Ok(paths)
+    paths.retain(|path| seen.insert(identity(path)));
+
+    // What one folder skips may be named by another argument.
+    seen.extend(named.iter().map(identity));
+    skipped.retain(|skipped| seen.insert(identity(&skipped.path)));
+    warn_of_skipped(&skipped);
+    Ok(Inputs { paths, skipped })
 }
 
-/// Returns the scenarios in a folder and below it, in the order of their paths.
-fn scenarios_in(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
+fn warn_of_skipped(skipped: &[Skipped]) {
+    skipped.iter().for_each(|skipped| out::eprintln(&format!("warning: {}", skipped.warning())));
+}
+
+/// Returns the scenarios in a folder and below it, in the order of their paths. Adds to `skipped` what might
+/// be taken for one.
+fn scenarios_in(folder: &Path, skipped: &mut Vec<Skipped>) -> std::io::Result<Vec<PathBuf>> {
     let mut entries = std::fs::read_dir(folder)?.collect::<Result<Vec<_>, _>>()?;
     entries.retain(|entry| !entry.file_name().as_encoded_bytes().starts_with(b"."));
     entries.sort_by_key(std::fs::DirEntry::file_name);
@@ -56,14 +76,16 @@ fn scenarios_in(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     for entry in entries {
         let path = entry.path();
-        // A link to a folder is not followed, since it may lead in a circle.
         if entry.file_type()?.is_dir() {
-            found.extend(scenarios_in(&path)?);
+            found.extend(scenarios_in(&path, skipped)?);
+        } else if path.is_dir() {
+            // A link is not followed, since it may lead in a circle.
+            skipped.push(Skipped { path, reason: "is a link to a folder" });
         } else if path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json")) {
             match FileKind::of_path(&path) {
                 // What cannot be read may be a broken scenario, which must not pass unnoticed.
                 FileKind::Scenario | FileKind::Unknown => found.push(path),
-                _ => out::eprintln(&format!("warning: {} is not a scenario, and is skipped", path.display())),
+                _ => skipped.push(Skipped { path, reason: "is not a scenario" }),
             }
         }
     }
@@ -71,13 +93,13 @@ fn scenarios_in(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
 }
 
 /// Loads the scenarios and plans their runs. The files are in the order of the plan's members.
-pub fn load(args: &SweepArgs, paths: &[PathBuf]) -> Result<(Vec<ScenarioFile>, Plan), Refusals> {
+pub fn load(args: &SweepArgs, inputs: &Inputs) -> Result<(Vec<ScenarioFile>, Plan), Refusals> {
     // The output for a folder keeps its form when only one scenario is left in it.
     let is_single = matches!(&args.scenarios[..], [only] if !only.is_dir());
     let mut files = Vec::new();
     let mut cases = Vec::new();
     let mut refusals = Refusals::new();
-    for path in paths {
+    for path in &inputs.paths {
         let loaded = load_file(path).map(|file| args.changes.programs.grant(file)).and_then(|file| {
             let own =
                 if is_single { cases_of(args, &file) } else { member_cases(args, &file, path, files.len()) };
@@ -103,6 +125,7 @@ pub fn load(args: &SweepArgs, paths: &[PathBuf]) -> Result<(Vec<ScenarioFile>, P
         cases,
         shard: args.shard.unwrap_or((1, 1)),
         fingerprint: if is_single { fingerprint(args, &files[0]) } else { String::new() },
+        skipped: inputs.skipped.clone(),
     };
     Ok((files, plan))
 }

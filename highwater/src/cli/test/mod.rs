@@ -141,7 +141,14 @@ impl<'a> Test<'a> {
             .chain(setup.exclusions.iter().map(ToString::to_string))
             .collect();
         let (shard, fingerprint) = (args.shard.unwrap_or((1, 1)), file.fingerprint(&kinds));
-        let plan = Plan { scenario: setup.name.clone(), seeds, cases: vec![case], shard, fingerprint };
+        let plan = Plan {
+            scenario: setup.name.clone(),
+            seeds,
+            cases: vec![case],
+            shard,
+            fingerprint,
+            skipped: Vec::new(),
+        };
         Ok(Test {
             args,
             setup,

@@ -26,6 +26,22 @@ pub struct Plan {
     pub shard: (u64, u64),
     /// A hash that identifies the scenario together with its overrides. Of several, each [`Member`] has its own.
     pub fingerprint: String,
+    /// What the named folders contain, and the verdict does not cover.
+    pub skipped: Vec<Skipped>,
+}
+
+/// A file or link in a folder that a sweep leaves out.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Skipped {
+    pub path: std::path::PathBuf,
+    /// Completes a sentence that begins with the path, such as `is not a scenario`.
+    pub reason: &'static str,
+}
+
+impl Skipped {
+    pub fn warning(&self) -> String {
+        format!("{} {}, and is skipped", self.path.display(), self.reason)
+    }
 }
 
 /// One of the scenarios of a sweep of several.
@@ -309,8 +325,14 @@ mod tests {
             cases(&variants(&file, None), &[], &[parse_axis("/limit=1h,2h").unwrap()], "", apply).unwrap();
         assert_eq!(cases.len(), 6);
         assert_eq!(cases[3].arguments, " --variant a --set '/limit=2h'");
-        let whole =
-            Plan { scenario: "t".into(), seeds: (5, 11), cases, shard: (1, 1), fingerprint: String::new() };
+        let whole = Plan {
+            scenario: "t".into(),
+            seeds: (5, 11),
+            cases,
+            shard: (1, 1),
+            fingerprint: String::new(),
+            skipped: Vec::new(),
+        };
         assert_eq!(whole.len(), 42);
         let mut indexes = Vec::new();
         for index in 1..=9 {

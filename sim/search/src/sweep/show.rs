@@ -4,13 +4,13 @@ use std::fmt::Write;
 use std::ops::Range;
 
 use reports::Verdict;
-use reports::ci::{Case as CiCase, Failure, Outcome, Suite};
+use reports::ci::{Case as CiCase, Failure, Outcome, SKIPPED_WARNING, Suite};
 use reports::plain::{counted, thousands};
 use reports::terminal::{Verbosity, WIDTH};
 use scenario::event_names;
 
 use super::failures::FailureKind;
-use super::plan::Plan;
+use super::plan::{Plan, Skipped};
 use super::pool::StopReason;
 use super::summary::RunSummary;
 use super::totals::{MAX_FAILURES_SHOWN, SweepTotals};
@@ -144,8 +144,10 @@ pub fn result(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> String {
     if !plan.members().is_empty() {
         let scenarios = totals.by_scenario(plan);
         let all = counted(scenarios.len() as u64, "scenario");
+        let started = scenarios.iter().filter(|(_, totals)| totals.runs > 0).count();
         let _ = match scenarios.iter().filter(|(_, totals)| totals.worst() != Verdict::Pass).count() {
-            0 => write!(text, " in {all}"),
+            0 if started == scenarios.len() => write!(text, " in {all}"),
+            0 => write!(text, " in {started} of {all}"),
             failed => write!(text, " in {failed} of {all}"),
         };
     }
@@ -155,6 +157,9 @@ pub fn result(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> String {
     let _ = write!(text, ", seeds {}..{}", plan.seeds.0, plan.seeds.1);
     if let (index, shards @ 2..) = plan.shard {
         let _ = write!(text, ", shard {index}/{shards}");
+    }
+    if !plan.skipped.is_empty() {
+        let _ = write!(text, ", {} skipped", counted(plan.skipped.len() as u64, "path"));
     }
     text
 }
@@ -386,7 +391,26 @@ pub fn suites(plan: &Plan, totals: &SweepTotals, info: &SweepInfo, file: &str) -
         let seconds = info.wall_seconds * share;
         Suite { name: name.clone(), file: file.to_owned(), seconds, summary: summary_of_counts(own), cases }
     };
-    totals.by_scenario(plan).into_iter().map(of_scenario).collect()
+    let mut suites: Vec<Suite> = totals.by_scenario(plan).into_iter().map(of_scenario).collect();
+    suites.extend(plan.skipped.iter().map(skipped_suite));
+    suites
+}
+
+/// Returns a suite with nothing but the warning about a skipped path.
+fn skipped_suite(skipped: &Skipped) -> Suite {
+    let warning = Failure {
+        rule: SKIPPED_WARNING.to_owned(),
+        error: false,
+        file: None,
+        line: 1,
+        message: skipped.warning(),
+        detail: String::new(),
+        reproduce: String::new(),
+    };
+    let case =
+        CiCase { name: "skipped".to_owned(), seconds: 0.0, line: 1, outcome: Outcome::Warned(warning) };
+    let file = skipped.path.display().to_string();
+    Suite { name: file.clone(), file, seconds: 0.0, summary: None, cases: vec![case] }
 }
 
 /// Returns a test case for each variant of a scenario with its options, failed by the runs that are shown.

@@ -1,8 +1,10 @@
 //! The summary of one run of a sweep. It is written as a line of JSON, which other programs read and from
 //! which shards are merged.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::ops::Range;
+use std::path::Path;
 
 use reports::coverage::Sketch;
 use reports::scope::Counts;
@@ -224,10 +226,15 @@ impl RunSummary {
         }
 
         // Only the name tells copies of one file apart. It need not match, since a shard may have run in another folder.
-        let is_named =
-            |cases: &&Range<usize>| plan.cases[cases.start].member_name() == value["scenario"].as_str();
-        let cases = scenarios.iter().find(is_named).or(scenarios.first()).ok_or(LineError::OtherScenario)?;
-        RunSummary::from_json(&value, plan, cases.clone())
+        // So the path with the longest common ending wins, and among those the shortest.
+        let written = Path::new(value["scenario"].as_str().unwrap_or_default());
+        let distance = |cases: &Range<usize>| {
+            let own = Path::new(plan.cases[cases.start].member_name().unwrap_or_default());
+            let common = own.iter().rev().zip(written.iter().rev()).take_while(|(a, b)| a == b).count();
+            (Reverse(common), own.iter().count())
+        };
+        let cases = scenarios.into_iter().min_by_key(distance).ok_or(LineError::OtherScenario)?;
+        RunSummary::from_json(&value, plan, cases)
     }
 
     /// `cases` are those of the line's scenario.

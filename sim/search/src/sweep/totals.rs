@@ -243,6 +243,7 @@ mod tests {
             cases: cases(&variants(&file, None), &[], &[], "", apply).unwrap(),
             shard: (1, 1),
             fingerprint: "a".into(),
+            skipped: Vec::new(),
         }
     }
 
