@@ -196,7 +196,8 @@ PASS  2,024 acknowledged, 1 lost, 2 not checked, 4 expired, 2,017 present; 3
       missed; mm copied nothing; 1 of 2 faults applied
   With --fail-on-loss, or \"fail_on_loss\": true in \"finally\", such a run fails.
   2 messages were not checked, because their partition has no leader.
-  3 records of t were never read: removed before group g got there.
+  3 records of t were never processed: retention removed them before group g
+    got there.
   mm copied nothing: it failed.
   No effect, because the process was down: kill in step 2.
 ";

@@ -127,8 +127,10 @@ impl Logs {
                 let record = &mut self.records[*id];
                 if record.partition == *partition && offsets.contains(&record.offset) {
                     *fate = Fate::Expired;
-                    if leads && record.fate == Fate::Deleted {
+                    // The record is still `Present` if the last leader has restarted, and has no successor.
+                    if leads && matches!(record.fate, Fate::Deleted | Fate::Present) {
                         record.fate = Fate::Expired;
+                        record.left_at = Some(self.now);
                     }
                 }
             }

@@ -31,6 +31,7 @@ use reported::Reported;
 use truth::{Doubt, Evidence, Key, Truth};
 
 const DEFAULT_DRAWS: Range<u64> = 0..64;
+const FULL_DRAWS: u64 = 2_000;
 
 /// Each of these must be above 0 for certain in [`MIN_OCCURRENCES`] draws, or the generator has stopped reaching it.
 const MUST_OCCUR: [&str; 13] = [
@@ -168,6 +169,11 @@ impl Judgement {
             }
         }
 
+        // No draw has a mutant, so whatever it loses or repeats must have an exemption.
+        if report["verdict"] == "violation" {
+            judgement.errors.push(("verdict".to_owned(), report["reason"].to_string()));
+        }
+
         // Where the judge allows a range, the report must still choose one value.
         for group in &plan.groups {
             let in_ledger =
@@ -200,7 +206,9 @@ fn judge(number: u64) -> Judgement {
 }
 
 fn numbers() -> Range<u64> {
-    let Some(text) = std::env::var_os("COUNT_DRAWS") else { return DEFAULT_DRAWS };
+    let Some(text) = std::env::var_os("COUNT_DRAWS") else {
+        return 0..crate::sweeps::size(DEFAULT_DRAWS.end, FULL_DRAWS);
+    };
     let text = text.to_str().unwrap();
     let (first, end) = text.split_once("..").unwrap_or(("0", text));
     first.parse().unwrap()..end.parse().unwrap()

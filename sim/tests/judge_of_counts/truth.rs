@@ -32,6 +32,8 @@ pub enum Doubt {
     MirroredRecordIsGone,
     /// The mirror has been beyond this offset, in records that are gone. Its next fetch decides where it goes on.
     MirrorPosition,
+    /// The mirror ended before a copy was acknowledged, and that copy is gone.
+    UnacknowledgedCopy,
 }
 
 /// The kind of a number, such as `ledger.lost`, and whom it is about.
@@ -102,7 +104,9 @@ impl Truth {
             |it: &&Stored| it.fate != Fate::Lost && lost_at.is_some() && logs.left_at(it) > lost_at;
         let attempt = with_value.iter().copied().find(outlasts);
         let record = present.or(attempt).or(acknowledged).or(with_value.last().copied());
-        let fate = record.map_or(Fate::Lost, |record| record.fate);
+        // A transaction whose marker was lost is aborted later, and no `read_committed` consumer gets its records.
+        let is_hidden = |it: &&Stored| it.fate == Fate::Present && logs.visibility(it) == Visibility::Aborted;
+        let fate = record.filter(|it| !is_hidden(it)).map_or(Fate::Lost, |record| record.fate);
 
         let state = match fate {
             Fate::Present => "ledger.present",
@@ -116,6 +120,14 @@ impl Truth {
         let is_absent_without_offset = message.record.is_none() && fate != Fate::Present;
         let (states, doubt) = match record {
             Some(record) if is_leaderless(logs, record) => (vec![UNCHECKED, LOST], Some(Doubt::NoLeader)),
+            Some(record)
+                if fate == Fate::Lost && message.value.is_none() && has_earlier_equal(logs, record) =>
+            {
+                (vec![LOST, "ledger.present"], Some(Doubt::EqualSources))
+            }
+            Some(record) if is_hidden(&record) && evidence.plan.has_compaction => {
+                (vec![LOST, "ledger.removed.compaction"], Some(Doubt::CompactedThenGone))
+            }
             Some(record) if is_behind_open_transaction(logs, record) => {
                 (vec![state, UNCHECKED], Some(Doubt::OpenTransaction))
             }
@@ -286,6 +298,16 @@ impl Truth {
         } else if copies.iter().any(|copy| copy.fate != Fate::Lost) {
             // The target has removed the copy on purpose, so the record was not "never copied".
             add_all(&["mirror.copied", "mirror.missing"], Some(Doubt::MirroredRecordIsGone));
+            let is_confirmed = |copy: &&Stored| {
+                evidence
+                    .clients
+                    .acknowledged
+                    .iter()
+                    .any(|it| it.record.is_some_and(|id| std::ptr::eq(&logs.records[id], *copy)))
+            };
+            if !copies.iter().any(is_confirmed) {
+                add_all(uncopied, Some(Doubt::UnacknowledgedCopy));
+            }
         } else if !copies.is_empty() {
             add_all(&["mirror.copied"], Some(Doubt::MirroredRecordIsGone));
             add_all(uncopied, Some(Doubt::MirroredRecordIsGone));
@@ -304,7 +326,9 @@ impl Truth {
             if is_skipped {
                 add_all(&skipped, None);
             } else if furthest.is_none_or(|position| *position <= record.offset) {
-                add_all(&["mirror.behind"], None);
+                // The last message with `acks=0` may arrive after the mirror's figures were taken.
+                let is_last = !logs.of_topic(INPUT).any(|(_, it)| is_later(it) && it.fate == Fate::Present);
+                add_all(&["mirror.behind"], (is_last && !is_acknowledged).then_some(Doubt::NoOffset));
             } else {
                 add_all(&["mirror.behind"], Some(Doubt::MirrorPosition));
                 add_all(&skipped, Some(Doubt::MirrorPosition));
@@ -329,4 +353,12 @@ fn is_behind_open_transaction(logs: &Logs, record: &Stored) -> bool {
         logs.of_topic(&record.partition.topic).map(|(_, it)| it).filter(|it| it.offset <= record.offset);
     record.fate == Fate::Present
         && earlier.any(|it| it.partition_id() == record.partition_id() && is_open(it))
+}
+
+/// Returns whether a partition has what may be an earlier attempt to write this copy.
+fn has_earlier_equal(logs: &Logs, record: &Stored) -> bool {
+    let mut earlier = logs.records.iter().take_while(|it| !std::ptr::eq(*it, record));
+    earlier.any(|it| {
+        it.fate == Fate::Present && it.partition_id() == record.partition_id() && it.value == record.value
+    })
 }

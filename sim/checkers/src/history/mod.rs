@@ -504,6 +504,14 @@ impl History {
                 last.insert(key, partition.slots.base + i as i64);
             }
         }
+        // A record that an election has dropped since may have replaced earlier ones on a replica that had it.
+        for (offset, message) in partition.displaced.iter().filter(|(offset, _)| *offset < partition.cleaned)
+        {
+            if let Some(key) = self.key(*message) {
+                let highest = last.entry(key).or_insert(*offset);
+                *highest = (*highest).max(*offset);
+            }
+        }
         last
     }
 

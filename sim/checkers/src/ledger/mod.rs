@@ -139,9 +139,11 @@ pub(crate) struct Book {
     pub removed: Vec<Removed>,
     /// The latest records that leaders have removed, also those without an acknowledgement.
     pub removed_records: Records,
-    /// The leader's records whose batches the model has forgotten, because some replica has removed or compacted them.
+    /// The records whose batches the model has forgotten, because some replica has removed or compacted them.
     /// Markers and aborted records are left out.
     pub expiring: Records,
+    /// The records that a new leader has dropped, unless a later one has brought them back.
+    pub dropped: Records,
     /// Those that were in an open transaction when they were noted, by its producer id.
     pub undecided: SortedMap<i64, Records>,
     /// The offset below which each broker has compacted its log.

@@ -44,7 +44,7 @@ impl Partition {
     }
 
     /// Returns the offset from which the newest leader's log differs from one that ends in `epoch`.
-    pub(super) fn fork_from_leader(&self, epoch: i32) -> i64 {
+    pub(crate) fn fork_from_leader(&self, epoch: i32) -> i64 {
         self.leader_log.epochs.last().map_or(i64::MAX, |(newest, _)| self.lineage.fork(*newest, epoch))
     }
 

@@ -1,5 +1,7 @@
 //! Handles client events: writes, reads, commits and assignments.
 
+use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use client::event::PolledRecord;
@@ -25,6 +27,14 @@ pub struct ClientInfo {
     pub transactional: bool,
     /// True for `isolation.level=read_committed`.
     pub reads_committed: bool,
+}
+
+/// Records that a transactional client has polled for its open transaction.
+#[derive(Clone, Debug)]
+pub(super) struct TransactionPoll {
+    at: PartitionIndex,
+    topic_id: wire::Uuid,
+    offsets: RangeInclusive<i64>,
 }
 
 pub(super) const NOT_READ: FinalRead = FinalRead { start: 0, end: 0, complete: false };
@@ -125,6 +135,7 @@ impl Checkers {
     pub fn on_client_exit(&mut self, index: usize) {
         self.record_owners_across_deletion();
         self.transactions.ended(index, Fate::Open);
+        self.transaction_polls.remove(&index);
         self.groups.on_exit(index);
         self.positions.on_exit(index);
     }
@@ -135,17 +146,34 @@ impl Checkers {
             TransactionEnd::Aborted => Fate::Aborted,
             TransactionEnd::Indefinite => Fate::Open,
         };
+        let polls = self.transaction_polls.remove(&index).unwrap_or_default();
         if fate == Fate::Committed {
-            let is_present = |(partition, _): &&(TopicPartition, i64)| {
-                let at = self.history.find(&partition.topic, partition.partition);
-                let topic_id = at.and_then(|at| self.polled_topics.get(&(index, at)));
-                topic_id.is_none_or(|topic_id| !self.incarnations.is_deleted(*topic_id))
-            };
-            let consumed: Vec<_> = offsets.iter().filter(is_present).cloned().collect();
+            let consumed = self.consumed_in_present_topics(&polls, offsets);
             self.groups.transaction_committed(index, offsets, &consumed);
         }
         self.transactions.ended(index, fate);
         self.positions.transaction_ended(index, fate == Fate::Committed);
+    }
+
+    /// Leaves out the records that a transaction has read in a deleted topic. `offsets` has the offset after each record.
+    fn consumed_in_present_topics(
+        &self,
+        polls: &[TransactionPoll],
+        offsets: &[(TopicPartition, i64)],
+    ) -> Vec<(TopicPartition, i64)> {
+        let is_deleted = |poll: &TransactionPoll| self.incarnations.is_deleted(poll.topic_id);
+        if !polls.iter().any(is_deleted) {
+            return offsets.to_vec();
+        }
+        let is_present = |(partition, next): &&(TopicPartition, i64)| {
+            let at = self.history.find(&partition.topic, partition.partition);
+            polls
+                .iter()
+                .any(|poll| Some(poll.at) == at && !is_deleted(poll) && poll.offsets.contains(&(next - 1)))
+        };
+        // Both topics may have given it a record with the same offset.
+        let present: BTreeSet<_> = offsets.iter().filter(is_present).cloned().collect();
+        present.into_iter().collect()
     }
 
     #[inline(never)]
@@ -178,8 +206,12 @@ impl Checkers {
         let (topic, partition) = (&polled.partition.topic, polled.partition.partition);
         let at = self.history.partition(topic, partition);
         self.record_owners_across_deletion();
-        if client.transactional {
-            self.polled_topics.insert((client.index, at), polled.topic_id());
+        if client.transactional
+            && let Some((first, last)) = polled.records.first().zip(polled.records.last())
+        {
+            let poll =
+                TransactionPoll { at, topic_id: polled.topic_id(), offsets: first.offset..=last.offset };
+            self.transaction_polls.get_or_default(client.index).push(poll);
         }
         // A consumer can still have records of a deleted topic in its buffer, or get them from a broker that is behind.
         if self.incarnations.is_deleted(polled.topic_id()) {

@@ -18,8 +18,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use scenario::{ClientKind, Scenario};
+use wire::TopicPartition;
 use wire::sorted::{SortedMap, SortedSet};
-use wire::{TopicPartition, Uuid};
 use world::SimTime;
 
 use crate::evidence::Exemption;
@@ -113,8 +113,8 @@ pub struct Checkers {
     out_of_isr: OutOfIsrIntervals,
     min_isr_changes: MinIsrChanges,
     readded: ReaddedReplicas,
-    /// The topic that each transactional client has last polled under the name of a partition. Its commits are about that one.
-    polled_topics: SortedMap<(usize, PartitionIndex), Uuid>,
+    /// By the index of the client.
+    transaction_polls: SortedMap<usize, Vec<clients::TransactionPoll>>,
     /// The index of the producer that has each producer id.
     producer_ids: SortedMap<i64, u32>,
     /// The transactional ids of each group's members.
@@ -171,7 +171,7 @@ impl Checkers {
             out_of_isr: OutOfIsrIntervals::default(),
             min_isr_changes: MinIsrChanges::default(),
             readded: ReaddedReplicas::default(),
-            polled_topics: SortedMap::new(),
+            transaction_polls: SortedMap::new(),
             producer_ids: SortedMap::new(),
             transactional_ids: SortedMap::new(),
             program_writes: BTreeMap::new(),

@@ -159,8 +159,14 @@ impl Checkers {
                 let (now, at) = (nodes.world.now(), partition);
                 self.out_of_isr.on_cleaned(now, &at.topic, at.partition, id, *first_dirty);
             }
-            Event::LogTruncated { partition, to, .. } => self.on_log_replaced(id, partition, |start| start.min(*to)),
-            Event::LogOpened { partition, log_start_offset, .. } => {
+            Event::LogTruncated { partition, to, .. } => {
+                self.on_log_replaced(id, partition, |start| start.min(*to));
+                let at = self.history.find(&partition.topic, partition.partition);
+                if let Some(cleaned) = at.and_then(|at| self.ledger.book_mut(at).cleaned.get_mut(&id)) {
+                    *cleaned = (*cleaned).min(*to);
+                }
+            }
+Event::LogOpened { partition, log_start_offset, .. } => {
                 self.on_log_replaced(id, partition, |_| *log_start_offset);
             }
             Event::OffsetsCommitted { group, offsets } => {

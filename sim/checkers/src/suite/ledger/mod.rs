@@ -142,11 +142,18 @@ impl Checkers {
         if self.real_nodes.is_some() {
             return self.enter_on_real_nodes(at, entry, ack.receipt.broker);
         }
-        if !self.replicas.any_drop && self.deletions.is_empty() {
+        let may_be_removed = book.removal.is_some_and(|(start, _)| ack.base_offset < start);
+        if !self.replicas.any_drop && self.deletions.is_empty() && !may_be_removed {
             return book.entries.add(entry);
         }
         match self.place(partition, ack) {
-            Place::Leader => self.ledger.book_mut(at).entries.add(entry),
+            Place::Leader => {
+                self.ledger.book_mut(at).entries.add(entry);
+                // The records may have been deleted while their acknowledgement was on its way.
+                if may_be_removed {
+                    self.remove_below_leader_start(at);
+                }
+            }
             Place::Dropped(epoch) => {
                 let names = self.names_of_batch(&entry, records);
                 self.strand(at, entry, epoch, &names);
@@ -227,7 +234,7 @@ impl Checkers {
         let missing = model.missing_on_leader(offsets, epochs);
         let topic_id = model.topic_id;
         for (offsets, leader_epoch) in missing.iter().cloned() {
-            self.ledger.book_mut(at).expiring.remove(TopicEpoch { topic_id, leader_epoch }, offsets);
+            self.ledger.book_mut(at).dropped.insert(TopicEpoch { topic_id, leader_epoch }, offsets);
         }
 
         // All entries are taken first, because a retry may move to one of these offsets.

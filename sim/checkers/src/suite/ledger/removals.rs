@@ -93,6 +93,7 @@ impl Checkers {
             book.removed.clear();
             book.removed_records = Records::default();
             book.expiring = Records::default();
+            book.dropped = Records::default();
             book.undecided.clear();
             book.cleaned.clear();
         }
@@ -122,13 +123,14 @@ impl Checkers {
         }
     }
 
-    /// Notes the leader's records below an offset, while the model still has their batches.
+    /// Notes the records below an offset, while the model still has their batches. That includes dropped ones, which an
+    /// election may bring back.
     pub(in crate::suite) fn note_expiring(&mut self, at: PartitionIndex, offset: i64) {
         let Some(model) = self.model(at) else { return };
         let in_log = |batch: &&BatchSummary| model.leader_has(batch.base_offset, batch.epoch);
         let mut records = Records::default();
         let mut transactions = Vec::new();
-        for batch in model.batches.iter().take_while(|batch| batch.base_offset < offset).filter(in_log) {
+        for batch in model.batches.iter().take_while(|batch| batch.base_offset < offset) {
             let epoch = TopicEpoch { topic_id: model.topic_id, leader_epoch: batch.epoch };
             if self.transactions.id_of(batch.producer_id).is_none() {
                 records.insert(epoch, batch.offsets());
@@ -141,7 +143,10 @@ impl Checkers {
         for (batch, epoch) in transactions {
             let mut later =
                 model.batches.after(batch.last_offset).filter(|it| it.producer_id == batch.producer_id);
-            let marker = later.find(|it| it.is_marker && in_log(it)).map(|marker| marker.base_offset);
+            let marker = later
+                .find(|it| it.is_marker && in_log(it))
+                .filter(|_| in_log(&batch))
+                .map(|marker| marker.base_offset);
             if marker.is_none() {
                 undecided.push((batch.producer_id, Records::of(epoch, batch.offsets())));
             }
@@ -160,9 +165,19 @@ impl Checkers {
     /// Handles the end of a transaction. If it aborts, nobody has missed those of its records that are removed already.
     pub(in crate::suite) fn on_marker(&mut self, at: PartitionIndex, producer_id: i64, commits: bool) {
         let book = self.ledger.book_mut(at);
-        if let Some(aborted) = book.undecided.remove(&producer_id).filter(|_| !commits) {
-            book.expiring.remove_all(&aborted);
-            self.ledger.publish(at, LogChange::NotMissed(aborted));
+        let Some(mut dropped) = book.undecided.remove(&producer_id) else { return };
+
+        // The marker does not follow the records that this leader lacks.
+        let mut ended = dropped.clone();
+        ended.remove_all(&book.dropped);
+        dropped.remove_all(&ended);
+        if !dropped.is_empty() {
+            book.undecided.insert(producer_id, dropped);
+        }
+
+        if !commits {
+            book.expiring.remove_all(&ended);
+            self.ledger.publish(at, LogChange::NotMissed(ended));
         }
     }
 
@@ -190,18 +205,18 @@ impl Checkers {
     fn remove_below(&mut self, at: PartitionIndex, offset: i64, removal: Removal) {
         let end = self.model(at).map_or(offset, |model| model.leader_log.end.min(offset));
         let parts = self.by_epoch(at, 0..end);
-        let is_modelled = self.model(at).is_some();
+        let taken = self.take_expiring(at, &parts);
         let book = self.ledger.book_mut(at);
         let entries = book.entries.take(0..offset);
         entries.iter().for_each(|entry| book.close_entry(entry, State::Removed(removal)));
 
-        let mut records = Records::default();
+        let is_modelled = taken.is_some();
+        let mut records = taken.unwrap_or_default();
         for (epoch, part) in parts {
             let entries: Vec<Entry> = entries.iter().filter_map(|entry| entry.part(part.clone())).collect();
             // Real nodes do not show their appends, so there only acknowledged records are known.
-            match is_modelled {
-                true => records.insert_all(&book.expiring.take(epoch, part)),
-                false => records.extend(epoch, entries.iter().map(|entry| entry.offsets.clone())),
+            if !is_modelled {
+                records.extend(epoch, entries.iter().map(|entry| entry.offsets.clone()));
             }
             book.removed.extend(entries.into_iter().map(|entry| Removed { entry, epoch, removal }));
         }
@@ -220,6 +235,27 @@ impl Checkers {
             );
         }
         self.forget_removed_without_copy(at);
+    }
+
+    /// Takes the noted records that are in these parts of the newest leader's log. Returns `None` on real nodes.
+    fn take_expiring(&mut self, at: PartitionIndex, parts: &[(TopicEpoch, Range<i64>)]) -> Option<Records> {
+        let model = self.model(at)?;
+        let mut own = Records::default();
+        for (noted, offsets) in self.ledger.book(at)?.expiring.iter() {
+            for (epoch, part) in parts.iter().filter(|(epoch, _)| epoch.may_be(noted)) {
+                // Below the epochs that the leader still knows, its lineage tells its records from dropped ones.
+                let end = if epoch.leader_epoch < 0 {
+                    model.fork_from_leader(noted.leader_epoch)
+                } else {
+                    i64::MAX
+                };
+                own.extend(noted, offsets.within(part.start..part.end.min(end)));
+            }
+        }
+        let book = self.ledger.book_mut(at);
+        own.remove_all(&book.dropped);
+        book.expiring.remove_all(&own);
+        Some(own)
     }
 
     /// Returns the records that the newest leader has replaced by later ones with their keys.
@@ -251,9 +287,13 @@ impl Checkers {
 
     /// Handles a new leader, whose log may start above or below that of its predecessor.
     pub(super) fn adopt_log_start(&mut self, at: PartitionIndex) {
+        self.restore_removed(at, self.leader_log_start(at));
+        self.remove_below_leader_start(at);
+    }
+
+    pub(super) fn remove_below_leader_start(&mut self, at: PartitionIndex) {
         let Some((_, leader)) = self.model(at).and_then(Partition::newest) else { return };
         let own = self.ledger.book_mut(at).log_starts.get(&leader).copied();
-        self.restore_removed(at, own.map_or(0, |(start, _)| start));
         if let Some((start, removal)) = own.filter(|(start, _)| *start > 0) {
             self.remove_below(at, start, removal);
         }
@@ -261,7 +301,8 @@ impl Checkers {
 
     /// Opens the removed records again that a new leader has.
     fn restore_removed(&mut self, at: PartitionIndex, log_start: i64) {
-        if self.ledger.book_mut(at).removal.is_none() {
+        let book = self.ledger.book_mut(at);
+        if book.removal.is_none() && book.dropped.is_empty() {
             return;
         }
         let log = self.model(at).expect("a partition with a leader has a model").leader_log.clone();
@@ -273,6 +314,7 @@ impl Checkers {
             book.expiring.insert_all(&book.removed_records.take(epoch, offsets.clone()));
             kept.insert(epoch, offsets);
         }
+        book.dropped.remove_all(&kept);
         self.ledger.publish(at, LogChange::NotMissed(kept));
 
         let book = self.ledger.book_mut(at);

@@ -271,8 +271,14 @@ impl<'a> Comparison<'a> {
         (self.checkers.leader_log_start(self.at), seen.map_or(likely, |(_, removal)| removal))
     }
 
+    fn has_lost_metadata(&self) -> bool {
+        let deletion = self.checkers.deletions.get(self.checkers.history.topic_and_number(self.at).0);
+        deletion.is_some_and(|deletion| deletion.metadata_loss().is_some())
+    }
+
     fn unread(&self) -> State {
         match self.log {
+            LogState::Deleted if self.has_lost_metadata() => State::Unchecked(Unchecked::NoLeader),
             LogState::Deleted => State::Removed(Removal::Deletion),
             LogState::NoLeader => State::Unchecked(Unchecked::NoLeader),
             LogState::Led(_) => State::Unchecked(Unchecked::Unreadable),
