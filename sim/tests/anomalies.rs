@@ -177,6 +177,10 @@ fn twin_expects_no_violation_except_the_underlying_loss() {
     }
 }
 
+/// This file waits for its unclean election, and has further steps. With that election turned off, the trial never reaches
+/// them, so it verifies nothing and no remedy may be shown.
+const WITHOUT_REMEDY: &str = "A04";
+
 /// Runs a file with one seed, and lists what is missing from the explanations of its violations.
 fn explanation_gaps(name: &str) -> Vec<String> {
     let document = scenario::load(&folder().join(format!("{name}.json"))).unwrap_or_else(|e| panic!("{e}"));
@@ -194,7 +198,8 @@ fn explanation_gaps(name: &str) -> Vec<String> {
             missing.push(format!("{what} has no story: {}", violation.explanation));
         }
         let remedy = explanation.remedy.as_ref().map(|remedy| remedy.helps);
-        if remedy != Some(Some(true)) {
+        let expected = (name != WITHOUT_REMEDY).then_some(Some(true));
+        if remedy != expected {
             missing.push(format!("{what} has the remedy {:?}", explanation.remedy));
         }
     }

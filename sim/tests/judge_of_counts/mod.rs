@@ -30,7 +30,7 @@ use logs::Logs;
 use reported::Reported;
 use truth::{Doubt, Evidence, Key, Truth};
 
-const DEFAULT_DRAWS: Range<u64> = 0..64;
+const DEFAULT_DRAWS: Range<u64> = 0..128;
 const FULL_DRAWS: u64 = 2_000;
 
 /// Each of these must be above 0 for certain in [`MIN_OCCURRENCES`] draws, or the generator has stopped reaching it.
