@@ -197,7 +197,8 @@ mod tests {
 
     #[test]
     fn a_group_misses_what_is_removed_ahead_of_it_and_was_not_fetched() {
-        let (slow, program) = ("slow".into(), "program".into());
+        let slow = "slow".into();
+        let program = "program".into();
         let mut readers = Readers::default();
         readers.processed(&slow, FIRST, 0..10);
         readers.read_by_other(&program, TopicEpoch::UNKNOWN, 50..50);

@@ -191,12 +191,14 @@ fn removed_and_foreign_records_are_no_defects() {
 
 #[test]
 fn the_copy_of_a_lost_record_is_no_duplicate_of_an_equal_one() {
-    let (source, target) = (log("ab"), log("abab"));
+    let source = log("ab");
+    let target = log("abab");
     let found = |events| defects(&Comparison::new(&journal(events), &source, &target, false, &[]));
     assert_eq!(found("start 0:0,1,2,3"), "");
     assert_eq!(found("start 0:0,1"), "doubled 0, doubled 1");
 
-    let (events, target) = (journal("start 0:0,1 retry:2 3:2"), log("abcc"));
+    let events = journal("start 0:0,1 retry:2 3:2");
+    let target = log("abcc");
     assert_eq!(defects(&Comparison::new(&events, &source, &target, false, &[])), "retried 2");
 }
 
@@ -216,7 +218,8 @@ fn a_deleted_topic_explains_only_what_its_position_has_passed() {
         ("xyzbacd", "retry:0 new reset:3,0 3:1,0,2,3", "reordered 0"),
     ] {
         let journal = journal(&format!("start 0:0,1,2 delete {events}"));
-        let (source, target) = (log_in(epoch(1), "abcd"), log(target));
+        let source = log_in(epoch(1), "abcd");
+        let target = log(target);
         assert_eq!(defects(&Comparison::new(&journal, &source, &target, false, &[])), expected, "{events}");
     }
 }
@@ -231,7 +234,8 @@ fn only_what_will_be_copied_is_behind() {
         ("a", None, "start 0:0,1,2", (1, 2, 0)),
         ("d", Some(SimTime(1)), "start 0:0,1,2 0:3", (1, 1, 0)),
     ] {
-        let (journal, target) = (journal(events), Log { deleted_until, ..log(target) });
+        let journal = journal(events);
+        let target = Log { deleted_until, ..log(target) };
         let counts = Comparison::new(&journal, &source, &target, false, &[]).counts(&Writes::default());
         assert_eq!((counts.copied, counts.behind, counts.missed.skipped), expected, "{events}");
     }

@@ -114,7 +114,8 @@ impl Interval {
         fate: FailureOutcome,
         count: u64,
     ) {
-        (self.to, self.last_failure) = (batch.at, Some(batch.at));
+        self.to = batch.at;
+        self.last_failure = Some(batch.at);
         self.messages += count;
 
         // The abort that follows a refusal fails the other batches of the transaction with a mere `KafkaException`.
