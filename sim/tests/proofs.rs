@@ -94,7 +94,8 @@ fn later_steps_keep_their_times_and_select_their_roles_anew() {
     assert!(matches!(original.steps.steps[0].step.verb, Verb::Kill(_)));
 
     let trial = without(&scenario, &original, 0);
-    let (paused, resumed) = (&trial.steps[3], &trial.steps[4]);
+    let paused = &trial.steps[3];
+    let resumed = &trial.steps[4];
     assert_eq!(paused.at_seconds, original.report.steps[3].at_seconds);
     assert_eq!(original.report.steps[3].detail, "broker-2");
     assert_eq!([&paused.detail, &resumed.detail], ["broker-1"; 2]);
@@ -421,7 +422,8 @@ fn kills_that_each_restart_a_recovery_are_all_named() {
 
 #[test]
 fn a_loss_that_a_later_kill_of_the_leader_repeats_is_not_put_down_to_the_first_alone() {
-    let (leader, follower) = (json!({ "leader_of": "orders-0" }), json!({ "follower_of": "orders-0" }));
+    let leader = json!({ "leader_of": "orders-0" });
+    let follower = json!({ "follower_of": "orders-0" });
     let episode = |seconds: &str| {
         [
             json!({ "cut": { "between": [[leader], [follower]] } }),
