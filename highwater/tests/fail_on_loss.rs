@@ -20,6 +20,30 @@ fn an_allowed_loss_passes_and_the_verdict_says_how_to_forbid_it() {
 }
 
 #[test]
+fn a_loss_whose_records_return_does_not_fail_the_run() {
+    let mut returns = loses_ten_messages();
+    returns["topics"][0]["config"] = json!({ "unclean.leader.election.enable": true, "flush.messages": 1 });
+    // broker-1 has synced the ten messages, but not their truncation.
+    returns["steps"].as_array_mut().unwrap().extend([
+        json!({ "heal": "all" }),
+        json!({ "start": "broker-1" }),
+        json!({ "wait": "3s" }),
+        json!({ "power_off": "brokers", "unsynced": "lost" }),
+        json!({ "wait": "5s" }),
+        json!({ "start": "broker-1" }),
+        json!({ "wait": "5s" }),
+    ]);
+
+    let project = Project::with(&[("returns.json", returns)]);
+    let run = project.highwater("run returns.json --seed 1 --fail-on-loss -v --film film.json");
+    run.assert(0, &["truncated from 10 to 0", "is taken back", "10 acknowledged, all present"]);
+
+    let film = project.read_json("film.json");
+    let facts = film["facts"].as_array().unwrap().iter().filter(|fact| fact["kind"] == "violation");
+    assert_eq!(facts.count(), film["violations"].as_array().unwrap().len());
+}
+
+#[test]
 fn all_outputs_of_a_run_agree_that_it_has_failed() {
     let project = Project::with(&[("loss.json", loses_ten_messages())]);
     let run = project

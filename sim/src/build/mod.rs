@@ -541,6 +541,8 @@ pub fn reader(scenario: &Scenario, topics: &[String], in_full: &[String]) -> Pro
     let in_full: Vec<Arc<str>> = in_full.iter().map(|topic| topic.as_str().into()).collect();
     let mut config = scenario.cluster.login_settings(None);
     config.insert("isolation.level".to_owned(), "read_committed".to_owned());
+    // Retention may overtake the reader, which must then go on with the oldest record that is left.
+    config.insert("auto.offset.reset".to_owned(), "earliest".to_owned());
     let spec = ReaderSpec {
         name: "final-reader".into(),
         bootstrap: broker_endpoints(scenario, |_| true),

@@ -208,20 +208,35 @@ impl Observer {
         }
     }
 
-    /// Adds a timeline entry for each finding from index `from` on.
+    /// Adds a timeline entry for each finding from index `from` on, and for each one that has been taken back.
     #[cold]
     #[inline(never)]
     pub(super) fn add_finding_entries(&mut self, at: SimTime, from: usize) {
-        for (index, finding) in self.checkers.findings.iter().enumerate().skip(from) {
+        for index in 0..from {
+            let key = (self.selected, index);
+            if self.checkers.findings[index].count == 0 && !self.withdrawn_findings.contains(&key) {
+                self.withdrawn_findings.push(key);
+                let text =
+                    format!("{} is taken back: its records have returned", self.finding_headline(index));
+                self.add_entry(at, CHECKER, text, Tone::Good);
+            }
+        }
+
+        for index in from..self.checkers.findings.len() {
             self.finding_order.push((self.selected, index));
-            let text = match self.cluster_names[self.selected.index()].as_str() {
-                "" => finding.headline(),
-                cluster => format!("{cluster}: {}", finding.headline()),
-            };
+            let text = self.finding_headline(index);
             let entry = self.timeline.push(at, CHECKER, text, Tone::Bad);
             if let Some((reel, index)) = self.recorder.builder().zip(entry) {
                 reel.violation(at, index, None);
             }
+        }
+    }
+
+    fn finding_headline(&self, index: usize) -> String {
+        let headline = self.checkers.findings[index].headline();
+        match self.cluster_names[self.selected.index()].as_str() {
+            "" => headline,
+            cluster => format!("{cluster}: {headline}"),
         }
     }
 }

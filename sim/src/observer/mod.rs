@@ -147,6 +147,8 @@ pub struct Observer {
     cluster_names: Vec<String>,
     /// The cluster and the index of each finding, in the order of their timeline entries.
     finding_order: Vec<(ClusterId, usize)>,
+    /// Those whose records have all come back.
+    withdrawn_findings: Vec<(ClusterId, usize)>,
     pub cluster: ClusterState,
     /// The events being dispatched; kept to reuse the allocation.
     event_buffer: Vec<SimEvent>,
@@ -197,6 +199,7 @@ impl Observer {
             parked: others.map(|other| ParkedCluster::new(&other)).collect(),
             cluster_names: scenario.clusters().map(|cluster| cluster.name.clone()).collect(),
             finding_order: Vec::new(),
+            withdrawn_findings: Vec::new(),
             roles: Vec::new(),
             voter_removals: Vec::new(),
             origin: SimTime::ZERO,
@@ -242,6 +245,8 @@ impl Observer {
     pub(crate) fn finish_film(&mut self, world: &mut World) -> Option<Film> {
         let mut builder = self.recorder.take()?;
         self.cluster_ids().for_each(|id| builder.mark_lost(id, self.checkers_of(id).lost_records()));
+        builder
+            .withdraw_violations(self.finding_order.iter().map(|key| self.withdrawn_findings.contains(key)));
         let findings = self.findings().into_iter().map(|(cluster, finding)| (cluster, &finding.violation));
         let lost =
             self.cluster_ids().flat_map(|id| self.checkers_of(id).ledger.lost_messages().iter().copied());
@@ -375,10 +380,15 @@ impl Observer {
         let first_new = self.checkers.findings.len();
         self.checkers.report_earlier_findings(at);
         self.add_finding_entries(at, first_new);
+        self.count_duplicates(None);
+    }
+
+    /// Adds the duplicates that the checkers have found to the clients' numbers, or those that a copy of them has.
+    pub(crate) fn count_duplicates(&mut self, copy: Option<&Checkers>) {
         for at in 0..self.roles.len() {
             let Some(ProcessInfo { role: Role::Client(role), .. }) = self.roles[at] else { continue };
             let Some(producer) = role.identity.producer else { continue };
-            let duplicated = self.checkers.duplicated(producer);
+            let duplicated = copy.unwrap_or(&self.checkers).duplicated(producer);
             self.clients.update_stats(role, |s| s.duplicated += duplicated);
         }
     }

@@ -122,7 +122,8 @@ impl Observer {
                 self.finding_order.iter().position(|known| known == key).unwrap_or(usize::MAX)
             });
         }
-        all.into_iter().map(|(id, index)| (id, &self.checkers_of(id).findings[index])).collect()
+        let findings = all.into_iter().map(|(id, index)| (id, &self.checkers_of(id).findings[index]));
+        findings.filter(|(_, finding)| finding.count > 0).collect()
     }
 
     /// Returns the number of partition changes and of findings in all clusters.

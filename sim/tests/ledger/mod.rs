@@ -132,15 +132,15 @@ fn no_last_step_hides_a_duplicate_or_a_loss_without_an_offset() {
     let intercept =
         |action| json!([{ "intercept": { "api": "Produce", "from": "shop", "skip": 5, "do": action } }]);
     let retries = json!({ "enable.idempotence": false, "request.timeout.ms": 1000 });
-    for (config, action, name) in
-        [(retries, "drop_response", "duplicate"), (json!({ "acks": 0 }), "drop_request", "lost-write")]
+    // The last ending wipes every copy, so that all 75 messages are lost.
+    for (config, action, name, after_wipe) in
+        [(retries, "drop_response", "duplicate", 1), (json!({ "acks": 0 }), "drop_request", "lost-write", 75)]
     {
         let found = |ending| {
             count(&passes(&document(shop(config.clone()), &[intercept(action), wait("8s"), ending])), name)
         };
-        let expected = found(json!([]));
-        assert!(expected > 0, "{name}");
-        assert_eq!(endings().map(found), [expected; 4], "{name}");
+        assert_eq!(found(json!([])), 1, "{name}");
+        assert_eq!(endings().map(found), [1, 1, 1, after_wipe], "{name}");
     }
 }
 

@@ -100,7 +100,7 @@ impl Drops {
         self.all.iter_mut()
     }
 
-    /// Forgets the records below a new log start offset.
+    /// Forgets the records below an offset.
     pub(crate) fn forget_below(&mut self, offset: i64) {
         let first = (offset, Message { client: 0, number: 0 });
         // A consumer or a transaction can still refer to a recent drop.

@@ -4,13 +4,14 @@
 //! detect an offset that held two messages ([`Anomaly::InconsistentOffset`]). Bit sets record whether each
 //! message was acknowledged and whether the final read found it, which detects duplicates, and
 //! shows the ledger which messages are missing. The
-//! anomalies are named as in Jepsen's Kafka workload. Offsets below a partition's log start offset are
+//! anomalies are named as in Jepsen's Kafka workload. Offsets that all replicas have removed are
 //! discarded, so memory is proportional to the log and not to time. In a compacted log, a message does not
 //! count as lost if a later message with the same key is known.
 
+mod drops;
 mod key_templates;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 
 use wire::sorted::SortedMap;
@@ -174,12 +175,33 @@ struct Partition {
     partition: i32,
     slots: Slots,
     /// Messages that another one displaced from their offset.
-    displaced: Vec<(i64, Message)>,
+    displaced: BTreeSet<(i64, Message)>,
+    /// The messages in `slots` and `displaced` that the newest leader does not have at those offsets, each with the
+    /// leader epoch of its record.
+    dropped: BTreeMap<(i64, Message), i32>,
+    /// The highest log start offset of any replica.
+    start: i64,
     /// A replica's log was compacted below this offset.
     cleaned: i64,
+    /// Below this offset, a leader may have replaced any record by one that it has truncated since, and no client has seen.
+    replaced_blindly: i64,
 }
 
 impl Partition {
+    fn new(topic: &str, topic_number: usize, partition: i32) -> Partition {
+        Partition {
+            topic: topic.to_owned(),
+            topic_number,
+            partition,
+            slots: Slots::default(),
+            displaced: BTreeSet::new(),
+            dropped: BTreeMap::new(),
+            start: 0,
+            cleaned: 0,
+            replaced_blindly: 0,
+        }
+    }
+
     #[inline]
     fn is(&self, topic: &str, partition: i32) -> bool {
         self.partition == partition && wire::same_name(self.topic.as_bytes(), topic.as_bytes())
@@ -221,10 +243,10 @@ impl Compaction<'_> {
         let Some(partition) = self.history.partitions.get(at.0).filter(|p| offset < p.cleaned) else {
             return false;
         };
-        let index = usize::try_from(offset - partition.slots.base).ok();
-        let message = index.and_then(|index| partition.slots.slots.get(index)).filter(|m| **m != EMPTY_SLOT);
-        let Some(key) = message.and_then(|message| self.history.key(*message)) else { return true };
-        self.last[at.0].get(&key).is_none_or(|last| *last > offset)
+        let message =
+            self.history.message_at(at, offset).filter(|it| !partition.dropped.contains_key(&(offset, *it)));
+        let Some(key) = message.and_then(|message| self.history.key(message)) else { return true };
+        offset < partition.replaced_blindly || self.last[at.0].get(&key).is_none_or(|last| *last > offset)
     }
 }
 
@@ -250,18 +272,10 @@ impl History {
     #[inline(never)]
     fn find_or_add(&mut self, topic: &str, partition: i32) -> PartitionIndex {
         self.find(topic, partition).unwrap_or_else(|| {
-            let (slots, displaced) = (Slots::default(), Vec::new());
             let next = self.topic_numbers.len();
             let topic_number = *self.topic_numbers.entry(topic.to_owned()).or_insert(next);
             self.index.insert((topic_number, partition), PartitionIndex(self.partitions.len()));
-            self.partitions.push(Partition {
-                topic: topic.to_owned(),
-                topic_number,
-                partition,
-                slots,
-                displaced,
-                cleaned: 0,
-            });
+            self.partitions.push(Partition::new(topic, topic_number, partition));
             PartitionIndex(self.partitions.len() - 1)
         })
     }
@@ -279,8 +293,12 @@ impl History {
         for number in numbers.clone() {
             acked.add(number);
         }
-        let messages = numbers.map(|number| Message { client, number });
-        self.read_all(at, (base..).zip(messages));
+        let records = (base..).zip(numbers.map(|number| Message { client, number }));
+        let dropped = &mut self.partitions[at.0].dropped;
+        if !dropped.is_empty() {
+            records.clone().for_each(|record| _ = dropped.remove(&record));
+        }
+        self.read_all(at, records);
     }
 
     /// Sets whether the final read should find an acknowledged message.
@@ -349,15 +367,21 @@ impl History {
     /// Records that the records below `offset` were deleted intentionally (retention, DeleteRecords).
     pub fn log_start(&mut self, at: PartitionIndex, offset: i64) {
         let partition = &mut self.partitions[at.0];
+        partition.start = partition.start.max(offset);
+    }
+
+    /// Forgets the records below an offset, which no election is expected to bring back.
+    pub(crate) fn forget_below(&mut self, at: PartitionIndex, offset: i64) {
+        let partition = &mut self.partitions[at.0];
         partition.slots.forget_below(offset);
-        partition.displaced.retain(|(o, _)| *o >= offset);
+        partition.displaced = partition.displaced.split_off(&first_at(offset));
+        partition.dropped = partition.dropped.split_off(&first_at(offset));
     }
 
     /// Forgets the records of a deleted topic. A new topic of the same name starts at offset 0.
     pub fn topic_deleted(&mut self, topic: &str) {
         for partition in self.partitions.iter_mut().filter(|p| p.topic == topic) {
-            (partition.slots, partition.cleaned) = (Slots::default(), 0);
-            partition.displaced.clear();
+            *partition = Partition::new(topic, partition.topic_number, partition.partition);
         }
     }
 
@@ -372,8 +396,7 @@ impl History {
     ) -> Option<i64> {
         let partition = &self.partitions[at.0];
         let (base, end) = (partition.slots.base, partition.slots.base + partition.slots.slots.len() as i64);
-        let (from, to) = (from.max(base).max(partition.cleaned), to.min(end));
-        (from..to)
+        (from.max(base).max(self.intact_from(at))..to.min(end))
             .find(|offset| partition.slots.slots[(offset - base) as usize] != EMPTY_SLOT && matters(*offset))
     }
 
@@ -384,19 +407,28 @@ impl History {
         slots.slots.get(index).copied().filter(|message| *message != EMPTY_SLOT)
     }
 
-    /// Returns all messages that clients saw at these offsets, including those that another one displaced.
+    /// Returns all messages that clients saw at these offsets, except those that a leader is known to have dropped.
     pub(crate) fn records_in(
         &self,
         at: PartitionIndex,
         offsets: Range<i64>,
     ) -> impl Iterator<Item = (i64, Message)> + '_ {
-        let latest = offsets.clone().filter_map(move |offset| Some((offset, self.message_at(at, offset)?)));
-        let displaced = self.partitions[at.0].displaced.iter().copied();
-        latest.chain(displaced.filter(move |(offset, _)| offsets.contains(offset)))
+        let Partition { slots, displaced, dropped, .. } = &self.partitions[at.0];
+        let remembered =
+            offsets.start.max(slots.base)..offsets.end.min(slots.base + slots.slots.len() as i64);
+        let latest = remembered.filter_map(move |offset| Some((offset, self.message_at(at, offset)?)));
+        let displaced =
+            displaced.range(first_at(offsets.start)..first_at(offsets.end.max(offsets.start))).copied();
+        latest.chain(displaced).filter(|record| !dropped.contains_key(record))
     }
 
-    /// Returns the offset below which retention has deleted a partition's records.
+    /// Returns the offset below which some replica has deleted a partition's records.
     pub fn start(&self, at: PartitionIndex) -> i64 {
+        self.partitions[at.0].start
+    }
+
+    /// Returns the offset from which the messages at the offsets are remembered.
+    pub(crate) fn remembered_from(&self, at: PartitionIndex) -> i64 {
         self.partitions[at.0].slots.base
     }
 
@@ -458,10 +490,10 @@ impl History {
         let last = self.last_of_keys(partition);
         let is_replaced = |(offset, message): (i64, Message)| {
             let key = self.key(message).filter(|_| offset < partition.cleaned);
-            key.is_some_and(|key| last.get(&key).is_some_and(|last| *last > offset))
+            let has_successor = |key| last.get(&key).is_some_and(|last| *last > offset);
+            key.is_some_and(|key| offset < partition.replaced_blindly || has_successor(key))
         };
-        let Slots { base, slots, .. } = &partition.slots;
-        self.records_in(at, *base..base + slots.len() as i64)
+        self.records_in(at, 0..i64::MAX)
             .filter(|(_, message)| self.is_expected(at, *message) && !self.was_found(at, *message))
             .map(|record| (record, is_replaced(record)))
             .collect()
@@ -470,8 +502,8 @@ impl History {
     /// Returns the offsets of the known records that a cleaner has removed if it has come as far as `cleaned`.
     pub(crate) fn replaced_below(&self, at: PartitionIndex, cleaned: i64) -> Vec<i64> {
         let mut last = BTreeMap::new();
-        let records = (self.start(at)..cleaned)
-            .filter_map(|offset| Some((self.key(self.message_at(at, offset)?)?, offset)));
+        let known: BTreeMap<i64, Message> = self.records_in(at, 0..cleaned).collect();
+        let records = known.into_iter().filter_map(|(offset, message)| Some((self.key(message)?, offset)));
         let mut replaced: Vec<i64> = records.filter_map(|(key, offset)| last.insert(key, offset)).collect();
         replaced.sort_unstable();
         replaced
@@ -559,12 +591,18 @@ impl History {
     #[cold]
     fn report_conflict(&mut self, at: PartitionIndex, offset: i64, first: Message, message: Message) {
         let partition = &mut self.partitions[at.0];
-        partition.displaced.push((offset, first));
-        if partition.slots.conflicts.insert(offset, first).is_none() {
+        partition.displaced.insert((offset, first));
+        // As in the invariants of replicas, removed records are not compared.
+        if partition.slots.conflicts.insert(offset, first).is_none() && offset >= partition.start {
             let partition = self.name(at);
             self.anomalies.push(Anomaly::InconsistentOffset { partition, offset, first, second: message });
         }
     }
+}
+
+/// Returns the lower bound of the records at an offset.
+fn first_at(offset: i64) -> (i64, Message) {
+    (offset, Message { client: 0, number: 0 })
 }
 
 #[inline(always)]

@@ -140,7 +140,7 @@ fn message_deleted_by_retention_is_not_lost() {
     for n in 0..10 {
         h.acked(t, i64::from(n), 0, [n].into_iter());
     }
-    h.log_start(t, 4);
+    h.forget_below(t, 4);
     for n in 4..10 {
         h.record_final_read(t, i64::from(n), m(n));
     }

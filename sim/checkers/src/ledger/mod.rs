@@ -1,8 +1,9 @@
 //! The ledger: what has become of every acknowledged message, whoever produced it.
 //!
-//! An acknowledgement is counted, and opens an `Entry` for its offsets. A message leaves its entry once, for a final
-//! `State`. The count and the entries are kept apart, so a message that is closed twice or never fails the assertion
-//! in [`Ledger::balances`]. Closed messages are only counts: memory follows the logs and not the time.
+//! An acknowledgement is counted, and opens an `Entry` for its offsets. A message leaves its entry for a `State`, and only a
+//! leader that has its record opens it again. The count and the entries are kept apart, so a message that is closed twice
+//! or never fails the assertion in [`Ledger::balances`]. Most closed messages are only counts: memory follows the logs and
+//! not the time.
 //!
 //! This module keeps the books. `suite/ledger` decides on the states.
 
@@ -127,28 +128,35 @@ pub(crate) struct Book {
     pub stranded: Vec<Loss>,
     /// On real nodes: the records of commands whose offsets were acknowledged again.
     pub overwritten: Vec<Entry>,
-    /// Only on real nodes.
-    pub leader: Option<KnownLeader>,
     /// The losses of programs, which the verdict on programs explains.
     pub of_programs: Vec<Loss>,
+    pub readers: Readers,
+    pub topic: PresentTopic,
+}
+
+/// The part of a [`Book`] that ends with the topic.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct PresentTopic {
+    /// Only on real nodes.
+    pub leader: Option<KnownLeader>,
     /// The highest log start offset of any replica, and what has moved it there.
     pub removal: Option<(i64, Removal)>,
     /// The log start offset of each broker, and what has moved it there.
     pub log_starts: SortedMap<i32, (i64, Removal)>,
+    /// The offset below which the newest leader's records have been closed as removed.
+    pub removed_below: i64,
     /// Oldest first.
     pub removed: Vec<Removed>,
-    /// The latest records that leaders have removed, also those without an acknowledgement.
-    pub removed_records: Records,
-    /// The records whose batches the model has forgotten, because some replica has removed or compacted them.
-    /// Markers and aborted records are left out.
-    pub expiring: Records,
-    /// The records that a new leader has dropped, unless a later one has brought them back.
-    pub dropped: Records,
-    /// Those that were in an open transaction when they were noted, by its producer id.
+    /// The records that were removed in an open transaction, by its producer id.
     pub undecided: SortedMap<i64, Records>,
     /// The offset below which each broker has compacted its log.
     pub cleaned: SortedMap<i32, i64>,
-    pub readers: Readers,
+    /// The offset below which each broker has compacted with records that it has truncated since, and no client has seen.
+    pub replaced_blindly: SortedMap<i32, i64>,
+    /// Stranded records that were closed as lost when their last copy was truncated. A power loss can undo that.
+    pub truncated: Vec<Loss>,
+    /// Those that were opened again. A power loss may have undone their truncation in some segments only.
+    pub returned: Vec<Loss>,
 }
 
 impl Book {
@@ -163,7 +171,7 @@ impl Book {
     }
 
     pub fn log_start(&self, broker: i32) -> i64 {
-        self.log_starts.get(&broker).map_or(0, |(start, _)| *start)
+        self.topic.log_starts.get(&broker).map_or(0, |(start, _)| *start)
     }
 
     /// Opens records again that were closed as removed.
@@ -222,6 +230,11 @@ pub(crate) fn add(balance: &mut Balance, count: u64, state: State) {
     }
 }
 
+/// Removes the last item that matches, and returns whether there was one.
+fn remove_last<T>(items: &mut Vec<T>, matches: impl Fn(&T) -> bool) -> bool {
+    items.iter().rposition(matches).map(|index| items.remove(index)).is_some()
+}
+
 /// The ledger of one cluster.
 #[derive(Clone, Debug, Default)]
 pub struct Ledger {
@@ -233,6 +246,8 @@ pub struct Ledger {
     pub(crate) groups: SortedMap<ProcId, Arc<str>>,
     /// The losses that are no findings yet.
     pub(crate) unreported: Vec<(PartitionIndex, Loss)>,
+    /// The losses that are findings, although their records have come back since.
+    pub(crate) withdrawn: Vec<(PartitionIndex, Loss)>,
     lost_messages: Vec<Message>,
     /// The lost records that have no name: those of commands, mirrors, programs and transactions.
     pub(crate) lost_records: Vec<(PartitionIndex, Entry)>,
@@ -276,7 +291,7 @@ impl Ledger {
         self.books[at.0].balances.keys().any(|writer| self.kind(*writer) == kind)
     }
 
-    /// Closes records as lost. Nothing takes this back.
+    /// Closes records as lost.
     pub(crate) fn lose(&mut self, at: PartitionIndex, loss: Loss) {
         self.book_mut(at).close(loss.entry.writer, loss.entry.len(), State::Lost);
         self.lost_messages.extend(loss.messages.iter().map(|(_, message)| message));
@@ -286,6 +301,28 @@ impl Ledger {
         match self.kind(loss.entry.writer) {
             WriterKind::Program => self.book_mut(at).of_programs.push(loss),
             _ => self.unreported.push((at, loss)),
+        }
+    }
+
+    /// Takes back an allowed loss. The caller opens its records again.
+    pub(crate) fn withdraw(&mut self, at: PartitionIndex, loss: &Loss) {
+        assert!(loss.exemption.is_some(), "a broken guarantee stays broken");
+        self.book_mut(at).balances.get_or_default(loss.entry.writer).lost -= loss.entry.len();
+
+        let messages: BTreeSet<&Message> = loss.messages.iter().map(|(_, message)| message).collect();
+        self.lost_messages.retain(|message| !messages.contains(message));
+        if loss.messages.is_empty() {
+            remove_last(&mut self.lost_records, |(partition, entry)| {
+                *partition == at && *entry == loss.entry
+            });
+        }
+
+        let is_same = |other: &Loss| other.entry == loss.entry && other.epoch == loss.epoch;
+        if self.kind(loss.entry.writer) == WriterKind::Program {
+            remove_last(&mut self.book_mut(at).of_programs, is_same);
+        } else if !remove_last(&mut self.unreported, |(partition, other)| *partition == at && is_same(other))
+        {
+            self.withdrawn.push((at, loss.clone()));
         }
     }
 

@@ -61,21 +61,6 @@ impl Records {
         offsets
     }
 
-    /// Removes and returns the records that may be these.
-    pub fn take(&mut self, epoch: TopicEpoch, offsets: Range<i64>) -> Records {
-        let mut taken = Records::default();
-        for (known, all) in self.iter().filter(|(known, _)| known.may_be(epoch)) {
-            taken.extend(known, all.within(offsets.clone()));
-        }
-        self.remove(epoch, offsets);
-        taken
-    }
-
-    /// Returns the number of ranges, which is a measure of the memory in use.
-    pub fn ranges(&self) -> usize {
-        self.0.iter().map(|(_, known)| known.ranges().count()).sum()
-    }
-
     pub fn may_contain(&self, record: RecordId) -> bool {
         self.0.iter().any(|(epoch, known)| epoch.may_be(record.epoch) && known.contains(record.offset))
     }

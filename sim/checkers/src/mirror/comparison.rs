@@ -98,6 +98,8 @@ pub struct Comparison<'a> {
     pub(super) copies: Vec<Mirrored>,
     /// For each source record, the index of its first committed copy.
     pub(super) first_copy: Vec<Option<usize>>,
+    /// The number of committed records on the target that are no known copies, and were not acknowledged to others.
+    pub(super) unexplained: u64,
     /// The copies of source offsets below this one may have been removed from the target on purpose.
     expired_until: i64,
 }
@@ -119,6 +121,7 @@ impl<'a> Comparison<'a> {
             is_shared: !foreign.is_empty(),
             copies: Vec::with_capacity(target.records.len()),
             first_copy: vec![None; source.records.len()],
+            unexplained: 0,
             expired_until: expired_until(journal, target),
         };
         if journal.has_started() {
@@ -177,13 +180,18 @@ impl<'a> Comparison<'a> {
             let copy = confirmed.or_else(|| {
                 let by_content =
                     (!is_foreign).then(|| by_content.get_or_insert_with(|| index_by_content(source)))?;
-                let index = by_content.get(&record.content).map(|equal| nearest(equal, next));
-                let origin = index
-                    .map(|index| source.records[index].id())
-                    .or(orphans.get(&record.content).copied())?;
+                // The first attempt of a retried copy must not pass for the copy of an equal record that is left.
+                let orphan = orphans.get(&record.content).copied();
+                let is_attempt = orphan.is_some_and(|orphan| self.journal.was_retried(orphan));
+                let equal = by_content.get(&record.content).filter(|_| !is_attempt);
+                let index = equal.map(|equal| nearest(equal, next));
+                let origin = index.map(|index| source.records[index].id()).or(orphan)?;
                 Some(Mirrored { record: *record, origin, source: index, pass: None })
             });
-            let Some(copy) = copy else { continue };
+            let Some(copy) = copy else {
+                self.unexplained += u64::from(record.committed && !is_foreign);
+                continue;
+            };
             if let Some(index) = copy.source {
                 let skipped = source.records[index + 1..].iter().take_while(|later| !self.is_wanted(later));
                 next = index + 1 + skipped.count();

@@ -1,5 +1,6 @@
 //! The counts that say how a copy differs from its source, and what a failover has cost.
 
+use client::RecordId;
 use reports::{CopyCounts, FailoverReads, MissedRecords};
 use world::SimTime;
 
@@ -7,7 +8,7 @@ use super::comparison::{Comparison, LogRecord};
 use super::invariants::Defect;
 use super::journal::Journal;
 use super::traffic::{Reads, Writes};
-use crate::ledger::Offsets;
+use crate::ledger::{Offsets, Reader};
 
 impl Comparison<'_> {
     /// Counts the records of the source by the state of their copies.
@@ -22,10 +23,11 @@ impl Comparison<'_> {
         let (skipped, lost_copies) = self.left_behind(&uncopied);
         let skipped_records =
             uncopied.iter().filter(|record| record.committed && skipped.contains(record.offset));
+        let account = self.account();
         let missed = MissedRecords {
             skipped: skipped_records.count() as u64,
-            expired: self.journal.account.expired.count_from(0),
-            deleted: self.journal.account.deleted.count_from(0),
+            expired: account.expired.count_from(0),
+            deleted: account.deleted.count_from(0),
         };
         let missing_in_log =
             self.missing_in_log(SimTime::END, writes).filter(|offset| !skipped.contains(*offset));
@@ -39,6 +41,31 @@ impl Comparison<'_> {
             shifted: first_copies().filter(|(record, copy)| record.offset != copy.record.offset).count()
                 as u64,
         }
+    }
+
+    /// Returns the mirror's account. A record that it had polled when it was killed may have a copy without an
+    /// acknowledgement. Once the source has removed that record, all that shows is one more record on the target.
+    fn account(&self) -> Reader {
+        let mut account = self.journal.account.clone();
+        let unexplained = if self.is_shared { 0 } else { self.unexplained };
+        let polled = self
+            .journal
+            .reads
+            .iter()
+            .flat_map(|read| read.offsets.clone().map(|offset| RecordId { epoch: read.epoch, offset }));
+
+        let mut copied = 0;
+        for record in polled {
+            if copied == unexplained {
+                break;
+            }
+            let is_removed = account.expired.may_contain(record) || account.deleted.may_contain(record);
+            if is_removed && !self.journal.failures.contains_key(&record) {
+                account.process(record.epoch, record.offset..record.offset + 1);
+                copied += 1;
+            }
+        }
+        account
     }
 
     /// Returns the uncopied records that the mirror will not come back to: the offsets of those that it has passed over, and
@@ -56,12 +83,21 @@ impl Comparison<'_> {
             }
         }
 
-        // A mirror that has started again copies a record once more, unless it starts beyond it.
+        // The copies that show a skip may be gone from the target.
+        let reached = self.reached();
+        for record in uncopied.iter().take_while(|record| record.offset < reached) {
+            if !self.journal.may_be_resent(record.id()) {
+                passed.insert(record.offset..record.offset + 1);
+            }
+        }
+
+        // A mirror that has started again copies a record once more, unless it starts beyond it or has passed it.
         let acknowledged = self.acknowledged_copies();
         let last_pass = passes.last().map(|pass| (pass.at, pass.from.unwrap_or(0)));
         let is_lost = |offset: i64| {
             let sent = acknowledged.get(&offset).map(|(_, sent)| *sent);
-            sent.zip(last_pass).is_some_and(|(sent, (started, from))| sent >= started || offset < from)
+            sent.zip(last_pass)
+                .is_some_and(|(sent, (started, from))| sent >= started || offset < from.max(reached))
         };
         let offsets = || uncopied.iter().map(|record| record.offset);
         let skipped = offsets().filter(|offset| passed.contains(*offset) && !is_lost(*offset));
@@ -69,6 +105,18 @@ impl Comparison<'_> {
             skipped.map(|offset| offset..offset + 1).collect(),
             offsets().filter(|offset| is_lost(*offset)).count() as u64,
         )
+    }
+
+    /// Returns the offset of the last source record with an acknowledged copy, unless the mirror has gone back since.
+    fn reached(&self) -> i64 {
+        let passes = &self.journal.passes;
+        let restart = passes.last().and_then(|pass| pass.from).unwrap_or(0);
+        let copies = self.journal.acknowledged().filter(|(_, origin, _)| self.source.has_had(*origin));
+        let offsets = copies.map(|(batch, origin, _)| match batch.pass + 1 == passes.len() {
+            true => origin.offset,
+            false => origin.offset.min(restart),
+        });
+        offsets.max().unwrap_or(0)
     }
 
     /// Returns the number of messages that the source had acknowledged by `time`, and that had no copy then.

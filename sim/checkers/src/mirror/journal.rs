@@ -279,8 +279,17 @@ impl Journal {
     /// Returns whether a defect of a running mirror will stay. A record that is being sent again may yet get its copy.
     pub fn is_final(&self, defect: &Defect) -> bool {
         let Defect::Skipped { origin, acknowledged: None, .. } = defect else { return true };
+        !self.may_be_resent(*origin)
+    }
+
+    /// Returns whether the last pass has sent the copy of a record again.
+    pub(super) fn may_be_resent(&self, record: RecordId) -> bool {
         let since = self.passes.last().and_then(|pass| pass.from).unwrap_or(0);
-        origin.offset < since || !self.retries_of(origin.epoch).any(|batch| batch.contains(&origin.offset))
+        record.offset >= since && self.was_retried(record)
+    }
+
+    pub(super) fn was_retried(&self, record: RecordId) -> bool {
+        self.retries_of(record.epoch).any(|batch| batch.contains(&record.offset))
     }
 
     /// Records that a batch with these copies is sent again.

@@ -8,6 +8,7 @@
 //! (`ProducerStateManager`).
 
 use std::collections::VecDeque;
+use std::ops::Range;
 
 use broker_core::event::BatchMark;
 use wire::batch::increment_sequence;
@@ -69,9 +70,10 @@ impl Producers {
         &mut self.known[self.recent].1
     }
 
-    /// Switches to a new leader's log, which ends at `end`. `same` is true if it matches the previous
-    /// leader's log below that offset, as far as is known.
-    pub fn follow(&mut self, end: i64, same: bool) {
+    /// Switches to a new leader, which has had the records at `offsets`. `same` is true if its log matches the previous
+    /// leader's below their end, as far as is known.
+    pub fn follow(&mut self, offsets: Range<i64>, same: bool) {
+        let end = offsets.end;
         if !same || self.end < end {
             self.known.clear();
         }
@@ -81,7 +83,9 @@ impl Producers {
                 written.pop_back();
             }
         }
-        self.known.retain(|(_, written)| !written.is_empty());
+        // Producer state is not replicated, so a replica knows only the producers whose batches it has copied.
+        self.known
+            .retain(|(_, written)| written.back().is_some_and(|last| last.last_offset >= offsets.start));
     }
 }
 

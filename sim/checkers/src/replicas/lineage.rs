@@ -36,6 +36,21 @@ impl Lineage {
         }
         fork
     }
+
+    /// Returns the epochs of a log that ends in `last`, with their start offsets, as far back as they are known.
+    pub(super) fn epochs(&self, last: Option<i32>) -> Vec<(i32, i64)> {
+        let mut epochs = Vec::<(i32, i64)>::new();
+        let mut next = last;
+        while let Some((epoch, origin)) = next.and_then(|epoch| Some((epoch, self.0.get(&epoch)?))) {
+            if epochs.last().is_none_or(|(_, later_start)| origin.start < *later_start) {
+                epochs.push((epoch, origin.start));
+            }
+            next = origin.parent;
+        }
+
+        epochs.reverse();
+        epochs
+    }
 }
 
 #[cfg(test)]
@@ -51,5 +66,7 @@ mod tests {
             lineage.add(epoch, start, parent);
         }
         assert_eq!([0, 1, 2, 3, 4].map(|epoch| lineage.fork(3, epoch)), [10, 30, 10, i64::MAX, 0]);
+        assert_eq!(lineage.epochs(Some(3)), [(0, 0), (1, 10), (3, 30)]);
+        assert_eq!(lineage.epochs(Some(2)), [(0, 0), (2, 15)]);
     }
 }

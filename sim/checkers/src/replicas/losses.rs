@@ -6,7 +6,8 @@ use std::sync::Arc;
 use broker_core::event::TopicPartition;
 
 use super::Replicas;
-use super::state::Partition;
+use super::state::{Partition, Replica};
+use super::terms::epoch_at;
 use crate::evidence::clock::{Clock, Moment};
 use crate::evidence::copies::{Copies, CopyHistory, DiskFault, FaultKind, LostCopy, ReplicaFault};
 use crate::evidence::drops::{Dropped, Drops, Takeover};
@@ -26,6 +27,15 @@ pub struct Evidence {
     pub restarted_leader: Option<(i32, Moment)>,
 }
 
+/// The relation of a new leader's log to that of its predecessor.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Succession {
+    /// Below this offset, both logs have had the same records.
+    pub common_end: i64,
+    /// True if the predecessor had records from there on.
+    pub has_dropped: bool,
+}
+
 impl Partition {
     /// Returns the partition's evidence, and creates it if there is none.
     pub(crate) fn evidence_mut(&mut self) -> &mut Evidence {
@@ -35,16 +45,64 @@ impl Partition {
     /// Returns the offset below which a broker holds the records of the newest leader.
     pub fn held_by(&self, node: i32) -> i64 {
         let Some(replica) = self.replicas.get(&node) else { return 0 };
-        let common_end = self.leader_log.common_end(replica, self.start());
+        let common_end = self.leader_log.common_end(replica, self.intact_from());
         match replica.last_epoch() {
             // No record was found to be equal, so the logs may differ among the removed ones too.
-            Some(epoch) if common_end <= self.start() => common_end.min(self.fork_from_leader(epoch)),
+            Some(epoch) if common_end <= self.intact_from() => common_end.min(self.fork_from_leader(epoch)),
             _ => common_end,
         }
     }
 
+    /// Returns the offset from which no disk has the records of the newest leader.
+    pub(crate) fn held_by_any(&self) -> i64 {
+        self.replicas.keys().map(|node| self.held_by(*node)).max().unwrap_or(0)
+    }
+
+    /// Returns the epochs of a replica's log from offset 0 on, although retention and compaction have removed some.
+    pub(super) fn all_epochs(&self, replica: &Replica) -> Vec<(i32, i64)> {
+        let first_known = replica.epochs.first().map_or(replica.log_end, |(_, start)| *start);
+        let intact_from = first_known.max(self.cleaned).min(replica.log_end);
+        let mut epochs = self.lineage.epochs(replica.last_epoch());
+        epochs.retain(|(_, start)| *start < intact_from);
+        if epochs.first().is_none_or(|(_, start)| *start > 0) {
+            return replica.epochs.clone();
+        }
+
+        // Where the replica has all its records, they count. They can be of two lineages: after a bug, or if its leader
+        // had removed the epoch at which the logs differ.
+        let ends = replica.epochs.iter().skip(1).map(|(_, start)| *start).chain([replica.log_end]);
+        for (&(epoch, start), _) in replica.epochs.iter().zip(ends).filter(|(_, end)| *end > intact_from) {
+            epochs.retain(|(earlier, _)| *earlier <= epoch);
+            if epochs.last().is_none_or(|(last, _)| *last < epoch) {
+                epochs.push((epoch, start.max(intact_from)));
+            }
+        }
+        epochs
+    }
+
+    /// Truncates a follower's log.
+    pub(super) fn truncate(&mut self, node: i32, to: i64) {
+        let replica = self.replicas.get_or_default(node).clone();
+        let epochs = self.all_epochs(&replica);
+        // A follower that starts again at its leader's log start offset continues the leader's log.
+        let continued = if to > replica.log_end { &self.leader_log.epochs } else { &epochs };
+        let last_epoch = epoch_at(continued, to - 1);
+        let last_batch = last_epoch.and_then(|epoch| self.batches.last_below(to, epoch));
+        let split = last_batch.filter(|batch| batch.last_offset >= to && to < replica.log_end);
+        let gap = split.map(|batch| batch.base_offset..to);
+
+        let replica = self.replica(node);
+        replica.truncate(to);
+        if replica.epochs.is_empty() {
+            replica.expired_epoch = last_epoch;
+        }
+        if let Some(gap) = gap {
+            replica.gap = gap;
+        }
+    }
+
     /// Returns the offset from which the newest leader's log differs from one that ends in `epoch`.
-    pub(crate) fn fork_from_leader(&self, epoch: i32) -> i64 {
+    fn fork_from_leader(&self, epoch: i32) -> i64 {
         self.leader_log.epochs.last().map_or(i64::MAX, |(newest, _)| self.lineage.fork(*newest, epoch))
     }
 
@@ -93,8 +151,8 @@ pub(super) fn shortened(partition: &mut Partition, broker: i32, held: i64, fault
     }
 }
 
-/// Records that a broker has become the newest leader. Returns whether it lacks records of the previous one.
-pub(super) fn took_over(partition: &mut Partition, leader: i32, epoch: i32, clock: &Clock) -> bool {
+/// Records that a broker has become the newest leader.
+pub(super) fn took_over(partition: &mut Partition, leader: i32, epoch: i32, clock: &Clock) -> Succession {
     let common_end = partition.held_by(leader);
     let offsets = common_end..partition.leader_log.end;
     let is_unclean =
@@ -116,9 +174,10 @@ pub(super) fn took_over(partition: &mut Partition, leader: i32, epoch: i32, cloc
         }
     }
     let replica = &partition.replicas[&leader];
-    partition.leader_log.epochs.clone_from(&replica.epochs);
+    partition.leader_log.epochs = partition.all_epochs(replica);
     partition.leader_log.epochs.push((epoch, replica.log_end));
     partition.leader_log.end = replica.log_end;
+    partition.forgotten_below = partition.forgotten_below.min(replica.log_end);
     if let Some(closed) = replica.closed.clone().filter(|_| replica.log_end > 0) {
         let restarted = &mut partition.evidence_mut().restarted_leader;
         if restarted.as_ref().is_none_or(|(_, known)| known.at < closed.at) {
@@ -129,7 +188,7 @@ pub(super) fn took_over(partition: &mut Partition, leader: i32, epoch: i32, cloc
         evidence.committed_late = evidence.committed_late.min(common_end);
         evidence.copies.leader_changed(leader, epoch, common_end);
     }
-    dropped
+    Succession { common_end, has_dropped: dropped }
 }
 
 /// Records an append or a commit of a leader that has a successor. Returns whether it has records that the successor lacks.

@@ -47,9 +47,14 @@ use crate::replicas::storage::OpenedLog;
 use crate::replicas::storage::shutdowns::Shutdowns;
 use crate::{Observation, Violation};
 use eligible_isr::Ineligible;
+use losses::Succession;
 use replication_quorum_superset::LeaderIsr;
 use state::{Partition, Replica};
 use topics::Topics;
+
+/// The number of offsets for which removed or compacted records are remembered. A crash can undo a recent removal, and an
+/// election can make a retry's earlier attempt count.
+pub(crate) const RECENT_OFFSETS: i64 = 1_024;
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Node {
@@ -87,8 +92,8 @@ pub struct Replicas {
     pub clock: Clock,
     /// True if any partition has dropped records.
     pub(crate) any_drop: bool,
-    /// True if the last takeover has dropped records, until the ledger has seen it.
-    pub(crate) has_new_drop: bool,
+    /// The last takeover, until the ledger has seen it.
+    pub(crate) succession: Option<Succession>,
     nodes: Nodes,
     ineligible: Ineligible,
     /// Partitions whose leader's ISR must be compared with the controller's.
@@ -351,7 +356,7 @@ impl Replicas {
     fn truncated(&mut self, node: i32, at: &TopicPartition, to: i64) {
         let partition = self.topics.partition(at);
         let held = partition.held_by(node);
-        partition.replica(node).truncate(to);
+        partition.truncate(node, to);
         losses::shortened(partition, node, held, None);
         self.shortened(node, at, || format!("broker-{node} truncated its log to {to}"));
     }
@@ -398,14 +403,14 @@ impl Replicas {
         }
         replica.log_end = start;
         // A log that has no records was emptied to follow the previous leader.
-        let parent =
-            replica.last_epoch().or_else(|| terms::epoch_at(&partition.leader_log.epochs, start - 1));
-        partition.lineage.add(epoch, start, parent);
-        if before.is_none_or(|(newest, _)| newest <= epoch)
-            && losses::took_over(partition, node, epoch, &self.clock)
-        {
-            self.any_drop = true;
-            self.has_new_drop = true;
+        if replica.last_epoch().is_none() {
+            replica.expired_epoch = terms::epoch_at(&partition.leader_log.epochs, start - 1);
+        }
+        partition.lineage.add(epoch, start, replica.last_epoch());
+        if before.is_none_or(|(newest, _)| newest <= epoch) {
+            let succession = losses::took_over(partition, node, epoch, &self.clock);
+            self.any_drop |= succession.has_dropped;
+            self.succession = Some(succession);
         }
         observations.extend(single_leader_per_epoch::became_leader(partition, node, epoch));
         if before.is_none_or(|(newest, _)| newest < epoch) {
@@ -419,23 +424,33 @@ impl Replicas {
 
     fn log_start(&mut self, at: &TopicPartition, to: i64) {
         let partition = self.partition(at);
-        if to > partition.log_start {
-            partition.log_start = to;
-            partition.batches.forget_below(to);
-            if let Some(evidence) = &mut partition.evidence {
-                evidence.drops.forget_below(to);
-            }
+        partition.log_start = partition.log_start.max(to);
+    }
+
+    /// Forgets the records below an offset, which no election is expected to bring back.
+    pub(crate) fn forget_below(&mut self, at: &TopicPartition, offset: i64) {
+        let partition = self.partition(at);
+        partition.forgotten_below = partition.forgotten_below.max(offset);
+        partition.batches.forget_below(offset);
+        if let Some(evidence) = &mut partition.evidence {
+            evidence.drops.forget_below(offset);
         }
     }
 
-    /// Records a cleaner pass. A compacted log has no retention limit, so batches below the previous pass are
-    /// forgotten to bound memory.
+    /// Records a cleaner pass. A compacted log has no retention limit, so old batches are forgotten to bound memory.
     fn cleaned(&mut self, at: &TopicPartition, up_to: i64) {
         let partition = self.partition(at);
-        if up_to > partition.cleaned {
-            partition.batches.forget_below(partition.cleaned);
-            partition.cleaned = up_to;
+        if up_to <= partition.cleaned {
+            return;
         }
+
+        // Only the batches tell the ledger which offsets are markers or aborted records. So with transactions, memory follows
+        // their number, as it does in the checker of transactions.
+        let has_transactions = !at.topic.starts_with("__") && partition.batches.iter().any(|it| it.is_marker);
+        if !has_transactions {
+            partition.batches.forget_below(partition.cleaned - RECENT_OFFSETS);
+        }
+        partition.cleaned = up_to;
     }
 
     /// Records a registration, from which on the controller's state applies to the broker again.
@@ -490,7 +505,7 @@ pub(crate) fn was_unclean(before: &PartitionState, after: &PartitionState) -> bo
 fn follow_producers(partition: &mut Partition, node: i32, before: Option<i32>, start: i64) {
     let epochs = |node: &i32| partition.replicas.get(node).map(|r| r.epochs_below(start).last().copied());
     let same = before.is_some_and(|before| before == node || epochs(&before) == epochs(&node));
-    partition.producers.follow(start, same);
+    partition.producers.follow(partition.replicas[&node].copied_from..start, same);
 }
 
 #[cfg(test)]

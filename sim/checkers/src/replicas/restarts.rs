@@ -3,9 +3,12 @@
 //! A broker opens its logs in bounded steps and can crash between two of them. Each replica therefore records
 //! how its last process ended, until its log is opened again.
 
+use std::ops::Range;
+
 use broker_core::event::TopicPartition;
 
 use super::state::{Partition, Replica, ShutdownKind};
+use super::terms::epoch_at;
 use super::{Replicas, leader_candidate_completeness, losses, no_committed_record_lost};
 use crate::evidence::copies::{DiskFault, FaultKind};
 use crate::replicas::storage::{OpenedLog, clean_mark, recovery, synced};
@@ -114,7 +117,11 @@ impl Replicas {
         partition.end_term(node, self.clock.now);
         let mut replica = Replica { log_end: found.log_end, ..Replica::default() };
         replica.epochs.extend(found.epochs.iter().filter(|(_, start)| *start < found.log_end));
-        let Some(before) = partition.replicas.insert(node, replica) else { return };
+        let Some(mut before) = partition.replicas.insert(node, replica) else { return };
+        // Recovery finds the end after the last record.
+        if before.gap.end == before.promised_end() && before.gap.contains(&found.log_end) {
+            before.truncate(before.gap.start);
+        }
         let flipped = flipped_bit(partition, node);
         let (log_start, cleaned) = (partition.log_start, partition.cleaned);
         let is_comparable = !before.readded && flipped.is_none() && !before.may_end_in_gap(cleaned);
@@ -125,10 +132,19 @@ impl Replicas {
         };
         let flip = flipped.filter(|(_, log_end)| found.log_end < *log_end).map(|(fault, _)| fault);
         losses::shortened(partition, node, held, flip.or(before.fault));
+        let last_epoch = epoch_at(&partition.all_epochs(&before), found.log_end - 1);
         let replica = partition.replica(node);
-        if replica.epochs.is_empty() && found.log_start == before.log_end {
-            replica.expired_epoch = before.last_epoch();
+        if replica.epochs.is_empty() && found.log_end <= before.log_end {
+            replica.expired_epoch = last_epoch;
         }
+        // A power loss can undo the truncation that has left a gap. The batch then goes on beyond it.
+        let is_whole = |gap: &Range<i64>| {
+            gap.end < found.log_end && epoch_at(found.epochs, gap.start) == epoch_at(found.epochs, gap.end)
+        };
+        if before.gap.end <= found.log_end && !is_whole(&before.gap) {
+            replica.gap = before.gap.clone();
+        }
+        replica.copied_from = before.copied_from.min(found.log_end);
         replica.closed = before.closed;
         if !before.readded {
             replica.flushed = before.flushed.min(found.log_end);

@@ -33,7 +33,7 @@ pub struct Replica {
     pub high_watermark: i64,
     /// Pairs of leader epoch and start offset, both ascending. Only epochs that have records are listed.
     pub epochs: Vec<(i32, i64)>,
-    /// The epoch of the last record, if retention had removed all records when the log was opened.
+    /// The epoch of the record before the log end offset, while `epochs` is empty because all records are removed.
     pub expired_epoch: Option<i32>,
     /// The leader epoch, if this replica is the leader.
     pub leader_epoch: Option<i32>,
@@ -44,6 +44,10 @@ pub struct Replica {
     pub flushed: i64,
     /// The offset to which the log was last truncated.
     pub truncated_to: i64,
+    /// Offsets without records. A truncation into a batch removes all of it, and still ends the log where it was asked to.
+    pub gap: Range<i64>,
+    /// The offset at which the log began again, because its leader had removed the records before.
+    pub copied_from: i64,
     /// Set from the end of the broker's process until the log is opened again.
     pub shutdown: Option<ShutdownKind>,
     /// The disk fault since the log was last opened.
@@ -65,10 +69,13 @@ impl Replica {
 
     pub fn truncate(&mut self, to: i64) {
         self.expired_epoch = self.expired_epoch.filter(|_| to == self.log_end);
+        self.gap = self.gap.start.min(to)..self.gap.end.min(to);
         // A follower that is behind its leader's log start offset discards its whole log.
         if to > self.log_end {
             self.epochs.clear();
+            self.copied_from = to;
         }
+        self.copied_from = self.copied_from.min(to);
         self.epochs.truncate(self.epochs.partition_point(|(_, start)| *start < to));
         (self.log_end, self.truncated_to) = (to, to);
         self.high_watermark = self.high_watermark.min(to);
@@ -79,10 +86,18 @@ impl Replica {
         self.epochs.last().map(|(epoch, _)| *epoch).or(self.expired_epoch)
     }
 
-    /// Returns whether the log ends where it was truncated, and compaction may have removed the records before that end.
-    /// Recovery then finds the end after the last record that is left.
+    /// Returns the offset below which the records must survive the end of the broker's process.
+    pub(super) fn promised_end(&self) -> i64 {
+        match self.shutdown {
+            Some(ShutdownKind::Power) => self.flushed.min(self.log_end),
+            _ => self.log_end,
+        }
+    }
+
+    /// Returns whether the promised records end where the log was truncated, and compaction may have removed those before
+    /// that end. Recovery then finds the end after the last record that is left.
     pub(crate) fn may_end_in_gap(&self, cleaned: i64) -> bool {
-        self.log_end == self.truncated_to && (1..=cleaned).contains(&self.log_end)
+        self.promised_end() == self.truncated_to && (1..=cleaned).contains(&self.truncated_to)
     }
 
     /// Returns the epochs of the records below `offset`.
@@ -167,7 +182,8 @@ pub struct Partition {
     pub batches: Batches,
     /// The records that a leader's high watermark has passed.
     pub committed: Prefix,
-    /// The log of the newest leader, including records that its disk has lost since.
+    /// The log of the newest leader, including records that its disk has lost since. Its epochs cover the records that
+    /// were removed on purpose too.
     pub leader_log: Prefix,
     /// The faults, elections and dropped records; `None` while there are none.
     pub evidence: Option<Box<Evidence>>,
@@ -179,6 +195,8 @@ pub struct Partition {
     pub log_start: i64,
     /// Some replica's log was compacted below this offset.
     pub cleaned: i64,
+    /// Below this offset, `batches` is incomplete because the records were removed long ago.
+    pub forgotten_below: i64,
     /// The leader of each leader epoch.
     pub leaders: SortedMap<i32, i32>,
     pub(super) lineage: Lineage,
@@ -199,6 +217,11 @@ impl Partition {
     /// compacted.
     pub fn start(&self) -> i64 {
         self.log_start.max(self.cleaned.min(self.committed.end))
+    }
+
+    /// Returns the offset from which every replica has all the leader epochs of its log.
+    pub(super) fn intact_from(&self) -> i64 {
+        self.log_start.max(self.cleaned)
     }
 
     /// Returns the first committed offset that a log ending at `end` lacks, or the last committed offset if
@@ -235,8 +258,7 @@ impl Partition {
 
 /// The batches that any replica has appended, sorted by base offset and leader epoch.
 ///
-/// Nearly every batch is inserted at or near the end, and batches below the log start offset are removed from
-/// the front.
+/// Nearly every batch is inserted at or near the end, and those of removed records are forgotten from the front.
 #[derive(Clone, Debug, Default)]
 pub struct Batches(VecDeque<BatchSummary>);
 
@@ -331,9 +353,16 @@ impl Batches {
         self.0.iter()
     }
 
-    /// Returns the batches that start above an offset.
-    pub(crate) fn after(&self, offset: i64) -> impl Iterator<Item = &BatchSummary> {
-        self.0.range(self.0.partition_point(|batch| batch.base_offset <= offset)..)
+    /// Returns the last batch of an epoch that starts below an offset.
+    pub(super) fn last_below(&self, offset: i64, epoch: i32) -> Option<&BatchSummary> {
+        let below = self.0.range(..self.0.partition_point(|batch| batch.base_offset < offset));
+        below.rev().find(|batch| batch.epoch == epoch)
+    }
+
+    /// Returns the batches that have a record among these offsets, in any epoch.
+    pub(crate) fn within(&self, offsets: Range<i64>) -> impl Iterator<Item = &BatchSummary> {
+        let below_end = self.0.range(..self.0.partition_point(|batch| batch.base_offset < offsets.end));
+        below_end.filter(move |batch| batch.last_offset >= offsets.start)
     }
 
     /// Drops the oldest batch if there are more than `count`.

@@ -30,7 +30,7 @@ impl Partition {
     /// Splits offsets of the newest leader's log by the epoch of their records.
     pub(crate) fn by_epoch(&self, offsets: Range<i64>) -> Vec<(TopicEpoch, Range<i64>)> {
         let epochs = &self.leader_log.epochs;
-        // A log forgets the epochs below its start.
+        // Apache Kafka's nodes do not show every takeover, so the first epochs may be unknown.
         let known_from = epochs.first().map_or(i64::MAX, |(_, start)| *start);
         let ends = epochs.iter().skip(1).map(|(_, start)| *start).chain([i64::MAX]);
         let known = epochs.iter().zip(ends).map(|((epoch, start), end)| (*epoch, *start..end));
@@ -69,10 +69,14 @@ impl Partition {
 
     /// Returns whether a record is in the history of the newest leader, which may have removed it on purpose.
     pub(crate) fn leader_has(&self, offset: i64, epoch: i32) -> bool {
-        let own = epoch_at(&self.leader_log.epochs, offset);
-        // A log that was copied after retention or compaction lacks epochs, or has their starts too high.
-        let was_removed = || offset < self.start() && offset < self.fork_from_leader(epoch);
-        offset < self.leader_log.end && (own == Some(epoch) || was_removed())
+        offset < self.leader_log.end
+            && epoch_at(&self.leader_log.epochs, offset).is_none_or(|own| own == epoch)
+    }
+
+    /// Returns the offsets at which the newest leader has no records, because it has truncated their batch.
+    pub(crate) fn leader_gap(&self) -> Range<i64> {
+        let leader = self.newest().and_then(|(_, leader)| self.replicas.get(&leader));
+        leader.map_or(0..0, |leader| leader.gap.clone())
     }
 
     /// Returns the parts of a drop that the newest leader lacks, each with its epoch in the former log.
@@ -85,11 +89,10 @@ impl Partition {
         epochs: &[(i32, i64)],
     ) -> Vec<(Range<i64>, i32)> {
         let log = &self.leader_log;
-        let comparable = self.start()..log.end;
         let mut missing = Vec::<(Range<i64>, i32)>::new();
         for offset in dropped {
             let epoch = epoch_at(epochs, offset).unwrap_or(-1);
-            if comparable.contains(&offset) && epoch_at(&log.epochs, offset) == Some(epoch) {
+            if offset < log.end && epoch_at(&log.epochs, offset) == Some(epoch) {
                 continue;
             }
             match missing.last_mut() {

@@ -57,8 +57,10 @@ impl Checkers {
                 match client.producer {
                     Some(producer) => self.acked((client.proc, producer), partition, at, ack, records),
                     None => {
-                        if client.transactional && !self.is_ack_of_deleted_topic(partition, ack) {
-                            self.transactions.written(client.index, at, *base_offset, records.len());
+                        if client.transactional
+                            && let Some(branch) = self.branch_of(partition, at, ack)
+                        {
+                            self.transactions.written(client.index, at, *base_offset, records.len(), branch);
                         }
                         self.on_writer_event(client.proc, event);
                     }
@@ -136,6 +138,9 @@ impl Checkers {
         self.record_owners_across_deletion();
         self.transactions.ended(index, Fate::Open);
         self.transaction_polls.remove(&index);
+        if !self.deletions.is_empty() {
+            self.ledger.partitions().for_each(|at| self.set_position_in_deleted_topic(index, at, None));
+        }
         self.groups.on_exit(index);
         self.positions.on_exit(index);
     }
@@ -215,7 +220,13 @@ impl Checkers {
         }
         // A consumer can still have records of a deleted topic in its buffer, or get them from a broker that is behind.
         if self.incarnations.is_deleted(polled.topic_id()) {
+            if let Some(last) = polled.records.last() {
+                self.set_position_in_deleted_topic(client.index, at, Some(last.offset + 1));
+            }
             return;
+        }
+        if !self.deletions.is_empty() {
+            self.set_position_in_deleted_topic(client.index, at, None);
         }
 
         if !self.unchecked {
@@ -232,12 +243,38 @@ impl Checkers {
         if self.transactions.has_records() {
             let reader = if client.reads_committed { Reader::Committed } else { Reader::Uncommitted };
             let program = client.transactional.then_some(client.index);
-            for record in &polled.records {
-                self.transactions.read(at, record.offset, reader, program);
+            for (epoch, records) in polled.by_epoch() {
+                for record in records {
+                    self.transactions.read(at, record.offset, epoch.leader_epoch, reader, program);
+                }
             }
+        }
+        if self.replicas.any_drop {
+            self.note_dropped_reads(at, polled);
         }
         if !self.unchecked {
             self.history.read_all(at, messages(&polled.records));
+        }
+    }
+
+    /// Tells the history which records of a poll have come from a former leader, or from the consumer's buffer.
+    fn note_dropped_reads(&mut self, at: PartitionIndex, polled: &Polled) {
+        let partitions = self.replicas.partitions(&polled.partition.topic);
+        let Some(model) = partitions.get(polled.partition.partition as usize) else { return };
+        for (epoch, records) in polled.by_epoch().filter(|(epoch, _)| epoch.leader_epoch >= 0) {
+            let kept = records.partition_point(|record| model.leader_has(record.offset, epoch.leader_epoch));
+            messages(&records[kept..]).for_each(|it| self.history.read_dropped(at, it, epoch.leader_epoch));
+        }
+    }
+
+    pub(super) fn set_position_in_deleted_topic(
+        &mut self,
+        client: usize,
+        at: PartitionIndex,
+        position: Option<i64>,
+    ) {
+        if let Some(group) = self.groups.group_of(client) {
+            self.ledger.book_mut(at).readers.set_position_in_deleted_topic(group, client, position);
         }
     }
 
@@ -273,7 +310,7 @@ impl Checkers {
         }
         if self.transactions.has_records() {
             for record in records {
-                self.transactions.read(at, record.offset, Reader::Final, None);
+                self.transactions.read(at, record.offset, -1, Reader::Final, None);
             }
         }
         if self.has_only_results(topic) {

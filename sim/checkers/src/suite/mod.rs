@@ -36,7 +36,7 @@ use crate::evidence::voters::Voters;
 use crate::groups::Groups;
 use crate::history::{Bits, FinalRead, History, Message, PartitionIndex};
 use crate::incarnations::Incarnations;
-use crate::ledger::{Ledger, Offsets};
+use crate::ledger::{Ledger, Loss, Offsets};
 use crate::positions::Positions;
 use crate::quorum::Quorum;
 use crate::replicas::Replicas;
@@ -60,7 +60,7 @@ pub struct Finding {
     pub evidence: Option<String>,
     /// The time of the first occurrence.
     pub at: SimTime,
-    /// The number of occurrences.
+    /// The number of occurrences. It is 0 for a loss whose records have all come back, which no report shows.
     pub count: u64,
 }
 
@@ -71,6 +71,14 @@ impl Finding {
         let read_uncommitted = (self.violation.checker, self.exemption_kind)
             == (Checker::AbortedRead, Some(ExemptionKind::ReadsUncommitted));
         name == self.violation.checker.name() || read_uncommitted && name == Checker::PrecommittedRead.name()
+    }
+
+    /// Returns true if a violation is one more occurrence of this finding. Those with different causes are not.
+    fn includes(&self, violation: &Violation, exemption_kind: Option<ExemptionKind>) -> bool {
+        let own = &self.violation;
+        self.count > 0
+            && (own.checker, own.cause, self.exemption_kind, &own.subject)
+                == (violation.checker, violation.cause, exemption_kind, &violation.subject)
     }
 
     /// Returns true for an allowed loss of a command or a mirror. A scenario can require it, but neither has to list it
@@ -252,6 +260,9 @@ impl Checkers {
         for violation in violations.chain(self.positions.take()) {
             self.add_violation(at, violation);
         }
+        for (partition, loss) in std::mem::take(&mut self.ledger.withdrawn) {
+            self.withdraw_finding(partition, &loss);
+        }
         for (partition, loss) in std::mem::take(&mut self.ledger.unreported) {
             self.add_occurrences(at, self.lost_write(partition, &loss), loss.exemption, loss.entry.len());
         }
@@ -269,6 +280,7 @@ impl Checkers {
     pub fn has_violations(&self) -> bool {
         self.history.has_anomalies()
             || !self.ledger.unreported.is_empty()
+            || !self.ledger.withdrawn.is_empty()
             || self.transactions.has_violations()
             || self.replicas.has_violations()
             || self.quorum.has_violations()
@@ -309,14 +321,29 @@ impl Checkers {
     ) {
         let (exemption_kind, evidence) =
             exemption.map(|exemption| (exemption.kind, exemption.evidence)).unzip();
-        // Records with different causes are different findings.
-        let is_same_finding = |f: &&mut Finding| {
-            (f.violation.checker, f.violation.cause, f.exemption_kind, &f.violation.subject)
-                == (violation.checker, violation.cause, exemption_kind, &violation.subject)
-        };
-        match self.findings.iter_mut().rfind(is_same_finding) {
+        match self.findings.iter_mut().rfind(|known| known.includes(&violation, exemption_kind)) {
             Some(known) => known.count += count,
             None => self.findings.push(Finding { violation, exemption_kind, evidence, at, count }),
+        }
+    }
+
+    /// Takes records that have come back out of their finding.
+    fn withdraw_finding(&mut self, at: PartitionIndex, loss: &Loss) {
+        let kind_of = |loss: &Loss| loss.exemption.as_ref().map(|exemption| exemption.kind);
+        let violation = self.lost_write(at, loss);
+        let index = self.findings.iter().rposition(|known| known.includes(&violation, kind_of(loss)));
+        let index = index.expect("a loss is withdrawn only after it was reported");
+
+        // A finding describes its first record, so another one takes the place of a record that is back.
+        let others = self.ledger.book(at).into_iter().flat_map(|book| &book.topic.truncated);
+        let successor = (others.map(|other| (self.lost_write(at, other), other)))
+            .find(|(violation, other)| self.findings[index].includes(violation, kind_of(other)));
+
+        let finding = &mut self.findings[index];
+        finding.count -= loss.entry.len();
+        if let Some((next, other)) = successor.filter(|_| finding.violation == violation) {
+            finding.violation = next;
+            finding.evidence = other.exemption.as_ref().map(|exemption| exemption.evidence.clone());
         }
     }
 

@@ -14,6 +14,7 @@ use crate::evidence::Exemption;
 use crate::evidence::min_isr_changes::MIN_ISR;
 use crate::quorum::flushed_before_counted::Voter;
 use crate::replicas::replication_quorum_superset::LeaderIsr;
+use crate::transactions::Branch;
 use crate::{Checker, ExemptionKind, Subject, Violation};
 
 /// A view of the scenario's nodes, by id.
@@ -117,16 +118,8 @@ impl Checkers {
     /// Handles a node's event that does not concern a deleted topic.
     pub fn on_node_event(&mut self, nodes: Nodes<'_>, id: i32, event: &Event) {
         self.poll_settings(nodes);
-        // These come first, since the model then forgets the batches.
-        match event {
-            Event::LogStartOffsetAdvanced { partition, to, expired, .. } => {
-                self.on_log_start(id, partition, *to, *expired);
-            }
-            Event::LogCleaningBegan { partition, up_to } if !partition.topic.starts_with("__") => {
-                let at = self.history.partition(&partition.topic, partition.partition);
-                self.note_expiring(at, *up_to);
-            }
-            _ => {}
+        if let Event::LogStartOffsetAdvanced { partition, to, expired, .. } = event {
+            self.on_log_start(id, partition, *to, *expired);
         }
         if !self.unchecked {
             self.check(nodes, id, event);
@@ -147,27 +140,25 @@ impl Checkers {
             Event::LogStartOffsetAdvanced { partition, to, .. } => {
                 let at = self.history.partition(&partition.topic, partition.partition);
                 self.history.log_start(at, *to);
-                self.transactions.log_start(at, *to);
+                self.forget_removed(partition, at);
             }
             Event::LogCleaningBegan { partition, up_to: first_dirty }
             | Event::LogCleaned { partition, first_dirty, .. } => {
                 let at = self.history.partition(&partition.topic, partition.partition);
                 self.history.cleaned(at, *first_dirty);
                 if matches!(event, Event::LogCleaned { .. }) {
-                    self.ledger.book_mut(at).cleaned.insert(id, *first_dirty);
+                    self.ledger.book_mut(at).topic.cleaned.insert(id, *first_dirty);
                 }
                 let (now, at) = (nodes.world.now(), partition);
                 self.out_of_isr.on_cleaned(now, &at.topic, at.partition, id, *first_dirty);
             }
             Event::LogTruncated { partition, to, .. } => {
                 self.on_log_replaced(id, partition, |start| start.min(*to));
-                let at = self.history.find(&partition.topic, partition.partition);
-                if let Some(cleaned) = at.and_then(|at| self.ledger.book_mut(at).cleaned.get_mut(&id)) {
-                    *cleaned = (*cleaned).min(*to);
-                }
+                self.on_truncated(id, partition, *to);
             }
-Event::LogOpened { partition, log_start_offset, .. } => {
+            Event::LogOpened { partition, log_start_offset, log_end_offset, .. } => {
                 self.on_log_replaced(id, partition, |_| *log_start_offset);
+                self.on_opened(id, partition, *log_end_offset);
             }
             Event::OffsetsCommitted { group, offsets } => {
                 for (partition, offset) in offsets {
@@ -180,15 +171,55 @@ Event::LogOpened { partition, log_start_offset, .. } => {
                 self.transactions.producer(transactional_id, *producer_id);
             }
             Event::TransactionMarkerAppended { partition, producer_id, commit, offset, .. }
-                // A deposed leader that has not noticed yet appends markers that it will truncate later.
-                if !partition.topic.starts_with("__") && !self.replicas.is_deposed(id, partition) =>
+                if !partition.topic.starts_with("__") =>
             {
-                let at = self.history.partition(&partition.topic, partition.partition);
-                self.transactions.marker(at, *producer_id, *offset, *commit);
-                self.on_marker(at, *producer_id, *commit);
-                self.earlier.transaction_ended(partition, *producer_id);
+                self.on_marker(id, partition, *producer_id, *offset, *commit);
             }
             _ => {}
+        }
+    }
+
+    fn on_marker(
+        &mut self,
+        broker: i32,
+        partition: &TopicPartition,
+        producer_id: i64,
+        offset: i64,
+        commits: bool,
+    ) {
+        let at = self.history.partition(&partition.topic, partition.partition);
+        let replica = self.model(at).and_then(|model| model.replicas.get(&broker));
+        let epoch = replica.and_then(|replica| replica.leader_epoch).unwrap_or(-1);
+        // A deposed leader that has not noticed yet appends markers that it will probably truncate.
+        let is_dropped = self.replicas.is_deposed(broker, partition);
+        self.transactions.marker(at, producer_id, offset, commits, Branch { epoch, is_dropped });
+
+        if !is_dropped {
+            self.decide_removed(at, producer_id, commits);
+            self.earlier.transaction_ended(partition, producer_id);
+        }
+    }
+
+    /// Handles a truncation. After an unclean election, it can take records that have replaced earlier ones.
+    fn on_truncated(&mut self, broker: i32, partition: &TopicPartition, to: i64) {
+        let Some(at) = self.history.find(&partition.topic, partition.partition) else { return };
+        let topic = &mut self.ledger.book_mut(at).topic;
+        let Some(cleaned) = topic.cleaned.get_mut(&broker).filter(|cleaned| **cleaned > to) else { return };
+
+        if !self.history.has_seen_all_dropped(at, to..std::mem::replace(cleaned, to)) {
+            let replaced = topic.replaced_blindly.get_or_default(broker);
+            *replaced = to.max(*replaced);
+        }
+    }
+
+    /// Handles a log that was opened. A disk fault may have taken what the broker had compacted.
+    fn on_opened(&mut self, broker: i32, partition: &TopicPartition, log_end: i64) {
+        let Some(at) = self.history.find(&partition.topic, partition.partition) else { return };
+        let topic = &mut self.ledger.book_mut(at).topic;
+        for offset in
+            [topic.cleaned.get_mut(&broker), topic.replaced_blindly.get_mut(&broker)].into_iter().flatten()
+        {
+            *offset = log_end.min(*offset);
         }
     }
 
@@ -200,7 +231,8 @@ Event::LogOpened { partition, log_start_offset, .. } => {
         new_start: impl FnOnce(i64) -> i64,
     ) {
         let Some(at) = self.history.find(&partition.topic, partition.partition) else { return };
-        let (start, _) = self.ledger.book_mut(at).log_starts.entry(broker).or_insert((0, Removal::Retention));
+        let (start, _) =
+            self.ledger.book_mut(at).topic.log_starts.entry(broker).or_insert((0, Removal::Retention));
         *start = new_start(*start);
 
         if self.replicas.any_drop {

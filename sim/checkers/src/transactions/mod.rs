@@ -12,16 +12,40 @@
 //! that brokers have appended ([`Transactions::marker`]): a commit marker must follow the record, or the read
 //! was too early. If the producer id is unknown, the read is checked when the transaction ends.
 //!
+//! An election can drop records and markers, and another one can bring them back, so each is kept with its leader epoch.
+//!
 //! [`OpenTransactions`] inspects the brokers at the end of a run: every transaction that is open in a log
 //! must be known to a coordinator, which will end it.
 
+mod markers;
+
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use wire::sorted::{SortedMap, SortedSet};
 use world::SimTime;
 
 use crate::Checker;
 use crate::history::{FinalRead, History, PartitionIndex};
+pub use markers::Branch;
+use markers::Markers;
+
+/// The partition, the offset and the leader epoch of a record.
+type Record = (PartitionIndex, i64, i32);
+
+/// Returns the bounds of the records at these offsets, in any epoch.
+fn at_offsets(at: PartitionIndex, offsets: Range<i64>) -> Range<Record> {
+    (at, offsets.start, i32::MIN)..(at, offsets.end, i32::MIN)
+}
+
+/// The transaction of a record.
+#[derive(Clone, Copy, Debug)]
+struct Written {
+    /// The key in [`Transactions::all`].
+    transaction: usize,
+    /// True while the newest leader lacks the record.
+    is_dropped: bool,
+}
 
 /// The kind of consumer that reads a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,6 +98,8 @@ pub struct Outcome {
     pub fate: Fate,
     /// The offset of the producer's next marker after the record, and whether it commits.
     pub marker: Option<(i64, bool)>,
+    /// The records of the transaction that the final read has found, although a marker aborts this one.
+    pub committed_others: Vec<(PartitionIndex, i64)>,
 }
 
 #[derive(Clone, Debug)]
@@ -86,7 +112,7 @@ struct Transaction {
     /// The producer id, once a coordinator has reported it.
     producer: Option<i64>,
     /// The transaction's records, with their reads.
-    records: BTreeMap<(PartitionIndex, i64), RecordReads>,
+    records: BTreeMap<Record, RecordReads>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -119,17 +145,14 @@ pub struct Transactions {
     next: usize,
     /// The open transaction of each client, by client index.
     current: SortedMap<usize, usize>,
-    /// The transaction of the record at each partition and offset.
-    by_record: BTreeMap<(PartitionIndex, i64), usize>,
+    by_record: BTreeMap<Record, Written>,
     /// The producer id of each transactional id.
     producers: SortedMap<String, i64>,
     /// The transactional id of each producer id, including producer ids that have since been replaced.
     ids: BTreeMap<i64, String>,
     /// The start time of each transactional id's last committed transaction.
     last_committed: SortedMap<String, SimTime>,
-    /// For each partition and producer: the offsets of its markers in ascending order, and whether each
-    /// commits.
-    markers: BTreeMap<(PartitionIndex, i64), Vec<(i64, bool)>>,
+    markers: Markers,
     anomalies: Vec<TransactionAnomaly>,
 }
 
@@ -160,10 +183,18 @@ impl Transactions {
     pub fn began(&mut self, client: usize, transactional_id: &str, number: u64, began: SimTime) {
         self.current.insert(client, self.next);
         let since = self.last_committed.get(transactional_id).copied().unwrap_or_default();
-        let (transactional_id, fate, records) = (transactional_id.to_owned(), Fate::Open, BTreeMap::new());
+        let transactional_id = transactional_id.to_owned();
         self.all.insert(
             self.next,
-            Transaction { transactional_id, began, since, number, fate, producer: None, records },
+            Transaction {
+                transactional_id,
+                began,
+                since,
+                number,
+                fate: Fate::Open,
+                producer: None,
+                records: BTreeMap::new(),
+            },
         );
         self.next += 1;
     }
@@ -177,45 +208,51 @@ impl Transactions {
     }
 
     /// Records the marker with which a leader ended a producer's transaction in a partition.
-    pub fn marker(&mut self, at: PartitionIndex, producer: i64, offset: i64, commits: bool) {
-        let markers = self.markers.entry((at, producer)).or_default();
-        // A marker that was not replicated is written again by the next leader, possibly at another offset.
-        markers.truncate(markers.partition_point(|(known, _)| *known < offset));
-        let since = markers.last().map_or(i64::MIN, |(before, _)| before + 1);
-        markers.push((offset, commits));
-        if !commits {
-            let records = self.by_record.range((at, since)..(at, offset));
-            let aborted: Vec<(i64, usize)> = records.map(|((_, offset), index)| (*offset, *index)).collect();
-            for (offset, index) in aborted {
-                if self.all.get(&index).is_some_and(|transaction| transaction.producer == Some(producer)) {
-                    self.aborted(index, at, offset);
-                }
-            }
+    pub fn marker(&mut self, at: PartitionIndex, producer: i64, offset: i64, commits: bool, branch: Branch) {
+        let since = self.markers.add(at, producer, offset, commits, branch);
+        if commits || branch.is_dropped {
+            return;
         }
+
+        let is_ended = |(_, written): &(&Record, &Written)| {
+            !written.is_dropped && self.all[&written.transaction].producer == Some(producer)
+        };
+        let records = self.by_record.range(at_offsets(at, since..offset)).filter(is_ended);
+        let aborted: Vec<(Record, usize)> = records.map(|(record, it)| (*record, it.transaction)).collect();
+        aborted.into_iter().for_each(|(record, index)| self.aborted(index, record));
+    }
+
+    /// Handles a new leader, whose log differs from its predecessor's from `fork` on. `has` takes an offset and an epoch.
+    pub(crate) fn follow_leader(&mut self, at: PartitionIndex, fork: i64, has: impl Fn(i64, i32) -> bool) {
+        for ((_, offset, epoch), written) in self.by_record.range_mut(at_offsets(at, fork..i64::MAX)) {
+            written.is_dropped = !has(*offset, *epoch);
+        }
+        self.markers.follow_leader(at, fork, has);
     }
 
     /// Reports the earlier reads of a record whose transaction has turned out to be aborted.
-    fn aborted(&mut self, index: usize, at: PartitionIndex, offset: i64) {
+    fn aborted(&mut self, index: usize, record: Record) {
         let transaction = self.all.get_mut(&index).expect("a transaction is kept while it has records");
-        let Some(read) = transaction.records.get_mut(&(at, offset)) else { return };
+        let Some(read) = transaction.records.get_mut(&record) else { return };
         let is_new = |known: &mut ReadState| known.read && !std::mem::replace(&mut known.reported, true);
         for (is_new, uncommitted) in
             [(is_new(&mut read.committed), false), (is_new(&mut read.uncommitted), true)]
         {
             if is_new {
-                self.anomalies.push(self.anomaly(Checker::AbortedRead, index, at, offset, uncommitted));
+                self.anomalies.push(self.anomaly(Checker::AbortedRead, index, record, uncommitted));
             }
         }
     }
 
     /// Records that `count` records of the client's transaction were acknowledged starting at `base`.
-    pub fn written(&mut self, client: usize, at: PartitionIndex, base: i64, count: usize) {
+    pub fn written(&mut self, client: usize, at: PartitionIndex, base: i64, count: usize, branch: Branch) {
         let Some(&transaction) = self.current.get(&client) else { return };
         let known = self.all.get_mut(&transaction).expect("an open transaction is never removed");
         known.producer = self.producers.get(&known.transactional_id).copied();
         for offset in (base..).take(if base < 0 { 0 } else { count }) {
-            self.by_record.insert((at, offset), transaction);
-            known.records.entry((at, offset)).or_default();
+            let record = (at, offset, branch.epoch);
+            self.by_record.insert(record, Written { transaction, is_dropped: branch.is_dropped });
+            known.records.entry(record).or_default();
         }
     }
 
@@ -228,16 +265,16 @@ impl Transactions {
             self.last_committed.insert(ended.transactional_id.clone(), ended.began);
         }
         if fate == Fate::Aborted {
-            let records: Vec<(PartitionIndex, i64)> = ended.records.keys().copied().collect();
-            records.into_iter().for_each(|(at, offset)| self.aborted(index, at, offset));
+            let records: Vec<Record> = ended.records.keys().copied().collect();
+            records.into_iter().for_each(|record| self.aborted(index, record));
         }
         self.forget_if_empty(index);
     }
 
     /// Forgets the records below `offset`, which were deleted intentionally.
-    pub fn log_start(&mut self, at: PartitionIndex, offset: i64) {
-        let below = self.by_record.range((at, i64::MIN)..(at, offset));
-        let below: Vec<_> = below.map(|(key, index)| (*key, *index)).collect();
+    pub fn forget_below(&mut self, at: PartitionIndex, offset: i64) {
+        let below = self.by_record.range(at_offsets(at, i64::MIN..offset));
+        let below: Vec<_> = below.map(|(key, written)| (*key, written.transaction)).collect();
         for (key, index) in below {
             self.by_record.remove(&key);
             if let Some(transaction) = self.all.get_mut(&index) {
@@ -245,17 +282,15 @@ impl Transactions {
             }
             self.forget_if_empty(index);
         }
-        for (_, markers) in self.markers.range_mut((at, i64::MIN)..=(at, i64::MAX)) {
-            markers.drain(..markers.partition_point(|(known, _)| *known < offset));
-        }
+        self.markers.forget_below(at, offset);
     }
 
     /// Forgets the records of a deleted topic. A new topic of the same name starts at offset 0.
     pub fn topic_deleted(&mut self, topic: &str, history: &History) {
-        let mut partitions: SortedSet<PartitionIndex> = self.by_record.keys().map(|(at, _)| *at).collect();
-        partitions.extend(self.markers.keys().map(|(at, _)| *at));
+        let mut partitions: SortedSet<PartitionIndex> = self.by_record.keys().map(|(at, ..)| *at).collect();
+        partitions.extend(self.markers.partitions());
         for at in partitions.into_iter().filter(|at| history.name(*at).0 == topic) {
-            self.log_start(at, i64::MAX);
+            self.forget_below(at, i64::MAX);
         }
     }
 
@@ -268,16 +303,33 @@ impl Transactions {
         }
     }
 
-    /// Checks a read of a record. `client` is the reader's index if it is a transactional client.
-    pub fn read(&mut self, at: PartitionIndex, offset: i64, reader: Reader, client: Option<usize>) {
-        let Some(&index) = self.by_record.get(&(at, offset)) else { return };
-        let marker = self.marker_after(index, at, offset);
+    /// Returns the record of `epoch` at an offset, and its transaction. With -1, it is the newest leader's record.
+    fn find(&self, at: PartitionIndex, offset: i64, epoch: i32) -> Option<(Record, usize)> {
+        let is_meant = |((.., own), written): &(&Record, &Written)| match epoch.min(*own) {
+            ..0 => !written.is_dropped,
+            _ => epoch == *own,
+        };
+        let found = self.by_record.range(at_offsets(at, offset..offset + 1)).rfind(is_meant);
+        found.map(|(record, written)| (*record, written.transaction))
+    }
+
+    /// Checks a read of a record, whose `epoch` may be -1. `client` is the reader's index if it is a transactional client.
+    pub fn read(
+        &mut self,
+        at: PartitionIndex,
+        offset: i64,
+        epoch: i32,
+        reader: Reader,
+        client: Option<usize>,
+    ) {
+        let Some((record, index)) = self.find(at, offset, epoch) else { return };
+        let marker = self.marker_after(index, record).map(|marker| marker.map(|(_, commits)| commits));
         let fate = self.all[&index].fate;
         let aborted = fate == Fate::Aborted || marker == Some(Some(false));
         let own = client.is_some_and(|client| self.current.get(&client) == Some(&index));
         let transaction = self.all.get_mut(&index).expect("a transaction is kept while it has records");
         let read =
-            transaction.records.get_mut(&(at, offset)).expect("an indexed record belongs to its transaction");
+            transaction.records.get_mut(&record).expect("an indexed record belongs to its transaction");
         let uncommitted = reader == Reader::Uncommitted;
         let early = own || !uncommitted && fate == Fate::Open && marker == Some(None);
         let known = if uncommitted { &mut read.uncommitted } else { &mut read.committed };
@@ -290,34 +342,55 @@ impl Transactions {
         } else {
             return;
         };
-        self.anomalies.push(self.anomaly(checker, index, at, offset, uncommitted));
+        self.anomalies.push(self.anomaly(checker, index, record, uncommitted));
     }
 
-    /// Returns whether the next marker after a record commits: `Some(None)` if there is no marker yet, and
-    /// `None` if the producer id is unknown.
-    fn marker_after(&self, index: usize, at: PartitionIndex, offset: i64) -> Option<Option<bool>> {
+    /// Returns the offset of the next marker after a record, and whether it commits: `Some(None)` if there is no marker
+    /// yet, and `None` if the producer id is unknown.
+    fn marker_after(
+        &self,
+        index: usize,
+        record @ (at, offset, epoch): Record,
+    ) -> Option<Option<(i64, bool)>> {
         let producer = self.all[&index].producer?;
-        Some(self.next_marker(producer, at, offset).map(|(_, commits)| commits))
+        let is_dropped = self.by_record.get(&record).is_some_and(|written| written.is_dropped);
+        Some(self.markers.next(at, producer, offset, Branch { epoch, is_dropped }))
     }
 
-    pub(crate) fn is_abort_marker(&self, at: PartitionIndex, producer: i64, offset: i64) -> bool {
-        self.next_marker(producer, at, offset - 1) == Some((offset, false))
+    /// Returns whether the next marker of a producer in the newest leader's log commits, if there is one after `offset`.
+    pub(crate) fn next_marker_commits(&self, at: PartitionIndex, producer: i64, offset: i64) -> Option<bool> {
+        self.markers.next(at, producer, offset, Branch::UNKNOWN).map(|(_, commits)| commits)
     }
 
-    fn next_marker(&self, producer: i64, at: PartitionIndex, offset: i64) -> Option<(i64, bool)> {
-        let markers = self.markers.get(&(at, producer))?;
-        markers.get(markers.partition_point(|(known, _)| *known <= offset)).copied()
+    /// Returns whether a leader has ever ended a transaction in the partition.
+    pub(crate) fn has_markers(&self, at: PartitionIndex) -> bool {
+        self.markers.partitions().any(|known| known == at)
     }
 
-    /// Returns the outcome for the record at an offset, if it was acknowledged to a transaction.
+    /// Returns the outcome for the newest leader's record at an offset, or else for the last one that was dropped there.
     pub fn outcome(&self, at: PartitionIndex, offset: i64) -> Option<Outcome> {
-        self.by_record.get(&(at, offset)).map(|index| self.outcome_of(*index, at, offset))
+        let records = self.by_record.range(at_offsets(at, offset..offset + 1));
+        let (record, written) = records.max_by_key(|(_, written)| !written.is_dropped)?;
+        Some(self.outcome_of(written.transaction, *record))
     }
 
-    fn outcome_of(&self, index: usize, at: PartitionIndex, offset: i64) -> Outcome {
-        let Transaction { transactional_id, began, since, fate, producer, .. } = &self.all[&index];
-        let marker = producer.and_then(|producer| self.next_marker(producer, at, offset));
-        Outcome { id: transactional_id.clone(), began: *began, since: *since, fate: *fate, marker }
+    fn outcome_of(&self, index: usize, record: Record) -> Outcome {
+        let Transaction { transactional_id, began, since, fate, records, .. } = &self.all[&index];
+        let marker = self.marker_after(index, record).flatten();
+        let is_aborted = marker.is_some_and(|(_, commits)| !commits);
+        let found = is_aborted
+            .then_some(records)
+            .into_iter()
+            .flatten()
+            .filter(|(other, reads)| reads.final_read && **other != record);
+        Outcome {
+            id: transactional_id.clone(),
+            began: *began,
+            since: *since,
+            fate: *fate,
+            marker,
+            committed_others: found.map(|((at, offset, _), _)| (*at, *offset)).collect(),
+        }
     }
 
     /// Returns the transactional id of a producer id.
@@ -325,27 +398,28 @@ impl Transactions {
         self.ids.get(&producer).map(String::as_str)
     }
 
-    /// Returns whether the record at an offset is known to be committed; `None` if it belongs to no known
+    /// Returns whether the newest leader's record at an offset is known to be committed; `None` if it belongs to no known
     /// transaction.
     pub fn is_committed(&self, at: PartitionIndex, offset: i64) -> Option<bool> {
-        let &index = self.by_record.get(&(at, offset))?;
-        let by_marker = self.marker_after(index, at, offset).flatten();
+        let (record, index) = self.find(at, offset, -1)?;
+        let by_marker = self.marker_after(index, record).flatten().map(|(_, commits)| commits);
         Some(by_marker.unwrap_or(self.all[&index].fate == Fate::Committed))
     }
 
-    /// Returns the transactional records that are not known to be committed.
+    /// Returns the newest leaders' transactional records that are not known to be committed.
     pub(crate) fn aborted_records(&self) -> impl Iterator<Item = (PartitionIndex, i64)> + '_ {
-        self.by_record.keys().copied().filter(|(at, offset)| self.is_committed(*at, *offset) == Some(false))
+        let records = self.by_record.keys().map(|(at, offset, _)| (*at, *offset));
+        records.filter(|(at, offset)| self.is_committed(*at, *offset) == Some(false))
     }
 
     fn anomaly(
         &self,
         checker: Checker,
         index: usize,
-        at: PartitionIndex,
-        offset: i64,
+        record: Record,
         uncommitted: bool,
     ) -> TransactionAnomaly {
+        let (at, offset, _) = record;
         let transaction = (self.all[&index].transactional_id.clone(), self.all[&index].number);
         TransactionAnomaly {
             checker,
@@ -353,7 +427,7 @@ impl Transactions {
             offset,
             transaction,
             uncommitted,
-            outcome: self.outcome_of(index, at, offset),
+            outcome: self.outcome_of(index, record),
         }
     }
 
@@ -368,10 +442,10 @@ impl Transactions {
         };
         for (index, transaction) in self.all.iter().filter(|(_, it)| it.fate == Fate::Open) {
             let mut records = transaction.records.iter();
-            let missing = records.find(|((at, offset), r)| !r.final_read && is_checked(*at, *offset));
-            let Some((&(at, offset), _)) = missing else { continue };
+            let missing = records.find(|((at, offset, _), r)| !r.final_read && is_checked(*at, *offset));
+            let Some((&record, _)) = missing else { continue };
             if transaction.records.values().any(|r| r.final_read) {
-                self.anomalies.push(self.anomaly(Checker::TornTransaction, *index, at, offset, false));
+                self.anomalies.push(self.anomaly(Checker::TornTransaction, *index, record, false));
             }
         }
     }
@@ -413,196 +487,4 @@ impl OpenTransactions {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::history::History;
-
-    const COMPLETE_READ: FinalRead = FinalRead { start: 0, end: 100, complete: true };
-
-    /// A finding without its outcome.
-    type Summary = (Checker, PartitionIndex, i64, (String, u64), bool);
-
-    fn found(checker: Checker, at: PartitionIndex, offset: i64, uncommitted: bool) -> Summary {
-        (checker, at, offset, ("copier".to_owned(), 0), uncommitted)
-    }
-
-    fn taken(transactions: &mut Transactions) -> Vec<Summary> {
-        transactions
-            .take()
-            .into_iter()
-            .map(|f| (f.checker, f.at, f.offset, f.transaction, f.uncommitted))
-            .collect()
-    }
-
-    /// Returns two partitions, to each of which a client wrote two records in its first transaction.
-    fn written() -> (Transactions, [PartitionIndex; 2]) {
-        let mut history = History::default();
-        let partitions = [history.partition("t", 0), history.partition("t", 1)];
-        let mut transactions = Transactions::default();
-        transactions.began(0, "copier", 0, SimTime::ZERO);
-        for at in partitions {
-            transactions.written(0, at, 10, 2);
-        }
-        (transactions, partitions)
-    }
-
-    #[test]
-    fn committed_transaction_that_is_found_passes() {
-        let (mut transactions, partitions) = written();
-        transactions.ended(0, Fate::Committed);
-        for at in partitions {
-            transactions.read(at, 10, Reader::Final, None);
-            transactions.read(at, 11, Reader::Final, None);
-        }
-        transactions.check(&History::default(), |_| COMPLETE_READ);
-        assert_eq!(transactions.take(), []);
-    }
-
-    #[test]
-    fn deleted_records_are_forgotten_and_not_lost() {
-        let (mut transactions, partitions) = written();
-        transactions.log_start(partitions[0], 12);
-        assert_eq!(transactions.all.len(), 1, "the transaction is still open");
-        transactions.ended(0, Fate::Open);
-        transactions.log_start(partitions[1], 11);
-        transactions.read(partitions[1], 11, Reader::Final, None);
-        transactions.check(&History::default(), |at| FinalRead {
-            start: if at == partitions[1] { 11 } else { 12 },
-            ..COMPLETE_READ
-        });
-        assert_eq!(taken(&mut transactions), []);
-        transactions.log_start(partitions[1], 12);
-        assert!(transactions.all.is_empty() && transactions.by_record.is_empty());
-    }
-
-    #[test]
-    fn records_beyond_the_final_read_are_not_checked() {
-        let (mut transactions, partitions) = written();
-        transactions.ended(0, Fate::Open);
-        transactions.read(partitions[0], 11, Reader::Final, None);
-        transactions.check(&History::default(), |at| match at == partitions[0] {
-            true => FinalRead { start: 11, end: 20, complete: true },
-            false => FinalRead { start: 0, end: 10, complete: false },
-        });
-        assert_eq!(transactions.take(), []);
-    }
-
-    #[test]
-    fn aborted_read_is_reported_before_or_after_the_abort() {
-        let (mut transactions, partitions) = written();
-        transactions.read(partitions[1], 11, Reader::Committed, None);
-        assert_eq!(transactions.take(), [], "the transaction may still commit");
-        transactions.ended(0, Fate::Aborted);
-        assert_eq!(taken(&mut transactions), [found(Checker::AbortedRead, partitions[1], 11, false)]);
-        transactions.read(partitions[0], 10, Reader::Committed, None);
-        assert_eq!(transactions.take().len(), 1);
-    }
-
-    #[test]
-    fn aborted_read_of_read_uncommitted_consumer_is_flagged() {
-        for (fate, found) in [(Fate::Aborted, 1), (Fate::Committed, 0)] {
-            let (mut transactions, partitions) = written();
-            transactions.read(partitions[0], 10, Reader::Uncommitted, None);
-            transactions.ended(0, fate);
-            transactions.read(partitions[0], 11, Reader::Uncommitted, None);
-            let all = transactions.take();
-            assert_eq!(all.len(), 2 * found, "{fate:?}: {all:?}");
-            assert!(all.iter().all(|f| f.checker == Checker::AbortedRead && f.uncommitted));
-            transactions.read(partitions[0], 10, Reader::Committed, None);
-            let all = transactions.take();
-            assert_eq!(all.len(), found, "{fate:?}: {all:?}");
-            assert!(all.iter().all(|f| f.checker == Checker::AbortedRead && !f.uncommitted));
-        }
-    }
-
-    #[test]
-    fn unknown_outcome_must_be_all_or_nothing() {
-        for (seen, torn) in [(0, false), (3, true), (4, false)] {
-            let (mut transactions, partitions) = written();
-            transactions.ended(0, Fate::Open);
-            let all = [(partitions[0], 10), (partitions[0], 11), (partitions[1], 10), (partitions[1], 11)];
-            all.iter()
-                .take(seen)
-                .for_each(|(at, offset)| transactions.read(*at, *offset, Reader::Final, None));
-            transactions.check(&History::default(), |_| COMPLETE_READ);
-            assert_eq!(!transactions.take().is_empty(), torn, "{seen} of 4");
-        }
-    }
-
-    #[test]
-    fn record_is_readable_after_its_commit_marker() {
-        let mut history = History::default();
-        let at = history.partition("t", 0);
-        let reported = |marker: Option<bool>| {
-            let mut transactions = Transactions::default();
-            transactions.began(0, "copier", 0, SimTime::ZERO);
-            transactions.producer("copier", 4000);
-            transactions.written(0, at, 10, 2);
-            transactions.marker(at, 4000, 9, true);
-            transactions.marker(at, 4001, 12, true);
-            if let Some(commits) = marker {
-                transactions.marker(at, 4000, 13, commits);
-            }
-            transactions.read(at, 11, Reader::Committed, None);
-            transactions.read(at, 11, Reader::Final, None);
-            transactions.ended(0, if marker == Some(true) { Fate::Committed } else { Fate::Aborted });
-            taken(&mut transactions)
-        };
-        assert_eq!(reported(Some(true)), []);
-        let aborted = found(Checker::AbortedRead, at, 11, false);
-        assert_eq!(reported(None), [found(Checker::ReadCommitted, at, 11, false), aborted.clone()]);
-        assert_eq!(reported(Some(false)), [aborted]);
-    }
-
-    #[test]
-    fn reading_the_own_open_transaction_is_a_precommitted_read() {
-        for (client, checkers) in
-            [(Some(0), vec![Checker::PrecommittedRead]), (Some(1), vec![]), (None, vec![])]
-        {
-            let (mut transactions, partitions) = written();
-            transactions.read(partitions[0], 10, Reader::Uncommitted, client);
-            transactions.ended(0, Fate::Committed);
-            transactions.read(partitions[0], 10, Reader::Uncommitted, client);
-            let found: Vec<Checker> = transactions.take().iter().map(|finding| finding.checker).collect();
-            assert_eq!(found, checkers, "{client:?}");
-        }
-    }
-
-    #[test]
-    fn compacted_records_are_not_lost() {
-        let mut history = History::default();
-        let partitions = [history.partition("t", 0), history.partition("t", 1)];
-        let (mut transactions, _) = written();
-        transactions.ended(0, Fate::Open);
-        history.cleaned(partitions[0], 12);
-        transactions.read(partitions[1], 10, Reader::Final, None);
-        transactions.check(&history, |_| COMPLETE_READ);
-        assert_eq!(taken(&mut transactions), [found(Checker::TornTransaction, partitions[1], 11, false)]);
-    }
-
-    #[test]
-    fn truncated_marker_is_replaced_by_the_next_one() {
-        let at = History::default().partition("t", 0);
-        let mut transactions = Transactions::default();
-        transactions.began(0, "copier", 0, SimTime::ZERO);
-        transactions.producer("copier", 7);
-        transactions.written(0, at, 3, 1);
-        for offset in [5, 9, 4] {
-            transactions.marker(at, 7, offset, true);
-        }
-        assert_eq!(transactions.markers[&(at, 7)], [(4, true)]);
-        transactions.read(at, 3, Reader::Committed, None);
-        assert_eq!(transactions.take(), []);
-    }
-
-    #[test]
-    fn transaction_unknown_to_coordinators_is_hanging() {
-        let mut hanging = OpenTransactions::default();
-        hanging.open(("t".to_owned(), 0), 7, 3);
-        hanging.open(("t".to_owned(), 1), 8, 5);
-        hanging.unfinished(8);
-        hanging.unfinished(9);
-        let found: Vec<_> = hanging.hanging().collect();
-        assert_eq!(found, [&(("t".to_owned(), 0), 7, 3)]);
-    }
-}
+mod tests;

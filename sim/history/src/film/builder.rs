@@ -335,6 +335,14 @@ impl FilmBuilder {
         });
     }
 
+    /// Makes plain lines of the violations whose findings were taken back. `withdrawn` has one item for each, in order.
+    pub fn withdraw_violations(&mut self, withdrawn: impl Iterator<Item = bool>) {
+        let facts = self.film.facts.iter_mut().filter(|fact| matches!(fact.kind, Kind::Violation { .. }));
+        for (fact, _) in facts.zip(withdrawn).filter(|(_, is_withdrawn)| *is_withdrawn) {
+            fact.kind = Kind::Line { event: None };
+        }
+    }
+
     /// Attributes the next timeline line to an event that has no fact of its own.
     pub(super) fn set_current_event(&mut self, proc: u32, name: &'static str) {
         (self.open_fact, self.current_event) = (None, (Some(proc), None, name));

@@ -33,7 +33,8 @@ impl ScenarioRunner {
         self.stalled_clients.extend(unchecked);
     }
 
-    /// Closes the ledgers of a run that has failed before its history was checked. Only losses are reported.
+    /// Closes the ledgers of a run that has failed before its history was checked. Only losses become findings, and
+    /// duplicates are counted.
     pub(crate) fn close_ledgers_early(&mut self, probe: &impl ClusterProbe) {
         self.for_each_cluster(|runner| {
             let checkers = &runner.observer.checkers;
@@ -48,7 +49,12 @@ impl ScenarioRunner {
             });
             reader.check_history();
             reader.settle(&runner.settlement(probe), None);
-            runner.observer.checkers.ledger = reader.ledger;
+            runner.observer.checkers.ledger = reader.ledger.clone();
+            if !runner.is_target_of_mirror() {
+                reader.collect_findings(probe.now());
+                reader.report_earlier_findings(probe.now());
+                runner.observer.count_duplicates(Some(&reader));
+            }
             runner.observer.publish_losses(probe.now());
         });
     }
@@ -109,9 +115,7 @@ impl ScenarioRunner {
 
     /// Checks the written topics as they are on the disks, whether or not their brokers run.
     fn inspect_disks(&mut self, probe: &impl ClusterProbe) {
-        let mut flows = self.observer.mirrors.iter().flat_map(|mirrors| &mirrors.flows);
-        // The copies of a mirror cannot be told from duplicates before its own check.
-        if self.written_topics().is_empty() || flows.any(|flow| flow.target == self.selected()) {
+        if self.written_topics().is_empty() || self.is_target_of_mirror() {
             return;
         }
         self.observer.checkers.set_time(probe.now());
@@ -129,6 +133,12 @@ impl ScenarioRunner {
             Some(log.until_open_transaction())
         });
         self.observer.checkers.keep_findings_of(reader);
+    }
+
+    /// Returns true if a mirror writes to the selected cluster. Its copies cannot be told from duplicates before its check.
+    fn is_target_of_mirror(&self) -> bool {
+        let mut flows = self.observer.mirrors.iter().flat_map(|mirrors| &mirrors.flows);
+        flows.any(|flow| flow.target == self.selected())
     }
 
     /// Passes the logs of the written topics to checkers, as if the final reader had read them.

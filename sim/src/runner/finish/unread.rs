@@ -105,7 +105,13 @@ impl ScenarioRunner {
         let at = checkers.find(&partition.topic, partition.partition);
         let never_positioned = Reader::default();
         let reader = at.and_then(|at| checkers.ledger.reader(at, group)).unwrap_or(&never_positioned);
-        if committed <= 0 || at.is_some_and(|at| self.has_read_all(reader, at, committed)) {
+        // A late commit can give a group an offset in a deleted topic.
+        let exists = self
+            .observer
+            .cluster
+            .partitions
+            .contains_key(&(partition.topic.to_string(), partition.partition));
+        if committed <= 0 || !exists || at.is_some_and(|at| self.has_read_all(reader, at, committed)) {
             return Some(reader.skipped(&Records::default()));
         }
 

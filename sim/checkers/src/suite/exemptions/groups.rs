@@ -4,12 +4,14 @@ use std::ops::Range;
 
 use broker_core::coordinator::GROUP_TOPIC;
 use client::{RecordId, TopicEpoch};
+use wire::Uuid;
 use world::SimTime;
 
 use super::PartitionView;
 use crate::ExemptionKind;
 use crate::evidence::Exemption;
 use crate::evidence::drops::Dropped;
+use crate::ledger::Reader;
 use crate::suite::Checkers;
 
 impl Checkers {
@@ -23,7 +25,7 @@ impl Checkers {
     }
 }
 
-impl PartitionView<'_> {
+impl<'a> PartitionView<'a> {
     /// Exempts two owners in one generation, of which the first joined at `since`.
     pub(super) fn owned_twice(self, group: &str, since: SimTime) -> Option<Exemption> {
         let generation_lost = self.checkers.offsets_loss(group, |dropped| dropped.until.at >= since);
@@ -44,8 +46,9 @@ impl PartitionView<'_> {
     ) -> Option<Exemption> {
         (self.checkers.offsets_loss(group, |dropped| dropped.until.at >= since))
             .or_else(|| self.committed_loss_at(undone.end - 1))
+            .or_else(|| self.in_deleted_topic(undone.end - 1, |_| !self.has_processed(group, undone.end - 1)))
             .or_else(|| {
-                self.in_deleted_topic(undone.end - 1, |_| self.is_commit_of_deleted_topic(group, &undone))
+                self.in_deleted_topic(undone.start - 1, |_| self.ended_in_deleted_topic(group, undone.start))
             })
             .or_else(|| self.owned_across_deletion(group, Some(undone.start)))
             .or_else(|| self.corrupt_on_leader(undone.start - 1))
@@ -58,17 +61,27 @@ impl PartitionView<'_> {
             .or_else(|| self.corrupt_on_leader(offset))
     }
 
-    /// Returns whether one of two commits may be a position in a deleted topic: the higher one if the group has not
-    /// processed the present topic's record before it, the lower one if it is where the group ended there.
-    fn is_commit_of_deleted_topic(self, group: &str, undone: &Range<i64>) -> bool {
-        let Some((at, reader)) =
-            self.index().and_then(|at| Some((at, self.checkers.ledger.reader(at, group)?)))
-        else {
-            return true;
-        };
-        let epoch = TopicEpoch { topic_id: self.checkers.topic_id(at), ..TopicEpoch::UNKNOWN };
-        !reader.processed.may_contain(RecordId { epoch, offset: undone.end - 1 })
-            || reader.processed.end_in_other_topics(epoch.topic_id) == Some(undone.start)
+    /// Returns whether a group has processed the present topic's record at an offset.
+    fn has_processed(self, group: &str, offset: i64) -> bool {
+        let epoch = TopicEpoch { topic_id: self.topic_id(), ..TopicEpoch::UNKNOWN };
+        self.reader(group).is_some_and(|reader| reader.processed.may_contain(RecordId { epoch, offset }))
+    }
+
+    /// Returns whether a position is the group's last one in a deleted topic, or may be that of a member which is still
+    /// there. A member can commit before it reports its poll.
+    fn ended_in_deleted_topic(self, group: &str, position: i64) -> bool {
+        self.reader(group).is_some_and(|reader| {
+            reader.processed.end_in_other_topics(self.topic_id()) == Some(position)
+                || reader.positions_in_deleted_topics.values().any(|last| *last <= position)
+        })
+    }
+
+    fn reader(self, group: &str) -> Option<&'a Reader> {
+        self.checkers.ledger.reader(self.index()?, group)
+    }
+
+    fn topic_id(self) -> Uuid {
+        self.state().map_or(Uuid::ZERO, |state| state.topic_id)
     }
 
     fn owned_across_deletion(self, group: &str, offset: Option<i64>) -> Option<Exemption> {

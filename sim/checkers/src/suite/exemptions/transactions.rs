@@ -5,6 +5,7 @@ use world::SimTime;
 
 use super::PartitionView;
 use crate::evidence::Exemption;
+use crate::history::PartitionIndex;
 use crate::suite::Checkers;
 use crate::transactions::{Fate, Outcome};
 use crate::{Checker, ExemptionKind};
@@ -27,7 +28,21 @@ impl PartitionView<'_> {
             self.shared_epoch(outcome).filter(|_| contradicts)
         };
         let deleted = || self.in_deleted_topic(offset, |deletion| outcome.began <= deletion.until.at);
-        ended_by_another().or_else(|| self.wrong_end(offset, outcome)).or_else(deleted)
+        let others = || self.others_ended_wrongly(outcome).filter(|_| checker == Checker::TornTransaction);
+        ended_by_another().or_else(|| self.wrong_end(offset, outcome)).or_else(deleted).or_else(others)
+    }
+
+    /// Returns why an aborted transaction is committed in part: each such record has lost its own marker, and the next
+    /// transaction's marker has ended it.
+    fn others_ended_wrongly(self, outcome: &Outcome) -> Option<Exemption> {
+        let exemption = |&(at, offset): &(PartitionIndex, i64)| {
+            let (topic, partition) = self.checkers.history.topic_and_number(at);
+            let own = self.checkers.transactions.outcome(at, offset)?;
+            let loss = self.checkers.view(topic, partition).wrong_end(offset, &own)?;
+            Some(loss.and(&format!("This was in {topic}-{partition}, whose offset {offset} the read found.")))
+        };
+        let all: Option<Vec<Exemption>> = outcome.committed_others.iter().map(exemption).collect();
+        all?.into_iter().next()
     }
 
     /// Returns why the log may disagree with the program about the end of the record at `offset`.

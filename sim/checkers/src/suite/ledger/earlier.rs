@@ -164,8 +164,8 @@ impl Checkers {
             let WriterKind::Producer(client) = self.ledger.kind(entry.writer) else { continue };
             let Some(epoch) = epoch_at(&model.leader_log.epochs, start) else { continue };
             let below = if start < offset { i64::MAX } else { offset };
-            let copies: Vec<i64> =
-                self.unacknowledged_copies(at, entry, epoch, below).map(|copy| copy.start).collect();
+            let copies = self.unacknowledged_copies(at, entry, epoch, below).map(|copy| copy.start);
+            let copies: Vec<i64> = copies.filter(|copy| *copy >= model.log_start).collect();
             if copies.is_empty() {
                 continue;
             }

@@ -1,13 +1,14 @@
 //! Decides on the state of each message in the [`ledger`](crate::ledger).
 //!
-//! This file follows acknowledgements and takeovers. A loss is judged when a leader takes over without the record, so no
-//! later fault can become its excuse. `removals` follows retention and deletions. `settle` compares what is still open with
-//! the logs, and `earlier` keeps what only a log shows before that log is destroyed. `real_nodes` does without drops.
+//! This file follows acknowledgements, `takeovers` the records that leaders drop, and `removals` retention and deletions.
+//! `settle` compares what is still open with the logs, and `earlier` keeps what only a log shows before that log is
+//! destroyed. `real_nodes` does without drops.
 
 mod earlier;
 mod real_nodes;
 mod removals;
 mod settle;
+mod takeovers;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -27,6 +28,7 @@ use crate::history::{Message, PartitionIndex};
 use crate::ledger::{Ack, Entry, Loss, State, Unplaced, WriterKind};
 use crate::replicas::state::Partition;
 use crate::replicas::terms::epoch_at;
+use crate::transactions::Branch;
 pub(super) use earlier::EarlierFindings;
 pub use settle::{LogState, Settlement};
 
@@ -110,7 +112,7 @@ impl Checkers {
         offsets: Range<i64>,
     ) {
         let at = self.history.partition(&partition.topic, partition.partition);
-        let epoch = TopicEpoch { topic_id: self.topic_id(at), ..TopicEpoch::UNKNOWN };
+        let epoch = TopicEpoch { topic_id: self.topic_id_of(partition), ..TopicEpoch::UNKNOWN };
         self.ledger.book_mut(at).readers.read_by_other(group, epoch, offsets);
     }
 
@@ -121,6 +123,28 @@ impl Checkers {
             && self.real_nodes.is_none()
             && ack.base_offset >= 0
             && matches!(self.place(partition, ack), Place::DeletedTopic)
+    }
+
+    /// Returns the log that has an acknowledged batch; `None` if it is that of a deleted topic.
+    pub(super) fn branch_of(
+        &self,
+        partition: &TopicPartition,
+        at: PartitionIndex,
+        ack: Ack,
+    ) -> Option<Branch> {
+        if self.real_nodes.is_some() || ack.base_offset < 0 {
+            return Some(Branch::UNKNOWN);
+        }
+        let is_regular = !self.replicas.any_drop && self.deletions.is_empty();
+        match if is_regular { Place::Leader } else { self.place(partition, ack) } {
+            Place::Leader => {
+                let epoch =
+                    self.model(at).and_then(|model| epoch_at(&model.leader_log.epochs, ack.base_offset));
+                Some(Branch { epoch: epoch.unwrap_or(-1), is_dropped: false })
+            }
+            Place::Dropped(epoch) => Some(Branch { epoch, is_dropped: true }),
+            Place::DeletedTopic => None,
+        }
     }
 
     /// Enters an acknowledged batch. `records` is needed for a scenario's producer.
@@ -142,7 +166,7 @@ impl Checkers {
         if self.real_nodes.is_some() {
             return self.enter_on_real_nodes(at, entry, ack.receipt.broker);
         }
-        let may_be_removed = book.removal.is_some_and(|(start, _)| ack.base_offset < start);
+        let may_be_removed = book.topic.removal.is_some_and(|(start, _)| ack.base_offset < start);
         if !self.replicas.any_drop && self.deletions.is_empty() && !may_be_removed {
             return book.entries.add(entry);
         }
@@ -156,6 +180,9 @@ impl Checkers {
             }
             Place::Dropped(epoch) => {
                 let names = self.names_of_batch(&entry, records);
+                for ((offset, _), message) in &names {
+                    self.history.acked_dropped(at, (*offset, *message), epoch);
+                }
                 self.strand(at, entry, epoch, &names);
                 self.lose_stranded_without_copy(at);
             }
@@ -207,68 +234,6 @@ impl Checkers {
         }
     }
 
-    /// Handles a new leader, which may lack records, or have those that its predecessor lacked.
-    pub(super) fn on_takeover(&mut self, partition: &TopicPartition) {
-        let has_dropped = std::mem::take(&mut self.replicas.has_new_drop);
-        let Some(at) = self.history.find(&partition.topic, partition.partition) else { return };
-        let earlier = std::mem::take(&mut self.ledger.book_mut(at).stranded);
-        let drops = self.replicas.drops_mut(partition).filter(|_| has_dropped);
-        if let Some(dropped) = drops.and_then(|drops| drops.newest_first().next()) {
-            let (offsets, epochs) = (dropped.offsets.clone(), dropped.epochs.clone());
-            self.on_drop(at, offsets, &epochs);
-        }
-        let new = std::mem::take(&mut self.ledger.book_mut(at).stranded);
-        earlier.into_iter().for_each(|loss| self.restore_if_back(at, loss));
-        self.ledger.book_mut(at).stranded.extend(new);
-        self.adopt_log_start(at);
-        self.lose_stranded_without_copy(at);
-    }
-
-    fn on_drop(&mut self, at: PartitionIndex, offsets: Range<i64>, epochs: &[(i32, i64)]) {
-        let names = self.names(at, offsets.clone());
-        let book = self.ledger.book_mut(at);
-        book.readers.truncated(offsets.start);
-        book.removal = book.removal.map(|(start, removal)| (start.min(offsets.start), removal));
-
-        let model = self.model(at).expect("a drop has a new leader");
-        let missing = model.missing_on_leader(offsets, epochs);
-        let topic_id = model.topic_id;
-        for (offsets, leader_epoch) in missing.iter().cloned() {
-            self.ledger.book_mut(at).dropped.insert(TopicEpoch { topic_id, leader_epoch }, offsets);
-        }
-
-        // All entries are taken first, because a retry may move to one of these offsets.
-        let entries = &mut self.ledger.book_mut(at).entries;
-        let taken: Vec<_> =
-            missing.into_iter().map(|(offsets, epoch)| (entries.take(offsets), epoch)).collect();
-        for (entries, epoch) in taken {
-            entries.into_iter().for_each(|entry| self.strand(at, entry, epoch, &names));
-        }
-    }
-
-    /// Judges records of one epoch that the newest leader lacks. Those without an exemption are lost at once.
-    #[cold]
-    fn strand(&mut self, at: PartitionIndex, entry: Entry, epoch: i32, names: &Names) {
-        let (topic, partition) = self.history.name(at);
-        let (new_epoch, leader) =
-            self.model(at).and_then(Partition::newest).expect("a drop has a new leader");
-        let sign = format!("broker-{leader} became the leader of epoch {new_epoch} without it");
-        let (view, writer) = (self.view(&topic, partition), &self.ledger.writers[&entry.writer].process);
-        let judge = |offset| view.dropped_write(offset, epoch, writer, entry.acks);
-        for loss in self.losses(at, &entry, names, &sign, judge) {
-            let loss = Loss { epoch: Some(epoch), ..loss };
-            self.list_in_drops(&TopicPartition::new(topic.as_str(), partition), &loss);
-            if self.move_to_copy(at, &loss) {
-                continue;
-            }
-            loss.messages.iter().for_each(|(_, message)| self.history.set_expected(at, *message, false));
-            match loss.exemption {
-                Some(_) => self.ledger.book_mut(at).stranded.push(loss),
-                None => self.ledger.lose(at, loss),
-            }
-        }
-    }
-
     /// Judges each record of an entry. Neighbours with the same kind of exemption are one loss.
     fn losses(
         &self,
@@ -309,97 +274,6 @@ impl Checkers {
         losses
     }
 
-    /// Adds dropped messages to the evidence, which explains the reuse of their offsets.
-    fn list_in_drops(&mut self, partition: &TopicPartition, loss: &Loss) {
-        for dropped in self.replicas.drops_mut(partition).into_iter().flat_map(|drops| drops.iter_mut()) {
-            let is_own = |(offset, _): &&(i64, Message)| {
-                dropped.offsets.contains(offset) && epoch_at(&dropped.epochs, *offset) == loss.epoch
-            };
-            dropped.messages.extend(loss.messages.iter().filter(is_own));
-        }
-    }
-
-    /// Opens a dropped retry again if the leader has another attempt of the batch, and returns whether it has.
-    fn move_to_copy(&mut self, at: PartitionIndex, loss: &Loss) -> bool {
-        let copy =
-            loss.epoch.and_then(|epoch| self.unacknowledged_copies(at, &loss.entry, epoch, i64::MAX).next());
-        let Some(offsets) = copy else { return false };
-        for (offset, message) in &loss.messages {
-            self.history.set_expected(at, *message, true);
-            self.history.read(at, offsets.start + offset - loss.entry.offsets.start, *message);
-        }
-        self.ledger.book_mut(at).entries.add(Entry { offsets, ..loss.entry });
-        true
-    }
-
-    /// Returns the offsets at which the leader has other attempts of a retried batch.
-    fn unacknowledged_copies(
-        &self,
-        at: PartitionIndex,
-        entry: &Entry,
-        epoch: i32,
-        below: i64,
-    ) -> impl Iterator<Item = Range<i64>> {
-        let model = entry.retry_at.and_then(|_| self.model(at));
-        let copies =
-            model.into_iter().flat_map(move |model| model.copies_of_batch(&entry.offsets, epoch, below));
-        copies.filter(move |copy| self.ledger.book(at).is_some_and(|book| !book.entries.overlaps(copy)))
-    }
-
-    /// Opens stranded records again as far as the new leader has them.
-    fn restore_if_back(&mut self, at: PartitionIndex, loss: Loss) {
-        let (model, epoch) =
-            self.model(at).zip(loss.epoch).expect("stranded records were dropped by a leader");
-        let in_log = self.leader_log_start(at)..model.leader_log.end;
-        let is_back = |offset: &i64| {
-            in_log.contains(offset) && epoch_at(&model.leader_log.epochs, *offset) == Some(epoch)
-        };
-        let mut offsets = loss.entry.offsets.clone();
-        let Some(start) = offsets.find(is_back) else { return self.ledger.book_mut(at).stranded.push(loss) };
-        let end = offsets.find(|offset| !is_back(offset)).unwrap_or(loss.entry.offsets.end);
-        self.ledger.book_mut(at).entries.add(Entry { offsets: start..end, ..loss.entry });
-        loss.messages.iter().for_each(|(_, message)| self.history.set_expected(at, *message, true));
-        let names = by_offset(loss.messages);
-        for rest in [0..start, end..i64::MAX].into_iter().filter_map(|range| loss.entry.part(range)) {
-            self.strand(at, rest, epoch, &names);
-        }
-    }
-
-    /// Closes the stranded records that no disk has any more.
-    pub(super) fn lose_stranded_without_copy(&mut self, at: PartitionIndex) {
-        for loss in std::mem::take(&mut self.ledger.book_mut(at).stranded) {
-            let record = self.model(at).zip(loss.epoch);
-            if record.is_some_and(|(model, epoch)| model.any_replica_has(loss.entry.offsets.start, epoch)) {
-                self.ledger.book_mut(at).stranded.push(loss);
-            } else if !self.move_to_copy(at, &loss) {
-                self.ledger.lose(at, loss);
-            }
-        }
-    }
-
-    /// Closes the records that no election can bring back any more: the stranded ones, and those that no disk has.
-    fn lose_unreachable(&mut self, at: PartitionIndex) {
-        for loss in std::mem::take(&mut self.ledger.book_mut(at).stranded) {
-            if !self.move_to_copy(at, &loss) {
-                self.ledger.lose(at, loss);
-            }
-        }
-        let Some(model) = self.model(at) else { return };
-        let held = model.replicas.keys().map(|broker| model.held_by(*broker)).fold(model.log_start, i64::max);
-        let offsets = held..model.leader_log.end;
-        if offsets.is_empty() {
-            return;
-        }
-        let ((topic, partition), names) = (self.history.name(at), self.names(at, offsets.clone()));
-        for entry in self.ledger.book_mut(at).entries.take(offsets) {
-            let (view, writer) = (self.view(&topic, partition), &self.ledger.writers[&entry.writer].process);
-            let judge = |offset| view.destroyed_write(offset, writer, entry.acks);
-            for loss in self.losses(at, &entry, &names, "no replica has it any more", judge) {
-                self.ledger.lose(at, loss);
-            }
-        }
-    }
-
     /// Closes the named messages without an offset.
     fn close_all_unplaced(&mut self, at: PartitionIndex, state: State) {
         for unplaced in std::mem::take(&mut self.ledger.book_mut(at).unplaced) {
@@ -411,6 +285,7 @@ impl Checkers {
                         Unplaced { log_end, .. } if log_end < self.history.intact_from(at) => {
                             State::Unchecked(Unchecked::NoOffset)
                         }
+                        _ if self.are_all_logs_empty(at) => State::Lost,
                         _ => state,
                     };
                     self.close_unplaced(at, client, &unplaced, state);
@@ -436,7 +311,12 @@ impl Checkers {
         self.ledger.lose(at, loss);
     }
 
-    fn model(&self, at: PartitionIndex) -> Option<&Partition> {
+    /// Returns true if the brokers' disks are known to have no record of a partition.
+    fn are_all_logs_empty(&self, at: PartitionIndex) -> bool {
+        self.model(at).is_some_and(|model| model.replicas.values().all(|replica| replica.log_end == 0))
+    }
+
+    pub(super) fn model(&self, at: PartitionIndex) -> Option<&Partition> {
         let (topic, partition) = self.history.topic_and_number(at);
         self.replicas.partitions(topic).get(partition as usize)
     }

@@ -40,10 +40,10 @@ impl Checkers {
     pub(in crate::suite) fn on_real_leader(&mut self, partition: &TopicPartition, broker: i32, epoch: i32) {
         let at = self.history.partition(&partition.topic, partition.partition);
         let book = self.ledger.book_mut(at);
-        if book.leader.is_some_and(|known| known.epoch >= epoch) {
+        if book.topic.leader.is_some_and(|known| known.epoch >= epoch) {
             return;
         }
-        book.leader = Some(KnownLeader { broker, epoch, is_contested: false });
+        book.topic.leader = Some(KnownLeader { broker, epoch, is_contested: false });
         if epoch > 0 {
             book.entries.mark_possibly_dropped();
         }
@@ -51,13 +51,13 @@ impl Checkers {
 
     /// Returns whether the log of a polled leader should have every record that has been acknowledged.
     pub fn is_uncontested_leader(&self, topic: &str, partition: i32, broker: i32) -> bool {
-        let leader = self.history.find(topic, partition).and_then(|at| self.ledger.book(at)?.leader);
+        let leader = self.history.find(topic, partition).and_then(|at| self.ledger.book(at)?.topic.leader);
         leader.is_some_and(|leader| leader.broker == broker && !leader.is_contested)
     }
 
     #[inline(never)]
     pub(super) fn enter_on_real_nodes(&mut self, at: PartitionIndex, mut entry: Entry, broker: i32) {
-        if let Some(leader) = &mut self.ledger.book_mut(at).leader {
+        if let Some(leader) = &mut self.ledger.book_mut(at).topic.leader {
             leader.is_contested = leader.broker != broker;
             entry.may_be_dropped = leader.is_contested;
         }

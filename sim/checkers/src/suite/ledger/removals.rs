@@ -2,27 +2,31 @@
 //!
 //! Each replica moves its own log start offset, and a record counts as removed when the leader has done so. The election
 //! of a replica that was away at that time brings it back. So does a crash of the leader before its next checkpoint of the
-//! log start offsets, as in Kafka.
+//! log start offsets.
 
 use std::ops::Range;
 
 use broker_core::event::BatchMark;
 use client::TopicEpoch;
 use reports::ledger::Removal;
-use wire::{TopicPartition, Uuid};
+use wire::TopicPartition;
 
 use super::{Checkers, Names};
 use crate::evidence::Exemption;
 use crate::history::PartitionIndex;
-use crate::ledger::{Entry, LogChange, Offsets, Records, Removed, State};
-use crate::replicas::state::{BatchSummary, Partition};
+use crate::ledger::{Entry, LogChange, Offsets, PresentTopic, Records, Removed, State};
+use crate::replicas::RECENT_OFFSETS;
+use crate::replicas::state::Partition;
 use crate::replicas::terms::epoch_at;
 
 /// The number of removed ranges that a partition keeps whatever the disks have, since a crash can undo a recent removal.
 const RECENT_REMOVALS: usize = 1_024;
 
+/// The number of removed offsets that are remembered for a replica that is away, so that memory follows the logs.
+const MAX_OFFSETS_BEHIND: i64 = 1 << 18;
+
 impl Checkers {
-    /// Handles a new log start offset of a broker, before the other checkers forget the records below it.
+    /// Handles a new log start offset of a broker.
     pub(in crate::suite) fn on_log_start(
         &mut self,
         broker: i32,
@@ -32,7 +36,6 @@ impl Checkers {
     ) {
         let at = self.history.partition(&partition.topic, partition.partition);
         self.keep_duplicates_below(at, to);
-        self.note_expiring(at, to);
         let own_start = to;
 
         let is_leader = !self.replicas.is_deposed(broker, partition);
@@ -40,19 +43,47 @@ impl Checkers {
         let to = self.model(at).filter(|_| !is_leader).map_or(to, |model| to.min(model.held_by(broker)));
         let leads = self.model(at).and_then(|model| model.replicas.get(&broker)?.leader_epoch).is_some();
         let book = self.ledger.book_mut(at);
-        let removal = match book.removal {
+        let removal = match book.topic.removal {
             _ if expired => Removal::Retention,
             // A follower adopts its leader's log start offset without the reason.
             Some((_, known)) if !leads => known,
             _ => Removal::Deletion,
         };
-        book.log_starts.insert(broker, (own_start, removal));
-        if book.removal.is_none_or(|(start, _)| start < to) {
-            book.removal = Some((to, removal));
+        book.topic.log_starts.insert(broker, (own_start, removal));
+        if book.topic.removal.is_none_or(|(start, _)| start < to) {
+            book.topic.removal = Some((to, removal));
         }
 
         if is_leader {
             self.remove_below(at, to, removal);
+        }
+    }
+
+    /// Lets all checkers forget the records that no election is expected to bring back.
+    pub(in crate::suite) fn forget_removed(&mut self, partition: &TopicPartition, at: PartitionIndex) {
+        let book = self.ledger.book(at).expect("a removal has opened the book");
+        let oldest = match self.model(at).filter(|model| model.newest().is_some()) {
+            Some(model) => {
+                let lowest = model.replicas.keys().map(|broker| book.log_start(*broker)).min().unwrap_or(0);
+                lowest.max(self.leader_log_start(at) - MAX_OFFSETS_BEHIND)
+            }
+            None => self.history.start(at),
+        };
+
+        let offset = oldest - RECENT_OFFSETS;
+        if offset <= 0 {
+            return;
+        }
+
+        if self.model(at).is_some() {
+            self.replicas.forget_below(partition, offset);
+        }
+        self.history.forget_below(at, offset);
+        self.transactions.forget_below(at, offset);
+
+        let topic = &mut self.ledger.book_mut(at).topic;
+        for losses in [&mut topic.truncated, &mut topic.returned] {
+            losses.retain(|loss| loss.entry.offsets.end > offset);
         }
     }
 
@@ -76,26 +107,23 @@ impl Checkers {
                 Some(exemption) => self.lose_with_metadata(at, exemption),
                 None => {
                     self.close_all_unplaced(at, State::Removed(Removal::Deletion));
-                    self.note_expiring(at, i64::MAX);
-                    self.remove_below(at, i64::MAX, Removal::Deletion);
+                    let on_disks = self.model(at).map_or(i64::MAX, Partition::held_by_any);
+                    self.remove_below(at, on_disks, Removal::Deletion);
+                    self.close_removed(at, i64::MAX, Removal::Deletion);
                 }
             }
 
-            let is_id_unknown = self.topic_id(at).is_zero();
+            for (client, position) in self.positions.in_partition(at).collect::<Vec<_>>() {
+                self.set_position_in_deleted_topic(client, at, Some(position));
+            }
+
+            let is_id_unknown = self.topic_id_of(&self.partition_of(at)).is_zero();
             let book = self.ledger.book_mut(at);
             if is_id_unknown {
                 book.readers.forget_processed();
             }
             book.readers.truncated(0);
-            book.removal = None;
-            book.leader = None;
-            book.log_starts.clear();
-            book.removed.clear();
-            book.removed_records = Records::default();
-            book.expiring = Records::default();
-            book.dropped = Records::default();
-            book.undecided.clear();
-            book.cleaned.clear();
+            book.topic = PresentTopic::default();
         }
     }
 
@@ -104,7 +132,7 @@ impl Checkers {
         self.close_all_unplaced(at, State::Lost);
         let entries = self.ledger.book_mut(at).entries.take(0..i64::MAX);
         let end = entries.iter().map(|entry| entry.offsets.end).max().unwrap_or(0);
-        let names = self.names(at, self.history.start(at)..end);
+        let names = self.names(at, 0..end);
         for entry in entries {
             self.lose_with_topic(at, &entry, &names, exemption);
         }
@@ -123,60 +151,20 @@ impl Checkers {
         }
     }
 
-    /// Notes the records below an offset, while the model still has their batches. That includes dropped ones, which an
-    /// election may bring back.
-    pub(in crate::suite) fn note_expiring(&mut self, at: PartitionIndex, offset: i64) {
-        let Some(model) = self.model(at) else { return };
-        let in_log = |batch: &&BatchSummary| model.leader_has(batch.base_offset, batch.epoch);
-        let mut records = Records::default();
-        let mut transactions = Vec::new();
-        for batch in model.batches.iter().take_while(|batch| batch.base_offset < offset) {
-            let epoch = TopicEpoch { topic_id: model.topic_id, leader_epoch: batch.epoch };
-            if self.transactions.id_of(batch.producer_id).is_none() {
-                records.insert(epoch, batch.offsets());
-            } else if !batch.is_marker {
-                transactions.push((batch, epoch));
-            }
-        }
-
-        let mut undecided = Vec::new();
-        for (batch, epoch) in transactions {
-            let mut later =
-                model.batches.after(batch.last_offset).filter(|it| it.producer_id == batch.producer_id);
-            let marker = later
-                .find(|it| it.is_marker && in_log(it))
-                .filter(|_| in_log(&batch))
-                .map(|marker| marker.base_offset);
-            if marker.is_none() {
-                undecided.push((batch.producer_id, Records::of(epoch, batch.offsets())));
-            }
-            if marker.is_none_or(|marker| !self.transactions.is_abort_marker(at, batch.producer_id, marker)) {
-                records.insert(epoch, batch.offsets());
-            }
-        }
-
-        let book = self.ledger.book_mut(at);
-        book.expiring.insert_all(&records);
-        for (producer_id, records) in undecided {
-            book.undecided.get_or_default(producer_id).insert_all(&records);
-        }
-    }
-
     /// Handles the end of a transaction. If it aborts, nobody has missed those of its records that are removed already.
-    pub(in crate::suite) fn on_marker(&mut self, at: PartitionIndex, producer_id: i64, commits: bool) {
-        let book = self.ledger.book_mut(at);
-        let Some(mut dropped) = book.undecided.remove(&producer_id) else { return };
+    pub(in crate::suite) fn decide_removed(&mut self, at: PartitionIndex, producer_id: i64, commits: bool) {
+        let Some(undecided) = self.ledger.book_mut(at).topic.undecided.remove(&producer_id) else { return };
 
         // The marker does not follow the records that this leader lacks.
-        let mut ended = dropped.clone();
-        ended.remove_all(&book.dropped);
-        dropped.remove_all(&ended);
-        if !dropped.is_empty() {
-            book.undecided.insert(producer_id, dropped);
-        }
+        let mut dropped = undecided.clone();
+        dropped.remove_all(&self.leader_records(at, 0..i64::MAX));
+        let mut ended = undecided;
+        ended.remove_all(&dropped);
 
+        if !dropped.is_empty() {
+            self.ledger.book_mut(at).topic.undecided.insert(producer_id, dropped);
+        }
         if !commits {
-            book.expiring.remove_all(&ended);
             self.ledger.publish(at, LogChange::NotMissed(ended));
         }
     }
@@ -201,67 +189,98 @@ impl Checkers {
         self.ledger.publish(at, LogChange::Deleted(records));
     }
 
-    /// Closes the newest leader's records below an offset as removed on purpose.
+    /// Handles the removal of the newest leader's records below an offset.
     fn remove_below(&mut self, at: PartitionIndex, offset: i64, removal: Removal) {
         let end = self.model(at).map_or(offset, |model| model.leader_log.end.min(offset));
-        let parts = self.by_epoch(at, 0..end);
-        let taken = self.take_expiring(at, &parts);
+        let acknowledged = self.close_removed(at, offset, removal);
+        let topic = &mut self.ledger.book_mut(at).topic;
+        let start = topic.removed_below;
+        topic.removed_below = start.max(end);
+        if !self.ledger.has_readers(at) {
+            return;
+        }
+
+        // Without the batches, markers cannot be told from messages. Real nodes show none.
+        let known_from = match self.model(at) {
+            Some(model) if self.transactions.has_markers(at) => model.forgotten_below,
+            Some(_) => 0,
+            None => i64::MAX,
+        };
+        let mut records = self.readable_records(at, start.max(known_from)..end);
+        for (epoch, offsets) in acknowledged.iter() {
+            records.extend(epoch, offsets.within(0..known_from));
+        }
+
+        if !records.is_empty() {
+            // No group was meant to get what compaction has replaced.
+            records.remove_all(&self.compacted_by_leader(at));
+            let is_expired = removal == Removal::Retention;
+            let change = if is_expired { LogChange::Expired(records) } else { LogChange::Deleted(records) };
+            self.ledger.publish(at, change);
+        }
+    }
+
+    /// Closes the open records below an offset as removed on purpose, and returns them.
+    fn close_removed(&mut self, at: PartitionIndex, offset: i64, removal: Removal) -> Records {
+        let parts = self.by_epoch(at, 0..offset);
         let book = self.ledger.book_mut(at);
         let entries = book.entries.take(0..offset);
         entries.iter().for_each(|entry| book.close_entry(entry, State::Removed(removal)));
 
-        let is_modelled = taken.is_some();
-        let mut records = taken.unwrap_or_default();
+        let mut records = Records::default();
         for (epoch, part) in parts {
-            let entries: Vec<Entry> = entries.iter().filter_map(|entry| entry.part(part.clone())).collect();
-            // Real nodes do not show their appends, so there only acknowledged records are known.
-            if !is_modelled {
-                records.extend(epoch, entries.iter().map(|entry| entry.offsets.clone()));
+            for entry in entries.iter().filter_map(|entry| entry.part(part.clone())) {
+                records.insert(epoch, entry.offsets.clone());
+                book.topic.removed.push(Removed { entry, epoch, removal });
             }
-            book.removed.extend(entries.into_iter().map(|entry| Removed { entry, epoch, removal }));
-        }
-        if book.removed_records.ranges() > RECENT_REMOVALS {
-            book.removed_records = Records::default();
-        }
-        book.removed_records.insert_all(&records);
-
-        if self.ledger.has_readers(at) && !records.is_empty() {
-            // No group was meant to get what compaction has replaced.
-            records.remove_all(&self.compacted_by_leader(at));
-            let is_expired = removal == Removal::Retention;
-            self.ledger.publish(
-                at,
-                if is_expired { LogChange::Expired(records) } else { LogChange::Deleted(records) },
-            );
         }
         self.forget_removed_without_copy(at);
+        records
     }
 
-    /// Takes the noted records that are in these parts of the newest leader's log. Returns `None` on real nodes.
-    fn take_expiring(&mut self, at: PartitionIndex, parts: &[(TopicEpoch, Range<i64>)]) -> Option<Records> {
-        let model = self.model(at)?;
-        let mut own = Records::default();
-        for (noted, offsets) in self.ledger.book(at)?.expiring.iter() {
-            for (epoch, part) in parts.iter().filter(|(epoch, _)| epoch.may_be(noted)) {
-                // Below the epochs that the leader still knows, its lineage tells its records from dropped ones.
-                let end = if epoch.leader_epoch < 0 {
-                    model.fork_from_leader(noted.leader_epoch)
-                } else {
-                    i64::MAX
-                };
-                own.extend(noted, offsets.within(part.start..part.end.min(end)));
+    /// Returns the newest leader's records at these offsets, except markers and aborted records. Notes those whose
+    /// transaction is open.
+    fn readable_records(&mut self, at: PartitionIndex, offsets: Range<i64>) -> Records {
+        let mut records = self.leader_records(at, offsets.clone());
+        let Some(model) = self.model(at).filter(|_| !records.is_empty()) else { return records };
+
+        let mut undecided = Vec::new();
+        for batch in model.batches.within(offsets.clone()) {
+            let is_transactional = self.transactions.id_of(batch.producer_id).is_some();
+            if !is_transactional || !model.leader_has(batch.base_offset, batch.epoch) {
+                continue;
+            }
+            let epoch = TopicEpoch { topic_id: model.topic_id, leader_epoch: batch.epoch };
+            let commits = self.transactions.next_marker_commits(at, batch.producer_id, batch.last_offset);
+            if batch.is_marker || commits == Some(false) {
+                records.remove(epoch, batch.offsets());
+            } else if commits.is_none() {
+                undecided.push((batch.producer_id, epoch, batch.offsets()));
             }
         }
-        let book = self.ledger.book_mut(at);
-        own.remove_all(&book.dropped);
-        book.expiring.remove_all(&own);
-        Some(own)
+
+        for (producer_id, epoch, offsets) in undecided {
+            self.ledger.book_mut(at).topic.undecided.get_or_default(producer_id).insert(epoch, offsets);
+        }
+        records
+    }
+
+    /// Returns the records that the newest leader's log has or has had at these offsets.
+    fn leader_records(&self, at: PartitionIndex, offsets: Range<i64>) -> Records {
+        let mut records = Records::default();
+        let Some(model) = self.model(at) else { return records };
+        for (epoch, part) in model.by_epoch(offsets.start..offsets.end.min(model.leader_log.end)) {
+            records.insert(epoch, part);
+        }
+        records.remove(TopicEpoch::UNKNOWN, model.leader_gap());
+        records
     }
 
     /// Returns the records that the newest leader has replaced by later ones with their keys.
     fn compacted_by_leader(&self, at: PartitionIndex) -> Records {
         let leader = self.model(at).and_then(Partition::newest);
-        let cleaned = leader.and_then(|(_, leader)| self.ledger.book(at)?.cleaned.get(&leader).copied());
+        let cleaned =
+            leader.and_then(|(_, leader)| self.ledger.book(at)?.topic.cleaned.get(&leader).copied());
         let replaced = self.history.replaced_below(at, cleaned.unwrap_or(0));
 
         let mut records = Records::default();
@@ -272,56 +291,56 @@ impl Checkers {
     /// Keeps only the recent removals and those that some disk has not made, so that memory follows the logs.
     fn forget_removed_without_copy(&mut self, at: PartitionIndex) {
         let book = self.ledger.book(at).expect("a removal has opened the book");
-        if book.removed.len() < 2 * RECENT_REMOVALS {
+        if book.topic.removed.len() < 2 * RECENT_REMOVALS {
             return;
         }
         let replicas = self.model(at).into_iter().flat_map(|model| &model.replicas);
         let on_disks: Offsets =
             replicas.map(|(broker, replica)| book.log_start(*broker)..replica.log_end).collect();
 
-        let removed = &mut self.ledger.book_mut(at).removed;
+        let removed = &mut self.ledger.book_mut(at).topic.removed;
         let recent = removed.split_off(removed.len() - RECENT_REMOVALS);
         removed.retain(|removed| on_disks.count_within(removed.entry.offsets.clone()) > 0);
         removed.extend(recent);
     }
 
-    /// Handles a new leader, whose log may start above or below that of its predecessor.
-    pub(super) fn adopt_log_start(&mut self, at: PartitionIndex) {
-        self.restore_removed(at, self.leader_log_start(at));
-        self.remove_below_leader_start(at);
+    /// Handles a new leader, whose log may start above or below that of its predecessor, and differs from `fork` on.
+    pub(super) fn adopt_log_start(&mut self, at: PartitionIndex, fork: i64) {
+        let (start, removal) = self.leader_removal(at);
+        self.restore_removed(at, start);
+
+        // The records that it has removed from a log of its own were lost before, and nobody has missed them.
+        if start > 0 {
+            self.remove_below(at, start.min(fork), removal);
+            self.close_removed(at, start, removal);
+        }
+        self.ledger.book_mut(at).topic.removed_below = start;
     }
 
     pub(super) fn remove_below_leader_start(&mut self, at: PartitionIndex) {
-        let Some((_, leader)) = self.model(at).and_then(Partition::newest) else { return };
-        let own = self.ledger.book_mut(at).log_starts.get(&leader).copied();
-        if let Some((start, removal)) = own.filter(|(start, _)| *start > 0) {
+        let (start, removal) = self.leader_removal(at);
+        if start > 0 {
             self.remove_below(at, start, removal);
         }
     }
 
     /// Opens the removed records again that a new leader has.
     fn restore_removed(&mut self, at: PartitionIndex, log_start: i64) {
-        let book = self.ledger.book_mut(at);
-        if book.removal.is_none() && book.dropped.is_empty() {
+        if self.ledger.book_mut(at).topic.removal.is_none() {
             return;
         }
-        let log = self.model(at).expect("a partition with a leader has a model").leader_log.clone();
-        let parts = self.by_epoch(at, log_start..log.end);
-        let book = self.ledger.book_mut(at);
-
-        let mut kept = Records::default();
-        for (epoch, offsets) in parts {
-            book.expiring.insert_all(&book.removed_records.take(epoch, offsets.clone()));
-            kept.insert(epoch, offsets);
-        }
-        book.dropped.remove_all(&kept);
-        self.ledger.publish(at, LogChange::NotMissed(kept));
+        let model = self.model(at).expect("a partition with a leader has a model");
+        let log = model.leader_log.clone();
+        let gap = model.leader_gap();
+        self.ledger.publish(at, LogChange::NotMissed(self.leader_records(at, log_start..log.end)));
 
         let book = self.ledger.book_mut(at);
-        for Removed { entry, epoch, removal } in std::mem::take(&mut book.removed) {
+        for Removed { entry, epoch, removal } in std::mem::take(&mut book.topic.removed) {
             let is_back = |offset: &i64| {
                 let leader_epoch = epoch_at(&log.epochs, *offset).unwrap_or(-1);
-                (log_start..log.end).contains(offset) && epoch.may_be(TopicEpoch { leader_epoch, ..epoch })
+                (log_start..log.end).contains(offset)
+                    && !gap.contains(offset)
+                    && epoch.may_be(TopicEpoch { leader_epoch, ..epoch })
             };
             let mut offsets = entry.offsets.start.max(log_start)..entry.offsets.end;
             let start = offsets.find(is_back).unwrap_or(entry.offsets.end);
@@ -331,13 +350,8 @@ impl Checkers {
                 book.reopen(Entry { offsets: start..end, ..entry }, removal);
             }
             let rest = [0..start, end..i64::MAX].into_iter().filter_map(|range| entry.part(range));
-            book.removed.extend(rest.map(|entry| Removed { entry, epoch, removal }));
+            book.topic.removed.extend(rest.map(|entry| Removed { entry, epoch, removal }));
         }
-    }
-
-    /// Returns the id of the topic that a partition belongs to now; zero if the nodes do not show it.
-    pub fn topic_id(&self, at: PartitionIndex) -> Uuid {
-        self.model(at).map_or(Uuid::ZERO, |model| model.topic_id)
     }
 
     /// Splits the newest leader's log below `end` by the epoch of its records.
@@ -346,8 +360,14 @@ impl Checkers {
     }
 
     pub(super) fn leader_log_start(&self, at: PartitionIndex) -> i64 {
-        let leader = self.model(at).and_then(Partition::newest).map(|(_, leader)| leader);
-        leader.zip(self.ledger.book(at)).map_or(0, |(leader, book)| book.log_start(leader))
+        self.leader_removal(at).0
+    }
+
+    /// Returns the log start offset of the newest leader, and what has moved it there.
+    fn leader_removal(&self, at: PartitionIndex) -> (i64, Removal) {
+        let leader = self.model(at).and_then(Partition::newest);
+        let known = leader.and_then(|(_, leader)| self.ledger.book(at)?.topic.log_starts.get(&leader));
+        known.copied().unwrap_or((0, Removal::Retention))
     }
 
     fn by_epoch(&self, at: PartitionIndex, offsets: Range<i64>) -> Vec<(TopicEpoch, Range<i64>)> {

@@ -147,7 +147,10 @@ impl Checkers {
     ) -> Vec<Loss> {
         let (topic, partition) = self.history.topic_and_number(at);
         let writer = &self.ledger.writers[&entry.writer];
-        let judge = |offset| self.view(topic, partition).absent_write(offset, message, writer, entry.acks);
+        let judge = |offset| {
+            let exemption = self.view(topic, partition).absent_write(offset, message, writer, entry.acks);
+            exemption.or_else(|| self.withdrawn_exemption(at, offset))
+        };
         self.losses(at, entry, &by_offset(entry.offsets.clone().zip(message)), NOT_IN_LOG, judge)
     }
 
@@ -252,9 +255,14 @@ impl<'a> Comparison<'a> {
             WriterKind::Transactional => self.compaction.may_have_removed(self.at, offset),
             _ => offset < history.cleaned_below(self.at),
         };
+        let is_aborted = || self.checkers.transactions.is_committed(self.at, offset) == Some(false);
         match kind {
             // Another attempt of the message was found.
-            WriterKind::Producer(_) if offset >= history.start(self.at) => State::Present,
+            WriterKind::Producer(_) if offset >= history.remembered_from(self.at) => State::Present,
+            // Its marker was lost, and its transaction was aborted later. The cleaner may have taken it too.
+            WriterKind::Transactional if is_aborted() && !matches!(self.log, LogState::NoLeader) => {
+                State::Lost
+            }
             _ if is_compacted || may_compact => State::Removed(Removal::Compaction),
             _ if matches!(self.log, LogState::NoLeader) => self.unread(),
             WriterKind::Program if self.programs.is_some() => State::Present,
@@ -265,7 +273,7 @@ impl<'a> Comparison<'a> {
 
     /// Returns the log start offset of the newest leader, and the way in which it has moved.
     fn removal(&self) -> (i64, Removal) {
-        let seen = self.checkers.ledger.book(self.at).and_then(|book| book.removal);
+        let seen = self.checkers.ledger.book(self.at).and_then(|book| book.topic.removal);
         let is_requested = self.checkers.settings.deletion_requested;
         let likely = if is_requested { Removal::Deletion } else { Removal::Retention };
         (self.checkers.leader_log_start(self.at), seen.map_or(likely, |(_, removal)| removal))
@@ -289,22 +297,33 @@ impl<'a> Comparison<'a> {
     pub fn unplaced(&self, may_arrive: impl Fn(&Unplaced) -> bool) -> Vec<(u32, Unplaced, State)> {
         let Checkers { history, ledger, .. } = self.checkers;
         let intact_from = self.read.start.max(history.intact_from(self.at));
+        let all = ledger.book(self.at).map_or(&[][..], |book| &book.unplaced);
+        if all.is_empty() {
+            return Vec::new();
+        }
+
+        // Retention goes on during the final read.
+        let (log_start, removal) = self.removal();
+        let removed: BTreeSet<Message> =
+            history.records_in(self.at, 0..log_start).map(|(_, it)| it).collect();
+
         // A message is not in flight if a later one of its producer has arrived.
         let (mut decisions, mut overtaken) = (Vec::new(), BTreeSet::new());
-        for unplaced in ledger.book(self.at).into_iter().flat_map(|book| &book.unplaced).rev() {
+        for unplaced in all.iter().rev() {
             let WriterKind::Producer(client) = ledger.kind(unplaced.writer) else { continue };
             let may_be_removed = unplaced.log_end < intact_from;
             for number in unplaced.numbers.clone().rev() {
-                let state = if history.was_found(self.at, Message { client, number }) {
+                let message = Message { client, number };
+                let state = if history.was_found(self.at, message) {
                     overtaken.insert(client);
-                    State::Present
+                    if removed.contains(&message) { State::Removed(removal) } else { State::Present }
                 } else if unplaced.was_absent {
                     State::Lost
                 } else if may_be_removed {
                     State::Unchecked(Unchecked::NoOffset)
                 } else if may_arrive(unplaced) && !overtaken.contains(&client) {
                     State::Unchecked(Unchecked::InFlight)
-                } else if self.read.complete {
+                } else if self.read.complete || self.checkers.are_all_logs_empty(self.at) {
                     State::Lost
                 } else {
                     self.unread()
