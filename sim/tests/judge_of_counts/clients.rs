@@ -14,6 +14,7 @@ use super::logs::{Logs, RecordId};
 pub struct Acknowledged {
     pub producer: String,
     pub topic: String,
+    pub at: SimTime,
     /// The value of a plain producer's message. Other producers copy values, which may be equal.
     pub value: Option<String>,
     /// The record at the acknowledged offset. `None` with `acks=0`.
@@ -51,6 +52,7 @@ impl Clients {
                     let acknowledged = Acknowledged {
                         producer: process.to_owned(),
                         topic: partition.topic.to_string(),
+                        at: world.now(),
                         value: is_plain.then(|| format!("{process}-{}", message.number)),
                         record: (*base_offset >= 0).then(|| {
                             acknowledged_record(world, logs, partition, base_offset + index, receipt)
@@ -83,12 +85,14 @@ impl Clients {
     }
 
     fn on_poll(&mut self, logs: &Logs, process: &str, polled: &Polled) {
-        for (count, record) in (1..).zip(&polled.records) {
+        let records =
+            polled.by_epoch().flat_map(|(epoch, records)| records.iter().map(move |it| (epoch, it)));
+        for (count, (epoch, record)) in (1..).zip(records) {
             let value =
                 format!("{}-{}", self.producers[record.message.client as usize], record.message.number);
             self.processings.push(Processing {
                 process: process.to_owned(),
-                record: logs.polled_at(&polled.partition, record.offset, &value),
+                record: logs.polled(&polled.partition, epoch, record.offset, &value),
                 done_at: SimTime(polled.processing_from.0 + count * polled.per_record.0),
             });
         }
@@ -101,6 +105,7 @@ impl Clients {
                     self.acknowledged.push(Acknowledged {
                         producer: process.to_owned(),
                         topic: target.topic.to_string(),
+                        at: world.now(),
                         value: None,
                         record: Some(acknowledged_record(world, logs, target, offset, receipt)),
                     });

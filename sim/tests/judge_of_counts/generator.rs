@@ -18,6 +18,9 @@ pub const MIRROR: &str = "mm";
 const CONSUMER: &str = "app";
 const GROUP: &str = "billing";
 
+/// From this number on, draws have more elections, disk faults and removals, which meet more often.
+pub const FIRST_HARSH_DRAW: u64 = 1_000_000;
+
 /// Long enough for the controller to fence a broker, and for a leader to shrink its ISR.
 const UNTIL_NOTICED: &str = "2s";
 
@@ -45,6 +48,7 @@ struct Topic {
 
 struct Generator {
     random: ChaCha8Rng,
+    is_harsh: bool,
     has_mirror: bool,
     has_copier: bool,
     topics: Vec<Topic>,
@@ -54,10 +58,16 @@ struct Generator {
 
 pub fn draw(number: u64) -> Plan {
     let random = ChaCha8Rng::seed_from_u64(number);
-    let mut generator =
-        Generator { random, has_mirror: false, has_copier: false, topics: Vec::new(), commands: 0 };
+    let mut generator = Generator {
+        random,
+        is_harsh: number >= FIRST_HARSH_DRAW,
+        has_mirror: false,
+        has_copier: false,
+        topics: Vec::new(),
+        commands: 0,
+    };
     generator.has_mirror = generator.one_in(5);
-    generator.has_copier = !generator.has_mirror && generator.one_in(4);
+    generator.has_copier = !generator.has_mirror && generator.sometimes();
     generator.plan()
 }
 
@@ -68,6 +78,11 @@ impl Generator {
 
     fn one_in(&mut self, count: usize) -> bool {
         self.below(count) == 0
+    }
+
+    /// Decides on a complication.
+    fn sometimes(&mut self) -> bool {
+        self.one_in(if self.is_harsh { 2 } else { 4 })
     }
 
     fn pick<T: Clone>(&mut self, items: &[T]) -> T {
@@ -85,7 +100,8 @@ impl Generator {
 
         let clients = self.clients(consumed);
         let mut steps = vec![json!({ "wait": "2s" })];
-        for _ in 0..1 + self.below(3) {
+        let episodes = if self.is_harsh { 2 + self.below(2) } else { 1 + self.below(3) };
+        for _ in 0..episodes {
             steps.extend(self.episode(consumed));
             steps.push(self.short_wait());
         }
@@ -107,12 +123,14 @@ impl Generator {
     // --- topics and clients
 
     fn topic(&mut self, name: &'static str) -> Topic {
-        let mut config = match self.below(6) {
+        let mut config = match self.below(if self.is_harsh { 3 } else { 6 }) {
             0 => json!({ "retention.ms": self.pick(&[1500, 4000]), "segment.ms": 700 }),
-            1 => json!({ "cleanup.policy": "compact", "segment.ms": 700, "min.cleanable.dirty.ratio": 0.01 }),
+            1 => {
+                json!({ "cleanup.policy": "compact", "segment.ms": 700, "min.cleanable.dirty.ratio": 0.01 })
+            }
             _ => json!({}),
         };
-        config["unclean.leader.election.enable"] = (!self.one_in(4)).into();
+        config["unclean.leader.election.enable"] = (!self.one_in(if self.is_harsh { 6 } else { 4 })).into();
         Topic { name, partitions: self.pick(&[1, 1, 2]), config }
     }
 
@@ -205,7 +223,7 @@ impl Generator {
         {
             properties[format!("{topic}.replication.factor")] = 2.into();
         }
-        if self.one_in(4) {
+        if self.sometimes() {
             properties["dc2.exactly.once.source.support"] = "enabled".into();
         }
         json!({ "mirror": { "properties": properties } })
@@ -247,9 +265,10 @@ impl Generator {
 
     fn disturbance(&mut self) -> Vec<Value> {
         let topic = self.pick(&self.topics.clone());
-        let cluster = if self.has_mirror && self.one_in(4) { "dc2" } else { "dc1" };
+        let cluster = if self.has_mirror && self.sometimes() { "dc2" } else { "dc1" };
         let name = if cluster == "dc2" { COPY } else { topic.name };
-        match self.below(12) {
+        let kind = if self.is_harsh { self.pick(&[0, 0, 0, 0, 4, 4, 4, 6, 8, 9]) } else { self.below(12) };
+        match kind {
             0..=2 => self.divergence(cluster),
             3 => self.restart(cluster),
             4..=5 => self.disk_loss(cluster),
@@ -267,7 +286,7 @@ impl Generator {
     fn divergence(&mut self, cluster: &str) -> Vec<Value> {
         let [ahead, behind] = self.replicas(cluster);
         let others = json!([behind, self.node(cluster, "controller-101")]);
-        if self.one_in(4) {
+        if self.sometimes() {
             // The deposed leader keeps its clients.
             let cut = json!({ "cut": { "between": [[ahead], others] } });
             return vec![cut, json!({ "wait": "3s" }), json!({ "heal": "all" })];
@@ -275,12 +294,12 @@ impl Generator {
 
         let alone = self.pick(&["500ms", "3s", "3s"]);
         let mut steps = vec![json!({ "cut": { "between": [ahead, behind] } }), json!({ "wait": alone })];
-        if self.one_in(4) {
+        if self.sometimes() {
             steps.extend(self.record_deletion(cluster, if cluster == "dc2" { COPY } else { INPUT }));
         }
         steps.extend([json!({ "kill": ahead }), json!({ "heal": "all" }), json!({ "wait": UNTIL_NOTICED })]);
         steps.push(self.short_wait());
-        if self.one_in(4) {
+        if self.sometimes() {
             // The first leader takes over again before it has truncated its log.
             steps.extend([json!({ "kill": behind }), json!({ "start": ahead }), json!({ "wait": "3s" })]);
             steps.push(json!({ "start": behind }));

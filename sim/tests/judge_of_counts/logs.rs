@@ -8,6 +8,7 @@ use std::ops::Range;
 
 use broker_core::event::Event;
 use bytes::Bytes;
+use client::TopicEpoch;
 use codecs::StdCodecs;
 use wire::batch::{Batches, ControlRecord};
 use wire::{Rope, TopicPartition, Uuid};
@@ -24,6 +25,7 @@ pub struct Stored {
     pub partition: TopicPartition,
     pub topic_id: Uuid,
     pub offset: i64,
+    leader_epoch: i32,
     /// Without its padding, such as `shop-12`.
     pub value: String,
     key: Option<Vec<u8>>,
@@ -31,21 +33,38 @@ pub struct Stored {
     transaction_of: Option<i64>,
     /// The outcome that a transaction's marker records. `None` for a data record.
     marker: Option<Visibility>,
+    /// What the next marker of the record's producer said, in the last leader's log that had the record.
+    pub visibility: Visibility,
+    /// The CRC of the batch in which the record was first written.
+    pub crc: u32,
     /// The nodes that have ever had the record.
     pub nodes: BTreeSet<ProcId>,
     pub fate: Fate,
     /// The last time at which the record left the log of its partition.
     left_at: Option<SimTime>,
-    written_at: SimTime,
+    pub written_at: SimTime,
     /// True if the record entered the partition's log when an equal value had been written there, and was not lost.
     pub is_repeat: bool,
-    /// True if the record was compacted, and a later leader had not compacted it and may never have had it.
+    /// True if the record was compacted, and an election or a disk fault has also taken its offset, before or after.
     pub is_disowned: bool,
+    /// True if any replica has ever removed the record on purpose.
+    pub was_removed: bool,
+    was_compacted: bool,
+    /// True if the record's transaction had no marker when the record last left the log of its partition.
+    pub has_left_open: bool,
+    /// True if the record is lost, and a power loss has undone the truncation of later ones but not its own.
+    pub is_in_hole: bool,
 }
 
 impl Stored {
     pub fn partition_id(&self) -> PartitionId {
         (self.topic_id, self.partition.partition)
+    }
+
+    fn leave(&mut self, fate: Fate, now: SimTime) {
+        self.fate = fate;
+        self.left_at = Some(now);
+        self.has_left_open = self.visibility == Visibility::Open;
     }
 }
 
@@ -74,7 +93,8 @@ struct Replica {
     decoded: Vec<RecordId>,
     /// The decoded records from the log start offset on.
     log: Vec<RecordId>,
-    /// The records that this replica has removed on purpose. It may lead later.
+    log_end: i64,
+    /// The records that this replica has removed on purpose, or left out because its leader had. It may lead later.
     removed: BTreeMap<RecordId, Fate>,
 }
 
@@ -94,6 +114,8 @@ pub struct Logs {
     leaders: BTreeMap<PartitionId, Leader>,
     /// With the time of the deletion.
     deleted_topics: BTreeMap<Uuid, SimTime>,
+    /// With the time of the last deletion.
+    deleted_names: BTreeMap<String, SimTime>,
     now: SimTime,
     /// The partitions that have a running leader at the end.
     pub led: BTreeSet<PartitionId>,
@@ -103,7 +125,8 @@ impl Logs {
     pub fn on_event(&mut self, world: &World, node: ProcId, event: &Event) {
         self.now = world.now();
         match (event, event.replica()) {
-            (Event::TopicDeleted { topic_id, .. }, _) => {
+            (Event::TopicDeleted { topic_id, topic }, _) => {
+                self.deleted_names.insert(topic.to_string(), self.now);
                 self.deleted_topics.insert(*topic_id, self.now);
             }
             (Event::HighWatermarkAdvanced { .. }, _) | (_, None) => {}
@@ -111,6 +134,10 @@ impl Logs {
             (Event::LogStartOffsetAdvanced { from, to, expired: true, .. }, Some(partition)) => {
                 self.read_replica(world, node, partition);
                 self.on_expiry(node, partition, *from..*to);
+            }
+            (Event::LogOpened { .. }, Some(partition)) => {
+                self.read_replica(world, node, partition);
+                self.lose_records_without_copy();
             }
             (_, Some(partition)) => self.read_replica(world, node, partition),
         }
@@ -127,25 +154,33 @@ impl Logs {
                 let record = &mut self.records[*id];
                 if record.partition == *partition && offsets.contains(&record.offset) {
                     *fate = Fate::Expired;
-                    // The record is still `Present` if the last leader has restarted, and has no successor.
-                    if leads && matches!(record.fate, Fate::Deleted | Fate::Present) {
+                    if leads && record.fate == Fate::Deleted {
                         record.fate = Fate::Expired;
-                        record.left_at = Some(self.now);
                     }
                 }
             }
         }
     }
 
-    /// Forgets a node's disk. A record is lost with its last copy, even if no leader ever takes over.
+    /// Forgets a node's disk.
     pub fn on_wipe(&mut self, node: ProcId) {
         self.replicas.retain(|(owner, _), _| *owner != node);
+        self.lose_records_without_copy();
+    }
 
-        let kept: BTreeSet<&RecordId> = self.replicas.values().flat_map(|replica| &replica.log).collect();
+    /// A record is lost with its last copy, even if no leader ever takes over.
+    fn lose_records_without_copy(&mut self) {
+        let replicas = self.replicas.values();
+        let kept: BTreeSet<&RecordId> =
+            replicas.flat_map(|it| it.log.iter().chain(it.removed.keys())).collect();
         for (id, record) in self.records.iter_mut().enumerate() {
-            let exists = !self.deleted_topics.contains_key(&record.topic_id);
-            if record.fate == Fate::Present && exists && !kept.contains(&id) {
-                record.fate = Fate::Lost;
+            if self.deleted_topics.contains_key(&record.topic_id) || kept.contains(&id) {
+                continue;
+            }
+            match record.fate {
+                Fate::Present => record.fate = Fate::Lost,
+                Fate::Compacted => record.is_disowned = true,
+                Fate::Expired | Fate::Deleted | Fate::Lost => {}
             }
         }
     }
@@ -159,14 +194,24 @@ impl Logs {
         }
 
         for record in &mut self.records {
+            // The election of the replica that has compacted a lost record would have brought it back.
+            if record.fate == Fate::Lost && record.was_compacted {
+                record.fate = Fate::Compacted;
+                record.is_disowned = true;
+            }
+
             // After the deletion, it no longer matters which broker leads.
             let deleted_at = self.deleted_topics.get(&record.topic_id);
             if deleted_at.is_some_and(|at| record.fate == Fate::Present || *at <= record.written_at) {
                 record.fate = Fate::Deleted;
             }
 
-            let Some(leader) = self.leaders.get(&record.partition_id()) else { continue };
-            let Some(view) = world.node_view(leader.node) else { continue };
+            let Some(leader) = self.leaders.get(&record.partition_id()) else {
+                continue;
+            };
+            let Some(view) = world.node_view(leader.node) else {
+                continue;
+            };
             let TopicPartition { topic, partition } = &record.partition;
             let leads = view.log(topic, *partition).is_some_and(|log| log.leads_in.is_some());
             if leads && view.image().topics.id_of(topic) == Some(record.topic_id) {
@@ -195,11 +240,17 @@ impl Logs {
         found.unwrap_or_else(|| panic!("a client knows {partition} at {offset}, which no disk has had"))
     }
 
-    /// Returns the record that a consumer has got. A deposed leader may have an equal one at the same offset.
-    pub fn polled_at(&self, partition: &TopicPartition, offset: i64, value: &str) -> RecordId {
-        let is_equal = |it: &Stored| it.partition == *partition && it.offset == offset && it.value == value;
-        let present = self.records.iter().rposition(|it| it.fate == Fate::Present && is_equal(it));
-        present.unwrap_or_else(|| self.latest_at(partition, offset, is_equal))
+    /// Returns the record that a consumer has got, after checking that a disk has had it with this value.
+    pub fn polled(
+        &self,
+        partition: &TopicPartition,
+        epoch: TopicEpoch,
+        offset: i64,
+        value: &str,
+    ) -> RecordId {
+        let identity = ((epoch.topic_id, partition.partition), offset, epoch.leader_epoch);
+        let id = self.ids.get(&identity).copied().filter(|id| self.records[*id].value == value);
+        id.unwrap_or_else(|| panic!("a consumer has got {value} as {identity:?}, which no disk has had"))
     }
 
     /// Returns the time at which a record left the log of its partition, or its topic was deleted.
@@ -214,25 +265,28 @@ impl Logs {
             || leader.is_some_and(|it| record.offset < it.log_start)
     }
 
-    /// Returns what the next marker of the record's producer says.
-    pub fn visibility(&self, record: &Stored) -> Visibility {
-        if record.transaction_of.is_none() {
-            return Visibility::Committed;
-        }
-        let markers = self.records.iter().filter(|it| {
-            it.marker.is_some()
-                && it.fate != Fate::Lost
-                && it.partition_id() == record.partition_id()
-                && it.transaction_of == record.transaction_of
-                && it.offset > record.offset
-        });
-        markers.min_by_key(|it| it.offset).and_then(|it| it.marker).unwrap_or(Visibility::Open)
+    /// Returns true if the topic to which a message was sent at this time is deleted, and no later one can have got it.
+    pub fn is_deleted_for(&self, topic: &str, sent: SimTime) -> bool {
+        let is_new = |record: &Stored| !self.deleted_topics.contains_key(&record.topic_id);
+        let has_successor = self.of_topic(topic).any(|(_, record)| is_new(record));
+        self.deleted_names.get(topic).is_some_and(|deleted| sent <= *deleted || !has_successor)
+    }
+
+    /// Returns true if a record's partition has had another leader since the record was written.
+    pub fn has_later_leader(&self, record: &Stored) -> bool {
+        self.leaders.get(&record.partition_id()).is_some_and(|leader| leader.epoch > record.leader_epoch)
     }
 
     fn read_replica(&mut self, world: &World, node: ProcId, partition: &TopicPartition) {
-        let Some(view) = world.node_view(node) else { return };
-        let Some(log) = view.log(&partition.topic, partition.partition) else { return };
-        let Some(topic_id) = view.image().topics.id_of(&partition.topic) else { return };
+        let Some(view) = world.node_view(node) else {
+            return;
+        };
+        let Some(log) = view.log(&partition.topic, partition.partition) else {
+            return;
+        };
+        let Some(topic_id) = view.image().topics.id_of(&partition.topic) else {
+            return;
+        };
         let partition_id = (topic_id, partition.partition);
         let mut replica = self.replicas.remove(&(node, partition_id)).unwrap_or_default();
 
@@ -242,26 +296,30 @@ impl Logs {
             replica.bytes.clear();
             replica.decoded.clear();
         }
+        let known = self.records.len();
         replica.decoded.extend(self.decode(node, partition, topic_id, &bytes[replica.bytes.len()..]));
+        // A leader may append a record and delete it in one step.
+        replica.log.extend(known..self.records.len());
+        if let Some(leader) = self.leaders.get_mut(&partition_id).filter(|leader| leader.node == node) {
+            leader.log.extend((known..self.records.len()).filter(|id| self.records[*id].offset < log.start));
+        }
         replica.bytes = bytes;
 
         let current: Vec<RecordId> =
             replica.decoded.iter().copied().filter(|id| self.records[*id].offset >= log.start).collect();
-        for id in vanished(&replica.log, &current) {
-            let record = &self.records[id];
-            let replaces = |other: &RecordId| {
-                let other = &self.records[*other];
-                other.key.is_some() && other.key == record.key && other.offset > record.offset
-            };
-            if record.offset < log.start {
-                replica.removed.insert(id, Fate::Deleted);
-            } else if current.iter().any(replaces) {
-                replica.removed.insert(id, Fate::Compacted);
-            }
+        self.note_removals(&mut replica, &current, log.start);
+        if log.start > replica.log_end && log.leads_in.is_none() {
+            replica.removed = self.removed_by_leader(partition_id);
         }
         // A truncation also drops the offsets whose records were removed before.
         replica.removed.retain(|id, _| self.records[*id].offset < log.end);
+        // A crash can undo the deletion of records.
+        if !replica.removed.is_empty() {
+            current.iter().for_each(|id| _ = replica.removed.remove(id));
+        }
+        replica.removed.keys().for_each(|id| self.records[*id].was_removed = true);
         replica.log = current;
+        replica.log_end = log.end;
 
         let highest_epoch = self.leaders.get(&partition_id).map_or(0, |leader| leader.epoch);
         if let Some(epoch) = log.leads_in.filter(|epoch| *epoch >= highest_epoch) {
@@ -270,8 +328,84 @@ impl Logs {
                 Leader { node, epoch, log_start: log.start, log: replica.log.clone() },
                 &replica.removed,
             );
+        } else if self.leaders.get(&partition_id).is_some_and(|leader| leader.node == node) {
+            self.follow_removals(partition_id, log.start, &replica.removed);
         }
         self.replicas.insert((node, partition_id), replica);
+    }
+
+    /// Notes the records that a replica has removed on purpose since it was last read.
+    fn note_removals(&mut self, replica: &mut Replica, current: &[RecordId], log_start: i64) {
+        for id in vanished(&replica.log, current) {
+            let record = &self.records[id];
+            // A truncation would have taken the later records too.
+            let kept = replica.log.iter().filter(|other| current.contains(other));
+            let mut later =
+                kept.map(|other| &self.records[*other]).filter(|other| other.offset > record.offset);
+            let is_aborted = record.visibility == Visibility::Aborted;
+            if record.offset < log_start {
+                replica.removed.insert(id, Fate::Deleted);
+            } else if later.any(|other| is_aborted || other.key.is_some() && other.key == record.key) {
+                replica.removed.insert(id, Fate::Compacted);
+                self.records[id].was_compacted = true;
+            }
+        }
+    }
+
+    /// Returns what a follower leaves out when it starts again at its leader's log start offset.
+    fn removed_by_leader(&self, partition_id: PartitionId) -> BTreeMap<RecordId, Fate> {
+        let leader = self.leaders.get(&partition_id);
+        let replica = leader.and_then(|leader| self.replicas.get(&(leader.node, partition_id)));
+        replica.map(|replica| replica.removed.clone()).unwrap_or_default()
+    }
+
+    /// Applies what the last leader removes on purpose while it has no successor, although it no longer leads.
+    fn follow_removals(
+        &mut self,
+        partition_id: PartitionId,
+        log_start: i64,
+        removed: &BTreeMap<RecordId, Fate>,
+    ) {
+        let leader = self.leaders.get_mut(&partition_id).expect("the partition has had a leader");
+        leader.log_start = leader.log_start.max(log_start);
+        for (id, fate) in leader.log.iter().filter_map(|id| Some((*id, removed.get(id)?))) {
+            self.records[id].leave(*fate, self.now);
+        }
+        leader.log.retain(|id| !removed.contains_key(id));
+    }
+
+    /// Gives each record of a transaction the outcome of the next marker in a leader's log, with what it has removed.
+    fn apply_markers(&mut self, log: &[RecordId], removed: &BTreeMap<RecordId, Fate>) {
+        let is_transactional = |id: &&RecordId| self.records[**id].transaction_of.is_some();
+        let mut ids: Vec<RecordId> = removed.keys().chain(log).filter(is_transactional).copied().collect();
+        ids.sort_by_key(|id| self.records[*id].offset);
+
+        let mut outcomes = BTreeMap::new();
+        for id in ids.into_iter().rev() {
+            let record = &mut self.records[id];
+            match record.marker {
+                Some(outcome) => _ = outcomes.insert(record.transaction_of, outcome),
+                None if record.visibility != Visibility::Open && removed.contains_key(&id) => {}
+                None => {
+                    record.visibility = *outcomes.get(&record.transaction_of).unwrap_or(&Visibility::Open)
+                }
+            }
+        }
+    }
+
+    /// Marks the lost records that lie below one of their epoch that a leader brings back, and whose offsets that leader does not have.
+    fn find_holes(&mut self, partition_id: PartitionId, leader: &Leader) {
+        let log = || leader.log.iter().map(|id| &self.records[*id]);
+        let Some(last_back) = log().rfind(|it| it.fate == Fate::Lost && it.left_at.is_some()) else {
+            return;
+        };
+        let mut holes: BTreeSet<i64> = (leader.log_start..last_back.offset).collect();
+        log().for_each(|record| _ = holes.remove(&record.offset));
+
+        let term = (partition_id, last_back.leader_epoch);
+        for record in self.records.iter_mut().filter(|it| (it.partition_id(), it.leader_epoch) == term) {
+            record.is_in_hole |= record.fate == Fate::Lost && holes.contains(&record.offset);
+        }
     }
 
     /// Makes a leader's log that of its partition.
@@ -287,9 +421,11 @@ impl Logs {
 
         let before = self.leaders.remove(&partition_id).map(|it| it.log).unwrap_or_default();
         for id in vanished(&before, &leader.log) {
-            self.records[id].fate = removed.get(&id).copied().unwrap_or(Fate::Lost);
-            self.records[id].left_at = Some(self.now);
+            self.records[id].leave(removed.get(&id).copied().unwrap_or(Fate::Lost), self.now);
         }
+
+        self.apply_markers(&leader.log, removed);
+        self.find_holes(partition_id, &leader);
 
         for &id in &leader.log {
             let record = &self.records[id];
@@ -334,16 +470,27 @@ impl Logs {
                         partition: partition.clone(),
                         topic_id,
                         offset: record.offset,
+                        leader_epoch: header.partition_leader_epoch,
                         value: value.clone(),
                         key: record.key.filter(|_| marker.is_none()).map(<[u8]>::to_vec),
                         transaction_of: header.is_transactional().then_some(header.producer_id),
                         marker,
+                        visibility: if header.is_transactional() {
+                            Visibility::Open
+                        } else {
+                            Visibility::Committed
+                        },
+                        crc: header.crc,
                         nodes: BTreeSet::new(),
                         fate: Fate::Lost,
                         left_at: None,
                         written_at: self.now,
                         is_repeat: false,
                         is_disowned: false,
+                        was_removed: false,
+                        was_compacted: false,
+                        has_left_open: false,
+                        is_in_hole: false,
                     });
                 }
                 assert_eq!(self.records[id].value, value, "two records are {identity:?}");

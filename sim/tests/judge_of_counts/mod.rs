@@ -1,7 +1,7 @@
 //! A naive judge of the counts in a run's report.
 //!
 //! It shares no code with the checkers or the observer. `logs` reads the brokers' files and keeps every record, and
-//! `clients` keeps every acknowledgement and poll. `truth` counts them one by one, and lists what it cannot decide.
+//! `clients` keeps every acknowledgement and poll. `truth` and `states` count them one by one, and say what they cannot decide.
 //! The numbers of the JSON report must agree, for each scenario that `generator` draws.
 //!
 //! `COUNT_DRAWS` is the number of draws, or a range such as `17..18`. The totals are printed with `--nocapture`.
@@ -9,7 +9,9 @@
 mod clients;
 mod generator;
 mod logs;
+mod regressions;
 mod reported;
+mod states;
 mod truth;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,7 +24,7 @@ use serde_json::Value;
 use sim::runner::script::Script;
 use sim::runner::{self, RunOptions, ScenarioRunner};
 use wire::TopicPartition;
-use world::{ProcEvent, SimEvent, SimEventKind, World};
+use world::{ProcEvent, SimEvent, SimEventKind, SimTime, World};
 
 use clients::Clients;
 use generator::Plan;
@@ -61,6 +63,7 @@ struct Witness {
     logs: Logs,
     clients: Clients,
     committed: BTreeMap<String, BTreeMap<TopicPartition, i64>>,
+    final_read_at: Option<SimTime>,
 }
 
 impl Witness {
@@ -71,6 +74,9 @@ impl Witness {
             SimEventKind::Node(event) => self.logs.on_event(world, proc, event),
             SimEventKind::Client(event) => self.clients.on_event(world, &self.logs, name, event),
             SimEventKind::Proc(ProcEvent::Wiped) => self.logs.on_wipe(proc),
+            SimEventKind::Proc(ProcEvent::Running) if name.ends_with("final-reader") => {
+                self.final_read_at.get_or_insert(event.at);
+            }
             SimEventKind::Proc(change) if change.ends_client() => self.clients.on_exit(name, event.at),
             _ => {}
         }
@@ -119,8 +125,8 @@ fn run(plan: &Plan, seed: u64) -> Result<(Value, Truth), String> {
     let options = RunOptions { script: Some(Arc::new(Mutex::new(watch))), ..RunOptions::of_seed(seed) };
     let outcome = runner::run(&scenario, &options).map_err(|error| error.to_string())?;
 
-    let Witness { logs, clients, committed } = &*witness.lock().unwrap();
-    let truth = Truth::of(&Evidence { plan, logs, clients, committed });
+    let Witness { logs, clients, committed, final_read_at } = &*witness.lock().unwrap();
+    let truth = Truth::of(&Evidence { plan, logs, clients, committed, final_read_at: *final_read_at });
     Ok((reports::json::document(&outcome.report), truth))
 }
 
@@ -171,7 +177,18 @@ impl Judgement {
 
         // No draw has a mutant, so whatever it loses or repeats must have an exemption.
         if report["verdict"] == "violation" {
-            judgement.errors.push(("verdict".to_owned(), report["reason"].to_string()));
+            let violations = report["violations"].as_array().unwrap().iter();
+            let broken = violations.filter(|it| it["promised"] == true).map(|it| it["name"].to_string());
+            judgement.errors.push(("verdict".to_owned(), broken.collect::<Vec<_>>().join(", ")));
+        }
+
+        let violations = report["violations"].as_array().unwrap().iter();
+        let lost_writes =
+            violations.filter(|it| it["name"] == "lost-write").map(|it| it["count"].as_u64().unwrap());
+        let in_findings: u64 = lost_writes.sum();
+        if let Some(in_ledger) = reported.number("ledger.lost", "total").filter(|lost| *lost != in_findings) {
+            let line = format!("{in_ledger} in the ledger, {in_findings} in the findings");
+            judgement.errors.push(("two counts of lost".to_owned(), line));
         }
 
         // Where the judge allows a range, the report must still choose one value.

@@ -3,14 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use wire::TopicPartition;
+use world::SimTime;
 
 use super::clients::{Acknowledged, Clients};
 use super::generator::{COPY, GroupPlan, INPUT, MIRROR, OUTPUT, Plan};
 use super::logs::{Fate, Logs, RecordId, Stored, Visibility};
-
-const DELETED: &str = "ledger.removed.deletion";
-const LOST: &str = "ledger.lost";
-const UNCHECKED: &str = "ledger.unchecked";
+use super::states::states_of;
 
 /// The cases that the judge cannot decide. Each widens a count by the messages that it concerns, and no further.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,11 +20,21 @@ pub enum Doubt {
     NoLeader,
     /// Compaction took a record, and then a deletion or an election took its offset. Only a read in between could tell.
     CompactedThenGone,
+    /// A message was written twice. The acknowledged record was removed on purpose and the other one is left; or it is
+    /// lost, and the other one was compacted or removed with other bytes.
+    OneAttemptIsGone,
+    /// A committed record was aborted after the loss of its marker, and then removed. Only a read in between could tell.
+    AbortedThenRemoved,
+    /// A power loss has undone a part of a truncation. Only a read could tell which records are back.
+    PartlyUndoneTruncation,
+    /// A record was removed during the final read, which may have had it. A mirror's figures are taken before that.
+    RemovedDuringFinalRead,
     /// One of two equal records has left the log, perhaps before anybody compared them.
     DuplicateIsGone,
     /// A copy is matched by value, and its source has two records with that value.
     EqualSources,
-    /// A record's transaction has no marker, or that of an earlier record, at which a `read_committed` reader stops.
+    /// A record's transaction has no marker, or had none when the record was removed. Or a `read_committed` reader stops
+    /// at an earlier transaction without a marker.
     OpenTransaction,
     /// A record had a copy on the mirror's target, and the record or the copy is gone.
     MirroredRecordIsGone,
@@ -58,6 +66,18 @@ pub struct Evidence<'a> {
     pub clients: &'a Clients,
     /// The offsets that the coordinator has for each group, if it runs.
     pub committed: &'a BTreeMap<String, BTreeMap<TopicPartition, i64>>,
+    /// The time at which the first final reader started.
+    pub final_read_at: Option<SimTime>,
+}
+
+impl Evidence<'_> {
+    pub fn has_left_during_final_read(&self, record: &Stored) -> bool {
+        self.final_read_at.is_some_and(|began| self.logs.left_at(record) >= Some(began))
+    }
+
+    fn is_acknowledged(&self, record: RecordId) -> bool {
+        self.clients.acknowledged.iter().any(|it| it.record == Some(record))
+    }
 }
 
 impl Truth {
@@ -88,75 +108,7 @@ impl Truth {
     }
 
     fn count_message(&mut self, evidence: &Evidence<'_>, message: &Acknowledged) {
-        let logs = evidence.logs;
-
-        // Any record with the value makes a message present. Otherwise it shares the fate of its acknowledged record.
-        let with_value: Vec<&Stored> = logs
-            .of_topic(&message.topic)
-            .map(|(_, record)| record)
-            .filter(|record| Some(&record.value) == message.value.as_ref())
-            .collect();
-        let present = with_value.iter().copied().find(|record| record.fate == Fate::Present);
-        let acknowledged = message.record.map(|id| &logs.records[id]);
-        // The leader that lacks the acknowledged record may have an earlier attempt of the same message.
-        let lost_at = acknowledged.filter(|it| it.fate == Fate::Lost).and_then(|it| logs.left_at(it));
-        let outlasts =
-            |it: &&Stored| it.fate != Fate::Lost && lost_at.is_some() && logs.left_at(it) > lost_at;
-        let attempt = with_value.iter().copied().find(outlasts);
-        let record = present.or(attempt).or(acknowledged).or(with_value.last().copied());
-        // A transaction whose marker was lost is aborted later, and no `read_committed` consumer gets its records.
-        let is_hidden = |it: &&Stored| it.fate == Fate::Present && logs.visibility(it) == Visibility::Aborted;
-        let fate = record.filter(|it| !is_hidden(it)).map_or(Fate::Lost, |record| record.fate);
-
-        let state = match fate {
-            Fate::Present => "ledger.present",
-            Fate::Expired => "ledger.removed.retention",
-            Fate::Compacted => "ledger.removed.compaction",
-            Fate::Deleted => DELETED,
-            Fate::Lost => LOST,
-        };
-        let in_topic = |has: &dyn Fn(&Stored) -> bool| logs.of_topic(&message.topic).any(|(_, it)| has(it));
-        let may_be_removed = |it: &Stored| evidence.plan.has_compaction || it.fate == Fate::Expired;
-        let is_absent_without_offset = message.record.is_none() && fate != Fate::Present;
-        let (states, doubt) = match record {
-            Some(record) if is_leaderless(logs, record) => (vec![UNCHECKED, LOST], Some(Doubt::NoLeader)),
-            Some(record)
-                if fate == Fate::Lost && message.value.is_none() && has_earlier_equal(logs, record) =>
-            {
-                (vec![LOST, "ledger.present"], Some(Doubt::EqualSources))
-            }
-            Some(record) if is_hidden(&record) && evidence.plan.has_compaction => {
-                (vec![LOST, "ledger.removed.compaction"], Some(Doubt::CompactedThenGone))
-            }
-            Some(record) if is_behind_open_transaction(logs, record) => {
-                (vec![state, UNCHECKED], Some(Doubt::OpenTransaction))
-            }
-            _ if is_absent_without_offset && in_topic(&|it| it.fate == Fate::Deleted) => {
-                (vec![state, UNCHECKED, DELETED], Some(Doubt::NoOffset))
-            }
-            _ if is_absent_without_offset
-                && in_topic(&|it| may_be_removed(it) || is_leaderless(logs, it)) =>
-            {
-                (vec![state, UNCHECKED], Some(Doubt::NoOffset))
-            }
-            Some(record) if fate == Fate::Compacted => {
-                let is_cut_off = logs.is_cut_off(record);
-                let has_no_leader = !is_cut_off && !logs.led.contains(&record.partition_id());
-                let others = [
-                    (DELETED, is_cut_off),
-                    (LOST, record.is_disowned || has_no_leader),
-                    (UNCHECKED, has_no_leader),
-                ];
-                let others: Vec<&str> =
-                    others.into_iter().filter(|(_, applies)| *applies).map(|(it, _)| it).collect();
-                let doubt = if has_no_leader { Doubt::NoLeader } else { Doubt::CompactedThenGone };
-                ([&[state], &others[..]].concat(), (!others.is_empty()).then_some(doubt))
-            }
-            _ => (vec![state], None),
-        };
-        // `state` may be one of the alternatives too.
-        let states = BTreeSet::from_iter(states);
-
+        let (states, doubt) = states_of(evidence, message);
         let account = format!("{} to {}", message.producer, message.topic);
         for subject in [account.as_str(), "total"] {
             self.add("ledger.acknowledged", subject, None);
@@ -169,9 +121,7 @@ impl Truth {
         let logs = evidence.logs;
         for topic in [INPUT, OUTPUT, COPY] {
             let mut by_value: BTreeMap<&str, Vec<&Stored>> = BTreeMap::new();
-            for (_, record) in
-                logs.of_topic(topic).filter(|(_, it)| logs.visibility(it) != Visibility::Aborted)
-            {
+            for (_, record) in logs.of_topic(topic).filter(|(_, it)| it.visibility != Visibility::Aborted) {
                 by_value.entry(&record.value).or_default().push(record);
             }
 
@@ -212,7 +162,7 @@ impl Truth {
         let logs = evidence.logs;
         let committed = evidence.committed.get(group.name);
         for (_, record) in logs.of_topic(group.topic).filter(|(id, _)| !times_processed.contains_key(id)) {
-            let mut doubt = match logs.visibility(record) {
+            let mut doubt = match record.visibility {
                 Visibility::Committed => None,
                 Visibility::Aborted => continue,
                 Visibility::Open => Some(Doubt::OpenTransaction),
@@ -257,9 +207,12 @@ impl Truth {
     /// Counts one record of the mirror's source.
     fn count_mirrored(&mut self, evidence: &Evidence<'_>, id: RecordId, record: &Stored) {
         let logs = evidence.logs;
-        let copies = copies_of(logs, record);
-        let is_acknowledged = evidence.clients.acknowledged.iter().any(|it| it.record == Some(id));
+        let copies = copies_of(evidence, record);
+        let is_acknowledged = evidence.is_acknowledged(id);
+        // Without a leader, the mirror's source is the longest log, which may have removed the record.
+        let in_any_log = (is_leaderless(logs, record) && record.was_removed).then_some(Doubt::NoLeader);
         let mut add_all = |kinds: &[&str], doubt: Option<Doubt>| {
+            let doubt = doubt.or(in_any_log);
             for kind in kinds {
                 match *kind {
                     "mirror.missing" if !is_acknowledged => self.add(kind, MIRROR, Some(Doubt::NoOffset)),
@@ -269,14 +222,10 @@ impl Truth {
             }
         };
         let deleted = &["mirror.missing", "mirror.missed", "ledger.missed", "ledger.unread.deleted"];
+        let in_log =
+            &["mirror.missing", "mirror.behind", "mirror.missed", "ledger.missed", "ledger.unread.skipped"];
         let uncopied: &[&str] = match record.fate {
-            Fate::Present => &[
-                "mirror.missing",
-                "mirror.behind",
-                "mirror.missed",
-                "ledger.missed",
-                "ledger.unread.skipped",
-            ],
+            Fate::Present => in_log,
             Fate::Expired => &["mirror.missing", "mirror.missed", "ledger.missed", "ledger.unread.expired"],
             Fate::Deleted => deleted,
             Fate::Compacted if logs.is_cut_off(record) => deleted,
@@ -284,8 +233,11 @@ impl Truth {
         };
 
         let has_equal = logs.of_topic(INPUT).any(|(other, it)| other != id && it.value == record.value);
-        let is_open = copies.iter().any(|copy| logs.visibility(copy) == Visibility::Open);
-        let has_copy = copies.iter().any(|copy| copy.fate == Fate::Present);
+        let is_open = copies.iter().any(|(_, copy)| copy.visibility == Visibility::Open);
+        let mut kept = copies
+            .iter()
+            .filter(|(_, copy)| copy.fate != Fate::Lost && copy.visibility != Visibility::Aborted);
+        let has_copy = kept.clone().any(|(_, copy)| copy.fate == Fate::Present);
         if has_equal && !copies.is_empty() || is_open {
             let doubt = Some(if is_open { Doubt::OpenTransaction } else { Doubt::EqualSources });
             add_all(&["mirror.copied"], doubt);
@@ -295,40 +247,36 @@ impl Truth {
                 &["mirror.copied"],
                 (record.fate != Fate::Present).then_some(Doubt::MirroredRecordIsGone),
             );
-        } else if copies.iter().any(|copy| copy.fate != Fate::Lost) {
+        } else if kept.next().is_some() {
             // The target has removed the copy on purpose, so the record was not "never copied".
             add_all(&["mirror.copied", "mirror.missing"], Some(Doubt::MirroredRecordIsGone));
-            let is_confirmed = |copy: &&Stored| {
-                evidence
-                    .clients
-                    .acknowledged
-                    .iter()
-                    .any(|it| it.record.is_some_and(|id| std::ptr::eq(&logs.records[id], *copy)))
-            };
-            if !copies.iter().any(is_confirmed) {
+            if !copies.iter().any(|(id, _)| evidence.is_acknowledged(*id)) {
                 add_all(uncopied, Some(Doubt::UnacknowledgedCopy));
             }
         } else if !copies.is_empty() {
             add_all(&["mirror.copied"], Some(Doubt::MirroredRecordIsGone));
             add_all(uncopied, Some(Doubt::MirroredRecordIsGone));
+        } else if record.fate != Fate::Present && evidence.has_left_during_final_read(record) {
+            let kinds = BTreeSet::from_iter(in_log.iter().chain(uncopied).copied());
+            add_all(&Vec::from_iter(kinds), Some(Doubt::RemovedDuringFinalRead));
         } else if record.fate != Fate::Present {
             add_all(uncopied, (record.fate == Fate::Compacted).then_some(Doubt::CompactedThenGone));
         } else {
             // A mirror copies in order, so it has skipped a record for good if it has copied a later one.
             let is_later =
                 |it: &Stored| it.partition_id() == record.partition_id() && it.offset > record.offset;
-            let is_skipped = logs
-                .of_topic(INPUT)
-                .any(|(_, it)| is_later(it) && it.fate == Fate::Present && !copies_of(logs, it).is_empty());
+            let is_skipped = logs.of_topic(INPUT).any(|(_, it)| {
+                is_later(it) && it.fate == Fate::Present && !copies_of(evidence, it).is_empty()
+            });
             let furthest = evidence.clients.mirror_positions.get(&record.partition);
             let skipped = ["mirror.missed", "ledger.missed", "ledger.unread.skipped"];
             add_all(&["mirror.missing"], None);
             if is_skipped {
                 add_all(&skipped, None);
             } else if furthest.is_none_or(|position| *position <= record.offset) {
-                // The last message with `acks=0` may arrive after the mirror's figures were taken.
-                let is_last = !logs.of_topic(INPUT).any(|(_, it)| is_later(it) && it.fate == Fate::Present);
-                add_all(&["mirror.behind"], (is_last && !is_acknowledged).then_some(Doubt::NoOffset));
+                // A message with `acks=0` may arrive after the mirror's figures were taken.
+                let is_late = evidence.final_read_at.is_some_and(|began| record.written_at >= began);
+                add_all(&["mirror.behind"], (is_late && !is_acknowledged).then_some(Doubt::NoOffset));
             } else {
                 add_all(&["mirror.behind"], Some(Doubt::MirrorPosition));
                 add_all(&skipped, Some(Doubt::MirrorPosition));
@@ -337,28 +285,23 @@ impl Truth {
     }
 }
 
-/// Returns the records of the mirror's target that have the value of a record, and are not aborted.
-fn copies_of<'a>(logs: &'a Logs, record: &Stored) -> Vec<&'a Stored> {
-    let copies = logs.of_topic(COPY).map(|(_, copy)| copy);
-    copies.filter(|copy| copy.value == record.value && logs.visibility(copy) != Visibility::Aborted).collect()
+/// Returns the records of the mirror's target that have the value of a record. An aborted one is left out, unless the mirror
+/// was told that it is committed.
+fn copies_of<'a>(evidence: &Evidence<'a>, record: &Stored) -> Vec<(RecordId, &'a Stored)> {
+    let copies = evidence.logs.of_topic(COPY).filter(|(_, copy)| copy.value == record.value);
+    copies
+        .filter(|(id, copy)| copy.visibility != Visibility::Aborted || evidence.is_acknowledged(*id))
+        .collect()
 }
 
-fn is_leaderless(logs: &Logs, record: &Stored) -> bool {
+pub fn is_leaderless(logs: &Logs, record: &Stored) -> bool {
     record.fate == Fate::Present && !logs.led.contains(&record.partition_id())
 }
 
-fn is_behind_open_transaction(logs: &Logs, record: &Stored) -> bool {
-    let is_open = |it: &Stored| it.fate == Fate::Present && logs.visibility(it) == Visibility::Open;
+pub fn is_behind_open_transaction(logs: &Logs, record: &Stored) -> bool {
+    let is_open = |it: &Stored| it.fate != Fate::Lost && it.visibility == Visibility::Open;
     let mut earlier =
         logs.of_topic(&record.partition.topic).map(|(_, it)| it).filter(|it| it.offset <= record.offset);
     record.fate == Fate::Present
         && earlier.any(|it| it.partition_id() == record.partition_id() && is_open(it))
-}
-
-/// Returns whether a partition has what may be an earlier attempt to write this copy.
-fn has_earlier_equal(logs: &Logs, record: &Stored) -> bool {
-    let mut earlier = logs.records.iter().take_while(|it| !std::ptr::eq(*it, record));
-    earlier.any(|it| {
-        it.fate == Fate::Present && it.partition_id() == record.partition_id() && it.value == record.value
-    })
 }
