@@ -70,6 +70,8 @@ pub enum ExemptionKind {
     StayedEligible,
     /// A commit that got no response was retried, and arrived after a later commit.
     LateCommit,
+    /// With `group.protocol=consumer`, a member joins again in the background, and its pending commit is then accepted.
+    CommitAfterRejoin,
     /// A mirror that starts again copies everything after its stored position.
     MirrorRestarted,
     /// A mirror has failed to write a record, but has written later ones.
@@ -125,6 +127,9 @@ impl ExemptionKind {
             }
             ExemptionKind::StayedEligible => "a replica that was removed stayed in the ELR and came back",
             ExemptionKind::LateCommit => "a commit that had timed out came behind a later one",
+            ExemptionKind::CommitAfterRejoin => {
+                "a member that had joined again committed for a lost partition"
+            }
             ExemptionKind::MirrorRestarted => "a mirror restarted without exactly-once mode",
             ExemptionKind::MirrorTaskFailed => "a mirror could not write a record",
             ExemptionKind::MirrorSyncedOffsets => "a mirror committed a translated offset",
@@ -176,6 +181,7 @@ impl ExemptionKind {
             | ExemptionKind::MirrorRestarted
             | ExemptionKind::MirrorTaskFailed
             | ExemptionKind::MirrorSyncedOffsets
+            | ExemptionKind::CommitAfterRejoin
             | ExemptionKind::LateCommit => false,
         }
     }

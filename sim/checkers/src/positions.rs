@@ -169,12 +169,6 @@ impl Positions {
         self.violations.push(Violation { cause, ..violation });
     }
 
-    /// Returns the offset after the last record that each consumer has received in a partition.
-    pub(crate) fn in_partition(&self, at: PartitionIndex) -> impl Iterator<Item = (usize, i64)> {
-        let own = self.polled.iter().filter(move |((_, partition), _)| *partition == at);
-        own.map(|((client, _), position)| (*client, position.last + 1))
-    }
-
     /// Forgets the positions in a deleted topic.
     pub fn topic_deleted(&mut self, topic: &str, history: &History) {
         self.polled.retain(|(_, at), _| history.name(*at).0 != topic);

@@ -125,8 +125,8 @@ fn read_log(observer: &Observer, mirrors: &Mirrors, world: &World, (cluster, par
     let brokers = if state.leader >= 0 { std::slice::from_ref(&state.leader) } else { &state.replicas };
     let nodes =
         mirrors.scenario.cluster_by_id(*cluster).nodes.iter().filter(|node| brokers.contains(&node.id));
-    let logs = nodes
-        .filter_map(|node| stored_log(world, &node.name, partition, checkers.log_start(node.id, partition)));
+    let start = |broker| checkers.log_start(broker, partition).max(checkers.removed_below(partition));
+    let logs = nodes.filter_map(|node| stored_log(world, &node.name, partition, start(node.id)));
     let Some(log) = logs.max_by_key(|log| log.last_batch_end()) else { return empty };
     let end = log.complete.then(|| log.last_batch_end().unwrap_or(0).max(intact_from));
     let epochs = checkers.epochs_of(partition);

@@ -52,7 +52,7 @@ pub struct Stored {
     was_compacted: bool,
     /// True if the record's transaction had no marker when the record last left the log of its partition.
     pub has_left_open: bool,
-    /// True if the record is lost, and a power loss has undone the truncation of later ones but not its own.
+    /// True if the record is lost, and a power loss has left later ones of its epoch in the log.
     pub is_in_hole: bool,
 }
 
@@ -116,6 +116,8 @@ pub struct Logs {
     deleted_topics: BTreeMap<Uuid, SimTime>,
     /// With the time of the last deletion.
     deleted_names: BTreeMap<String, SimTime>,
+    /// The topic of each record that a leader has appended in the very step in which it deleted that topic's files.
+    pub unreadable: Vec<String>,
     now: SimTime,
     /// The partitions that have a running leader at the end.
     pub led: BTreeSet<PartitionId>,
@@ -134,6 +136,17 @@ impl Logs {
             (Event::LogStartOffsetAdvanced { from, to, expired: true, .. }, Some(partition)) => {
                 self.read_replica(world, node, partition);
                 self.on_expiry(node, partition, *from..*to);
+            }
+            (
+                Event::RecordsAppended { base_offset, log_end_offset, as_leader: true, .. },
+                Some(partition),
+            ) => {
+                self.read_replica(world, node, partition);
+                let is_read = |it: &Stored| it.partition == *partition && it.written_at == self.now;
+                if !self.records.iter().any(is_read) && self.deleted_names.contains_key(&*partition.topic) {
+                    self.unreadable
+                        .extend((*base_offset..*log_end_offset).map(|_| partition.topic.to_string()));
+                }
             }
             (Event::LogOpened { .. }, Some(partition)) => {
                 self.read_replica(world, node, partition);
@@ -393,24 +406,22 @@ impl Logs {
         }
     }
 
-    /// Marks the lost records that lie below one of their epoch that a leader brings back, and whose offsets that leader does not have.
+    /// Marks the lost records that a new leader lacks, although it has later ones of their epoch.
     fn find_holes(&mut self, partition_id: PartitionId, leader: &Leader) {
-        let log = || leader.log.iter().map(|id| &self.records[*id]);
-        let Some(last_back) = log().rfind(|it| it.fate == Fate::Lost && it.left_at.is_some()) else {
-            return;
-        };
-        let mut holes: BTreeSet<i64> = (leader.log_start..last_back.offset).collect();
-        log().for_each(|record| _ = holes.remove(&record.offset));
+        let log = leader.log.iter().map(|id| &self.records[*id]);
+        let last_of_epochs: BTreeMap<i32, i64> = log.map(|it| (it.leader_epoch, it.offset)).collect();
 
-        let term = (partition_id, last_back.leader_epoch);
-        for record in self.records.iter_mut().filter(|it| (it.partition_id(), it.leader_epoch) == term) {
-            record.is_in_hole |= record.fate == Fate::Lost && holes.contains(&record.offset);
+        for record in self.records.iter_mut().filter(|it| it.partition_id() == partition_id) {
+            let last = last_of_epochs.get(&record.leader_epoch);
+            let is_inside = last.is_some_and(|last| (leader.log_start..*last).contains(&record.offset));
+            record.is_in_hole |= record.fate == Fate::Lost && is_inside;
         }
     }
 
     /// Makes a leader's log that of its partition.
     fn adopt(&mut self, partition_id: PartitionId, leader: Leader, removed: &BTreeMap<RecordId, Fate>) {
-        if self.leaders.get(&partition_id).is_some_and(|it| it.epoch != leader.epoch) {
+        let is_new = self.leaders.get(&partition_id).is_some_and(|it| it.epoch != leader.epoch);
+        if is_new {
             let records = self.records.iter_mut().enumerate();
             for (id, record) in
                 records.filter(|(_, it)| it.partition_id() == partition_id && it.fate == Fate::Compacted)
@@ -425,7 +436,6 @@ impl Logs {
         }
 
         self.apply_markers(&leader.log, removed);
-        self.find_holes(partition_id, &leader);
 
         for &id in &leader.log {
             let record = &self.records[id];
@@ -439,6 +449,9 @@ impl Logs {
             self.records[id].is_repeat |= is_repeat;
             self.records[id].fate = Fate::Present;
             self.records[id].left_at = None;
+        }
+        if is_new {
+            self.find_holes(partition_id, &leader);
         }
         self.leaders.insert(partition_id, leader);
     }

@@ -55,13 +55,13 @@ fn compaction_neither_hides_nor_invents_a_loss() {
 }
 
 #[test]
-fn a_member_may_commit_its_position_in_a_deleted_topic() {
-    assert_accepted(&[19_068, 24_278, harsh(10_005), harsh(15_851)]);
+fn a_member_that_has_joined_again_may_commit_an_old_position() {
+    assert_accepted(&[19_068, 24_278, 120_805, harsh(10_005), harsh(15_851), harsh(16_068)]);
 }
 
 #[test]
 fn a_mirror_is_counted_right_when_a_source_or_a_copy_is_gone() {
-    assert_accepted(&[19_507, 32_443, 35_446, 67_457]);
+    assert_accepted(&[19_507, 32_443, 35_446, 67_457, 109_643, 120_814]);
 }
 
 #[test]

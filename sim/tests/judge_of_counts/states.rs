@@ -72,7 +72,7 @@ fn of_record(evidence: &Evidence<'_>, record: &Stored) -> Alternatives {
         return Some((vec![UNCHECKED], Doubt::OpenTransaction));
     }
     if record.fate == Fate::Lost && record.is_in_hole {
-        return Some((vec![UNCHECKED, EXPIRED, COMPACTED, DELETED], Doubt::PartlyUndoneTruncation));
+        return Some((vec![UNCHECKED, EXPIRED, COMPACTED, DELETED], Doubt::HoleInLog));
     }
     // Its commit may have been acknowledged when a later leader lacked it.
     let was_open = record.has_left_open || record.visibility == Visibility::Open;

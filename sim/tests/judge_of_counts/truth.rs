@@ -25,8 +25,11 @@ pub enum Doubt {
     OneAttemptIsGone,
     /// A committed record was aborted after the loss of its marker, and then removed. Only a read in between could tell.
     AbortedThenRemoved,
-    /// A power loss has undone a part of a truncation. Only a read could tell which records are back.
-    PartlyUndoneTruncation,
+    /// A power loss has left a hole in a log: it has undone a part of a truncation, or taken the end of an older segment.
+    /// Only a read shows that.
+    HoleInLog,
+    /// A leader has appended a record and deleted its topic's files in one step, so that the judge could not read it.
+    AppendedAndDeleted,
     /// A record was removed during the final read, which may have had it. A mirror's figures are taken before that.
     RemovedDuringFinalRead,
     /// One of two equal records has left the log, perhaps before anybody compared them.
@@ -94,6 +97,9 @@ impl Truth {
             for (id, record) in evidence.logs.of_topic(INPUT) {
                 truth.count_mirrored(evidence, id, record);
             }
+        }
+        for topic in &evidence.logs.unreadable {
+            truth.count_unreadable(evidence.plan, topic);
         }
         truth
     }
@@ -201,6 +207,18 @@ impl Truth {
                 self.add("group.missed", group.name, doubt);
                 self.add("ledger.missed", &reader, doubt);
             }
+        }
+    }
+
+    fn count_unreadable(&mut self, plan: &Plan, topic: &str) {
+        let doubt = Some(Doubt::AppendedAndDeleted);
+        for group in plan.groups.iter().filter(|group| group.topic == topic) {
+            self.add("ledger.unread.deleted", &format!("group {} of {topic}", group.name), doubt);
+        }
+        if plan.has_mirror && topic == INPUT {
+            let reader = format!("mirror {MIRROR} of {INPUT}");
+            ["ledger.missed", "ledger.unread.deleted"].iter().for_each(|kind| self.add(kind, &reader, doubt));
+            ["mirror.missing", "mirror.missed"].iter().for_each(|kind| self.add(kind, MIRROR, doubt));
         }
     }
 

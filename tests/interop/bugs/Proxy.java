@@ -25,6 +25,7 @@ final class Proxy {
     private volatile boolean losesResponses;
     private volatile Predicate<AbstractResponse> trigger;
     private volatile ApiKeys firstToLose;
+    private volatile ApiKeys disconnectsAt;
 
     Proxy(int port, int brokerPort) throws IOException {
         this.server = new ServerSocket(port, 0, InetAddress.getLoopbackAddress());
@@ -46,6 +47,12 @@ final class Proxy {
         trigger = response;
     }
 
+    /** Ends the losses, except that each request of this type is lost and closes the connections. */
+    synchronized void healExcept(ApiKeys type) {
+        heal();
+        disconnectsAt = type;
+    }
+
     /** Returns whether a request of this type was lost since the last heal. */
     boolean hasLost(ApiKeys type) {
         return lost.contains(type);
@@ -61,6 +68,7 @@ final class Proxy {
         lost.clear();
         trigger = null;
         firstToLose = null;
+        disconnectsAt = null;
         losesRequests = false;
         losesResponses = false;
     }
@@ -89,6 +97,10 @@ final class Proxy {
     private boolean passRequest(ByteBuffer request, Map<Integer, RequestHeader> inFlight) {
         RequestHeader header = RequestHeader.parse(request);
         inFlight.put(header.correlationId(), header);
+        if (header.apiKey() == disconnectsAt) {
+            sockets.forEach(this::close);
+            return false;
+        }
         if (header.apiKey() == firstToLose) {
             losesRequests = true;
         }

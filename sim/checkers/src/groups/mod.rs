@@ -54,6 +54,10 @@ struct Member {
     outdated: SortedSet<TopicPartition>,
     /// Partitions that the member has owned since before their topic was deleted.
     predating: SortedSet<TopicPartition>,
+    /// Partitions that the member has lost since its last assignment. It may still be committing their offsets.
+    lost: SortedSet<TopicPartition>,
+    /// True if it has joined since that loss, so that the coordinator accepts its commits again.
+    has_rejoined: bool,
 }
 
 impl Group {
@@ -220,6 +224,7 @@ impl Groups {
         let now = self.now;
         let state = self.group(group);
         let member = state.members.entry(process).or_default();
+        member.has_rejoined = true;
         if member.generation != (state.incarnation, generation) {
             (member.generation, member.joined_at) = ((state.incarnation, generation), now);
         }
@@ -267,6 +272,7 @@ impl Groups {
         let member = state.members.entry(process).or_default();
         member.owned = owned.iter().cloned().collect();
         member.outdated = outdated.iter().cloned().collect();
+        member.lost = SortedSet::new();
         member.predating.retain(|partition| owned.contains(partition));
         let (generation, joined_at) = (member.generation, member.joined_at);
         state.assign(process, generation, owned);
@@ -297,6 +303,15 @@ impl Groups {
         if let Some(member) = self.group(group).members.get_mut(&process) {
             member.owned.retain(|partition| !partitions.contains(partition));
             member.predating.retain(|partition| !partitions.contains(partition));
+        }
+    }
+
+    /// Records that a process has been removed from its group.
+    pub(crate) fn on_lost(&mut self, process: usize, group: &Arc<str>, partitions: &[TopicPartition]) {
+        self.on_revoked(process, group, partitions);
+        if let Some(member) = self.group(group).members.get_mut(&process) {
+            member.lost.extend(partitions.iter().cloned());
+            member.has_rejoined = false;
         }
     }
 
@@ -418,7 +433,11 @@ impl Groups {
                         let unacknowledged = group.unacknowledged.get_mut(&(partition.clone(), *offset));
                         let late = unacknowledged.filter(|left| **left > 0).map(|left| *left -= 1).is_some();
                         let translated = group.translated.remove(&(partition.clone(), *offset));
+                        let has_rejoined =
+                            |member: &Member| member.has_rejoined && member.lost.contains(partition);
+                        let rejoined = group.members.values().any(has_rejoined);
                         let exemption = (late.then_some(ExemptionKind::LateCommit))
+                            .or(rejoined.then_some(ExemptionKind::CommitAfterRejoin))
                             .or(translated.then_some(ExemptionKind::MirrorSyncedOffsets));
                         regressions.push((partition, *known, *offset, *since, exemption));
                     }

@@ -214,3 +214,23 @@ fn commit_without_response_is_not_exempt_after_new_owner_or_lost_offset() {
         groups.on_commit_unacknowledged(0, &billing(), &[(tp(0), 5)]);
     }));
 }
+
+#[test]
+fn a_former_owner_may_commit_only_between_its_rejoin_and_its_next_assignment() {
+    let mut groups = Groups::default();
+    let is_allowed = |groups: &mut Groups| {
+        for offset in [9, 5] {
+            groups.on_event(&Event::OffsetsCommitted { group: billing(), offsets: vec![(tp(0), offset)] });
+        }
+        groups.take()[0].cause == Cause::Allowed(ExemptionKind::CommitAfterRejoin)
+    };
+    groups.on_joined(0, &billing(), 1);
+    groups.on_assignment(0, &billing(), &[tp(0)], &[]);
+
+    groups.on_lost(0, &billing(), &[tp(0)]);
+    assert!(!is_allowed(&mut groups));
+    groups.on_joined(0, &billing(), 3);
+    assert!(is_allowed(&mut groups));
+    groups.on_assignment(0, &billing(), &[], &[]);
+    assert!(!is_allowed(&mut groups));
+}

@@ -32,8 +32,6 @@ pub struct Reader {
     pub(crate) expired: Records,
     /// Like `expired`, for the deletion of records or of the topic.
     pub(crate) deleted: Records,
-    /// The offset after the last record of each member that is still in a deleted topic, and may yet commit there.
-    pub(crate) positions_in_deleted_topics: SortedMap<usize, i64>,
 }
 
 /// Records that have left the leader's log on purpose, or have come back.
@@ -73,15 +71,6 @@ impl Readers {
     /// Records that one of the scenario's consumers has a position.
     pub fn positioned(&mut self, group: &Arc<str>, position: i64) {
         self.open(group, position).has_own_members = true;
-    }
-
-    /// Records the position that a member has reached in a deleted topic; `None` once it has left that topic.
-    pub fn set_position_in_deleted_topic(&mut self, group: &Arc<str>, member: usize, position: Option<i64>) {
-        let Some(reader) = self.0.get_mut(group) else { return };
-        match position {
-            Some(position) => reader.positions_in_deleted_topics.insert(member, position),
-            None => reader.positions_in_deleted_topics.remove(&member),
-        };
     }
 
     /// Records that one of the scenario's consumers has processed records. Returns the number of repeats.

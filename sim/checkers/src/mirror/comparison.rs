@@ -98,8 +98,9 @@ pub struct Comparison<'a> {
     pub(super) copies: Vec<Mirrored>,
     /// For each source record, the index of its first committed copy.
     pub(super) first_copy: Vec<Option<usize>>,
-    /// The number of committed records on the target that are no known copies, and were not acknowledged to others.
-    pub(super) unexplained: u64,
+    /// The number of times that the target has each content which no source record and no acknowledgement explains. Such a
+    /// record is an unacknowledged copy of one that the source has removed. Empty if others write to the target too.
+    pub(super) unexplained: BTreeMap<u64, u64>,
     /// The copies of source offsets below this one may have been removed from the target on purpose.
     expired_until: i64,
 }
@@ -121,7 +122,7 @@ impl<'a> Comparison<'a> {
             is_shared: !foreign.is_empty(),
             copies: Vec::with_capacity(target.records.len()),
             first_copy: vec![None; source.records.len()],
-            unexplained: 0,
+            unexplained: BTreeMap::new(),
             expired_until: expired_until(journal, target),
         };
         if journal.has_started() {
@@ -189,7 +190,9 @@ impl<'a> Comparison<'a> {
                 Some(Mirrored { record: *record, origin, source: index, pass: None })
             });
             let Some(copy) = copy else {
-                self.unexplained += u64::from(record.committed && !is_foreign);
+                if record.committed && !self.is_shared {
+                    *self.unexplained.entry(record.content).or_default() += 1;
+                }
                 continue;
             };
             if let Some(index) = copy.source {

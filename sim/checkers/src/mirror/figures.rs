@@ -36,18 +36,23 @@ impl Comparison<'_> {
             behind: uncopied.len() as u64 - skipped.count() - lost_copies,
             missing: missing_in_log.count() as u64 + missed.total(),
             missed,
-            duplicated: self.duplicated().len() as u64,
+            duplicated: self.duplicated().len() as u64 + self.unexplained_repeats(),
             aborted: first_copies().filter(|(record, _)| !record.committed).count() as u64,
             shifted: first_copies().filter(|(record, copy)| record.offset != copy.record.offset).count()
                 as u64,
         }
     }
 
+    /// Returns the number of further attempts to write a copy that was never acknowledged, and whose source is gone.
+    fn unexplained_repeats(&self) -> u64 {
+        let repeats = self.unexplained.values().map(|count| count - 1);
+        if self.journal.retries.is_empty() { 0 } else { repeats.sum() }
+    }
+
     /// Returns the mirror's account. A record that it had polled when it was killed may have a copy without an
     /// acknowledgement. Once the source has removed that record, all that shows is one more record on the target.
     fn account(&self) -> Reader {
         let mut account = self.journal.account.clone();
-        let unexplained = if self.is_shared { 0 } else { self.unexplained };
         let polled = self
             .journal
             .reads
@@ -56,7 +61,7 @@ impl Comparison<'_> {
 
         let mut copied = 0;
         for record in polled {
-            if copied == unexplained {
+            if copied == self.unexplained.len() {
                 break;
             }
             let is_removed = account.expired.may_contain(record) || account.deleted.may_contain(record);

@@ -102,9 +102,11 @@ impl Checkers {
                 self.groups.on_assignment(client.index, group, owned, outdated);
                 self.record_owners_across_deletion();
             }
-            ClientEvent::PartitionsRevoked { group, partitions }
-            | ClientEvent::PartitionsLost { group, partitions } => {
+            ClientEvent::PartitionsRevoked { group, partitions } => {
                 self.groups.on_revoked(client.index, group, partitions);
+            }
+            ClientEvent::PartitionsLost { group, partitions } => {
+                self.groups.on_lost(client.index, group, partitions);
             }
             ClientEvent::CommitUnanswered { group, offsets } => {
                 self.groups.on_commit_unacknowledged(client.index, group, offsets)
@@ -138,9 +140,6 @@ impl Checkers {
         self.record_owners_across_deletion();
         self.transactions.ended(index, Fate::Open);
         self.transaction_polls.remove(&index);
-        if !self.deletions.is_empty() {
-            self.ledger.partitions().for_each(|at| self.set_position_in_deleted_topic(index, at, None));
-        }
         self.groups.on_exit(index);
         self.positions.on_exit(index);
     }
@@ -220,13 +219,7 @@ impl Checkers {
         }
         // A consumer can still have records of a deleted topic in its buffer, or get them from a broker that is behind.
         if self.incarnations.is_deleted(polled.topic_id()) {
-            if let Some(last) = polled.records.last() {
-                self.set_position_in_deleted_topic(client.index, at, Some(last.offset + 1));
-            }
             return;
-        }
-        if !self.deletions.is_empty() {
-            self.set_position_in_deleted_topic(client.index, at, None);
         }
 
         if !self.unchecked {
@@ -264,17 +257,6 @@ impl Checkers {
         for (epoch, records) in polled.by_epoch().filter(|(epoch, _)| epoch.leader_epoch >= 0) {
             let kept = records.partition_point(|record| model.leader_has(record.offset, epoch.leader_epoch));
             messages(&records[kept..]).for_each(|it| self.history.read_dropped(at, it, epoch.leader_epoch));
-        }
-    }
-
-    pub(super) fn set_position_in_deleted_topic(
-        &mut self,
-        client: usize,
-        at: PartitionIndex,
-        position: Option<i64>,
-    ) {
-        if let Some(group) = self.groups.group_of(client) {
-            self.ledger.book_mut(at).readers.set_position_in_deleted_topic(group, client, position);
         }
     }
 

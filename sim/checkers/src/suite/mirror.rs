@@ -50,6 +50,12 @@ impl Checkers {
         at.and_then(|at| self.ledger.book(at)).map_or(0, |book| book.log_start(broker))
     }
 
+    /// Returns the offset below which a partition's records count as removed, although a replica may still have them.
+    pub fn removed_below(&self, partition: &TopicPartition) -> i64 {
+        let at = self.history.find(&partition.topic, partition.partition);
+        at.and_then(|at| self.ledger.book(at)).map_or(0, |book| book.topic.removed_below)
+    }
+
     /// Returns the offset below which retention or compaction may have removed records.
     pub fn intact_from(&self, partition: &TopicPartition) -> i64 {
         self.history.find(&partition.topic, partition.partition).map_or(0, |at| self.history.intact_from(at))

@@ -107,7 +107,6 @@ impl Checkers {
             self.groups.resumed(client.index, partition, reset.to);
         }
         if matches!(reset.reason, ResetReason::Start | ResetReason::Committed) {
-            self.set_position_in_deleted_topic(client.index, at, None);
             return self.positions.set(client.index, at);
         }
         self.groups.allow_rewind(client.index, partition);

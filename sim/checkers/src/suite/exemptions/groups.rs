@@ -67,13 +67,10 @@ impl<'a> PartitionView<'a> {
         self.reader(group).is_some_and(|reader| reader.processed.may_contain(RecordId { epoch, offset }))
     }
 
-    /// Returns whether a position is the group's last one in a deleted topic, or may be that of a member which is still
-    /// there. A member can commit before it reports its poll.
+    /// Returns whether a position is the group's last one in a deleted topic of this name.
     fn ended_in_deleted_topic(self, group: &str, position: i64) -> bool {
-        self.reader(group).is_some_and(|reader| {
-            reader.processed.end_in_other_topics(self.topic_id()) == Some(position)
-                || reader.positions_in_deleted_topics.values().any(|last| *last <= position)
-        })
+        self.reader(group)
+            .is_some_and(|reader| reader.processed.end_in_other_topics(self.topic_id()) == Some(position))
     }
 
     fn reader(self, group: &str) -> Option<&'a Reader> {

@@ -234,6 +234,9 @@ fn checker_evidence(kind: ExemptionKind) -> &'static str {
         ExemptionKind::LateCommit => {
             "The partition's owner had committed this lower offset before, and had received no response."
         }
+        ExemptionKind::CommitAfterRejoin => {
+            "A member had lost the partition and joined again, and had not yet polled for its new assignment."
+        }
         ExemptionKind::MirrorSyncedOffsets => {
             "A mirror had translated the group's offset on another cluster to this lower offset."
         }

@@ -113,10 +113,6 @@ impl Checkers {
                 }
             }
 
-            for (client, position) in self.positions.in_partition(at).collect::<Vec<_>>() {
-                self.set_position_in_deleted_topic(client, at, Some(position));
-            }
-
             let is_id_unknown = self.topic_id_of(&self.partition_of(at)).is_zero();
             let book = self.ledger.book_mut(at);
             if is_id_unknown {
