@@ -431,8 +431,11 @@ impl Logs {
         }
 
         let before = self.leaders.remove(&partition_id).map(|it| it.log).unwrap_or_default();
+        // A broker that replays the metadata can open a deleted topic again, with an empty log.
+        let otherwise =
+            if self.deleted_topics.contains_key(&partition_id.0) { Fate::Deleted } else { Fate::Lost };
         for id in vanished(&before, &leader.log) {
-            self.records[id].leave(removed.get(&id).copied().unwrap_or(Fate::Lost), self.now);
+            self.records[id].leave(removed.get(&id).copied().unwrap_or(otherwise), self.now);
         }
 
         self.apply_markers(&leader.log, removed);

@@ -61,7 +61,7 @@ fn a_member_that_has_joined_again_may_commit_an_old_position() {
 
 #[test]
 fn a_mirror_is_counted_right_when_a_source_or_a_copy_is_gone() {
-    assert_accepted(&[19_507, 32_443, 35_446, 67_457, 109_643, 120_814]);
+    assert_accepted(&[19_507, 32_443, 35_446, 67_457, 109_643, 120_814, 125_420]);
 }
 
 #[test]

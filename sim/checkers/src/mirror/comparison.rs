@@ -171,8 +171,10 @@ impl<'a> Comparison<'a> {
             .collect();
         // A record that the source no longer has is known only by its acknowledged copy.
         let orphans = confirmed.iter().flatten().filter(|copy| copy.source.is_none());
+        // Of several with equal content, one that was retried explains a further copy.
+        let retried = orphans.clone().filter(|copy| self.journal.was_retried(copy.origin));
         let orphans: BTreeMap<u64, RecordId> =
-            orphans.map(|copy| (copy.record.content, copy.origin)).collect();
+            orphans.chain(retried).map(|copy| (copy.record.content, copy.origin)).collect();
 
         let mut by_content = None;
         // The index of the source record that would continue the previous copy.
