@@ -115,7 +115,8 @@ impl Route<'_> {
     }
 }
 
-/// Reads a partition from the disk of its leader, which need not run. Without a leader, it is the longest log of a replica.
+/// Reads a partition from the disk of its leader, which need not run. Without a leader, it is what the replicas have
+/// of the last leader's log.
 fn read_log(observer: &Observer, mirrors: &Mirrors, world: &World, (cluster, partition): &Place) -> Log {
     let key = (partition.topic.to_string(), partition.partition);
     let checkers = observer.checkers_of(*cluster);
@@ -126,11 +127,18 @@ fn read_log(observer: &Observer, mirrors: &Mirrors, world: &World, (cluster, par
     let nodes =
         mirrors.scenario.cluster_by_id(*cluster).nodes.iter().filter(|node| brokers.contains(&node.id));
     let start = |broker| checkers.log_start(broker, partition).max(checkers.removed_below(partition));
-    let logs = nodes.filter_map(|node| stored_log(world, &node.name, partition, start(node.id)));
-    let Some(log) = logs.max_by_key(|log| log.last_batch_end()) else { return empty };
+    let held = |broker| if state.leader >= 0 { i64::MAX } else { checkers.held_by(broker, partition) };
+    let logs = nodes
+        .filter_map(|node| Some((held(node.id), stored_log(world, &node.name, partition, start(node.id))?)));
+    let Some((held, log)) = logs.max_by_key(|(held, log)| (*held, log.last_batch_end())) else {
+        return empty;
+    };
+
+    let mut records = log.hashed_records(checkers.topic_id_of(partition));
+    records.truncate(records.partition_point(|record| record.offset < held));
     let end = log.complete.then(|| log.last_batch_end().unwrap_or(0).max(intact_from));
     let epochs = checkers.epochs_of(partition);
-    Log { epochs, records: log.hashed_records(checkers.topic_id_of(partition)), intact_from, end, ..empty }
+    Log { epochs, records, intact_from, end, ..empty }
 }
 
 pub(crate) fn stored_log(

@@ -12,7 +12,7 @@ use client::TopicEpoch;
 use codecs::StdCodecs;
 use wire::batch::{Batches, ControlRecord};
 use wire::{Rope, TopicPartition, Uuid};
-use world::{ProcId, SimTime, World};
+use world::{NodeView, ProcId, SimTime, World};
 
 /// An index into [`Logs::records`].
 pub type RecordId = usize;
@@ -142,8 +142,9 @@ impl Logs {
                 Some(partition),
             ) => {
                 self.read_replica(world, node, partition);
-                let is_read = |it: &Stored| it.partition == *partition && it.written_at == self.now;
-                if !self.records.iter().any(is_read) && self.deleted_names.contains_key(&*partition.topic) {
+                let log =
+                    world.node_view(node).and_then(|view| view.log(&partition.topic, partition.partition));
+                if log.is_none() {
                     self.unreadable
                         .extend((*base_offset..*log_end_offset).map(|_| partition.topic.to_string()));
                 }
@@ -227,7 +228,11 @@ impl Logs {
             };
             let TopicPartition { topic, partition } = &record.partition;
             let leads = view.log(topic, *partition).is_some_and(|log| log.leads_in.is_some());
-            if leads && view.image().topics.id_of(topic) == Some(record.topic_id) {
+            let has_topic = |view: &dyn NodeView| view.image().topics.id_of(topic) == Some(record.topic_id);
+            // A broker can go on with its own copy of the metadata, after the controllers have lost theirs.
+            let controllers = world.procs().filter(|proc| world.name(*proc).contains("controller"));
+            let is_known = controllers.filter_map(|proc| world.node_view(proc)).any(has_topic);
+            if leads && has_topic(view) && is_known {
                 self.led.insert(record.partition_id());
             }
         }

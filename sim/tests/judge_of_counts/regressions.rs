@@ -51,7 +51,7 @@ fn removed_records_are_known_by_their_own_epochs() {
 
 #[test]
 fn compaction_neither_hides_nor_invents_a_loss() {
-    assert_accepted(&[2_623, 15_394, 28_671, harsh(8_330)]);
+    assert_accepted(&[2_623, 15_394, 28_671, 203_592, harsh(8_330)]);
 }
 
 #[test]
@@ -61,7 +61,7 @@ fn a_member_that_has_joined_again_may_commit_an_old_position() {
 
 #[test]
 fn a_mirror_is_counted_right_when_a_source_or_a_copy_is_gone() {
-    assert_accepted(&[19_507, 32_443, 35_446, 67_457, 109_643, 120_814, 125_420]);
+    assert_accepted(&[19_507, 32_443, 35_446, 67_457, 109_643, 120_814, 125_420, 301_032]);
 }
 
 #[test]

@@ -50,6 +50,12 @@ impl Checkers {
         at.and_then(|at| self.ledger.book(at)).map_or(0, |book| book.log_start(broker))
     }
 
+    /// Returns the offset below which a broker has the newest leader's records; `i64::MAX` if no leader was seen.
+    pub fn held_by(&self, broker: i32, partition: &TopicPartition) -> i64 {
+        let model = self.replicas.partitions(&partition.topic).get(partition.partition as usize);
+        model.filter(|model| model.newest().is_some()).map_or(i64::MAX, |model| model.held_by(broker))
+    }
+
     /// Returns the offset below which a partition's records count as removed, although a replica may still have them.
     pub fn removed_below(&self, partition: &TopicPartition) -> i64 {
         let at = self.history.find(&partition.topic, partition.partition);

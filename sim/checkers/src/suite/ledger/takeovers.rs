@@ -6,12 +6,13 @@
 
 use std::ops::Range;
 
+use reports::ledger::Removal;
 use wire::TopicPartition;
 
 use super::{Checkers, Names, by_offset};
 use crate::evidence::Exemption;
 use crate::history::{Message, PartitionIndex};
-use crate::ledger::{Entry, Loss};
+use crate::ledger::{Entry, Loss, State};
 use crate::replicas::state::Partition;
 use crate::replicas::terms::epoch_at;
 
@@ -235,8 +236,20 @@ impl Checkers {
             let writer = &self.ledger.writers[&entry.writer].process;
             let judge = |offset| view.destroyed_write(offset, writer, entry.acks);
             for loss in self.losses(at, &entry, &names, "no replica has it any more", judge) {
-                self.ledger.lose(at, loss);
+                match loss.exemption.is_none() && self.is_compacted(at, &loss) {
+                    true => {
+                        self.ledger.book_mut(at).close_entry(&loss.entry, State::Removed(Removal::Compaction))
+                    }
+                    false => self.ledger.lose(at, loss),
+                }
             }
         }
+    }
+
+    /// Returns whether compaction has replaced all records of a loss. A log that ends in such records is found shorter
+    /// after a restart, without any fault.
+    fn is_compacted(&self, at: PartitionIndex, loss: &Loss) -> bool {
+        let compaction = self.history.compaction();
+        loss.entry.offsets.clone().all(|offset| compaction.may_have_removed(at, offset))
     }
 }
