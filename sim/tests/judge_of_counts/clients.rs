@@ -37,6 +37,8 @@ pub struct Clients {
     uncommitted: BTreeMap<(String, u64), Acknowledged>,
     /// Without those that the end of their process has interrupted.
     pub processings: Vec<Processing>,
+    /// Those that a running consumer had yet to finish, when the run ended early.
+    pub unfinished: Vec<Processing>,
     /// The time at which each process first had a position in a partition.
     pub first_positions: BTreeMap<(String, TopicPartition), SimTime>,
     /// The highest position that the mirror has ever had on its source, in any topic of that name.
@@ -82,6 +84,10 @@ impl Clients {
 
     pub fn on_exit(&mut self, process: &str, at: SimTime) {
         self.processings.retain(|it| it.process != process || it.done_at <= at);
+    }
+
+    pub fn finish(&mut self, now: SimTime) {
+        self.unfinished = self.processings.extract_if(.., |it| it.done_at > now).collect();
     }
 
     fn on_poll(&mut self, logs: &Logs, process: &str, polled: &Polled) {

@@ -84,7 +84,7 @@ impl Witness {
 
     fn finish(&mut self, world: &World, groups: &[&str]) {
         self.logs.finish(world);
-        self.clients.processings.retain(|processing| processing.done_at <= world.now());
+        self.clients.finish(world.now());
 
         for group in groups {
             let coordinators = world.procs().filter_map(|proc| world.node_view(proc)?.group(group));

@@ -167,7 +167,11 @@ impl Truth {
 
         let logs = evidence.logs;
         let committed = evidence.committed.get(group.name);
-        for (_, record) in logs.of_topic(group.topic).filter(|(id, _)| !times_processed.contains_key(id)) {
+        let is_being_processed = |id: RecordId| {
+            evidence.clients.unfinished.iter().any(|it| it.record == id && is_member(&it.process))
+        };
+        let is_unread = |id: RecordId| !times_processed.contains_key(&id) && !is_being_processed(id);
+        for (_, record) in logs.of_topic(group.topic).filter(|(id, _)| is_unread(*id)) {
             let mut doubt = match record.visibility {
                 Visibility::Committed => None,
                 Visibility::Aborted => continue,
