@@ -433,9 +433,9 @@ impl Groups {
                         let unacknowledged = group.unacknowledged.get_mut(&(partition.clone(), *offset));
                         let late = unacknowledged.filter(|left| **left > 0).map(|left| *left -= 1).is_some();
                         let translated = group.translated.remove(&(partition.clone(), *offset));
-                        let has_rejoined =
-                            |member: &Member| member.has_rejoined && member.lost.contains(partition);
-                        let rejoined = group.members.values().any(has_rejoined);
+                        // A member has one pending commit, so each loss explains one step back.
+                        let mut members = group.members.values_mut().filter(|member| member.has_rejoined);
+                        let rejoined = members.any(|member| member.lost.remove(partition));
                         let exemption = (late.then_some(ExemptionKind::LateCommit))
                             .or(rejoined.then_some(ExemptionKind::CommitAfterRejoin))
                             .or(translated.then_some(ExemptionKind::MirrorSyncedOffsets));

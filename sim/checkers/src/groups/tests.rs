@@ -216,7 +216,7 @@ fn commit_without_response_is_not_exempt_after_new_owner_or_lost_offset() {
 }
 
 #[test]
-fn a_former_owner_may_commit_only_between_its_rejoin_and_its_next_assignment() {
+fn a_former_owner_may_commit_once_between_its_rejoin_and_its_next_assignment() {
     let mut groups = Groups::default();
     let is_allowed = |groups: &mut Groups| {
         for offset in [9, 5] {
@@ -231,6 +231,10 @@ fn a_former_owner_may_commit_only_between_its_rejoin_and_its_next_assignment() {
     assert!(!is_allowed(&mut groups));
     groups.on_joined(0, &billing(), 3);
     assert!(is_allowed(&mut groups));
+    assert!(!is_allowed(&mut groups));
+
+    groups.on_lost(0, &billing(), &[tp(0)]);
+    groups.on_joined(0, &billing(), 4);
     groups.on_assignment(0, &billing(), &[], &[]);
     assert!(!is_allowed(&mut groups));
 }

@@ -321,6 +321,7 @@ impl History {
 
     pub(crate) fn forget_final_read(&mut self) {
         self.seen.clear();
+        self.duplicated.clear();
         self.anomalies.clear();
     }
 

@@ -148,3 +148,15 @@ fn message_deleted_by_retention_is_not_lost() {
     assert_eq!(h.take_anomalies(), []);
     assert_eq!(h.partitions[t.0].slots.slots.len(), 6);
 }
+
+#[test]
+fn a_second_read_does_not_count_duplicates_again() {
+    let mut history = History::default();
+    let at = history.partition("t", 0);
+    let message = Message { client: 0, number: 0 };
+    for _ in 0..2 {
+        history.forget_final_read();
+        history.record_final_reads(at, [(0, message), (1, message)].into_iter());
+        assert_eq!(history.duplicated(0), 1);
+    }
+}

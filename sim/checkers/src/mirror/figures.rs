@@ -6,7 +6,7 @@ use world::SimTime;
 
 use super::comparison::{Comparison, LogRecord};
 use super::invariants::Defect;
-use super::journal::Journal;
+use super::journal::{Journal, Retry};
 use super::traffic::{Reads, Writes};
 use crate::ledger::{Offsets, Reader};
 
@@ -46,7 +46,12 @@ impl Comparison<'_> {
     /// Returns the number of further attempts to write a copy that was never acknowledged, and whose source is gone.
     fn unexplained_repeats(&self) -> u64 {
         let repeats = self.unexplained.values().map(|count| count - 1);
-        if self.journal.retries.is_empty() { 0 } else { repeats.sum() }
+        let is_unacknowledged = |retry: &Retry| {
+            let first = RecordId { epoch: retry.epoch, offset: *retry.origins.start() };
+            !self.journal.account.processed.may_contain(first)
+        };
+        // Without such a retry, equal records are the copies of equal ones.
+        if self.journal.retries.iter().any(is_unacknowledged) { repeats.sum() } else { 0 }
     }
 
     /// Returns the mirror's account. A record that it had polled when it was killed may have a copy without an
@@ -59,9 +64,10 @@ impl Comparison<'_> {
             .iter()
             .flat_map(|read| read.offsets.clone().map(|offset| RecordId { epoch: read.epoch, offset }));
 
+        let copies = self.unexplained.values().sum::<u64>() - self.unexplained_repeats();
         let mut copied = 0;
         for record in polled {
-            if copied == self.unexplained.len() {
+            if copied == copies {
                 break;
             }
             let is_removed = account.expired.may_contain(record) || account.deleted.may_contain(record);
