@@ -32,6 +32,10 @@ pub fn one_of<T: ValueEnum + Send + Sync + 'static>() -> impl TypedValueParser<V
     Hyphenated(EnumValueParser::<T>::new())
 }
 
+pub fn listed(values: impl IntoIterator<Item = PossibleValue>) -> impl TypedValueParser<Value = String> {
+    Hyphenated(PossibleValuesParser::new(values))
+}
+
 /// Parses `--guarantee` into the name that scenarios and the control API use.
 pub fn guarantee() -> impl TypedValueParser<Value = String> {
     let names = PossibleValuesParser::new(["at-most-once", "at-least-once", "exactly-once"]);

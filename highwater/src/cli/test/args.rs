@@ -2,19 +2,18 @@
 
 use std::path::PathBuf;
 
+use clap::builder::{PossibleValue, TypedValueParser};
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 use scenario::program::InputFilter;
 
-use super::connection::ConnectionArgs;
-use super::dependencies::DependencyArgs;
+use super::arg_groups::{ConnectionArgs, DependencyArgs, HttpArgs, InputArgs, SchemaArgs};
 use super::faults::FaultKind;
-use super::http::HttpArgs;
-use super::input::InputArgs;
+use super::given::GivenOptions;
 use super::point::Exclusion;
-use super::schemas::SchemaArgs;
 use crate::cli::ci::CiArgs;
 use crate::cli::spelling;
 use crate::cli::sweep::{Seeds, parse_budget, parse_seeds, parse_shard};
+use crate::cli::up::passwords;
 use crate::cli::verbosity::VerbosityArgs;
 
 /// Options of `highwater test`.
@@ -88,7 +87,7 @@ pub struct TestArgs {
     #[arg(long)]
     pub no_jvm_defaults: bool,
     /// Inject only these kinds of faults [default: all that apply]
-    #[arg(long, alias = "fault", value_name = "KIND,…", value_delimiter = ',', value_parser = spelling::one_of::<FaultKind>())]
+    #[arg(long, alias = "fault", value_name = "KIND,…", value_delimiter = ',', value_parser = fault_kind())]
     pub faults: Vec<FaultKind>,
     /// Do not inject these kinds of faults, nor other kinds that can have the same effect
     #[arg(
@@ -96,7 +95,7 @@ pub struct TestArgs {
         value_name = "KIND,…",
         value_delimiter = ',',
         alias = "without",
-        value_parser = spelling::one_of::<FaultKind>(),
+        value_parser = fault_kind(),
         conflicts_with = "faults",
         hide_possible_values = true
     )]
@@ -190,6 +189,60 @@ pub struct TestArgs {
 }
 
 impl TestArgs {
+    /// Returns the options that say what is tested. The error is about `--user`.
+    pub fn given_options(&self) -> Result<GivenOptions, String> {
+        let users = self.connection.user.iter().map(|text| passwords::user(text));
+        Ok(GivenOptions {
+            from: self.from.clone(),
+            to: self.to.clone(),
+            dead_letters: self.dead_letters.clone(),
+            topic: self.topic.clone(),
+            partitions: self.partitions,
+            same_state: self.same_state,
+            guarantee: self.guarantee.clone(),
+            ordered: self.ordered,
+            only: self.only.clone(),
+            instances: self.instances,
+            rate: self.rate,
+            warm_up: self.warm_up,
+            env: self.env.clone(),
+            no_jvm_defaults: self.no_jvm_defaults,
+            faults: self.faults.clone(),
+            skip: self.skip.clone(),
+            skip_at: self.skip_at.clone(),
+            fail_on_crash: self.fail_on_crash,
+            fail_on_loss: self.fail_on_loss,
+            within: self.within,
+            cpu_limit: self.cpu_limit,
+            live: self.live,
+            command: self.command.clone(),
+            only_prints: self.print.is_some(),
+            value: self.input.value.clone(),
+            values: self.input.values.clone(),
+            key: self.input.key.clone(),
+            header: self.input.header.clone(),
+            key_format: self.input.key_format.clone(),
+            value_format: self.input.value_format.clone(),
+            id: self.input.id.clone(),
+            result_id: self.input.result_id.clone(),
+            first: self.input.first,
+            broker_address: self.connection.broker_address.clone(),
+            value_schema: self.schemas.value_schema.clone(),
+            key_schema: self.schemas.key_schema.clone(),
+            wire_format: self.schemas.wire_format,
+            result_schema: self.schemas.result_schema.clone(),
+            subject: self.schemas.subject.clone(),
+            schema_path: self.schemas.schema_path.clone(),
+            with: self.dependencies.with.clone(),
+            sql: self.dependencies.sql.clone(),
+            results: self.dependencies.results.clone(),
+            request: self.http.request.clone(),
+            response_id: self.http.response_id.clone(),
+            stub: self.http.stub.clone(),
+            users: users.collect::<Result<_, _>>()?,
+        })
+    }
+
     /// Returns true if standard output is reserved for JSON.
     pub fn json_on_stdout(&self) -> bool {
         self.json || self.jsonl.as_ref().is_some_and(|path| path.as_os_str() == "-")
@@ -223,6 +276,11 @@ impl FromArgMatches for LazyTestArgs {
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
         self.0.update_from_arg_matches(matches)
     }
+}
+
+fn fault_kind() -> impl TypedValueParser<Value = FaultKind> {
+    let kinds = FaultKind::all().map(|kind| PossibleValue::new(kind.name()).help(kind.about()));
+    spelling::listed(kinds).map(|name| name.parse().expect("the list has only names of kinds"))
 }
 
 fn parse_rate(text: &str) -> Result<f64, &'static str> {

@@ -1,31 +1,11 @@
 //! How the program of `highwater test` reaches the cluster: further addresses, and SASL.
 
-use clap::Args;
 use scenario::ADMIN_USER;
-use scenario::format::broker_addresses;
 use serde_json::{Map, Value, json};
 use wire::security::Secret;
 
-use super::args::TestArgs;
+use super::given::GivenOptions;
 use super::part::{Draft, Part};
-use crate::cli::up::passwords;
-
-#[derive(Args, Debug)]
-#[command(next_help_heading = "Connection")]
-pub struct ConnectionArgs {
-    /// A further address that leads to the brokers; may be repeated
-    ///
-    /// Usual ones need no option: kafka, broker, redpanda, kafka1, kafka-2, localhost and host.docker.internal, with
-    /// ports such as 9092, 19092 and 29092.
-    #[arg(long, value_name = "HOST:PORT", value_parser = parse_address, conflicts_with = "live")]
-    pub broker_address: Vec<String>,
-    /// Require a login with PLAIN or SCRAM, and add this user; may be repeated. A NAME alone takes its
-    /// password from a line NAME:PASSWORD of the variable HIGHWATER_PASSWORDS
-    ///
-    /// The program must use SASL_PLAINTEXT. Reports hide the password; the saved scenario of a failure keeps it.
-    #[arg(long, value_name = "NAME[:PASSWORD]")]
-    pub user: Vec<String>,
-}
 
 #[derive(Clone, Debug)]
 pub struct Connection {
@@ -34,16 +14,13 @@ pub struct Connection {
 }
 
 impl Connection {
-    pub fn new(args: &TestArgs) -> Result<Connection, String> {
-        let mut users: Vec<(String, Secret)> = Vec::new();
-        for text in &args.connection.user {
-            let (name, password) = passwords::user(text)?;
-            if users.iter().any(|(earlier, _)| *earlier == name) {
+    pub fn new(args: &GivenOptions) -> Result<Connection, String> {
+        for (index, (name, _)) in args.users.iter().enumerate() {
+            if args.users[..index].iter().any(|(earlier, _)| earlier == name) {
                 return Err(format!("--user names {name} twice"));
             }
-            users.push((name, password));
         }
-        Ok(Connection { addresses: args.connection.broker_address.clone(), users })
+        Ok(Connection { addresses: args.broker_address.clone(), users: args.users.clone() })
     }
 }
 
@@ -67,8 +44,4 @@ impl Part for Connection {
             }
         }
     }
-}
-
-fn parse_address(text: &str) -> Result<String, &'static str> {
-    broker_addresses::parse(text).map(|_| text.to_owned())
 }

@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 use world::net::is_localhost;
 
-use super::args::TestArgs;
 use super::episode::Episode;
 use super::faults::FaultKind;
+use super::given::GivenOptions;
 use super::part::{Draft, Part, Sink};
 use super::server_url::ServerUrl;
 use super::setup::is_reserved_name;
@@ -17,31 +17,6 @@ pub const DOWN_SECONDS: u32 = 6;
 
 /// The host name that most compose files give their database.
 const USUAL_ALIAS: &str = "db";
-
-#[derive(clap::Args, Debug)]
-#[command(next_help_heading = "Dependencies")]
-pub struct DependencyArgs {
-    /// Start postgres, redis, schema-registry or NAME=COMMAND first, in the same simulation; may be repeated
-    ///
-    /// Each is reached by its name and on localhost. postgres and redis are the installed servers with a fresh
-    /// directory; the program gets DATABASE_URL, PG*, POSTGRES_*, DB_*, SPRING_DATASOURCE_* and REDIS_*, unless --env
-    /// sets them. With [NAME=]postgres://USER:PASSWORD@HOST:PORT/DB?QUERY or redis://…, the simulated server takes these
-    /// names; no real one is contacted. COMMAND runs in a shell, with the same variables, and must keep its data in
-    /// $HIGHWATER_DIR to survive a kill. It is ready when it listens; a worker, 3 s after it connects; a migration,
-    /// when it exits with 0.
-    #[arg(long, value_name = "DEPENDENCY")]
-    pub with: Vec<String>,
-    /// Fill the first postgres from this SQL file or folder of migrations, once for all seeds; may be repeated
-    #[arg(long, value_name = "FILE")]
-    pub sql: Vec<PathBuf>,
-    /// A shell command that prints one line for each result, such as a query with psql; may be repeated
-    ///
-    /// It runs at the start of each run and several times at its end, on the program's simulated host, with its variables and its
-    /// $HIGHWATER_DIR, and must change nothing. It runs for each of the --instances if it names $HIGHWATER_DIR or
-    /// $HIGHWATER_INSTANCE, or if there is no --with.
-    #[arg(long, value_name = "COMMAND", requires = "source")]
-    pub results: Vec<String>,
-}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
@@ -88,8 +63,8 @@ pub fn is_schema_registry(with: &str) -> bool {
 }
 
 impl Dependencies {
-    pub fn new(args: &TestArgs, program: &str) -> Result<Dependencies, DependencyError> {
-        let DependencyArgs { with, sql, results } = &args.dependencies;
+    pub fn new(args: &GivenOptions, program: &str) -> Result<Dependencies, DependencyError> {
+        let GivenOptions { with, sql, results, .. } = args;
         let mut all: Vec<Dependency> = Vec::new();
         for text in with.iter().filter(|text| !is_schema_registry(text)) {
             let invalid = |problem| DependencyError::Invalid { found: text.clone(), problem };

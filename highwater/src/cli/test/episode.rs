@@ -83,7 +83,7 @@ impl Fault {
 
     /// Returns the name of a named fault, or the point and the outcome.
     pub fn label(&self) -> String {
-        self.aim().map_or_else(|| self.kind().name(), |aim| aim.outcome.describe(&aim.point))
+        self.aim().map_or_else(|| self.kind().name().to_owned(), |aim| aim.outcome.describe(&aim.point))
     }
 
     fn describe(&self) -> String {

@@ -8,8 +8,8 @@
 //! - Errors are those that a broker can return at any time, and never blame a record. Where the error depends on the
 //!   program's settings, a fault lists several, and the interceptor takes the first that is possible.
 
-use clap::ValueEnum;
 use serde_json::{Value, json};
+use strum::{EnumMessage, VariantArray};
 use wire::ApiKey;
 use world::intercept::Api;
 use world::rng::SimRng;
@@ -19,7 +19,20 @@ use super::setup::{BROKERS, Setup};
 
 /// A kind of fault. The first seeds take the named kinds in this order, so those that find the most bugs come first.
 /// The search aims the others, from [`FaultKind::KillAtWrite`] on, at the points of the program.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    strum::EnumString,
+    strum::IntoStaticStr,
+    EnumMessage,
+    VariantArray,
+)]
+#[strum(serialize_all = "kebab-case")]
 pub enum FaultKind {
     /// Each dependency is killed, and stays down for 6 s
     DependencyKill,
@@ -133,14 +146,17 @@ pub const READING: &str = "reading";
 const WORKING: &str = "working";
 
 impl FaultKind {
-    pub fn name(self) -> String {
-        self.to_possible_value().map_or_else(String::new, |value| value.get_name().to_owned())
+    pub fn all() -> impl Iterator<Item = FaultKind> {
+        FaultKind::VARIANTS.iter().copied()
     }
 
-    pub fn about(self) -> String {
-        self.to_possible_value()
-            .and_then(|value| value.get_help().map(ToString::to_string))
-            .unwrap_or_default()
+    pub fn name(self) -> &'static str {
+        self.into()
+    }
+
+    /// Returns its doc comment, which is also its help.
+    pub fn about(self) -> &'static str {
+        self.get_documentation().expect("each kind has a doc comment")
     }
 
     /// Returns true if the kind has steps of its own, and false if the search aims it.

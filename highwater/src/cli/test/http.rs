@@ -6,45 +6,14 @@ use scenario::builtin::{HttpClient, Url, check_header, check_method};
 use serde_json::{Value, json};
 use world::net::is_localhost;
 
-use super::args::TestArgs;
 use super::dependencies::DependencyError;
 use super::document::seconds;
 use super::faults::{COMMIT_WAIT, FaultWriter, READING, START_WAIT};
-use super::input::parse_id;
+use super::given::GivenOptions;
 use super::part::{Draft, Part, Sink, Source};
 
 /// The client that sends the requests.
 pub const CALLER: &str = "caller";
-
-#[derive(clap::Args, Debug)]
-#[command(next_help_heading = "HTTP")]
-pub struct HttpArgs {
-    /// Send HTTP requests to the program as its input, such as 'POST :8080/orders'
-    ///
-    /// The path is a template, --value is the body, and --header adds headers. No request is retried. One that gets a
-    /// 2xx status needs its results; any other may have them in all places or in none. After the faults, the program
-    /// must accept requests again.
-    #[arg(
-        long,
-        value_name = "METHOD :PORT/PATH",
-        group = "source",
-        conflicts_with_all = ["live", "ordered", "same_state", "warm_up"],
-        value_parser = parse_request
-    )]
-    pub request: Option<Request>,
-    /// Where a response has the id, if the program makes it: json:FIELD, header:Location, regex:PATTERN or value
-    ///
-    /// A request that is not accepted then has no id, and is not checked. So prefer an id in the request, if the
-    /// results have any of its fields.
-    #[arg(long, value_name = "ID", requires = "request", conflicts_with_all = ["id", "from"], value_parser = parse_id)]
-    pub response_id: Option<String>,
-    /// Answer the program's HTTP calls to this address, without TLS; may be repeated [default response: 200 {}]
-    ///
-    /// An example is 'payments:8080 201 {"ok":true}'. With --to http://HOST:PORT[/PATH], which implies a stub, the calls
-    /// at or below that path are results. Calls with the same path and Idempotency-Key count once.
-    #[arg(long, value_name = "HOST:PORT [STATUS [BODY]]", conflicts_with = "live", value_parser = parse_stub)]
-    pub stub: Vec<Stub>,
-}
 
 #[derive(Clone, Debug)]
 pub struct Request {
@@ -82,7 +51,7 @@ fn parse_url(text: &str) -> Result<Url, String> {
     Ok(Url { host: if is_local { String::new() } else { url.host.to_ascii_lowercase() }, ..url })
 }
 
-fn parse_request(text: &str) -> Result<Request, String> {
+pub fn parse_request(text: &str) -> Result<Request, String> {
     const FORM: &str = "expected a method, the program's port and a path, such as 'POST :8080/orders'";
     let (method, target) = first_word(text);
     if target.is_empty() || target.starts_with('/') {
@@ -97,7 +66,7 @@ fn parse_request(text: &str) -> Result<Request, String> {
     Ok(Request { method, url })
 }
 
-fn parse_stub(text: &str) -> Result<Stub, String> {
+pub fn parse_stub(text: &str) -> Result<Stub, String> {
     let (address, response) = first_word(text);
     let (status, body) = first_word(response);
     let mut stub = Stub::at(address)?;
@@ -137,13 +106,10 @@ impl Stub {
 }
 
 impl Http {
-    pub fn new(args: &TestArgs, program: &str) -> Result<Http, String> {
-        let mut http = Http {
-            request: args.http.request.clone(),
-            response_id: args.http.response_id.clone(),
-            stubs: Vec::new(),
-        };
-        for stub in &args.http.stub {
+    pub fn new(args: &GivenOptions, program: &str) -> Result<Http, String> {
+        let mut http =
+            Http { request: args.request.clone(), response_id: args.response_id.clone(), stubs: Vec::new() };
+        for stub in &args.stub {
             http.add(stub.clone(), program).map_err(|problem| format!("--stub: {problem}"))?;
         }
         for url in args.to.iter().filter(|to| to.contains("://")) {
@@ -155,14 +121,13 @@ impl Http {
         if http.request.is_some() && args.rate > Some(HttpClient::MAX_RATE) {
             return Err(format!("--request allows a --rate of at most {}", HttpClient::MAX_RATE));
         }
-        let headers = args.input.header.iter().filter(|_| http.request.is_some());
+        let headers = args.header.iter().filter(|_| http.request.is_some());
         for (name, value) in headers.filter_map(|header| header.split_once('=')) {
             check_header(name, value).map_err(|problem| format!("--header: {problem}"))?;
         }
         let stubs = http.stubs.iter().map(|stub| stub.name.as_str());
         let mut names = stubs.chain(http.request.as_ref().map(|_| CALLER));
-        let is_taken =
-            |name: &&str| args.dependencies.with.iter().any(|with| with.starts_with(&format!("{name}=")));
+        let is_taken = |name: &&str| args.with.iter().any(|with| with.starts_with(&format!("{name}=")));
         if let Some(name) = names.find(is_taken) {
             return Err(DependencyError::NameTaken(name.to_owned()).to_string());
         }
@@ -189,7 +154,7 @@ impl Http {
         Ok(())
     }
 
-    fn add_results(&mut self, args: &TestArgs, url: &str, program: &str) -> Result<(), String> {
+    fn add_results(&mut self, args: &GivenOptions, url: &str, program: &str) -> Result<(), String> {
         let named = Stub { has_results: true, ..Stub::at(url)? };
         if args.live || args.same_state {
             return Err(format!(

@@ -3,7 +3,6 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use clap::Args;
 use client::workload::{EncodeError, Encoder, Placeholder, RecordTemplate, Template};
 use scenario::ValueFileError;
 use scenario::format::ids::{DISTINCTIVE_NUMBER, InputId, MAX_NUMBERS};
@@ -13,8 +12,8 @@ use scenario::program::{IdSource, IdSourceError};
 use schemas::Schema;
 use serde_json::{Value, json};
 
-use super::args::TestArgs;
 use super::document::{SHOP, one_or_list};
+use super::given::GivenOptions;
 use super::part::{Draft, Feed, Part};
 use super::schemas::Schemas;
 
@@ -24,51 +23,6 @@ const KEYS: u64 = 12;
 /// No counter or round amount is near it, and it keeps the last digits: `shop-212` has the id 7100212.
 const FIRST_ID: u64 = 7_100_000;
 const _: () = assert!(FIRST_ID >= DISTINCTIVE_NUMBER);
-
-#[derive(Args, Debug)]
-#[command(next_help_heading = "Input")]
-pub struct InputArgs {
-    /// The text of each input, in which {message}, {uuid} or {number} is its id
-    /// [default: {"id":"{message}","key":"{key}","amount":{number}}]
-    ///
-    /// {message} is a name such as shop-212. {key} is the key, {1..50} each of these numbers in turn, {uuid:LABEL} a
-    /// further UUID, and {now} or {now_ms} the time. With several --from, TOPIC= before the argument limits this option
-    /// and the next five to that topic.
-    #[arg(long, value_name = "TEMPLATE", requires = "source")]
-    pub value: Vec<String>,
-    /// A file with one template for the input on each line, used in turn
-    #[arg(long, value_name = "FILE", requires = "source")]
-    pub values: Vec<String>,
-    /// The key of each input, or '' for none [default: k0 to k11 in turn]
-    #[arg(long, value_name = "TEMPLATE", requires = "source", conflicts_with = "request")]
-    pub key: Vec<String>,
-    /// A header of each input; may be repeated
-    #[arg(long, value_name = "NAME=TEMPLATE", requires = "source")]
-    pub header: Vec<String>,
-    /// Encode the key like Kafka's serializer for string, int, long or double, or decode it from hex or base64
-    #[arg(long, value_name = "FORMAT", requires = "key", conflicts_with = "request")]
-    pub key_format: Vec<String>,
-    /// The same for the value
-    #[arg(long, value_name = "FORMAT", requires = "source", conflicts_with = "request")]
-    pub value_format: Vec<String>,
-    /// Where an input has its id: value, key, header:NAME, json:FIELD or regex:PATTERN [default: where its template
-    /// has one]
-    ///
-    /// With this option, {uuid} or {number}, a result does not count for other inputs that it mentions. The same field
-    /// decides, then one named like an id, then the key, then the first mention.
-    #[arg(long, value_name = "ID", requires = "source", value_parser = parse_id)]
-    pub id: Option<String>,
-    /// Where a result has its input's id, if that is not found without help
-    ///
-    /// A line is a value, and the path of an HTTP call is its key.
-    #[arg(long, value_name = "ID", requires = "source", value_parser = parse_id)]
-    pub result_id: Option<String>,
-    /// The first {number}; each further producer starts 10000000 higher [default: 7100000 for an id, or else 0]
-    ///
-    /// Ids below 1000000 need --result-id, since other numbers in a result may equal them.
-    #[arg(long, value_name = "N", requires = "source", value_parser = clap::value_parser!(u64).range(1..=1_000_000_000))]
-    pub first: Option<u64>,
-}
 
 #[derive(Clone, Debug)]
 pub struct Input {
@@ -122,22 +76,20 @@ pub fn parse_id(text: &str) -> Result<String, IdSourceError> {
 }
 
 impl Input {
-    pub fn new(args: &TestArgs, schemas: &Schemas) -> Result<Input, InputError> {
-        let InputArgs { id, result_id, first, .. } = &args.input;
+    pub fn new(args: &GivenOptions, schemas: &Schemas) -> Result<Input, InputError> {
+        let GivenOptions { id, result_id, first, .. } = args;
         let topics = super::setup::without_repeats(args.from.iter().map(String::as_str));
         let named: Option<IdSource> = id.as_ref().map(|id| id.parse().expect("clap has checked it"));
         let (mut sources, mut has_named_id, mut has_number) = (Vec::new(), false, false);
         for index in 0..topics.len().max(1) {
             let mut source = SourceInput::new(args, &Scope { topics: &topics, index }, schemas)?;
             let mut searched = source.template.clone();
-            if let Some(request) = &args.http.request {
+            if let Some(request) = &args.request {
                 searched.key = Some(Template::new(&request.url.path));
             }
             let ids = InputId::find(&searched, named.as_ref().as_slice());
-            if let Some(turn) = ids
-                .iter()
-                .position(Vec::is_empty)
-                .filter(|_| !args.same_state && args.http.response_id.is_none())
+            if let Some(turn) =
+                ids.iter().position(Vec::is_empty).filter(|_| !args.same_state && args.response_id.is_none())
             {
                 return Err(InputError::NoId(searched.values[turn].text().to_owned()));
             }
@@ -155,7 +107,7 @@ impl Input {
         if first.is_some() && !has_number {
             return Err(invalid("--first", "no template has {number}"));
         }
-        check_overridden(&args.input, &topics)?;
+        check_overridden(args, &topics)?;
         check_use(args, &sources)?;
         Ok(Input { sources, id: id.clone(), result_id: result_id.clone() })
     }
@@ -184,12 +136,14 @@ impl Input {
     }
 }
 
-fn first_number<'a>(args: &TestArgs, mut ids: impl Iterator<Item = &'a InputId>) -> Result<u64, InputError> {
+fn first_number<'a>(
+    args: &GivenOptions,
+    mut ids: impl Iterator<Item = &'a InputId>,
+) -> Result<u64, InputError> {
     // Where only states are compared, a number may as well be an amount, and sums of large ones would overflow.
-    let is_id =
-        ids.any(|id| id.is_number() && (!args.same_state || id.is_evident() || args.input.id.is_some()));
-    let needs_place = is_id && !args.same_state && args.input.result_id.is_none();
-    match args.input.first {
+    let is_id = ids.any(|id| id.is_number() && (!args.same_state || id.is_evident() || args.id.is_some()));
+    let needs_place = is_id && !args.same_state && args.result_id.is_none();
+    match args.first {
         Some(..DISTINCTIVE_NUMBER) if needs_place => Err(invalid(
             "--first",
             "other numbers in a result may equal such small ids\n  = help: say where a result has its id, as in \
@@ -201,7 +155,7 @@ fn first_number<'a>(args: &TestArgs, mut ids: impl Iterator<Item = &'a InputId>)
 }
 
 /// Refuses input with which another option could not do its work.
-fn check_use(args: &TestArgs, sources: &[SourceInput]) -> Result<(), InputError> {
+fn check_use(args: &GivenOptions, sources: &[SourceInput]) -> Result<(), InputError> {
     let templates = || sources.iter().map(|source| &source.template);
     let repeats_keys = |template: &RecordTemplate| match &template.key {
         Some(key) => key.placeholders().all(|it| matches!(it, Placeholder::Key | Placeholder::Cycle { .. })),
@@ -221,7 +175,7 @@ fn check_use(args: &TestArgs, sources: &[SourceInput]) -> Result<(), InputError>
 }
 
 /// Refuses an argument for all topics if each has its own.
-fn check_overridden(args: &InputArgs, topics: &[&str]) -> Result<(), InputError> {
+fn check_overridden(args: &GivenOptions, topics: &[&str]) -> Result<(), InputError> {
     let values = [&args.value[..], &args.values].concat();
     let options = [
         ("--value", &values),
@@ -279,7 +233,7 @@ impl Scope<'_> {
     }
 
     /// Returns the templates of the values, and their file. There are none if no option gives any.
-    fn values(&self, args: &InputArgs) -> Result<(Vec<String>, Option<PathBuf>), InputError> {
+    fn values(&self, args: &GivenOptions) -> Result<(Vec<String>, Option<PathBuf>), InputError> {
         let mut chosen = (None, None);
         for (texts, files) in self.split(&args.value).into_iter().zip(self.split(&args.values)).rev() {
             match texts.len() + files.len() {
@@ -328,7 +282,7 @@ fn is_json(text: &str) -> bool {
 }
 
 impl SourceInput {
-    fn new(args: &TestArgs, scope: &Scope<'_>, schemas: &Schemas) -> Result<SourceInput, InputError> {
+    fn new(args: &GivenOptions, scope: &Scope<'_>, schemas: &Schemas) -> Result<SourceInput, InputError> {
         let topic = scope.topics.get(scope.index).copied().unwrap_or_default();
         let (key_schema, value_schema) = (schemas.of_keys(topic), schemas.of_values(topic));
         let mut derived = Vec::new();
@@ -343,23 +297,23 @@ impl SourceInput {
             derived.push(format!("{option} '{text}'"));
             Ok::<_, InputError>(text)
         };
-        let (mut values, file) = scope.values(&args.input)?;
+        let (mut values, file) = scope.values(args)?;
         if values.is_empty() {
             values
                 .push(value_schema.map_or(Ok(DEFAULT_VALUE.to_owned()), |schema| derive("--value", schema))?);
         }
-        let key = match (scope.one("--key", &args.input.key)?, key_schema) {
+        let key = match (scope.one("--key", &args.key)?, key_schema) {
             (Some(""), Some(_)) => return Err(invalid("--key-schema", "with --key '', there is no key")),
             (None, Some(schema)) => Some(Template::new(&derive("--key", schema)?)),
             (text, _) => text.map(Template::new),
         };
         key.iter().try_for_each(templates::check_key).map_err(|problem| invalid("--key", problem))?;
-        let key_format = scope.format("--key-format", &args.input.key_format)?;
-        let value_format = scope.format("--value-format", &args.input.value_format)?;
+        let key_format = scope.format("--key-format", &args.key_format)?;
+        let value_format = scope.format("--value-format", &args.value_format)?;
         let template = RecordTemplate {
             keys: if key.as_ref().is_none_or(|key| key.has(&Placeholder::Key)) { KEYS } else { 0 },
             key: key.filter(|key| !key.text().is_empty()),
-            headers: scope.headers(&args.input.header)?,
+            headers: scope.headers(&args.header)?,
             values: values.iter().map(|value| Template::new(value)).collect(),
             first: 0,
             key_encoder: encoder("--key-format", key_format, key_schema)?,

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use super::args::TestArgs;
+use super::given::GivenOptions;
 use super::part::{Draft, Part};
 
 /// Every JVM reads it, and before all other sources of options, so the user's own override it.
@@ -22,7 +22,7 @@ pub struct Jvm {
 }
 
 impl Jvm {
-    pub fn new(args: &TestArgs) -> Jvm {
+    pub fn new(args: &GivenOptions) -> Jvm {
         let mut scripts = BTreeSet::new();
         let mut executable = args.command.first().and_then(|name| in_path(name)).into_iter();
         let is_tuned = !args.no_jvm_defaults

@@ -155,7 +155,7 @@ fn faults(run: &Run) -> Vec<FaultRecord> {
     let mut records = Vec::new();
     for (episode, outcome) in run.episodes.iter().zip(run.episode_outcomes()) {
         records.extend(episode.faults.iter().zip(outcome.fired).map(|(fault, has_fired)| FaultRecord {
-            kind: fault.kind().name(),
+            kind: fault.kind().name().to_owned(),
             combination: fault.aim().map(|_| fault.label()),
             has_fired: has_fired && !run.is_unfinished(),
         }));
@@ -221,7 +221,7 @@ impl Basis {
             limits: reference.map(Reference::limits).unwrap_or_default(),
             needs_equal_partitions: setup.needs_equal_partitions,
             unsupported_partitions: setup.unsupported_partitions,
-            kinds: kinds.map(|kind| kind.name()).collect(),
+            kinds: kinds.map(|kind| kind.name().to_owned()).collect(),
             named_kinds,
             points,
             json: json!({

@@ -104,7 +104,10 @@ fn text(verbosity: Verbosity, summary: &Summary<'_>) -> String {
     let mut text = summary.warnings(verbosity == Verbosity::Verbose);
     for (group, saved) in summary.failures() {
         if verbosity == Verbosity::Verbose {
-            text.extend(saved.iter().map(|saved| saved.report.as_str()));
+            for report in saved.iter().filter_map(|saved| saved.report.as_ref()) {
+                let styled = reports::terminal::render_with_width(report, out::width());
+                text += &anstream::adapter::strip_str(&styled).to_string();
+            }
         }
         match verbosity {
             Verbosity::Quiet => {

@@ -19,7 +19,6 @@ use super::episode::Episode;
 use super::faults::FaultKind;
 use super::setting::Setting;
 use super::setup::Setup;
-use crate::cli::programs;
 
 /// The number of runs that can be in progress at once. A run's plan depends only on those that are this far before it, and
 /// so not on `--jobs`.
@@ -77,6 +76,12 @@ pub enum Stop {
     Early(StopReason),
     /// A complete message for the user.
     Error(String),
+    /// An assertion of Highwater has failed in the run of this scenario.
+    Bug {
+        seed: u64,
+        error: String,
+        scenario: String,
+    },
 }
 
 impl Stop {
@@ -238,10 +243,10 @@ fn invalid_options(error: &LoadError) -> String {
 }
 
 impl Executor {
-    pub fn new(live: Option<live::Options>, budget: Option<f64>) -> Executor {
+    pub fn new(host: Arc<ProgramHost>, live: Option<live::Options>, budget: Option<f64>) -> Executor {
         let elapsed = runner::stopwatch();
         Executor {
-            host: programs::host(Path::new(".")),
+            host,
             live,
             handle: Arc::default(),
             is_overdue: Arc::new(move || budget.is_some_and(|budget| elapsed() >= budget + SHRINKING_GRACE)),
@@ -332,14 +337,10 @@ impl Executor {
             let setup = setup.with_setting(setting);
             shared.run(setup.clone(), episodes.clone(), seed).map_err(|error| match error {
                 ExecuteError::Simulator(RunError::Crash(_)) => {
-                    let text = search::shrink::write::text(&setup.document(&episodes));
-                    let saved = crate::cli::write::scenario(&setup.file_name(seed), &text)
-                        .map(|()| setup.file_name(seed));
-                    let file =
-                        saved.map_or(String::new(), |path| format!("; {} has the scenario", path.display()));
-                    format!("error: seed {seed}: {error}\n  = help: this is a bug in Highwater{file}")
+                    let scenario = search::shrink::write::text(&setup.document(&episodes));
+                    Stop::Bug { seed, error: error.to_string(), scenario }
                 }
-                _ => format!("error: {error}"),
+                _ => Stop::Error(format!("error: {error}")),
             })
         };
         let ended = pool::run_in_window(WINDOW, count, execute, jobs, budget, on_run);
@@ -348,7 +349,7 @@ impl Executor {
             // A program on real nodes may have received the ^C too, so its failure means nothing.
             _ if pool::interrupted() => Err(Stop::Early(StopReason::Interrupted)),
             Ok(ended) => Ok(ended),
-            Err(PoolError::Run(message)) => Err(Stop::Error(message)),
+            Err(PoolError::Run(stop)) => Err(stop),
             Err(PoolError::Threads(error)) => Err(Stop::Error(format!("error: {error}"))),
         }
     }

@@ -1,15 +1,13 @@
 //! Saves a failed or crashed run as a self-contained scenario file, with its programs' output.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
-use reports::Verdict;
+use reports::{RunReport, Verdict};
 use search::sweep::summary::failure_reason;
 use serde::{Deserialize, Serialize};
 
 use super::advice::advice;
 use super::runs::{Executor, Run};
-use crate::cli::write;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SavedRun {
@@ -28,9 +26,9 @@ pub struct SavedRun {
     pub is_rejected: bool,
     pub scenario: String,
     pub output: String,
-    /// The whole report of `highwater run`.
+    /// `None` if it was read from the lines of a shard.
     #[serde(skip)]
-    pub report: String,
+    pub report: Option<RunReport>,
 }
 
 impl SavedRun {
@@ -42,7 +40,6 @@ impl SavedRun {
             Some(violation) => violation.explanation.clone(),
             None => failure_reason(report),
         };
-        let styled = reports::terminal::render_with_width(report, crate::cli::out::width());
         SavedRun {
             seed: run.seed(),
             crashes: run.crashes().map(|crash| (crash.signature.clone(), crash.text.clone())).collect(),
@@ -55,26 +52,12 @@ impl SavedRun {
             is_rejected: run.is_rejected,
             scenario: search::shrink::write::text(&run.setup.document(&run.episodes)),
             output: executor.output(run),
-            report: anstream::adapter::strip_str(&styled).to_string(),
+            report: Some(report.clone()),
         }
     }
 
     /// Names a failure, and the faults that remain after shrinking.
     pub fn title(&self) -> String {
         format!("{} (faults: {})", self.name, self.faults.as_deref().unwrap_or("none"))
-    }
-
-    /// Writes the scenario to `path`, and the output beside it.
-    pub fn write(&self, path: &Path) -> Result<(), String> {
-        let failure = |path: &Path, error: std::io::Error| {
-            let help = "run the test in a directory that you can write to";
-            format!("error: {} cannot be written: {error}\n  = help: {help}", path.display())
-        };
-        write::scenario(path, &self.scenario).map_err(|error| failure(path, error))?;
-        if self.output.is_empty() {
-            return Ok(());
-        }
-        let log = path.with_extension("log");
-        write::log(&log, &self.output).map_err(|error| failure(&log, error))
     }
 }

@@ -7,8 +7,8 @@ use schemas::{Format, Schema, SchemaError, SearchPath};
 use serde_json::{Value, json};
 use world::net::is_localhost;
 
-use super::args::TestArgs;
 use super::dependencies::is_schema_registry;
+use super::given::GivenOptions;
 use super::part::{Draft, Part, Source};
 use super::server_url::ServerUrl;
 use super::setup::STDOUT;
@@ -16,39 +16,7 @@ use super::setup::STDOUT;
 /// The registry's name as a client and a host.
 const REGISTRY: &str = "schema-registry";
 
-#[derive(clap::Args, Debug)]
-#[command(next_help_heading = "Schemas")]
-pub struct SchemaArgs {
-    /// Encode each input's JSON with this schema: .avsc, .proto, or .json for JSON Schema
-    ///
-    /// TYPE chooses among several messages, and TOPIC among several --from. Without --value, a template is derived
-    /// and printed. Unions need no wrapper, fields with defaults may be left out, and times may be text.
-    #[arg(long, value_name = "[TOPIC=]FILE[:TYPE]", requires = "from")]
-    pub value_schema: Vec<String>,
-    /// The same for the key
-    #[arg(long, value_name = "[TOPIC=]FILE[:TYPE]", requires = "from")]
-    pub key_schema: Vec<String>,
-    /// Whether inputs begin with their schema's id [default: confluent; for Protobuf plain, unless there is
-    /// --with schema-registry or --subject]
-    ///
-    /// confluent starts the built-in registry at localhost:8081 and schema-registry:8081, or at the address of --with
-    /// schema-registry://HOST:PORT. The program gets SCHEMA_REGISTRY_URL.
-    #[arg(long, value_name = "FORMAT", value_enum)]
-    pub wire_format: Option<WireFormat>,
-    /// Read results in plain Avro or Protobuf as JSON, for --id json:FIELD
-    ///
-    /// Results in Confluent's wire format need no option.
-    #[arg(long, value_name = "[TOPIC=]FILE[:TYPE]", requires = "to")]
-    pub result_schema: Vec<String>,
-    /// Register a schema first, for a program with auto.register.schemas=false; may be repeated
-    #[arg(long, value_name = "SUBJECT=FILE[:TYPE]")]
-    pub subject: Vec<String>,
-    /// Also look here for imported .proto files and Avro's named types; may be repeated
-    #[arg(long, value_name = "DIR")]
-    pub schema_path: Vec<PathBuf>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WireFormat {
     Confluent,
     Plain,
@@ -75,29 +43,28 @@ struct SchemaFile {
 }
 
 impl Schemas {
-    pub fn new(args: &TestArgs, program: &str) -> Result<Schemas, String> {
-        let options = &args.schemas;
-        if let Some(path) = options.schema_path.iter().find(|path| !path.is_dir()) {
+    pub fn new(args: &GivenOptions, program: &str) -> Result<Schemas, String> {
+        if let Some(path) = args.schema_path.iter().find(|path| !path.is_dir()) {
             return Err(format!("--schema-path {}: it is not a directory", path.display()));
         }
         let to: Vec<String> =
             args.to.iter().filter(|to| *to != STDOUT && !to.contains("://")).cloned().collect();
-        let url = registry_url(&args.dependencies.with)?;
+        let url = registry_url(&args.with)?;
         let schemas = Schemas {
-            values: options.by_topic("--value-schema", &options.value_schema, &args.from, &[])?,
-            keys: options.by_topic("--key-schema", &options.key_schema, &args.from, &[])?,
-            results: options.by_topic("--result-schema", &options.result_schema, &to, &args.dead_letters)?,
-            subjects: options.subjects()?,
-            wire_format: options.wire_format,
-            requested_registry: url.or_else(|| (!options.subject.is_empty()).then(ServerUrl::default)),
+            values: args.by_topic("--value-schema", &args.value_schema, &args.from, &[])?,
+            keys: args.by_topic("--key-schema", &args.key_schema, &args.from, &[])?,
+            results: args.by_topic("--result-schema", &args.result_schema, &to, &args.dead_letters)?,
+            subjects: args.subjects()?,
+            wire_format: args.wire_format,
+            requested_registry: url.or_else(|| (!args.subject.is_empty()).then(ServerUrl::default)),
         };
-        if options.wire_format.is_some() && schemas.inputs().next().is_none() {
+        if args.wire_format.is_some() && schemas.inputs().next().is_none() {
             return Err("--wire-format has no meaning without --value-schema or --key-schema".to_owned());
         }
-        if !options.schema_path.is_empty() && schemas.files().is_empty() {
+        if !args.schema_path.is_empty() && schemas.files().is_empty() {
             return Err("--schema-path has no meaning without a schema file".to_owned());
         }
-        let names = args.dependencies.with.iter().filter_map(|text| Some(text.split_once('=')?.0));
+        let names = args.with.iter().filter_map(|text| Some(text.split_once('=')?.0));
         if schemas.registry().is_some() && names.chain([program]).any(|name| name == REGISTRY) {
             return Err(format!(
                 "{REGISTRY} is the name of the built-in registry\n  = help: rename the other program"
@@ -191,7 +158,7 @@ impl Part for Schemas {
     }
 }
 
-impl SchemaArgs {
+impl GivenOptions {
     /// Loads the values of an option. One without a topic is for those of `topics` that have no other.
     fn by_topic(
         &self,

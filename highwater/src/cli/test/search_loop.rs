@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use indicatif::ProgressBar;
 use reports::{Crash, Verdict};
 use search::shrink::Goal;
 use search::sweep::failures::{FailureKind, Failures};
@@ -12,17 +11,15 @@ use search::sweep::pool::StopReason;
 use search::sweep::summary::RunSummary;
 use sim::runner::{self, RunFailure};
 
-use super::Test;
 use super::advice::advice;
 use super::episode::{Episode, Fault};
-use super::faults::FaultKind;
 use super::planner::Planner;
 use super::record::{Basis, RunRecord};
 use super::reference::Reference;
 use super::runs::{Run, Stop, Trial, WINDOW};
 use super::saved::SavedRun;
 use super::shrink::{isolate, shrink};
-use crate::cli::out;
+use super::test::{Listener, Test};
 
 /// The most runs that are saved for one kind of failure, and the most of them that are fully shrunk. Different bugs can
 /// have the same symptom.
@@ -33,9 +30,9 @@ const MAX_SAVED_CRASHES: usize = 50;
 const MAX_SHRUNK_CRASHES: usize = 10;
 
 /// The state of a test while it runs seeds. Its errors are complete messages for the user.
-pub struct SearchLoop<'a, 'b> {
-    test: &'b mut Test<'a>,
-    bar: &'b ProgressBar,
+pub struct SearchLoop<'a> {
+    test: &'a mut Test,
+    listener: &'a mut dyn Listener,
     /// `None` for a program without input, and until the runs without faults have passed.
     reference: Option<Reference>,
     planner: Planner,
@@ -48,21 +45,20 @@ pub struct SearchLoop<'a, 'b> {
     last_basis: Option<Basis>,
 }
 
-impl<'a, 'b> SearchLoop<'a, 'b> {
+impl<'a> SearchLoop<'a> {
     /// Runs the test to its end, and returns the reason for that.
-    pub fn run(test: &'b mut Test<'a>, bar: &'b ProgressBar) -> Result<StopReason, String> {
+    pub fn run(test: &'a mut Test, listener: &'a mut dyn Listener) -> Result<StopReason, String> {
         let planner = Planner::new(test.setup.clone(), test.plan.shard);
-        let (reference, trials, planned, saved_failures, saved_crashes, last_basis) = Default::default();
         let mut search = SearchLoop {
             test,
-            bar,
-            reference,
+            listener,
+            reference: None,
             planner,
-            trials,
-            planned,
-            saved_failures,
-            saved_crashes,
-            last_basis,
+            trials: Arc::default(),
+            planned: 0,
+            saved_failures: BTreeMap::new(),
+            saved_crashes: BTreeSet::new(),
+            last_basis: None,
         };
         let ended = match search.run_seeds() {
             Ok(()) => Ok(StopReason::Done),
@@ -73,6 +69,9 @@ impl<'a, 'b> SearchLoop<'a, 'b> {
             }
             Err(Stop::Early(reason)) => Ok(reason),
             Err(Stop::Error(message)) => Err(message),
+            Err(Stop::Bug { seed, error, scenario }) => {
+                Err(search.listener.on_bug(search.test, seed, &error, &scenario))
+            }
         };
         let basis = search.basis();
         search.test.results.set_basis(basis);
@@ -86,13 +85,13 @@ impl<'a, 'b> SearchLoop<'a, 'b> {
         self.run_without_faults()?;
         self.plan_ahead();
         while self.test.results.runs() < self.test.plan.len() {
-            let budget = self.test.args.budget.map(|budget| budget - elapsed());
+            let budget = self.test.schedule.budget.map(|budget| budget - elapsed());
             if self.test.results.runs() > 0 && budget.is_some_and(|left| left <= 0.0) {
                 return Err(Stop::Early(StopReason::OutOfTime));
             }
             let Some(run) = self.run_routine_seeds(budget)? else { break };
             let run = self.confirm(run)?;
-            if !run.has_passed() && !run.is_unfinished() && !self.test.args.keep_going {
+            if !run.has_passed() && !run.is_unfinished() && !self.test.schedule.keep_going {
                 return Err(Stop::failed(run));
             }
             self.add(&run)?;
@@ -101,16 +100,17 @@ impl<'a, 'b> SearchLoop<'a, 'b> {
     }
 
     fn run_without_faults(&mut self) -> Result<(), Stop> {
-        let (Test { args, setup, executor, plan, .. }, mut runs) = (&mut *self.test, Vec::new());
+        let Test { given, schedule, setup, executor, plan, .. } = &mut *self.test;
+        let mut runs = Vec::new();
         if setup.has_input() {
             let mut reference;
             (reference, runs) = Reference::establish(setup, executor, plan.seeds.0)?;
-            let kinds = reference.setup.chosen_kinds(args);
+            let kinds = reference.setup.chosen_kinds(given);
             reference.setup.kinds = kinds.map_err(|error| Stop::Error(format!("error: {error}")))?;
             *setup = reference.setup.clone();
             self.reference = Some(reference);
-            plan.seeds = super::seeds(args, setup);
-            self.bar.set_length(plan.len());
+            plan.seeds = schedule.seeds(setup);
+            self.listener.on_plan(plan.len());
         } else if setup.searches() && plan.seeds.1 > setup.named_kinds().len() as u64 {
             runs.push(executor.run_alone(setup.clone(), Vec::new(), plan.seeds.0)?.passed()?);
         }
@@ -133,14 +133,14 @@ impl<'a, 'b> SearchLoop<'a, 'b> {
 
     /// Runs the remaining seeds, and returns the first run that must be shrunk or that needs a longer reference.
     fn run_routine_seeds(&mut self, budget: Option<f64>) -> Result<Option<Run>, Stop> {
-        let (args, first) = (self.test.args, self.test.results.runs());
+        let first = self.test.results.runs();
         let (plan, trials) = (self.test.plan.clone(), self.trials.clone());
         let count = plan.len() - first;
         let trial = move |number: u64| {
             let trials = trials.lock().unwrap_or_else(PoisonError::into_inner);
             (plan.seed_and_case(first + number).0, trials[&(first + number)].clone())
         };
-        let limits = (args.jobs.unwrap_or(usize::from(args.live)), budget);
+        let limits = (self.test.schedule.jobs.unwrap_or(usize::from(self.test.setup.is_live)), budget);
         let mut outcome = Ok(None);
         let ended =
             self.test.executor.fork().run_trials(self.test.setup.clone(), count, trial, limits, |run| {
@@ -211,13 +211,13 @@ impl<'a, 'b> SearchLoop<'a, 'b> {
     }
 
     fn shrink_failure(&self, run: Run) -> Run {
-        let Some(goal) = Goal::from_run(&run.result, None).filter(|_| !self.test.args.live) else {
+        let Some(goal) = Goal::from_run(&run.result, None).filter(|_| !self.test.setup.is_live) else {
             return run;
         };
         let saved = self.saved_failures.get(&Failures::key(&line(&run)));
         let is_frequent = saved.is_some_and(|saved| saved.len() >= MAX_SHRUNK_FAILURES);
         // The shrunk run is reported for its group of failures, so it must stay in that group.
-        let group = self.test.args.keep_going.then(|| Failures::key(&line(&run)));
+        let group = self.test.schedule.keep_going.then(|| Failures::key(&line(&run)));
         let fails_alike = |smaller: &Run| {
             let is_in_group = group.as_ref().is_none_or(|group| *group == Failures::key(&line(smaller)));
             !smaller.has_passed() && goal.is_reproduced_by(&smaller.result) && is_in_group
@@ -239,7 +239,6 @@ impl<'a, 'b> SearchLoop<'a, 'b> {
 
     /// Records a run with a confirmed verdict, and plans the next one.
     fn add(&mut self, run: &Run) -> Result<(), Stop> {
-        self.bar.inc(1);
         self.planner.observe(run);
         let saved = if run.has_passed() {
             self.save_crash(run)
@@ -254,7 +253,7 @@ impl<'a, 'b> SearchLoop<'a, 'b> {
         };
         self.record(run, saved).map_err(Stop::Error)?;
         self.plan_ahead();
-        if out::closed() { Err(Stop::Early(StopReason::OutputClosed)) } else { Ok(()) }
+        if self.listener.is_closed() { Err(Stop::Early(StopReason::OutputClosed)) } else { Ok(()) }
     }
 
     /// Returns the serious crashes of a run that no saved run has.
@@ -271,7 +270,7 @@ impl<'a, 'b> SearchLoop<'a, 'b> {
     fn save_crash(&mut self, run: &Run) -> Option<SavedRun> {
         let new = self.new_crashes(run);
         let shrinks =
-            run.has_passed() && !self.test.args.live && self.saved_crashes.len() < MAX_SHRUNK_CRASHES;
+            run.has_passed() && !self.test.setup.is_live && self.saved_crashes.len() < MAX_SHRUNK_CRASHES;
         let seconds = new.first()?.first_at_seconds;
         self.saved_crashes.extend(new.iter().map(|crash| crash_key(run, crash)));
         let has_crashes = |run: &Run| {
@@ -294,12 +293,16 @@ impl<'a, 'b> SearchLoop<'a, 'b> {
         }
         let mut line = line(run);
         line.reason.extend(advice(run).iter().map(|advice| format!("\n{advice}")));
-        self.test.add(&line, RunRecord { saved, basis, ..RunRecord::new(run, self.test.plan.shard) })
+        self.test.add(
+            &line,
+            RunRecord { saved, basis, ..RunRecord::new(run, self.test.plan.shard) },
+            self.listener,
+        )
     }
 }
 
 fn line(run: &Run) -> RunSummary {
-    let faults = run.kinds().map(FaultKind::name).collect();
+    let faults = run.kinds().map(|kind| kind.name().to_owned()).collect();
     RunSummary { faults, failure: run.failure_kind.clone(), ..RunSummary::from_report(0, &run.result.report) }
 }
 

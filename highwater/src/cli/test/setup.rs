@@ -3,18 +3,17 @@
 use std::error::Error;
 use std::path::{Path, PathBuf};
 
-use clap::ValueEnum;
 use scenario::program::Delivery;
 use scenario::secrets::Secrets;
 use serde_json::{Map, Value};
 use world::rng::derive;
 
-use super::args::TestArgs;
 use super::connection::Connection;
 use super::dependencies::{Dependencies, Kind};
 use super::document::{BACKLOG, Expected, ReferenceRun, SHOP, UPSTREAM};
 use super::episode::Episode;
 use super::faults::FaultKind;
+use super::given::GivenOptions;
 use super::http::{CALLER, Http};
 use super::input::Input;
 use super::jvm::Jvm;
@@ -117,12 +116,12 @@ impl SetupError {
 }
 
 impl Setup {
-    pub fn new(args: &TestArgs) -> Result<Setup, SetupError> {
+    pub fn new(args: &GivenOptions) -> Result<Setup, SetupError> {
         if args.command.is_empty() {
             return Err(SetupError::NoCommand);
         }
         let mut name = client_name(&Secrets::default().hide_arguments(&args.command));
-        if name == CALLER && args.http.request.is_some() {
+        if name == CALLER && args.request.is_some() {
             name = "service".to_owned();
         }
         let schemas = Schemas::new(args, &name).map_err(SetupError::part)?;
@@ -171,7 +170,7 @@ impl Setup {
         };
         setup.set_places(args)?;
         let mut widest = setup.clone();
-        if setup.has_input() && setup.finds_places && args.print.is_none() {
+        if setup.has_input() && setup.finds_places && !args.only_prints {
             // Faults on writes can be refused only when the reference has found no topic.
             widest.add_result_topic("results");
         }
@@ -180,7 +179,7 @@ impl Setup {
     }
 
     /// Returns the kinds of faults that the options select for the current places.
-    pub fn chosen_kinds(&self, args: &TestArgs) -> Result<Vec<FaultKind>, SetupError> {
+    pub fn chosen_kinds(&self, args: &GivenOptions) -> Result<Vec<FaultKind>, SetupError> {
         for &kind in &args.faults {
             kind.missing_option(self)
                 .map_or(Ok(()), |option| Err(SetupError::FaultNeeds { kind, option }))?;
@@ -190,11 +189,11 @@ impl Setup {
             true => kind.is_default(self) && !is_skipped(kind) && !kind.overlaps().iter().any(is_skipped),
             false => args.faults.contains(kind),
         };
-        let kinds: Vec<FaultKind> = FaultKind::value_variants().iter().copied().filter(is_chosen).collect();
+        let kinds: Vec<FaultKind> = FaultKind::all().filter(is_chosen).collect();
         if kinds.is_empty() { Err(SetupError::NoFaults) } else { Ok(kinds) }
     }
 
-    fn set_places(&mut self, args: &TestArgs) -> Result<(), SetupError> {
+    fn set_places(&mut self, args: &GivenOptions) -> Result<(), SetupError> {
         let topics = args.from.iter().cloned().map(Source::Topic);
         self.from = without_repeats(topics.chain(self.parts().flat_map(Part::sources)));
         // A URL names an HTTP stub.
@@ -449,18 +448,42 @@ pub fn is_reserved_name(name: &str) -> bool {
 
 #[cfg(test)]
 pub(super) mod tests {
-    use clap::Parser;
-
     use super::*;
 
-    #[derive(Parser)]
-    struct Cli {
-        #[command(flatten)]
-        args: TestArgs,
-    }
-
+    /// Checks options that are written as on the command line.
     pub fn setup(options: &str) -> Result<Setup, SetupError> {
-        Setup::new(&Cli::parse_from(format!("test {options} -- ./billing").split_whitespace()).args)
+        let command = vec!["./billing".to_owned()];
+        let mut given =
+            GivenOptions { command, instances: 1, within: 60.0, cpu_limit: 120.0, ..GivenOptions::default() };
+        let mut words = options.split_whitespace().map(str::to_owned);
+        while let Some(flag) = words.next() {
+            let mut value = || words.next().unwrap();
+            match flag.as_str() {
+                "--from" => given.from.push(value()),
+                "--to" => given.to.push(value()),
+                "--dead-letters" => given.dead_letters.push(value()),
+                "--value" => given.value.push(value()),
+                "--values" => given.values.push(value()),
+                "--with" => given.with.push(value()),
+                "--results" => given.results.push(value()),
+                "--stub" => given.stub.push(super::super::http::parse_stub(&value()).unwrap()),
+                "--faults" => given.faults.push(value().parse().unwrap()),
+                "--skip" => given.skip.push(value().parse().unwrap()),
+                "--skip-at" => given.skip_at.push(Exclusion::parse(&value()).unwrap()),
+                "--guarantee" => given.guarantee = Some(value()),
+                "--only" => given.only = Some(value()),
+                "--partitions" => given.partitions = Some(value().parse().unwrap()),
+                "--rate" => given.rate = Some(value().parse().unwrap()),
+                "--instances" => given.instances = value().parse().unwrap(),
+                "--same-state" => given.same_state = true,
+                "--warm-up" => given.warm_up = true,
+                "--ordered" => given.ordered = true,
+                "--fail-on-crash" => given.fail_on_crash = true,
+                "--live" => given.live = true,
+                _ => panic!("the tests do not know {flag}"),
+            }
+        }
+        Setup::new(&given)
     }
 
     #[test]

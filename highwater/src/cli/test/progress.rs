@@ -1,0 +1,111 @@
+//! What `highwater test` shows and writes while it runs: its progress, its lines of JSON, and its failures' files.
+
+use std::path::Path;
+
+use indicatif::ProgressBar;
+use search::sweep::plan::Plan;
+use search::sweep::summary::RunSummary;
+use serde_json::{Map, Value};
+
+use super::args::TestArgs;
+use super::record::RunRecord;
+use super::saved::SavedRun;
+use super::test::{Listener, Test};
+use crate::cli::out;
+use crate::cli::sweep::{MERGE_KEY, RunWriter, progress_bar};
+use crate::cli::write::{self, Readers};
+
+pub struct Progress<'a> {
+    args: &'a TestArgs,
+    bar: ProgressBar,
+    /// Opened with the first result, so that a program that cannot start leaves no incomplete JSON.
+    lines: Option<RunWriter>,
+    /// The seeds whose scenarios could not be written, and the reasons.
+    pub unwritten: Vec<(u64, String)>,
+}
+
+impl<'a> Progress<'a> {
+    pub fn new(args: &'a TestArgs, test: &Test) -> Progress<'a> {
+        let is_hidden = args.json || args.verbosity.quiet || !args.merge.is_empty();
+        let bar = progress_bar(is_hidden, test.plan.len());
+        if test.is_open_ended() {
+            let style = indicatif::ProgressStyle::with_template("{spinner} {pos} seeds in {elapsed}");
+            bar.set_style(style.expect("the progress template is valid"));
+        }
+        bar.tick();
+        Progress { args, bar, lines: None, unwritten: Vec::new() }
+    }
+
+    pub fn finish(&self) {
+        self.bar.finish_and_clear();
+    }
+
+    /// Returns the writer of the lines, which is opened now unless a run has needed it.
+    pub fn take_lines(&mut self, plan: &Plan) -> Result<RunWriter, String> {
+        if let Some(lines) = self.lines.take() {
+            return Ok(lines);
+        }
+
+        // The lines of a shard have the scenarios of its failures. The writer keeps the permissions of this file.
+        let file = self.args.jsonl.as_deref().filter(|path| *path != Path::new("-"));
+        if let Some(path) =
+            file.filter(|path| self.args.shard.is_some() && (path.is_file() || !path.exists()))
+        {
+            write::file(path, b"", Readers::Owner)
+                .map_err(|error| format!("error: {} cannot be written: {error}", path.display()))?;
+        }
+        RunWriter::open(self.args.jsonl.as_deref(), self.args.json, plan)
+    }
+}
+
+impl Listener for Progress<'_> {
+    fn on_plan(&mut self, runs: u64) {
+        self.bar.set_length(runs);
+    }
+
+    /// A failure's scenario goes to the current directory, where its program starts.
+    fn on_run(&mut self, test: &Test, line: &RunSummary, record: &RunRecord) -> Result<(), String> {
+        self.bar.inc(1);
+
+        let path = test.setup.file_name(line.seed);
+        let written = record.saved.as_ref().map(|saved| save(saved, &path));
+        let own_plan = Plan { scenario: path.display().to_string(), ..test.plan.clone() };
+        let is_written = written.as_ref().is_some_and(Result::is_ok);
+        self.unwritten.extend(written.and_then(Result::err).map(|error| (line.seed, error)));
+
+        let mut more = Map::new();
+        more.insert("reproduce".to_owned(), is_written.then(|| own_plan.reproduce(line.seed, 0)).into());
+        let aimed: Vec<Value> =
+            record.faults.iter().filter_map(|it| it.combination.clone()).map(Value::from).collect();
+        more.extend((!aimed.is_empty()).then(|| ("aimed".to_owned(), aimed.into())));
+        more.extend(self.args.shard.map(|_| (MERGE_KEY.to_owned(), reports::json::to_value(record))));
+        let lines = self.take_lines(&test.plan)?;
+        self.lines.insert(lines).write(&test.plan, line, more)
+    }
+
+    fn on_bug(&mut self, test: &Test, seed: u64, error: &str, scenario: &str) -> String {
+        let path = test.setup.file_name(seed);
+        let saved = write::scenario(&path, scenario);
+        let file = saved.map_or(String::new(), |()| format!("; {} has the scenario", path.display()));
+        format!("error: seed {seed}: {error}\n  = help: this is a bug in Highwater{file}")
+    }
+
+    fn is_closed(&self) -> bool {
+        out::closed()
+    }
+}
+
+/// Writes the scenario of a run to `path`, and the output of its programs beside it.
+fn save(saved: &SavedRun, path: &Path) -> Result<(), String> {
+    let failure = |path: &Path, error: std::io::Error| {
+        let help = "run the test in a directory that you can write to";
+        format!("error: {} cannot be written: {error}\n  = help: {help}", path.display())
+    };
+    write::scenario(path, &saved.scenario).map_err(|error| failure(path, error))?;
+    if saved.output.is_empty() {
+        return Ok(());
+    }
+
+    let log = path.with_extension("log");
+    write::log(&log, &saved.output).map_err(|error| failure(&log, error))
+}
