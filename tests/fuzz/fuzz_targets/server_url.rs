@@ -1,8 +1,8 @@
 //! Fuzzes the URLs of `highwater test --with`: none panics, and no part is empty.
 #![no_main]
 
-// The module is private to the command line.
-#[path = "../../../highwater/src/cli/test/server_url.rs"]
+// Its crate would bring the whole simulator into the build.
+#[path = "../../../crates/service-test/src/options/server_url.rs"]
 mod server_url;
 
 use libfuzzer_sys::fuzz_target;

@@ -6,9 +6,9 @@ use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use scenario::format::broker_addresses;
 
-use super::http::{Request, Stub, parse_request, parse_stub};
-use super::input::parse_id;
-use super::schemas::WireFormat;
+use service_test::options::http::{Request, Stub, parse_request, parse_stub};
+use service_test::options::input::parse_id;
+use service_test::options::schemas::WireFormat;
 
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Input")]

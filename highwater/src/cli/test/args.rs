@@ -7,14 +7,14 @@ use clap::{ArgMatches, Args, Command, FromArgMatches};
 use scenario::program::InputFilter;
 
 use super::arg_groups::{ConnectionArgs, DependencyArgs, HttpArgs, InputArgs, SchemaArgs};
-use super::faults::FaultKind;
-use super::given::GivenOptions;
-use super::point::Exclusion;
 use crate::cli::ci::CiArgs;
 use crate::cli::spelling;
 use crate::cli::sweep::{Seeds, parse_budget, parse_seeds, parse_shard};
 use crate::cli::up::passwords;
 use crate::cli::verbosity::VerbosityArgs;
+use service_test::faults::FaultKind;
+use service_test::faults::point::Exclusion;
+use service_test::options::given::GivenOptions;
 
 /// Options of `highwater test`.
 #[derive(Args, Debug)]

@@ -7,8 +7,8 @@ use search::sweep::merge::{self, BadLine};
 use search::sweep::plan::Plan;
 use search::sweep::summary::{LineError, RunSummary};
 
-use super::record::RunRecord;
 use crate::cli::sweep::{MERGE_KEY, warn_of_builds};
+use service_test::results::record::RunRecord;
 
 /// Returns the runs of all files in the order of their seeds. An error is a complete message.
 pub fn read(plan: &Plan, files: &[PathBuf]) -> Result<Vec<(RunSummary, RunRecord)>, String> {

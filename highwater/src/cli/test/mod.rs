@@ -1,45 +1,14 @@
 //! `highwater test`: tests a user's program without a scenario file.
 //!
-//! [`setup`] checks the options. The [`mod@reference`] runs the program without faults, which shows its results and the
-//! [`point`]s at which it can fail. The [`planner`] chooses each seed's faults, and [`document`] writes its scenario.
-//! [`search_loop`] runs the seeds, and shrinks and saves what fails. Each run becomes a [`record`], from which alone the
-//! [`report`] is made, so that shards can be merged.
+//! The crate `service_test` makes the runs. This module has the flags, and prints and writes the results.
 
-mod advice;
 mod arg_groups;
 mod args;
-mod connection;
-mod dependencies;
-mod dependency_faults;
-mod document;
-mod episode;
-mod faults;
-mod given;
-mod http;
-mod input;
-mod jvm;
 mod merge;
 pub mod options_file;
-mod part;
-mod planner;
-mod point;
 mod progress;
-mod record;
-mod reference;
 mod report;
-mod results;
-mod rhythm;
-mod runs;
-mod saved;
-mod schemas;
-mod search_loop;
-mod server_url;
-mod setting;
-mod setup;
-mod shrink;
 mod summary;
-#[expect(clippy::module_inception)]
-mod test;
 
 use std::path::Path;
 
@@ -51,9 +20,9 @@ use super::{files, out, pages, programs};
 pub use args::LazyTestArgs;
 use args::TestArgs;
 use progress::Progress;
-use setup::Setup;
+use service_test::setup::Setup;
+use service_test::test::{Schedule, Test};
 use summary::Summary;
-use test::{Schedule, Test};
 
 /// Tests a program over many seeds. On ^C, reports the results so far.
 pub fn test(args: &TestArgs) -> u8 {
@@ -85,7 +54,7 @@ pub fn test(args: &TestArgs) -> u8 {
 fn print(setup: &Setup, seed: u64) {
     out::json(&search::shrink::write::text(&setup.document(&setup.named_episodes(seed))));
     if setup.has_input() {
-        out::eprintln(advice::print_note(setup));
+        out::eprintln(service_test::results::advice::print_note(setup));
     }
     let named = setup.named_kinds().len() as u64;
     if !(1..=named).contains(&seed) {

@@ -8,12 +8,12 @@ use search::sweep::summary::RunSummary;
 use serde_json::{Map, Value};
 
 use super::args::TestArgs;
-use super::record::RunRecord;
-use super::saved::SavedRun;
-use super::test::{Listener, Test};
 use crate::cli::out;
 use crate::cli::sweep::{MERGE_KEY, RunWriter, progress_bar};
 use crate::cli::write::{self, Readers};
+use service_test::results::record::RunRecord;
+use service_test::results::saved::SavedRun;
+use service_test::test::{Listener, Test};
 
 pub struct Progress<'a> {
     args: &'a TestArgs,

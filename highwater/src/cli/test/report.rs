@@ -12,12 +12,12 @@ use search::sweep::totals::SweepTotals;
 use serde_json::{Map, Value};
 
 use super::args::TestArgs;
-use super::runs::Executor;
 use super::summary::{Summary, UNTESTED};
 use crate::cli::changes::Changes;
 use crate::cli::pages::{self, Page};
 use crate::cli::sweep::{RunWriter, exit_code};
 use crate::cli::{UNFINISHED, out, overview};
+use service_test::runs::Executor;
 
 /// The most failures that get a page, each of which repeats its run several times.
 const MAX_PAGES: usize = 10;

@@ -9,13 +9,13 @@ use search::sweep::pool::StopReason;
 use search::sweep::show::{MAX_SEED_RANGES, Status, SweepInfo};
 use serde_json::{Value, json};
 
-use super::advice::MAX_QUOTED_LINES;
-use super::record::{CrashRecord, RUN_WARNING};
-use super::results::{CrashGroup, FaultCount, Results};
-use super::saved::SavedRun;
-use super::search_loop::MAX_SAVED_FAILURES;
-use super::setup::Setup;
 use crate::cli::out;
+use service_test::results::advice::MAX_QUOTED_LINES;
+use service_test::results::record::{CrashRecord, RUN_WARNING};
+use service_test::results::saved::SavedRun;
+use service_test::results::{CrashGroup, FaultCount, Results};
+use service_test::setup::Setup;
+use service_test::test::search_loop::MAX_SAVED_FAILURES;
 
 const UNCHECKED: &str = "No results were checked: name the topics with --from and --to.";
 pub const UNTESTED: &str = "No fault fired, so nothing was tested. Choose other --faults, or more --seeds.";
@@ -383,7 +383,7 @@ impl Summary<'_> {
             "unfinished": self.results.unfinished.keys().collect::<Vec<_>>(),
             "saved": saved.collect::<Value>(),
         });
-        super::faults::extend(&mut document, rest);
+        service_test::faults::extend(&mut document, rest);
         document
     }
 }

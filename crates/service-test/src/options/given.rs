@@ -1,0 +1,69 @@
+//! The options of a test as the user gave them, before they are checked against each other.
+
+use std::path::PathBuf;
+
+use wire::security::Secret;
+
+use crate::faults::FaultKind;
+use crate::faults::point::Exclusion;
+use crate::options::http::{Request, Stub};
+use crate::options::schemas::WireFormat;
+
+/// Each field is the flag of `highwater test` with the same name, whose help describes it.
+#[derive(Clone, Debug, Default)]
+pub struct GivenOptions {
+    pub from: Vec<String>,
+    pub to: Vec<String>,
+    pub dead_letters: Vec<String>,
+    pub topic: Vec<String>,
+    pub partitions: Option<u32>,
+    pub same_state: bool,
+    pub guarantee: Option<String>,
+    pub ordered: bool,
+    pub only: Option<String>,
+    pub instances: u32,
+    pub rate: Option<f64>,
+    pub warm_up: bool,
+    pub env: Vec<(String, String)>,
+    pub no_jvm_defaults: bool,
+    pub faults: Vec<FaultKind>,
+    pub skip: Vec<FaultKind>,
+    pub skip_at: Vec<Exclusion>,
+    pub fail_on_crash: bool,
+    pub fail_on_loss: bool,
+    pub within: f64,
+    pub cpu_limit: f64,
+    pub live: bool,
+    pub command: Vec<String>,
+    /// True with `--print`, which makes no run without faults.
+    pub only_prints: bool,
+
+    pub value: Vec<String>,
+    pub values: Vec<String>,
+    pub key: Vec<String>,
+    pub header: Vec<String>,
+    pub key_format: Vec<String>,
+    pub value_format: Vec<String>,
+    pub id: Option<String>,
+    pub result_id: Option<String>,
+    pub first: Option<u64>,
+
+    pub broker_address: Vec<String>,
+    /// The names and passwords of `--user`.
+    pub users: Vec<(String, Secret)>,
+
+    pub value_schema: Vec<String>,
+    pub key_schema: Vec<String>,
+    pub wire_format: Option<WireFormat>,
+    pub result_schema: Vec<String>,
+    pub subject: Vec<String>,
+    pub schema_path: Vec<PathBuf>,
+
+    pub with: Vec<String>,
+    pub sql: Vec<PathBuf>,
+    pub results: Vec<String>,
+
+    pub request: Option<Request>,
+    pub response_id: Option<String>,
+    pub stub: Vec<Stub>,
+}

@@ -1,0 +1,183 @@
+//! The known points of a program, and the episodes after which it reaches each.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use sim::runner::CensusEntry;
+use wire::{ApiKey, ErrorCode};
+use world::intercept::Api;
+
+use crate::faults::episode::{Episode, Fault};
+use crate::faults::point::{Outcome, Point};
+use crate::faults::{FaultKind, REQUEST_WAIT, START_WAIT};
+use crate::runs::Run;
+use crate::setup::Setup;
+
+/// The most sites that a point keeps. Earlier ones have simpler causes.
+const MAX_SITES: usize = 16;
+/// The most faults of an episode.
+pub const MAX_FAULTS: usize = 4;
+
+#[derive(Debug, Default)]
+pub struct Sites(BTreeMap<Point, Known>);
+
+#[derive(Debug, Default)]
+pub struct Known {
+    errors: BTreeSet<ErrorCode>,
+    /// True if the program reaches the point again and again without faults.
+    pub is_steady: bool,
+    pub sites: Vec<Site>,
+}
+
+/// A way to reach a point.
+#[derive(Clone, Debug)]
+pub struct Site {
+    /// The faults after which the program reaches it.
+    pub cause: Vec<Fault>,
+    pub is_at_start: bool,
+    /// The number of calls that were seen after `cause`.
+    pub calls: u64,
+    /// The longest wait for the first call, in seconds.
+    pub wait: f64,
+    /// The number of faults that were aimed here and have not fired.
+    pub misses: u64,
+}
+
+impl Known {
+    pub fn outcomes(&self, point: &Point) -> Vec<Outcome> {
+        point.outcomes(self.errors.iter().copied())
+    }
+}
+
+impl Sites {
+    pub fn iter(&self) -> impl Iterator<Item = (&Point, &Known)> {
+        self.0.iter()
+    }
+
+    /// Adds the points of a run without faults: those of the program's start, of its work and of its end.
+    pub fn add_reference(&mut self, run: &Run) {
+        let (setup, work) = (&run.setup, run.work());
+        for (point, calls) in points(run) {
+            let known = self.entry(point, calls);
+            let count =
+                |times: Range<f64>| calls.seconds.iter().filter(|at| times.contains(at)).count() as u64;
+            let site = |cause, is_at_start, calls, wait| Site { cause, is_at_start, calls, wait, misses: 0 };
+            // The requests with which a consumer joins reach into the first moment of its work.
+            let (starting, working) = (count(0.0..work.start + 0.5), count(work.start + 0.5..work.end));
+            if working > 0 && setup.has_input() {
+                known.is_steady = true;
+                // The call is sure to come, but the program may still be recovering from the previous episode.
+                known.add(site(Vec::new(), false, working, START_WAIT));
+            } else if starting + working > 0 && !setup.warms_up {
+                known.add(site(
+                    Vec::new(),
+                    true,
+                    starting + working,
+                    START_WAIT.min(calls.seconds[0] + REQUEST_WAIT),
+                ));
+            } else if setup.has_input() && setup.kinds.contains(&FaultKind::Restart) {
+                known.add(site(
+                    vec![Fault::Named(FaultKind::Restart, 0)],
+                    false,
+                    1,
+                    work.start + REQUEST_WAIT,
+                ));
+            }
+        }
+    }
+
+    /// Adds the points that the program has reached from an episode until the next. Returns those that belong to its
+    /// recovery, in the order of their calls.
+    pub fn add_episode(&mut self, run: &Run, episode: &Episode, times: &Range<f64>) -> Vec<Point> {
+        let mut recovery = Vec::new();
+        let last_aim = episode.faults.iter().rev().find_map(Fault::aim);
+        for (point, calls) in points(run) {
+            let within: Vec<f64> = calls.seconds.iter().copied().filter(|at| times.contains(at)).collect();
+            let Some(first) = within.first() else { continue };
+            let is_aimed_at = last_aim.is_some_and(|aim| aim.point == point);
+            let known = self.entry(point.clone(), calls);
+            if !known.is_steady {
+                recovery.extend(within.iter().map(|at| (*at, point.clone())));
+            }
+            // The first call of an aimed fault's own point is the one that it has hit, and the second is the retry.
+            let is_reached = if is_aimed_at { within.len() > 1 } else { !known.is_steady };
+            if is_reached && can_go_on(episode) {
+                let wait = REQUEST_WAIT + first - times.start;
+                let calls = if is_aimed_at { 1 } else { within.len() as u64 };
+                known.add(Site {
+                    cause: episode.faults.clone(),
+                    is_at_start: episode.is_at_start,
+                    calls,
+                    wait,
+                    misses: 0,
+                });
+            }
+        }
+        recovery.sort_by(|one, other| one.0.total_cmp(&other.0));
+        recovery.into_iter().map(|(_, point)| point).collect()
+    }
+
+    /// Notes that the fault at `index` of an episode has not fired.
+    pub fn add_miss(&mut self, episode: &Episode, index: usize) {
+        let Some(known) = episode.faults[index].aim().and_then(|aim| self.0.get_mut(&aim.point)) else {
+            return;
+        };
+        let is_used = |site: &&mut Site| {
+            site.cause == episode.faults[..index] && site.is_at_start == episode.is_at_start
+        };
+        known.sites.iter_mut().filter(is_used).for_each(|site| site.misses += 1);
+    }
+
+    fn entry(&mut self, point: Point, calls: &CensusEntry) -> &mut Known {
+        let known = self.0.entry(point).or_default();
+        known.errors.extend(&calls.errors);
+        known
+    }
+}
+
+impl Known {
+    fn add(&mut self, site: Site) {
+        let labels =
+            |site: &Site| (site.is_at_start, site.cause.iter().map(Fault::label).collect::<Vec<_>>());
+        if self.sites.iter().any(|known| labels(known) == labels(&site)) {
+            return;
+        }
+        if self.sites.len() < MAX_SITES {
+            self.sites.push(site);
+        } else if let Some(unreliable) = self.sites.iter_mut().find(|known| known.misses > 1) {
+            *unreliable = site;
+        }
+    }
+}
+
+/// Returns true if a further fault can be added to an episode.
+pub fn can_go_on(episode: &Episode) -> bool {
+    use FaultKind::{AbortedInput, Backlog, BrokerDown, KillAtStart};
+    // These kinds need the start or the end of a run, or change its clients.
+    let is_once_only = |kind| matches!(kind, KillAtStart | AbortedInput | Backlog | BrokerDown);
+    episode.faults.len() < MAX_FAULTS && !episode.kinds().any(is_once_only)
+}
+
+/// Returns the points of a run with their calls. A point appears once for each instance that has reached it.
+pub fn points(run: &Run) -> Vec<(Point, &CensusEntry)> {
+    let mut points = Vec::new();
+    for calls in run.own_calls() {
+        // A fault on a whole HTTP request says more than one on some of its bytes.
+        let is_http = |other: &CensusEntry| other.api == Api::HttpRequest && other.receiver == calls.receiver;
+        if calls.api == Api::TcpWrite && run.own_calls().any(is_http) {
+            continue;
+        }
+        let point =
+            |topic| Point { api: calls.api, from: calls.client.clone(), to: calls.receiver.clone(), topic };
+        points.extend(topics(&run.setup, calls).into_iter().map(|topic| (point(topic), calls)));
+    }
+    points
+}
+
+fn topics(setup: &Setup, calls: &CensusEntry) -> Vec<Option<String>> {
+    let is_write = calls.api == Api::Kafka(ApiKey::Produce) && calls.client == setup.name;
+    match &setup.written_topics[..] {
+        topics @ [_, _, ..] if is_write => topics.iter().cloned().map(Some).collect(),
+        _ => vec![None],
+    }
+}

@@ -1,0 +1,269 @@
+//! Says what the runs without faults have shown, or why they cannot serve as a reference.
+
+use std::collections::BTreeMap;
+
+use reports::plain::counted;
+use reports::{FinalState, InputOutcome, PlaceRole};
+use serde_json::{Value, json};
+
+use super::model::{Fate, Model};
+use super::{INTERNAL_SUFFIXES, Reference};
+use crate::options::part::Sink;
+use crate::runs::Run;
+use crate::setup::Setup;
+
+/// The number of different outcomes that are listed for a source.
+const MAX_FATES: usize = 5;
+const MAX_QUOTED_CHARS: usize = 200;
+
+impl Reference {
+    /// Returns a sentence for each source, or for the final state.
+    pub fn findings(&self) -> Vec<String> {
+        if self.setup.same_state {
+            let sizes = self.outcomes.state.iter().map(|(place, state)| match state {
+                FinalState::Lines(lines) => {
+                    format!("{} in {}", counted(lines.len() as u64, "line"), self.setup.label(place))
+                }
+                FinalState::LastValues(values) => {
+                    format!("{} in {place}", counted(values.len() as u64, "key"))
+                }
+            });
+            let (inputs, sizes) = (self.outcomes.inputs.len(), sizes.collect::<Vec<_>>().join(" and "));
+            return vec![format!("Without faults, {inputs} inputs gave the same state twice: {sizes}.")];
+        }
+        self.setup
+            .sources()
+            .zip(self.models.iter())
+            .map(|(source, model)| fates(&self.setup, source, model))
+            .collect()
+    }
+
+    /// Returns a sentence for each thing that the seeds do not check.
+    pub fn limits(&self) -> Vec<String> {
+        let mut limits = Vec::new();
+        if self.setup.assumes_stdout() {
+            limits.push(
+                "Any printed line that names an input was taken for its result, even a log line. Say where the \
+                 results are with --to TOPIC or --results COMMAND, or confirm this with --to stdout."
+                    .to_owned(),
+            );
+        }
+        if self.models.iter().any(|model| model.fates.contains_key(&Fate::Skipped)) {
+            limits.push(
+                "Inputs that had no result in two runs without faults count as filtered. If they need one, say \
+                 which do with --only REGEX (--only . for all)."
+                    .to_owned(),
+            );
+            let name = &self.setup.name;
+            limits.extend(
+                self.errors.first().map(|line| format!("Without faults, {name} printed:\n  | {line}")),
+            );
+        }
+        if self.count_varies() {
+            let text = "The number of an input's results varies without faults, so the loss of some of them may not show.";
+            limits.push(text.to_owned());
+        }
+        if !self.setup.same_state && !self.setup.assumes_stdout() {
+            limits.extend(self.fan_out_places().iter().map(|place| self.fan_out_limit(place)));
+        }
+        let sent = self.outcomes.inputs.last().map_or(0, |last| last.number as usize + 1);
+        if self.setup.http.request.is_some() && self.setup.only.is_none() && self.outcomes.inputs.len() < sent
+        {
+            let accepted = self.outcomes.inputs.len();
+            limits.push(format!(
+                "Even without faults, only {accepted} of the first {sent} requests were accepted."
+            ));
+        }
+        if self.is_state_constant {
+            limits.push("Fewer inputs gave the same state, so the loss of an input may not show.".to_owned());
+        }
+        let places = self.setup.places();
+        for place in places.iter().filter(|place| !self.setup.same_state && self.inputs_in(place) == 0) {
+            let place = self.setup.label(place);
+            limits.push(format!(
+                "Nothing in {place} names an input without faults, so no result is required there."
+            ));
+        }
+        let others = self.outcomes.places.iter().filter(|(topic, role)| {
+            let is_internal = INTERNAL_SUFFIXES.iter().any(|suffix| topic.ends_with(suffix));
+            **role == PlaceRole::Other && !places.contains(topic) && !is_internal
+        });
+        let others: Vec<&String> = others.map(|(topic, _)| topic).collect();
+        if !others.is_empty() {
+            let topics = reports::condense::list(others.iter(), ", ");
+            limits.push(format!("What {} writes to {topics} was not checked.", self.setup.name));
+        }
+        limits
+    }
+
+    fn fan_out_limit(&self, place: &String) -> String {
+        let label = self.setup.label(place);
+        if self.setup.distinct.contains(place) {
+            format!(
+                "An input's different results in {label} were only counted, so one that is repeated with a new time \
+                 or id can hide the loss of another."
+            )
+        } else {
+            format!(
+                "Inputs have equal results in {label} even without faults. These were taken as intended and only \
+                 counted, so a repeated one can hide the loss of another."
+            )
+        }
+    }
+
+    pub fn to_json(&self) -> Value {
+        let mut outcomes = Vec::new();
+        for (source, model) in self.setup.sources().zip(self.models.iter()) {
+            outcomes.extend(model.fates.iter().map(|(fate, inputs)| {
+                let (key, value) = match fate {
+                    Fate::Results(counts) => ("results", json!(counts)),
+                    Fate::DeadLetter(topic) => ("dead_letter", json!(topic)),
+                    Fate::Skipped => ("filtered", json!(true)),
+                    Fate::Unfinished | Fate::Unfetched => ("results", json!({})),
+                };
+                json!({ "from": source, "inputs": inputs, key: value })
+            }));
+        }
+        json!({ "runs": self.runs, "inputs": self.outcomes.inputs.len(), "outcomes": outcomes })
+    }
+
+    pub fn count_varies(&self) -> bool {
+        self.models.iter().any(|model| model.count_varies)
+    }
+
+    /// Returns the problem if a command or a stub has no results. An unused topic may be a route for other inputs.
+    pub(super) fn unused_endpoint(&self) -> Option<String> {
+        let mut places =
+            self.setup.places().into_iter().zip(&self.setup.to).filter(|_| !self.setup.same_state);
+        let (place, _) = places.find(|(place, sink)| {
+            matches!(sink, Sink::Command(_) | Sink::Requests(_)) && self.inputs_in(place) == 0
+        })?;
+        Some(format!(
+            "nothing in {} names an input, so a loss there would not show. Correct or remove that option, or say with \
+             --result-id how a result names its input",
+            self.setup.label(&place)
+        ))
+    }
+
+    pub(super) fn advice_on_skipped(&self) -> Option<String> {
+        let input = self.models.iter().find_map(|model| model.sometimes_skipped.as_ref())?;
+        Some(format!(
+            "{input} had a result in one run without faults and none in another, so it is not filtered by its \
+             content. If that is intended, test an aggregate with --same-state, or select the inputs that need a \
+             result with --only."
+        ))
+    }
+}
+
+fn fates(setup: &Setup, source: &str, model: &Model) -> String {
+    let describe = |fate: &Fate| match fate {
+        Fate::Results(counts) => {
+            let places = counts
+                .iter()
+                .map(|(place, count)| format!("{} in {}", counted(*count, "result"), setup.label(place)));
+            places.collect::<Vec<_>>().join(" and ")
+        }
+        Fate::DeadLetter(topic) => format!("a dead letter in {topic}"),
+        Fate::Skipped => "no result (filtered)".to_owned(),
+        Fate::Unfinished | Fate::Unfetched => "no result".to_owned(),
+    };
+    let all = counted(model.fates.values().sum(), "input");
+    let mut fates: Vec<(&Fate, &u64)> = model.fates.iter().collect();
+    match fates[..] {
+        [] => return format!("Without faults, no input from {source} needed a result."),
+        [(only, _)] => {
+            return format!(
+                "In the runs without faults, each of {all} from {source} had {}.",
+                describe(only)
+            );
+        }
+        _ => fates.sort_by_key(|(_, inputs)| std::cmp::Reverse(**inputs)),
+    }
+    let mut parts: Vec<String> = fates
+        .iter()
+        .take(MAX_FATES)
+        .map(|(fate, inputs)| format!("{inputs} had {}", describe(fate)))
+        .collect();
+    let rest: u64 = fates.iter().skip(MAX_FATES).map(|(_, inputs)| **inputs).sum();
+    parts.extend((rest > 0).then(|| format!("{rest} had other outcomes")));
+    format!("In the runs without faults, of {all} from {source}, {}.", parts.join("; "))
+}
+
+/// Returns the problem if all inputs of a source that have any outcome are dead letters.
+pub fn only_dead_letters(run: &Run) -> Option<String> {
+    let outcomes = run.outcomes();
+    let has_role = |place: &String, role| outcomes.places.get(place) == Some(&role);
+    let dead_letter = |input: &InputOutcome| {
+        input.results.keys().find(|place| has_role(place, PlaceRole::DeadLetters)).cloned()
+    };
+    let is_pending = |input: &InputOutcome| {
+        let is_retried = input.results.keys().all(|place| has_role(place, PlaceRole::Retries));
+        if input.results.is_empty() { !input.is_fetched } else { is_retried }
+    };
+    run.setup.sources().find_map(|source| {
+        let inputs = outcomes.inputs.iter().filter(|input| input.source == source && !is_pending(input));
+        let topics: Vec<String> = inputs.map(dead_letter).collect::<Option<_>>()?;
+        Some(format!(
+            "every input that {} handled from {source} became a dead letter in {}, so there is nothing to test. Give \
+             it input that it accepts with --value, --key and --header",
+            run.setup.name,
+            topics.first()?
+        ))
+    })
+}
+
+/// Returns the reason why a run's final state must not be required of other runs.
+pub fn unusable_state(run: &Run) -> Option<String> {
+    let (name, outcomes) = (&run.setup.name, run.outcomes());
+    if let Some(InputOutcome { producer, number, source, .. }) =
+        outcomes.inputs.iter().find(|input| !input.is_fetched)
+    {
+        return Some(format!(
+            "{name} never fetched {producer}-{number} from {source}, so its final state lacks input"
+        ));
+    }
+    let (place, _) = outcomes.state.iter().find(|(_, state)| lines(state).is_empty())?;
+    Some(format!(
+        "there is nothing in {} at the end, so --same-state has nothing to compare. Check that {name} accepts the \
+         input, and that its state is there",
+        run.setup.label(place)
+    ))
+}
+
+/// Describes the first difference between the final states of two runs without faults.
+pub fn state_difference(
+    setup: &Setup,
+    one: &BTreeMap<String, FinalState>,
+    other: &BTreeMap<String, FinalState>,
+) -> Option<String> {
+    let (place, state) = one.iter().find(|(place, state)| other.get(*place) != Some(state))?;
+    let (ours, theirs) = (lines(state), other.get(place).map(lines).unwrap_or_default());
+    let index = ours.iter().zip(&theirs).take_while(|(a, b)| a == b).count();
+    // Long lines are quoted from shortly before their difference.
+    let common = |(a, b): (&String, &String)| a.chars().zip(b.chars()).take_while(|(a, b)| a == b).count();
+    let start = ours.get(index).zip(theirs.get(index)).map_or(0, common).saturating_sub(MAX_QUOTED_CHARS / 2);
+    let quote = |lines: &[String]| match lines.get(index) {
+        Some(line) => {
+            let part: String = line.chars().skip(start).take(MAX_QUOTED_CHARS).collect();
+            format!("{}{}", if start > 0 { "…" } else { "" }, reports::plain::sanitize_line(&part))
+        }
+        None => "(no further line)".to_owned(),
+    };
+    Some(format!(
+        "two runs with the same inputs ended with different states in {}, so --same-state has no reference. Leave out \
+         times, random or serial ids, and whatever depends on the order between partitions. The first difference is:\n  \
+         | {}\n  | {}",
+        setup.label(place),
+        quote(&ours),
+        quote(&theirs)
+    ))
+}
+
+fn lines(state: &FinalState) -> Vec<String> {
+    match state {
+        FinalState::Lines(lines) => lines.clone(),
+        FinalState::LastValues(values) => {
+            values.iter().map(|(key, value)| format!("{key}: {value}")).collect()
+        }
+    }
+}

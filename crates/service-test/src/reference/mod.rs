@@ -1,0 +1,283 @@
+//! The runs without faults, which show where a program's results are and how many each input has.
+//!
+//! 1. A short run comes first. If each input has one result, that is all.
+//! 2. Fan-out, filters and a final state count only if a second run, with the inputs in another order, agrees.
+//! 3. A seed usually has more inputs than the reference. A rule that held for all inputs is tried on those too. If the
+//!    seed then fails, or if there is no such rule, the reference is made again with all of the seed's inputs.
+//! 4. If the first run is too short to show a commit or a write, a longer one finds out how long faults must wait.
+//!
+//! So no seed fails for an input that was not also run without faults.
+
+mod describe;
+pub mod model;
+
+use std::sync::Arc;
+
+use reports::{Outcomes, PlaceRole, Verdict};
+use wire::ApiKey;
+use world::intercept::Api;
+
+use crate::faults::{COMMITS, FaultKind, WRITES};
+use crate::runs::{Executor, Run, Stop};
+use crate::script::document::{Expected, ReferenceRun};
+use crate::setup::Setup;
+use model::{Fate, Model, Sample};
+
+/// With `--same-state`, the time for which input must go on after a fault has begun, in seconds.
+const INPUT_AFTER_FAULT: f64 = 3.0;
+/// With `--same-state`, the time by which the input outlasts that of the first run, in seconds.
+const STATE_EXTRA_INPUT: f64 = 12.0;
+/// The endings of the internal topics of Kafka Streams.
+const INTERNAL_SUFFIXES: [&str; 2] = ["-changelog", "-repartition"];
+
+/// What the runs without faults have shown.
+pub struct Reference {
+    /// The options, completed with the places and the expected results.
+    pub setup: Setup,
+    seed: u64,
+    runs: u64,
+    /// The inputs that were run: this many of each steady feed, and perhaps the backlog.
+    count: u32,
+    has_backlog: bool,
+    outcomes: Outcomes,
+    /// The errors that the program has printed.
+    errors: Vec<String>,
+    /// One for each source. Empty with `--same-state`.
+    models: Arc<[Model]>,
+    /// True if more input did not change the final state.
+    is_state_constant: bool,
+}
+
+impl Reference {
+    /// Also returns the runs that show the points of the program.
+    pub fn establish(setup: &Setup, executor: &Executor, seed: u64) -> Result<(Reference, Vec<Run>), Stop> {
+        let mut reference = Reference {
+            setup: setup.clone(),
+            seed,
+            runs: 0,
+            count: 0,
+            has_backlog: false,
+            outcomes: Outcomes::default(),
+            errors: Vec::new(),
+            models: Arc::default(),
+            is_state_constant: false,
+        };
+        let first = reference.first_run(executor, None)?;
+        reference.count = steady_counts(&first).min().unwrap_or(0);
+        if setup.same_state {
+            reference.count += setup.inputs_in(STATE_EXTRA_INPUT);
+            reference.learn_state(executor)?;
+            reference.is_state_constant = first.outcomes().state == reference.outcomes.state;
+        } else {
+            reference.learn_results(executor, first.clone())?;
+            let is_written = |topic: &&String| reference.inputs_in(topic) > 0;
+            let written: Vec<String> = reference.setup.result_topics().filter(is_written).cloned().collect();
+            if !written.is_empty() {
+                reference.setup.written_topics = written;
+            }
+        }
+        let runs = reference.learn_rhythm(executor, first)?;
+        Ok((reference, runs))
+    }
+
+    fn learn_rhythm(&mut self, executor: &Executor, first: Run) -> Result<Vec<Run>, Stop> {
+        let has_called = |apis: &[Api]| first.own_calls().any(|calls| apis.contains(&calls.api));
+        // A consumer that has a group reads its offsets, even if it has yet to commit any.
+        let commits = self.setup.consumes() && has_called(&[Api::Kafka(ApiKey::OffsetFetch)]);
+        let expected: [(&'static [Api], bool); 2] = [(&COMMITS, commits), (&WRITES, has_called(&WRITES))];
+        self.setup.rhythm.learn(&first);
+        let mut runs = vec![first];
+        for (awaits, is_expected) in expected {
+            if is_expected && !self.setup.rhythm.has_any(awaits) {
+                let reference = Some(ReferenceRun { has_backlog: false, is_reordered: false, awaits });
+                let setup = Setup { reference, count: None, expected: Expected::Any, ..self.setup.clone() };
+                self.runs += 1;
+                let run = executor.run_alone(setup, Vec::new(), self.seed)?.passed()?;
+                self.setup.rhythm.learn(&run);
+                runs.push(run);
+            }
+        }
+        Ok(runs)
+    }
+
+    /// Returns true if the verdict of a seed stands without a longer reference.
+    pub fn supports(&self, run: &Run) -> bool {
+        let has_passed = run.result.report.verdict == Verdict::Pass;
+        if self.setup.same_state {
+            return !has_passed || self.count_for_faults(run) <= self.count;
+        }
+        let is_covered = steady_counts(run).all(|count| count <= self.count)
+            && (self.has_backlog || !run.has(FaultKind::Backlog));
+        is_covered || has_passed && self.models.iter().all(Model::is_uniform)
+    }
+
+    /// Makes the reference again with enough inputs for a seed.
+    pub fn extend(&mut self, executor: &Executor, run: &Run) -> Result<(), Stop> {
+        self.seed = run.result.report.seed;
+        if self.setup.same_state {
+            self.count = self.count_for_faults(run).max(self.count + self.count / 2);
+            return self.learn_state(executor);
+        }
+        // The margin is for shrinking, and without a uniform rule also for later seeds.
+        let needed = steady_counts(run).max().unwrap_or(0);
+        let margin = if self.models.iter().all(Model::is_uniform) { needed / 8 } else { needed };
+        if needed > self.count {
+            self.count = needed + margin;
+        }
+        self.has_backlog |= run.has(FaultKind::Backlog);
+        let first = self.first_run(executor, Some(self.count))?;
+        self.learn_results(executor, first)
+    }
+
+    /// Returns the number of inputs that lasts until all faults of a run have begun.
+    fn count_for_faults(&self, run: &Run) -> u32 {
+        self.setup.inputs_in(run.last_fault_seconds() + INPUT_AFTER_FAULT)
+    }
+
+    /// Runs the program without faults and without expectations.
+    fn observe(&mut self, executor: &Executor, count: Option<u32>, is_reordered: bool) -> Result<Run, Stop> {
+        let reference = Some(ReferenceRun { has_backlog: self.has_backlog, is_reordered, awaits: &[] });
+        // A single instance shows whether several results are fan-out, or the same work done by each instance.
+        let instances =
+            if is_reordered && self.may_repeat_in_each_instance() { 1 } else { self.setup.instances };
+        let setup = Setup { reference, count, instances, expected: Expected::Any, ..self.setup.clone() };
+        self.runs += 1;
+        executor.run_alone(setup, Vec::new(), self.seed.wrapping_add(is_reordered.into()))
+    }
+
+    /// Returns true if all instances fetch the same inputs, and the guarantee forbids that each makes their results.
+    fn may_repeat_in_each_instance(&self) -> bool {
+        let is_read_by_all =
+            self.outcomes.inputs.iter().all(|input| input.readers == self.setup.instances as usize);
+        self.setup.forbids_duplicates() && is_read_by_all && !self.fan_out_places().is_empty()
+    }
+
+    /// Returns the places in which some input had several results.
+    fn fan_out_places(&self) -> Vec<String> {
+        let mut places = self.setup.places();
+        places.retain(|place| self.outcomes.inputs.iter().any(|input| input.results.get(place) > Some(&1)));
+        places
+    }
+
+    /// Finds the places of results, and fails if the program does not work.
+    fn first_run(&mut self, executor: &Executor, count: Option<u32>) -> Result<Run, Stop> {
+        let mut run = self.observe(executor, count, false)?;
+        self.add_places(run.outcomes());
+        if self.setup.to != run.setup.to && run.result.report.verdict != Verdict::Pass {
+            run = self.observe(executor, count, false)?;
+        }
+        self.outcomes = run.outcomes().clone();
+        if let Some(reason) = describe::only_dead_letters(&run) {
+            return Err(Stop::failed(run.reject(reason)));
+        }
+        let run = run.passed()?;
+        self.errors = run.program().map(|program| program.errors.clone()).unwrap_or_default();
+        match self.unused_endpoint() {
+            Some(reason) => Err(Stop::failed(run.reject(reason))),
+            None => Ok(run),
+        }
+    }
+
+    /// Adds the topics in which the program has results. With `--to`, these are only the topics that take inputs in
+    /// place of the named ones.
+    fn add_places(&mut self, outcomes: &Outcomes) {
+        if self.setup.same_state {
+            return;
+        }
+        let places = self.setup.places();
+        let has_result = |results: &model::Counts| places.iter().any(|place| results.contains_key(place));
+        let results = || outcomes.inputs.iter().map(|input| &input.results);
+        for (topic, role) in &outcomes.places {
+            let named = || results().filter(|results| results.contains_key(topic));
+            let is_internal = INTERNAL_SUFFIXES.iter().any(|suffix| topic.ends_with(suffix));
+            let is_candidate = *role == PlaceRole::Other && !is_internal && named().next().is_some();
+            let is_route = || results().any(has_result) && !named().any(has_result);
+            if is_candidate && (self.setup.finds_places || is_route()) {
+                self.setup.add_result_topic(topic);
+            }
+        }
+    }
+
+    fn learn_results(&mut self, executor: &Executor, first: Run) -> Result<(), Stop> {
+        let samples = self.samples(&first, true);
+        let fates = || samples.iter().flat_map(Sample::values);
+        // Printed lines may be a log, whose number of lines means nothing.
+        let learns = !self.setup.assumes_stdout() && fates().any(|fate| fate.counts().is_some());
+        let mut second = None;
+        if learns && fates().any(Fate::needs_confirmation) {
+            // The further inputs push out results that the first run has left in a buffer.
+            let count = self.count + self.count / 4 + self.setup.inputs_in(2.0);
+            second = Some(self.observe(executor, Some(count), true)?.passed()?);
+        }
+        let others = match &second {
+            Some(second) => self.samples(second, !first.has_errors()),
+            None => vec![Sample::new(); samples.len()],
+        };
+        let spare: Vec<String> =
+            self.setup.result_topics().filter(|topic| self.inputs_in(topic) == 0).cloned().collect();
+        self.models =
+            samples.iter().zip(&others).map(|(one, other)| Model::new(one, other, &spare)).collect();
+        self.setup.expected =
+            if learns { Expected::Results(self.models.clone()) } else { Expected::OneResult };
+        self.setup.distinct = self.fan_out_places();
+        for input in std::iter::once(&first).chain(&second).flat_map(|run| &run.outcomes().inputs) {
+            self.setup.distinct.retain(|place| !input.equal_results.contains(place));
+        }
+
+        let may_repeat = self.setup.forbids_duplicates() && self.count_varies();
+        for (index, run) in std::iter::once(first).chain(second).enumerate() {
+            if may_repeat || self.models.iter().any(|model| model.has_loss[index]) {
+                self.judge(executor, &run)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn samples(&self, run: &Run, may_filter: bool) -> Vec<Sample> {
+        // `--only` says which inputs need a result, and an accepted request always does.
+        let may_filter =
+            may_filter && self.setup.only.is_none() && self.setup.consumes() && !run.has_errors();
+        let places = self.setup.places();
+        self.setup
+            .sources()
+            .map(|source| model::sample(run.outcomes(), source, &places, may_filter))
+            .collect()
+    }
+
+    /// Repeats a run with the expected results, so that the checkers decide on what it lacks and explain it.
+    fn judge(&mut self, executor: &Executor, run: &Run) -> Result<(), Stop> {
+        let setup = Setup { reference: run.setup.reference, count: run.setup.count, ..self.setup.clone() };
+        self.runs += 1;
+        let mut judged = executor.run_alone(setup, Vec::new(), run.result.report.seed)?;
+        judged.help = self.advice_on_skipped();
+        judged.passed().map(drop)
+    }
+
+    fn learn_state(&mut self, executor: &Executor) -> Result<(), Stop> {
+        let first = self.first_run(executor, Some(self.count))?;
+        if let Some(reason) = describe::unusable_state(&first) {
+            return Err(Stop::failed(first.reject(reason)));
+        }
+        let second = self.observe(executor, Some(self.count), true)?.passed()?;
+        let state = &self.outcomes.state;
+        if let Some(reason) = describe::state_difference(&self.setup, state, &second.outcomes().state) {
+            return Err(Stop::failed(second.reject(reason)));
+        }
+        self.setup.expected = Expected::State(Arc::new(state.clone()));
+        self.setup.count = Some(self.count);
+        Ok(())
+    }
+
+    /// Returns the number of inputs that had a result in a place.
+    fn inputs_in(&self, place: &str) -> usize {
+        self.outcomes.inputs.iter().filter(|input| input.results.contains_key(place)).count()
+    }
+}
+
+/// Returns the number of inputs of each steady feed that has any.
+fn steady_counts(run: &Run) -> impl Iterator<Item = u32> {
+    run.setup.feeds(false).into_iter().filter_map(|feed| {
+        let inputs = run.outcomes().inputs.iter().filter(|input| input.producer == feed.name);
+        inputs.map(|input| input.number + 1).max()
+    })
+}

@@ -1,0 +1,105 @@
+//! Builds the advice that follows the explanation of a failed run of `highwater test`.
+
+use reports::{PlaceRole, Verdict};
+use search::sweep::summary::failure_reason;
+use wire::ErrorCode;
+use world::intercept::Api;
+
+use crate::faults::point::Outcome;
+use crate::runs::Run;
+use crate::setup::Setup;
+
+pub const MAX_QUOTED_LINES: usize = 5;
+
+/// Returns what may help with a failed run: the errors that programs printed without faults, and options to try.
+pub fn advice(run: &Run) -> Vec<String> {
+    let (report, mut advice) = (&run.result.report, Vec::new());
+    if report.verdict == Verdict::Pass {
+        return advice;
+    }
+    let reason = failure_reason(report);
+    for (name, program) in report.programs.iter().filter(|_| run.setup.reference.is_some()) {
+        // The reason may have a line in a shortened form.
+        let is_new = |line: &&String| !reason.contains(&line.trim().chars().take(100).collect::<String>());
+        let errors = program.errors.iter().filter(is_new);
+        let quoted: String = errors.take(MAX_QUOTED_LINES).map(|line| format!("\n  | {line}")).collect();
+        advice.extend((!quoted.is_empty()).then(|| format!("{name} printed:{quoted}")));
+    }
+    advice.extend(run.help.clone());
+    advice.extend(run.setup.dependencies.advice(&run.episodes));
+    let mut warnings = run.program().into_iter().flat_map(|program| &program.warnings);
+    if !run.setup.warms_up && warnings.any(|warning| warning.name == "starts-at-latest") {
+        advice.push(
+            "To accept that it skips the input before its first commit, and test the rest, add --warm-up."
+                .to_owned(),
+        );
+    }
+    if run.episodes.is_empty() && run.setup.setting.rate.is_some() {
+        let text = "It fails at this rate even without faults. To keep that of the first seeds, add --rate";
+        advice.push(format!("{text} {}.", run.setup.rate));
+    }
+    if run.is_minimal && run.setup.setting.spreads_results {
+        let text = "If it needs as many partitions for results as for inputs, add --partitions";
+        advice.push(format!("{text} {}.", run.setup.partitions));
+    }
+    advice.extend(last_unusual_error(run).map(|(api, error)| {
+        format!(
+            "To test the rest without this error, add --skip-at {api}:{error}, or {api} for all its faults."
+        )
+    }));
+    let inputs = &run.outcomes().inputs;
+    let reads_nothing =
+        run.setup.consumes() && !inputs.is_empty() && !inputs.iter().any(|input| input.is_fetched);
+    if run.setup.reference.is_some() && reads_nothing {
+        let text = "--from must name a topic that it reads. If it waits for further topics, create them with --topic.";
+        advice.push(text.to_owned());
+    }
+    if run.setup.reference.is_some() && may_have_results_elsewhere(run) {
+        advice.push(
+            "--to and --results say where the results are, --value what an input looks like, and --result-id how a \
+             result names it. --same-state tests results that name no input."
+                .to_owned(),
+        );
+    }
+    advice
+}
+
+/// Returns the last injected error that the failure needs, of a request whose errors programs leave to their library.
+fn last_unusual_error(run: &Run) -> Option<(Api, ErrorCode)> {
+    let faults = run.episodes.iter().flat_map(|episode| &episode.faults);
+    if !run.is_minimal && faults.clone().count() > 1 {
+        return None;
+    }
+    let fired = run.episode_outcomes().into_iter().flat_map(|outcome| outcome.fired);
+    let aims = faults.zip(fired).filter(|(_, has_fired)| *has_fired).filter_map(|(fault, _)| fault.aim());
+    let errors = aims.filter(|aim| !aim.point.has_effect()).filter_map(|aim| match aim.outcome {
+        Outcome::Error(code) => Some((aim.point.api, code)),
+        _ => None,
+    });
+    errors.last()
+}
+
+/// Returns true if a program has fetched input, and nothing but perhaps its log shows what became of it.
+fn may_have_results_elsewhere(run: &Run) -> bool {
+    let outcomes = run.outcomes();
+    let is_outcome = |place: &String| match outcomes.places.get(place) {
+        Some(PlaceRole::Results) => !run.setup.assumes_stdout(),
+        role => role == Some(&PlaceRole::DeadLetters),
+    };
+    !run.setup.same_state
+        && outcomes.inputs.iter().any(|input| input.is_fetched)
+        && !outcomes.inputs.iter().flat_map(|input| input.results.keys()).any(is_outcome)
+}
+
+/// Says how the scenario of `--print` differs from the one that a test would run.
+pub fn print_note(setup: &Setup) -> &'static str {
+    if setup.same_state {
+        "note: this scenario accepts any state. A test adds the number of inputs and the state of a run without faults."
+    } else if setup.finds_places {
+        "note: a test adds the topics and the numbers of results that a run without faults shows, and may then choose \
+         other faults for this seed. Name the topics with --to."
+    } else {
+        "note: this scenario requires one result for each input. A test adds the fan-out, routes and filters that a run \
+         without faults shows."
+    }
+}

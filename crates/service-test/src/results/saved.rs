@@ -1,0 +1,63 @@
+//! Saves a failed or crashed run as a self-contained scenario file, with its programs' output.
+
+use std::collections::BTreeMap;
+
+use reports::{RunReport, Verdict};
+use search::sweep::summary::failure_reason;
+use serde::{Deserialize, Serialize};
+
+use crate::results::advice::advice;
+use crate::runs::{Executor, Run};
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct SavedRun {
+    pub seed: u64,
+    /// The texts of its crashes, by their signatures.
+    pub crashes: BTreeMap<String, String>,
+    /// The checker or the verdict.
+    pub name: String,
+    pub reason: String,
+    pub advice: Vec<String>,
+    /// `None` for a run of the reference.
+    pub faults: Option<String>,
+    /// Empty for the default setting.
+    pub setting: String,
+    /// True if its scenario passes, but cannot serve as the reference.
+    pub is_rejected: bool,
+    pub scenario: String,
+    pub output: String,
+    /// `None` if it was read from the lines of a shard.
+    #[serde(skip)]
+    pub report: Option<RunReport>,
+}
+
+impl SavedRun {
+    pub fn new(run: &Run, executor: &Executor) -> SavedRun {
+        let report = &run.result.report;
+        let deciding = report.violations.iter().find(|violation| violation.guaranteed);
+        let about_program = deciding.filter(|violation| report.programs.contains_key(&violation.subject));
+        let reason = match about_program.filter(|_| report.verdict != Verdict::Expectation) {
+            Some(violation) => violation.explanation.clone(),
+            None => failure_reason(report),
+        };
+        SavedRun {
+            seed: run.seed(),
+            crashes: run.crashes().map(|crash| (crash.signature.clone(), crash.text.clone())).collect(),
+            name: deciding
+                .map_or_else(|| report.verdict.label().to_lowercase(), |finding| finding.name.clone()),
+            reason,
+            advice: advice(run),
+            faults: run.setup.reference.is_none().then(|| run.describe_faults()),
+            setting: run.setup.setting.describe().join(", "),
+            is_rejected: run.is_rejected,
+            scenario: search::shrink::write::text(&run.setup.document(&run.episodes)),
+            output: executor.output(run),
+            report: Some(report.clone()),
+        }
+    }
+
+    /// Names a failure, and the faults that remain after shrinking.
+    pub fn title(&self) -> String {
+        format!("{} (faults: {})", self.name, self.faults.as_deref().unwrap_or("none"))
+    }
+}

@@ -1,0 +1,379 @@
+//! Runs the scenarios of `highwater test`, in the simulator or on real nodes.
+
+use std::ops::{ControlFlow, Range};
+use std::path::Path;
+use std::sync::{Arc, LazyLock, PoisonError, RwLock};
+
+use reports::scope::Unapplied;
+use reports::{Crash, Outcomes, ProgramReport, StepReport, VerbKind, Verdict};
+use scenario::program::ProgramHost;
+use scenario::{LoadError, Scenario, ScenarioFile};
+use search::shrink::CandidateRun;
+use search::sweep::failures::FailureKind;
+use search::sweep::pool::{self, PoolError, StopReason};
+use serde_json::Value;
+use sim::runner::handle::Handle;
+use sim::runner::{self, CensusEntry, RunError, RunFailure, RunOptions};
+
+use crate::faults::FaultKind;
+use crate::faults::episode::Episode;
+use crate::setup::Setup;
+use crate::setup::setting::Setting;
+
+/// The number of runs that can be in progress at once. A run's plan depends only on those that are this far before it, and
+/// so not on `--jobs`.
+pub const WINDOW: u64 = 16;
+/// The time after `--budget` in which the last failure is still shrunk, in seconds. No later seed depends on the result.
+const SHRINKING_GRACE: f64 = 20.0;
+
+/// The plan of a run.
+#[derive(Clone, Debug, Default)]
+pub struct Trial {
+    pub episodes: Vec<Episode>,
+    pub setting: Setting,
+}
+
+/// The faults of an episode that fired, and its time range.
+pub struct EpisodeOutcome {
+    /// For each fault, false if the call at which it aims did not come.
+    pub fired: Vec<bool>,
+    /// The time from its first fault until the program worked again.
+    pub seconds: Range<f64>,
+}
+
+/// Runs scenarios. Several threads may share it.
+pub struct Executor {
+    host: Arc<ProgramHost>,
+    /// The options that all runs on real nodes share; `None` for the simulator.
+    live: Option<live::Options>,
+    handle: Arc<Handle>,
+    /// Returns true once there is no time left for shrinking.
+    is_overdue: Arc<dyn Fn() -> bool + Send + Sync>,
+    /// Each run holds a read lock, so that [`Executor::cancel`] can wait for it. True once cancelled.
+    cancelled: RwLock<bool>,
+}
+
+/// A finished run.
+#[derive(Clone)]
+pub struct Run {
+    pub setup: Setup,
+    pub episodes: Vec<Episode>,
+    pub result: CandidateRun,
+    /// Empty on real nodes.
+    census: Vec<CensusEntry>,
+    pub failure_kind: Option<FailureKind>,
+    /// Advice to show if it has failed.
+    pub help: Option<String>,
+    /// True if its scenario passes, but it cannot serve as the reference.
+    pub is_rejected: bool,
+    /// True if it fails only with each of its faults, and with each part of its setting.
+    pub is_minimal: bool,
+}
+
+/// The reason why a test ends before its last seed.
+pub enum Stop {
+    Failed(Box<Run>),
+    Early(StopReason),
+    /// A complete message for the user.
+    Error(String),
+    /// An assertion of Highwater has failed in the run of this scenario.
+    Bug {
+        seed: u64,
+        error: String,
+        scenario: String,
+    },
+}
+
+impl Stop {
+    pub fn failed(run: Run) -> Stop {
+        Stop::Failed(Box::new(run))
+    }
+}
+
+impl Run {
+    pub fn has(&self, kind: FaultKind) -> bool {
+        self.kinds().any(|own| own == kind)
+    }
+
+    pub fn kinds(&self) -> impl Iterator<Item = FaultKind> {
+        self.episodes.iter().flat_map(Episode::kinds)
+    }
+
+    pub fn seed(&self) -> u64 {
+        self.result.report.seed
+    }
+
+    pub fn has_passed(&self) -> bool {
+        self.result.report.verdict == Verdict::Pass
+    }
+
+    /// Returns true if the run has reached the limit of processor time.
+    pub fn is_unfinished(&self) -> bool {
+        matches!(self.result.failure, Some(RunFailure::CpuLimit(_)))
+    }
+
+    /// Returns the calls of the program, and of the commands that work for it.
+    pub fn own_calls(&self) -> impl Iterator<Item = &CensusEntry> {
+        self.census.iter().filter(|calls| self.setup.workers().any(|name| *name == calls.client))
+    }
+
+    pub fn crashes(&self) -> impl Iterator<Item = &Crash> {
+        self.result.report.programs.values().flat_map(|program| &program.crashes)
+    }
+
+    pub fn warning_names(&self) -> impl Iterator<Item = &'static str> {
+        self.program().into_iter().flat_map(|program| &program.warnings).map(|warning| warning.name)
+    }
+
+    /// Returns the time of a run without faults from when the program has input until the last step.
+    pub fn work(&self) -> Range<f64> {
+        let steps = &self.result.report.steps;
+        let first_wait =
+            steps.iter().skip(self.setup.opening_steps().len()).find(|step| step.verb == VerbKind::Expect);
+        let end_of = |step: Option<&StepReport>| step.map_or(0.0, |step| step.at_seconds);
+        end_of(first_wait)..end_of(steps.last())
+    }
+
+    /// Returns the report of the program under test, unless the run ended early.
+    pub fn program(&self) -> Option<&ProgramReport> {
+        self.result.report.programs.get(&self.setup.name)
+    }
+
+    pub fn outcomes(&self) -> &Outcomes {
+        static NONE: LazyLock<Outcomes> = LazyLock::new(Outcomes::default);
+        self.program()
+            .and_then(|program| program.delivery.as_ref())
+            .map_or(&NONE, |delivery| &delivery.outcomes)
+    }
+
+    /// Returns true if the program was restarted, or one of its writes failed.
+    pub fn has_errors(&self) -> bool {
+        let client = self.result.report.clients.get(&self.setup.name);
+        self.program().is_some_and(|program| program.starts > self.setup.instances.into())
+            || client.is_some_and(|client| client.failed > 0)
+    }
+
+    pub fn passed(self) -> Result<Run, Stop> {
+        if self.result.report.verdict == Verdict::Pass { Ok(self) } else { Err(Stop::failed(self)) }
+    }
+
+    /// Fails a run that cannot serve as the reference.
+    pub fn reject(mut self, reason: String) -> Run {
+        let report = &mut self.result.report;
+        self.is_rejected = report.verdict == Verdict::Pass;
+        if matches!(report.verdict, Verdict::Pass | Verdict::Expectation) {
+            report.verdict = Verdict::Expectation;
+            report.reason = Some(reason);
+        }
+        self
+    }
+
+    pub fn describe_faults(&self) -> String {
+        let faults: Vec<String> = self.episodes.iter().map(Episode::describe).collect();
+        if faults.is_empty() { "none".to_owned() } else { faults.join(", ") }
+    }
+
+    pub fn episode_outcomes(&self) -> Vec<EpisodeOutcome> {
+        let steps = &self.result.report.steps;
+        let start_of =
+            |position: usize| steps[..position.min(steps.len())].last().map_or(0.0, |step| step.at_seconds);
+        // The calls with which a program closes are not a part of its last recovery.
+        let busiest = self.own_calls().max_by_key(|calls| calls.seconds.len());
+        let end = busiest.and_then(|calls| calls.seconds.last().copied()).unwrap_or(0.0);
+        let mut outcomes: Vec<EpisodeOutcome> = Vec::new();
+        let mut first = self.setup.opening_steps().len();
+        for script in self.episodes.iter().map(|episode| episode.script(&self.setup)) {
+            let start = start_of(first + script.preamble);
+            if let Some(previous) = outcomes.last_mut() {
+                previous.seconds.end = start;
+            }
+            let is_reached = steps.get(first + script.preamble).is_some_and(|step| step.held.is_some());
+            let has_fired = |triggers: &Vec<usize>| {
+                is_reached && triggers.is_empty()
+                    || triggers.iter().any(|position| self.has_hit(first + position))
+            };
+            outcomes.push(EpisodeOutcome {
+                fired: script.triggers.iter().map(has_fired).collect(),
+                seconds: start..end,
+            });
+            first += script.steps.len();
+        }
+        outcomes
+    }
+
+    /// Returns true if the step at this position has started an intercept that has fired.
+    fn has_hit(&self, position: usize) -> bool {
+        let report = &self.result.report;
+        let Some(step) = report.steps.get(position).filter(|step| step.held.is_some()) else { return false };
+        let mut missed = report.scope.unapplied_faults.iter().filter(|it| it.reason == Unapplied::NeverFired);
+        !missed.any(|fault| fault.step == step.index.to_string())
+    }
+
+    /// Returns the time until which the last fault has waited for the program or the cluster.
+    pub fn last_fault_seconds(&self) -> f64 {
+        let fault_steps: usize =
+            self.episodes.iter().map(|episode| episode.script(&self.setup).steps.len()).sum();
+        let steps = self.result.report.steps.iter().take(self.setup.opening_steps().len() + fault_steps);
+        steps.filter(|step| step.verb == VerbKind::Expect).map(|step| step.at_seconds).fold(0.0, f64::max)
+    }
+}
+
+/// The reason why a run has no report.
+#[derive(Debug, thiserror::Error)]
+pub enum ExecuteError {
+    #[error("{}", invalid_options(.0))]
+    Invalid(#[from] LoadError),
+    #[error("{0}")]
+    Simulator(#[from] RunError),
+    #[error("{0}")]
+    Live(#[from] live::LiveError),
+    #[error("the run was cancelled")]
+    Cancelled,
+}
+
+/// Describes an invalid scenario without quoting it, since the user has written only options.
+fn invalid_options(error: &LoadError) -> String {
+    match error {
+        LoadError::Invalid { diagnostic, .. } => {
+            let help = diagnostic.help.as_ref().map_or(String::new(), |help| format!("\n  = help: {help}"));
+            format!("{}{help}", diagnostic.text)
+        }
+        LoadError::Unreadable { why, .. } => why.clone(),
+    }
+}
+
+impl Executor {
+    pub fn new(host: Arc<ProgramHost>, live: Option<live::Options>, budget: Option<f64>) -> Executor {
+        let elapsed = runner::stopwatch();
+        Executor {
+            host,
+            live,
+            handle: Arc::default(),
+            is_overdue: Arc::new(move || budget.is_some_and(|budget| elapsed() >= budget + SHRINKING_GRACE)),
+            cancelled: RwLock::new(false),
+        }
+    }
+
+    /// Returns an executor whose runs can be cancelled separately.
+    pub fn fork(&self) -> Executor {
+        let (host, live, is_overdue) = (self.host.clone(), self.live.clone(), self.is_overdue.clone());
+        Executor { host, live, handle: Arc::default(), is_overdue, cancelled: RwLock::new(false) }
+    }
+
+    pub fn is_overdue(&self) -> bool {
+        (self.is_overdue)()
+    }
+
+    /// Parses a scenario as if it were the file `path` in the current directory.
+    pub fn load(&self, path: &Path, document: &Value) -> Result<(ScenarioFile, Scenario), ExecuteError> {
+        self.parse(path, search::shrink::write::text(document))
+    }
+
+    pub fn parse(&self, path: &Path, text: String) -> Result<(ScenarioFile, Scenario), ExecuteError> {
+        let mut file = scenario::parse_generated(path, text)?;
+        file.program_host = Some(self.host.clone());
+        let scenario = file.variant(None)?;
+        Ok((file, scenario))
+    }
+
+    pub fn run(&self, setup: Setup, episodes: Vec<Episode>, seed: u64) -> Result<Run, ExecuteError> {
+        let cancelled = self.cancelled.read().unwrap_or_else(PoisonError::into_inner);
+        if *cancelled {
+            return Err(ExecuteError::Cancelled);
+        }
+        let (_, scenario) = self.load(&setup.file_name(seed), &setup.document(&episodes))?;
+        let handle = Some(self.handle.clone());
+        let (result, census, failure_kind) = match &self.live {
+            None => {
+                let mut outcome = runner::run(
+                    &scenario,
+                    &RunOptions { handle, census: true, ..RunOptions::of_seed(seed) },
+                )?;
+                let (census, failure_kind) = (std::mem::take(&mut outcome.census), FailureKind::of(&outcome));
+                (outcome.into(), census, failure_kind)
+            }
+            Some(shared) => {
+                let report = live::run(&scenario, &live::Options { seed, handle, ..shared.clone() })?.report;
+                (CandidateRun { report, waits: Vec::new(), failure: None, mismatch: None }, Vec::new(), None)
+            }
+        };
+        Ok(Run {
+            setup,
+            episodes,
+            result,
+            census,
+            failure_kind,
+            help: None,
+            is_rejected: false,
+            is_minimal: false,
+        })
+    }
+
+    /// Repeats a simulated run, and returns all that its programs have printed.
+    pub fn output(&self, run: &Run) -> String {
+        if self.live.is_some() || run.is_unfinished() || pool::interrupted() {
+            return String::new();
+        }
+        let loaded = self.load(&run.setup.file_name(run.seed()), &run.setup.document(&run.episodes));
+        let options = RunOptions { output: true, ..RunOptions::of_seed(run.seed()) };
+        let outcome = loaded.ok().and_then(|(_, scenario)| runner::run(&scenario, &options).ok());
+        outcome.and_then(|outcome| outcome.output).unwrap_or_default()
+    }
+
+    /// Makes `count` runs, and hands them to `on_run` in order. `plan` returns the seed and the trial for a number, and is
+    /// called only after `on_run` has had the run that is [`WINDOW`] before it. No run outlives the call.
+    pub fn run_trials(
+        self,
+        setup: Setup,
+        count: u64,
+        plan: impl Fn(u64) -> (u64, Trial) + Send + Sync + 'static,
+        (jobs, budget): (usize, Option<f64>),
+        on_run: impl FnMut(Run) -> ControlFlow<()>,
+    ) -> Result<StopReason, Stop> {
+        let executor = Arc::new(self);
+        let shared = executor.clone();
+        let execute = move |number: u64| {
+            let (seed, Trial { episodes, setting }) = plan(number);
+            let setup = setup.with_setting(setting);
+            shared.run(setup.clone(), episodes.clone(), seed).map_err(|error| match error {
+                ExecuteError::Simulator(RunError::Crash(_)) => {
+                    let scenario = search::shrink::write::text(&setup.document(&episodes));
+                    Stop::Bug { seed, error: error.to_string(), scenario }
+                }
+                _ => Stop::Error(format!("error: {error}")),
+            })
+        };
+        let ended = pool::run_in_window(WINDOW, count, execute, jobs, budget, on_run);
+        executor.cancel();
+        match ended {
+            // A program on real nodes may have received the ^C too, so its failure means nothing.
+            _ if pool::interrupted() => Err(Stop::Early(StopReason::Interrupted)),
+            Ok(ended) => Ok(ended),
+            Err(PoolError::Run(stop)) => Err(stop),
+            Err(PoolError::Threads(error)) => Err(Stop::Error(format!("error: {error}"))),
+        }
+    }
+
+    /// Runs one seed, unless ^C ends it.
+    pub fn run_alone(&self, setup: Setup, episodes: Vec<Episode>, seed: u64) -> Result<Run, Stop> {
+        let mut finished = None;
+        let trial = Trial { episodes, setting: setup.setting };
+        let ended = self.fork().run_trials(
+            setup,
+            1,
+            move |_| (seed, trial.clone()),
+            (1, None),
+            |run| {
+                finished = Some(run);
+                ControlFlow::Break(())
+            },
+        )?;
+        finished.ok_or(Stop::Early(ended))
+    }
+
+    /// Ends the runs in progress, and waits until their processes and directories are gone.
+    fn cancel(&self) {
+        self.handle.stop();
+        *self.cancelled.write().unwrap_or_else(PoisonError::into_inner) = true;
+    }
+}

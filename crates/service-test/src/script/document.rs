@@ -1,0 +1,327 @@
+//! The scenario of `highwater test` for each seed: a cluster, the input, the program, and a few faults.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use reports::FinalState;
+use serde_json::{Value, json};
+use world::intercept::Api;
+use world::rng::derive;
+
+use crate::faults::episode::Episode;
+use crate::faults::{FaultKind, FaultWriter, START_WAIT};
+use crate::options::part::{Draft, Feed, Sink, Source};
+use crate::reference::model::Model;
+use crate::setup::rhythm::MAX_INTERVAL;
+use crate::setup::{BROKERS, STDOUT, Setup};
+
+/// The producer of the steady input, and that of [`FaultKind::Backlog`].
+pub const SHOP: &str = "shop";
+pub const BACKLOG: &str = "backlog";
+/// The client that copies the input in transactions, and the topic that it reads, for [`FaultKind::AbortedInput`].
+pub const UPSTREAM: &str = "upstream";
+const UPSTREAM_TOPIC: &str = "highwater-upstream";
+const BACKLOG_COUNT: u32 = 600;
+/// The time for which a program gets input in the first run without faults, in seconds. It outlasts an automatic commit.
+const REFERENCE_SECONDS: f64 = 8.0;
+/// Enough inputs to reach every key.
+const FEW_INPUTS: f64 = 12.0;
+
+/// What a scenario requires of the results.
+#[derive(Clone, Debug)]
+pub enum Expected {
+    Any,
+    OneResult,
+    /// Has a model for each source.
+    Results(Arc<[Model]>),
+    State(Arc<BTreeMap<String, FinalState>>),
+}
+
+/// The form of a run without faults.
+#[derive(Clone, Copy, Debug)]
+pub struct ReferenceRun {
+    /// True if the inputs of the backlog are sent too, at the steady rate.
+    pub has_backlog: bool,
+    /// True if the inputs arrive in other batches, and in another order between partitions.
+    pub is_reordered: bool,
+    /// If not empty, the run goes on until the program has called one of these APIs.
+    pub awaits: &'static [Api],
+}
+
+impl Setup {
+    /// Returns the scenario with these episodes.
+    pub fn document(&self, episodes: &[Episode]) -> Value {
+        let has = |kind: FaultKind| episodes.iter().any(|episode| episode.has(kind));
+        let feeds = self.feeds(self.reference.map_or(has(FaultKind::Backlog), |run| run.has_backlog));
+        let mut topics = self.topics.clone();
+        let mut clients = json!({});
+        for feed in &feeds {
+            let Source::Topic(topic) = &feed.source else { continue };
+            let upstream_topic = numbered(UPSTREAM_TOPIC, feed.source_index);
+            let mut producer = feed.pacing();
+            producer["topic"] = json!(if has(FaultKind::AbortedInput) { &upstream_topic } else { topic });
+            clients[&feed.name] = json!({ "producer": producer });
+            if has(FaultKind::AbortedInput) && !topics.contains(&upstream_topic) {
+                clients[numbered(UPSTREAM, feed.source_index)] = upstream(&upstream_topic, topic);
+                topics.push(upstream_topic);
+            }
+        }
+        clients[&self.name] = self.program(&feeds);
+        let mut steps = self.opening_steps();
+        steps.extend(episodes.iter().flat_map(|episode| episode.script(self).steps));
+        match self.reference {
+            Some(run) => steps.extend(self.reference_steps(run, &feeds)),
+            None if self.same_state => steps.extend(feeds.iter().filter_map(|feed| self.await_input(feed))),
+            None => {}
+        }
+        // The program must also cope with the input after the last fault. One without input needs time to finish.
+        steps.push(json!({ "wait": if self.has_input() { "3s" } else { "15s" } }));
+        let partitions = self.setting.partitions.unwrap_or(self.partitions);
+        let assignment = |topic: &str| -> Vec<[u32; 3]> {
+            let replicas = |partition| [0, 1, 2].map(|replica| 1 + (partition + replica) % 3);
+            (0..self.partitions_of(topic)).map(replicas).collect()
+        };
+        let topics: Vec<Value> =
+            topics.iter().map(|name| json!({ "name": name, "assignment": assignment(name) })).collect();
+        let mut document = json!({
+            "title": format!("{}: {}", self.name, self.promise()),
+            "cluster": { "brokers": BROKERS.len(), "config": cluster_config(partitions) },
+            "topics": topics,
+            "clients": clients,
+            "steps": steps,
+            "finally": { "restore": true, "within": seconds(self.within) },
+        });
+        if !self.is_live {
+            document["cpu_limit"] = seconds(self.cpu_limit).into();
+        }
+        if has(FaultKind::BrokerDown) {
+            document["finally"]["leave_down"] = true.into();
+        }
+        if self.fails_on_loss {
+            document["finally"]["fail_on_loss"] = true.into();
+        }
+        if self.fails_on_crash && episodes.iter().all(Episode::is_retriable) {
+            document["clients"][&self.name]["program"]["crashes"] = "fail".into();
+        }
+        if self.rate < 1.0 {
+            // A program that needs such a rate takes hours for a backlog.
+            document["limit"] = "12h".into();
+        }
+        let mut draft = Draft { setup: self, feeds, document };
+        self.parts().for_each(|part| part.edit(&mut draft));
+        draft.document
+    }
+
+    /// Returns the steps before the first fault.
+    pub fn opening_steps(&self) -> Vec<Value> {
+        let mut writer = FaultWriter::new(self, derive(0, "test/warm-up"), 0);
+        writer.steps.extend(self.setting.step(&self.name));
+        if !self.warms_up {
+            return writer.steps;
+        }
+        writer.await_reading();
+        // Other instances and consumers may still be joining.
+        writer.wait("5s");
+        writer.steps.extend(self.feeds(false).iter().map(|feed| json!({ "start": feed.name })));
+        if self.reference.is_none() {
+            writer.wait(&seconds(1.0 + FEW_INPUTS / self.input_rate()));
+            let wait = writer.commit_wait();
+            writer.once("commit", json!(["OffsetCommit", "EndTxn"]), json!({ "delay": "1ms" }), wait);
+            // An automatic commit of every instance falls into this time.
+            writer.wait("6s");
+        }
+        writer.steps
+    }
+
+    fn reference_steps(&self, run: ReferenceRun, feeds: &[Feed]) -> Vec<Value> {
+        let mut writer = FaultWriter::new(self, derive(0, "test/reference"), 0);
+        let (backlogs, steady): (Vec<&Feed>, Vec<&Feed>) = feeds.iter().partition(|feed| feed.index % 2 == 1);
+        let mut start_backlogs: Vec<Value> =
+            backlogs.iter().map(|feed| json!({ "start": feed.name })).collect();
+        if run.is_reordered && self.consumes() {
+            // Only the producers are delayed, so the program meets no fault.
+            let names: Vec<&String> = feeds.iter().map(|feed| &feed.name).collect();
+            let delay = json!({ "delay": seconds((FEW_INPUTS / self.rate).min(4.0)) });
+            writer.intercept(
+                "late-input",
+                json!({ "api": "Produce", "from": names, "to": BROKERS[0], "times": "always", "do": delay }),
+            );
+            writer.steps.append(&mut start_backlogs);
+        }
+        if self.consumes() {
+            let reads = json!({ "client": self.name, "received": { "at_least": 1 } });
+            writer.steps.push(json!({ "expect": reads, "within": seconds(START_WAIT), "optional": true }));
+        } else {
+            writer.await_reading();
+        }
+        if self.count.is_none() {
+            writer.wait(&seconds(REFERENCE_SECONDS.max(FEW_INPUTS / self.rate)));
+        }
+        if !run.awaits.is_empty() {
+            let apis = run.awaits.iter().map(|api| api.name()).collect();
+            writer.once("awaited", apis, json!({ "delay": "1ms" }), MAX_INTERVAL);
+        }
+        writer.steps.extend(steady.iter().filter_map(|feed| self.await_input(feed)));
+        writer.steps.append(&mut start_backlogs);
+        writer.steps.extend(backlogs.iter().filter_map(|feed| self.await_input(feed)));
+        writer.steps
+    }
+
+    /// Returns a step that waits until a feed with a count has sent everything.
+    fn await_input(&self, feed: &Feed) -> Option<Value> {
+        let count = feed.count?;
+        let duration = f64::from(count) / self.rate;
+        Some(match feed.source {
+            Source::Topic(_) => {
+                let is_done = json!({ "client": feed.name, "acked": { "at_least": count } });
+                json!({ "expect": is_done, "within": seconds(duration + 120.0), "optional": !self.same_state })
+            }
+            Source::Requests(_) => {
+                let is_done = json!({ "client": feed.name, "sent": { "at_least": count } });
+                // A slow service holds its client back.
+                json!({ "expect": is_done, "within": seconds(4.0 * duration + 120.0), "optional": true })
+            }
+        })
+    }
+
+    /// Returns the steady feed of each source, with an even index, and perhaps its backlog, with the next one.
+    pub fn feeds(&self, has_backlog: bool) -> Vec<Feed> {
+        let is_reordered = self.reference.is_some_and(|run| run.is_reordered);
+        let mut feeds = Vec::new();
+        for (source_index, source) in self.from.iter().enumerate() {
+            let name = match source {
+                Source::Topic(_) => numbered(SHOP, source_index),
+                Source::Requests(client) => client.clone(),
+            };
+            let steady = Feed {
+                name,
+                source: source.clone(),
+                source_index,
+                index: 2 * source_index,
+                rate: format!("{}/s", self.input_rate()),
+                count: self.count,
+                starts_later: self.warms_up,
+            };
+            let backlog = has_backlog.then(|| Feed {
+                name: numbered(BACKLOG, source_index),
+                index: steady.index + 1,
+                rate: if self.reference.is_some() { steady.rate.clone() } else { "3000/s".to_owned() },
+                count: Some(BACKLOG_COUNT + if is_reordered { BACKLOG_COUNT / 4 } else { 0 }),
+                starts_later: true,
+                ..steady.clone()
+            });
+            feeds.push(steady);
+            feeds.extend(backlog);
+        }
+        feeds
+    }
+
+    fn program(&self, feeds: &[Feed]) -> Value {
+        let mut program = json!({ "command": self.command, "restart": "1s" });
+        if !self.env.is_empty() {
+            program["env"] = self.env.clone().into();
+        }
+        if self.instances > 1 {
+            program["instances"] = self.instances.into();
+        }
+        if self.has_delivery() {
+            program["delivery"] = self.delivery();
+            self.add_expected(&mut program["delivery"], feeds);
+        }
+        json!({ "program": program })
+    }
+
+    fn delivery(&self) -> Value {
+        let mut delivery = json!({});
+        if self.has_input() {
+            delivery["from"] = one_or_list(self.from.iter().map(|source| match source {
+                Source::Topic(topic) => json!(topic),
+                Source::Requests(client) => json!({ "requests": client }),
+            }));
+        }
+        delivery["to"] = one_or_list(self.to.iter().map(|sink| match sink {
+            Sink::Topic(topic) => json!(topic),
+            Sink::Stdout => json!(STDOUT),
+            Sink::Command(command) => json!({ "command": command }),
+            Sink::Requests(stub) => json!({ "requests": stub }),
+        }));
+        delivery["guarantee"] = self.guarantee.as_str().into();
+        if self.ordered {
+            delivery["ordered"] = true.into();
+        }
+        if let Some(only) = &self.only {
+            delivery["only"] = only.as_str().into();
+        }
+        if !self.dead_letters.is_empty() {
+            delivery["dead_letters"] = json!(self.dead_letters);
+        }
+        delivery
+    }
+
+    fn add_expected(&self, delivery: &mut Value, feeds: &[Feed]) {
+        let places = self.places();
+        let is_default = |model: &Model| matches!(&places[..], [place] if model.is_one_result_in(place));
+        match &self.expected {
+            Expected::Any if self.same_state => {
+                delivery["state"] = places.into_iter().map(|place| (place, "any")).collect();
+            }
+            Expected::Any => delivery["expected"] = "any".into(),
+            Expected::OneResult => {}
+            Expected::Results(models) if models.iter().all(is_default) => {}
+            Expected::Results(models) => {
+                let rules = models.iter().enumerate().flat_map(|(index, model)| {
+                    let feeds = feeds.iter().filter(|feed| feed.source_index == index);
+                    model.rules(&feeds.map(|feed| feed.name.as_str()).collect::<Vec<_>>())
+                });
+                delivery["expected"] = rules.collect();
+                if !self.distinct.is_empty() {
+                    delivery["distinct"] = json!(self.distinct);
+                }
+            }
+            Expected::State(states) => {
+                for (place, state) in states.iter() {
+                    delivery["state"][place] = match state {
+                        FinalState::Lines(lines) => json!(lines),
+                        FinalState::LastValues(values) => json!(values),
+                    };
+                }
+            }
+        }
+    }
+}
+
+pub fn seconds(seconds: f64) -> String {
+    if seconds.fract() == 0.0 { format!("{seconds}s") } else { format!("{}ms", (seconds * 1000.0).ceil()) }
+}
+
+/// Returns the name of a client or topic that exists once for each source: `shop`, `shop2` and so on.
+pub fn numbered(name: &str, source_index: usize) -> String {
+    if source_index == 0 { name.to_owned() } else { format!("{name}{}", source_index + 1) }
+}
+
+pub fn one_or_list(values: impl Iterator<Item = Value>) -> Value {
+    let mut values: Vec<Value> = values.collect();
+    if values.len() == 1 { values.remove(0) } else { values.into() }
+}
+
+/// Returns the settings of a durable cluster, with few internal partitions and short waits so that runs are short.
+fn cluster_config(partitions: u32) -> Value {
+    json!({
+        "auto.create.topics.enable": true,
+        "default.replication.factor": 3,
+        "min.insync.replicas": 2,
+        "num.partitions": partitions,
+        "offsets.topic.num.partitions": 3,
+        "transaction.state.log.num.partitions": 3,
+        "group.initial.rebalance.delay.ms": 500,
+        "broker.heartbeat.interval.ms": 1000,
+        "broker.session.timeout.ms": 5000,
+    })
+}
+
+fn upstream(from: &str, to: &str) -> Value {
+    json!({ "transactional": {
+        "from": from, "to": to, "group": from, "transaction_size": 10, "abort_every": 3,
+        "restart": "1s", "config": { "auto.offset.reset": "earliest" },
+    } })
+}

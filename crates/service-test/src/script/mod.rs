@@ -1,0 +1,4 @@
+//! Writes the scenario of one run.
+
+mod dependency_faults;
+pub mod document;

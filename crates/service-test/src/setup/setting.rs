@@ -1,0 +1,164 @@
+//! The parameters that are drawn for each seed: input rate, partition counts, network latency and thread delays.
+
+use serde_json::{Value, json};
+use world::rng::SimRng;
+
+use crate::faults::FaultKind;
+use crate::faults::episode::Episode;
+use crate::options::part::{Draft, Part, Source};
+use crate::setup::Setup;
+
+/// The default is the setting of the run without faults.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Setting {
+    pub rate: Option<f64>,
+    pub partitions: Option<u32>,
+    /// True if the topics of results have further partitions. The results for one batch of input then go to several
+    /// brokers, even if they keep the keys.
+    pub spreads_results: bool,
+    /// The one-way latency between the program and the brokers.
+    latency: Option<&'static str>,
+    holds_threads: bool,
+}
+
+impl Setting {
+    /// The lowest rate that is drawn, in inputs per second.
+    const LOWEST_RATE: f64 = 2.0;
+    const HIGHEST_RATE: f64 = 60.0;
+    const FURTHER_PARTITIONS: u32 = 2;
+
+    /// Draws a setting for these episodes. It keeps what the user has chosen, and what a final state may depend on.
+    pub fn draw(setup: &Setup, episodes: &[Episode], rng: &mut SimRng) -> Setting {
+        // Most of the cost of a long run is its messages.
+        let rates: &[Option<f64>] = match episodes.iter().all(Episode::is_mild) {
+            true => &[
+                None,
+                None,
+                None,
+                Some(Setting::LOWEST_RATE),
+                Some(5.0),
+                Some(5.0),
+                Some(Setting::HIGHEST_RATE),
+            ],
+            false => &[None, Some(Setting::LOWEST_RATE), Some(Setting::LOWEST_RATE), Some(5.0), Some(5.0)],
+        };
+        let rate = pick(rng, rates);
+        let partitions = pick(rng, &[None, None, None, Some(1), Some(6), Some(12), Some(12), Some(12)]);
+        let latency = pick(rng, &[None, None, Some("1ms..10ms"), Some("10ms..60ms"), Some("10ms..60ms")]);
+        // A high rate is costly, and matters when it puts many requests in flight at once. That takes a slow network.
+        let latency = if rate == Some(Setting::HIGHEST_RATE) { Some("10ms..60ms") } else { latency };
+        let holds_threads = rng.below(4) == 0;
+        let spreads_results = rng.below(2) == 0;
+        if setup.is_live {
+            return Setting::default();
+        }
+        // A user who rules out a backlog does not want one from a higher rate.
+        let may_fall_behind = !setup.skipped.contains(&FaultKind::Backlog);
+        let is_rate_free = setup.has_input() && !setup.is_rate_given && !setup.same_state;
+        Setting {
+            rate: rate.filter(|rate| is_rate_free && (may_fall_behind || *rate < setup.rate)),
+            partitions: partitions.filter(|_| !setup.same_state),
+            spreads_results: spreads_results
+                && !setup.same_state
+                && setup.topics.iter().any(|topic| setup.is_only_result(topic)),
+            latency,
+            holds_threads,
+        }
+    }
+
+    /// Returns what remains of the setting under the user's options, and after what the program has shown.
+    pub fn within(self, setup: &Setup) -> Setting {
+        let partitions = self.partitions.filter(|_| setup.varies_partitions);
+        let spreads_results =
+            self.spreads_results && setup.varies_partitions && !setup.needs_equal_partitions;
+        Setting { partitions, spreads_results, ..self }
+    }
+
+    /// The functions that each restore the default of one part.
+    pub const RESETS: [fn(Setting) -> Setting; 5] = [
+        |setting| Setting { holds_threads: false, ..setting },
+        |setting| Setting { latency: None, ..setting },
+        |setting| Setting { spreads_results: false, ..setting },
+        |setting| Setting { partitions: None, ..setting },
+        |setting| Setting { rate: None, ..setting },
+    ];
+
+    /// Returns the step with which a run begins.
+    pub fn step(&self, program: &str) -> Option<Value> {
+        Some(json!({ "link": { "from": "brokers", "to": program, "latency": self.latency? } }))
+    }
+
+    /// Returns a phrase for each part that is not the default.
+    pub fn describe(&self) -> Vec<String> {
+        let parts = [
+            self.rate.map(|rate| format!("{rate} inputs a second")),
+            self.partitions.map(|count| reports::plain::counted(count.into(), "partition")),
+            self.spreads_results
+                .then(|| format!("{} more partitions for results", Setting::FURTHER_PARTITIONS)),
+            self.latency.map(|latency| format!("a latency of {latency}")),
+            self.holds_threads.then(|| "threads that are held back".to_owned()),
+        ];
+        parts.into_iter().flatten().collect()
+    }
+}
+
+impl Setup {
+    pub fn partitions_of(&self, topic: &str) -> u32 {
+        let is_spread = self.setting.spreads_results && self.is_only_result(topic);
+        self.setting.partitions.unwrap_or(self.partitions)
+            + if is_spread { Setting::FURTHER_PARTITIONS } else { 0 }
+    }
+
+    /// Returns true if the program reads some topic, and has only results in this one.
+    fn is_only_result(&self, topic: &str) -> bool {
+        let is_input = |source: &Source| matches!(source, Source::Topic(input) if input == topic);
+        self.consumes()
+            && self.written_topics.iter().any(|written| written == topic)
+            && !self.from.iter().any(is_input)
+    }
+
+    /// Learns from a setting in which the program has failed without faults. It may be written for its topics, as one
+    /// is that assigns their partitions itself.
+    pub fn avoid_partitions_of(&mut self, setting: Setting) {
+        if (Setting { partitions: None, spreads_results: false, ..setting }) != Setting::default() {
+            return;
+        }
+        if setting.spreads_results {
+            self.needs_equal_partitions = true;
+        } else if setting.partitions.is_some() {
+            (self.varies_partitions, self.unsupported_partitions) = (false, setting.partitions);
+        }
+    }
+}
+
+impl Part for Setting {
+    fn edit(&self, draft: &mut Draft) {
+        if self.holds_threads {
+            draft.program()["thread_delays"] = "0ms..50ms".into();
+        }
+    }
+}
+
+pub fn pick<T: Clone>(rng: &mut SimRng, choices: &[T]) -> T {
+    choices[rng.below(choices.len() as u64) as usize].clone()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::setup::tests::setup;
+
+    #[test]
+    fn results_get_more_partitions_unless_the_program_needs_equal_ones() {
+        let mut setup = setup("--from a --to b").unwrap();
+        let setting = Setting { partitions: Some(6), spreads_results: true, ..Setting::default() };
+        let counts = |setup: &Setup| ["a", "b"].map(|topic| setup.with_setting(setting).partitions_of(topic));
+        assert_eq!(counts(&setup), [6, 8]);
+        setup.avoid_partitions_of(Setting { holds_threads: true, ..setting });
+        assert_eq!(counts(&setup), [6, 8]);
+        setup.avoid_partitions_of(setting);
+        assert_eq!(counts(&setup), [6, 6]);
+        setup.avoid_partitions_of(setting.within(&setup));
+        assert_eq!(counts(&setup), [3, 3]);
+    }
+}
