@@ -1,4 +1,4 @@
-//! Checks the layers that Cargo cannot enforce: the top-level modules of `client`, `broker-core` and the
+//! Checks the layers that Cargo cannot enforce: the top-level modules of `client`, `broker-core`, `service-test` and the
 //! crates under `sim/` import each other without a cycle.
 //!
 //! The check reads the sources as tokens, and leaves out everything under `#[cfg(test)]`.
@@ -12,7 +12,7 @@ const ROOT: &str = "lib.rs";
 #[test]
 fn no_import_cycle_spans_top_level_modules() {
     let mut report = String::new();
-    for src in ["crates/client/src".into(), "broker-core/src".into()].into_iter().chain(sim_crates()) {
+    for src in ["crates/client/src".into(), "broker-core/src".into(), "crates/service-test/src".into()].into_iter().chain(sim_crates()) {
         for cycle in Crate::on_disk(&src).cycles() {
             report += &format!("{}: {cycle}", src.display());
         }

@@ -6,6 +6,7 @@
 //! alone the [`results`] are made, so that shards can be merged.
 
 pub mod faults;
+pub mod json;
 pub mod options;
 pub mod planner;
 pub mod reference;

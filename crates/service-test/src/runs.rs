@@ -17,29 +17,14 @@ use sim::runner::{self, CensusEntry, RunError, RunFailure, RunOptions};
 
 use crate::faults::FaultKind;
 use crate::faults::episode::Episode;
+use crate::planner::trace::{EpisodeOutcome, RunTrace, Trial};
 use crate::setup::Setup;
-use crate::setup::setting::Setting;
 
 /// The number of runs that can be in progress at once. A run's plan depends only on those that are this far before it, and
 /// so not on `--jobs`.
 pub const WINDOW: u64 = 16;
 /// The time after `--budget` in which the last failure is still shrunk, in seconds. No later seed depends on the result.
 const SHRINKING_GRACE: f64 = 20.0;
-
-/// The plan of a run.
-#[derive(Clone, Debug, Default)]
-pub struct Trial {
-    pub episodes: Vec<Episode>,
-    pub setting: Setting,
-}
-
-/// The faults of an episode that fired, and its time range.
-pub struct EpisodeOutcome {
-    /// For each fault, false if the call at which it aims did not come.
-    pub fired: Vec<bool>,
-    /// The time from its first fault until the program worked again.
-    pub seconds: Range<f64>,
-}
 
 /// Runs scenarios. Several threads may share it.
 pub struct Executor {
@@ -107,6 +92,10 @@ impl Run {
         self.result.report.verdict == Verdict::Pass
     }
 
+    pub fn has_failed(&self) -> bool {
+        !self.has_passed() && !self.is_unfinished()
+    }
+
     /// Returns true if the run has reached the limit of processor time.
     pub fn is_unfinished(&self) -> bool {
         matches!(self.result.failure, Some(RunFailure::CpuLimit(_)))
@@ -114,15 +103,23 @@ impl Run {
 
     /// Returns the calls of the program, and of the commands that work for it.
     pub fn own_calls(&self) -> impl Iterator<Item = &CensusEntry> {
-        self.census.iter().filter(|calls| self.setup.workers().any(|name| *name == calls.client))
+        self.census.iter().filter(|calls| self.setup.options.workers().any(|name| *name == calls.client))
     }
 
     pub fn crashes(&self) -> impl Iterator<Item = &Crash> {
         self.result.report.programs.values().flat_map(|program| &program.crashes)
     }
 
-    pub fn warning_names(&self) -> impl Iterator<Item = &'static str> {
-        self.program().into_iter().flat_map(|program| &program.warnings).map(|warning| warning.name)
+    pub fn trace(&self) -> RunTrace {
+        let warnings = self.program().into_iter().flat_map(|program| &program.warnings);
+        RunTrace {
+            trial: Trial { episodes: self.episodes.clone(), setting: self.setup.setting },
+            outcomes: self.episode_outcomes(),
+            calls: self.own_calls().cloned().collect(),
+            work: self.work(),
+            warnings: warnings.map(|warning| warning.name.to_owned()).collect(),
+            crashes: self.crashes().map(|crash| crash.signature.clone()).collect(),
+        }
     }
 
     /// Returns the time of a run without faults from when the program has input until the last step.
@@ -136,7 +133,7 @@ impl Run {
 
     /// Returns the report of the program under test, unless the run ended early.
     pub fn program(&self) -> Option<&ProgramReport> {
-        self.result.report.programs.get(&self.setup.name)
+        self.result.report.programs.get(&self.setup.options.name)
     }
 
     pub fn outcomes(&self) -> &Outcomes {
@@ -148,7 +145,7 @@ impl Run {
 
     /// Returns true if the program was restarted, or one of its writes failed.
     pub fn has_errors(&self) -> bool {
-        let client = self.result.report.clients.get(&self.setup.name);
+        let client = self.result.report.clients.get(&self.setup.options.name);
         self.program().is_some_and(|program| program.starts > self.setup.instances.into())
             || client.is_some_and(|client| client.failed > 0)
     }
@@ -281,7 +278,7 @@ impl Executor {
         if *cancelled {
             return Err(ExecuteError::Cancelled);
         }
-        let (_, scenario) = self.load(&setup.file_name(seed), &setup.document(&episodes))?;
+        let (_, scenario) = self.load(&setup.options.file_name(seed), &setup.document(&episodes))?;
         let handle = Some(self.handle.clone());
         let (result, census, failure_kind) = match &self.live {
             None => {
@@ -314,7 +311,7 @@ impl Executor {
         if self.live.is_some() || run.is_unfinished() || pool::interrupted() {
             return String::new();
         }
-        let loaded = self.load(&run.setup.file_name(run.seed()), &run.setup.document(&run.episodes));
+        let loaded = self.load(&run.setup.options.file_name(run.seed()), &run.setup.document(&run.episodes));
         let options = RunOptions { output: true, ..RunOptions::of_seed(run.seed()) };
         let outcome = loaded.ok().and_then(|(_, scenario)| runner::run(&scenario, &options).ok());
         outcome.and_then(|outcome| outcome.output).unwrap_or_default()

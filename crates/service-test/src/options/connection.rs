@@ -4,8 +4,8 @@ use scenario::ADMIN_USER;
 use serde_json::{Map, Value, json};
 use wire::security::Secret;
 
-use crate::options::given::GivenOptions;
-use crate::options::part::{Draft, Part};
+use super::given::GivenOptions;
+use super::part::{Draft, Part};
 
 #[derive(Clone, Debug)]
 pub struct Connection {

@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 use world::net::is_localhost;
 
+use super::given::GivenOptions;
+use super::names::is_reserved_name;
+use super::part::{Draft, Part, Sink};
+use super::server_url::ServerUrl;
 use crate::faults::FaultKind;
 use crate::faults::episode::Episode;
-use crate::options::given::GivenOptions;
-use crate::options::part::{Draft, Part, Sink};
-use crate::options::server_url::ServerUrl;
-use crate::setup::is_reserved_name;
 
 /// The time for which a killed dependency stays down. It outlasts an automatic commit, which comes every 5 s by default.
 pub const DOWN_SECONDS: u32 = 6;
@@ -194,8 +194,8 @@ impl Part for Dependencies {
             if let Some(needs) = draft.program().get("needs").filter(|_| *kind == Kind::Command) {
                 settings["needs"] = needs.clone();
             }
-            if *kind == Kind::Command && !draft.setup.env.is_empty() {
-                settings["env"] = draft.setup.env.clone().into();
+            if *kind == Kind::Command && !draft.options.env.is_empty() {
+                settings["env"] = draft.options.env.clone().into();
             }
             draft.add_client(name, json!({ key: settings }));
             draft.need(name);

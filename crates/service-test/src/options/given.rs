@@ -4,10 +4,10 @@ use std::path::PathBuf;
 
 use wire::security::Secret;
 
+use super::http::{Request, Stub};
+use super::schemas::WireFormat;
 use crate::faults::FaultKind;
 use crate::faults::point::Exclusion;
-use crate::options::http::{Request, Stub};
-use crate::options::schemas::WireFormat;
 
 /// Each field is the flag of `highwater test` with the same name, whose help describes it.
 #[derive(Clone, Debug, Default)]

@@ -12,10 +12,11 @@ use scenario::program::{IdSource, IdSourceError};
 use schemas::Schema;
 use serde_json::{Value, json};
 
-use crate::options::given::GivenOptions;
-use crate::options::part::{Draft, Feed, Part};
-use crate::options::schemas::Schemas;
-use crate::script::document::{SHOP, one_or_list};
+use super::given::GivenOptions;
+use super::names::SHOP;
+use super::part::{Draft, Feed, Part};
+use super::schemas::Schemas;
+use crate::json::one_or_list;
 
 const DEFAULT_VALUE: &str = r#"{"id":"{message}","key":"{key}","amount":{number}}"#;
 /// Enough keys to reach all partitions, and few enough that batches in flight share one, so that reordering shows.
@@ -78,7 +79,7 @@ pub fn parse_id(text: &str) -> Result<String, IdSourceError> {
 impl Input {
     pub fn new(args: &GivenOptions, schemas: &Schemas) -> Result<Input, InputError> {
         let GivenOptions { id, result_id, first, .. } = args;
-        let topics = crate::setup::without_repeats(args.from.iter().map(String::as_str));
+        let topics = super::without_repeats(args.from.iter().map(String::as_str));
         let named: Option<IdSource> = id.as_ref().map(|id| id.parse().expect("clap has checked it"));
         let (mut sources, mut has_named_id, mut has_number) = (Vec::new(), false, false);
         for index in 0..topics.len().max(1) {

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use crate::options::given::GivenOptions;
-use crate::options::part::{Draft, Part};
+use super::given::GivenOptions;
+use super::part::{Draft, Part};
 
 /// Every JVM reads it, and before all other sources of options, so the user's own override it.
 const VARIABLE: &str = "JAVA_TOOL_OPTIONS";

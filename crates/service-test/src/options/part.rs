@@ -5,7 +5,7 @@ use std::path::Path;
 pub use scenario::program::{Sink, Source};
 use serde_json::{Value, json};
 
-use crate::setup::Setup;
+use super::Options;
 
 /// A group of options, checked and ready to be written to scenarios.
 pub trait Part {
@@ -64,7 +64,7 @@ impl Feed {
 
 /// A scenario that is being written.
 pub struct Draft<'a> {
-    pub setup: &'a Setup,
+    pub options: &'a Options,
     pub feeds: Vec<Feed>,
     pub document: Value,
 }
@@ -72,7 +72,7 @@ pub struct Draft<'a> {
 impl Draft<'_> {
     /// Returns the settings of the program under test.
     pub fn program(&mut self) -> &mut Value {
-        &mut self.document["clients"][&self.setup.name]["program"]
+        &mut self.document["clients"][&self.options.name]["program"]
     }
 
     /// Returns the settings of each producer of input.

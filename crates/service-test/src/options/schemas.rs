@@ -7,11 +7,11 @@ use schemas::{Format, Schema, SchemaError, SearchPath};
 use serde_json::{Value, json};
 use world::net::is_localhost;
 
-use crate::options::dependencies::is_schema_registry;
-use crate::options::given::GivenOptions;
-use crate::options::part::{Draft, Part, Source};
-use crate::options::server_url::ServerUrl;
-use crate::setup::STDOUT;
+use super::dependencies::is_schema_registry;
+use super::given::GivenOptions;
+use super::names::STDOUT;
+use super::part::{Draft, Part, Source};
+use super::server_url::ServerUrl;
 
 /// The registry's name as a client and a host.
 const REGISTRY: &str = "schema-registry";

@@ -7,14 +7,17 @@ use sim::runner::CensusEntry;
 use wire::{ApiKey, ErrorCode};
 use world::intercept::Api;
 
+use super::trace::RunTrace;
+use crate::faults::FaultKind;
 use crate::faults::episode::{Episode, Fault};
 use crate::faults::point::{Outcome, Point};
-use crate::faults::{FaultKind, REQUEST_WAIT, START_WAIT};
-use crate::runs::Run;
+use crate::script::writer::{REQUEST_WAIT, START_WAIT};
 use crate::setup::Setup;
 
 /// The most sites that a point keeps. Earlier ones have simpler causes.
 const MAX_SITES: usize = 16;
+/// The requests with which a consumer joins reach this far into the time of its work.
+const JOINING_SECONDS: f64 = 0.5;
 /// The most faults of an episode.
 pub const MAX_FAULTS: usize = 4;
 
@@ -55,27 +58,27 @@ impl Sites {
     }
 
     /// Adds the points of a run without faults: those of the program's start, of its work and of its end.
-    pub fn add_reference(&mut self, run: &Run) {
-        let (setup, work) = (&run.setup, run.work());
-        for (point, calls) in points(run) {
+    pub fn add_reference(&mut self, setup: &Setup, run: &RunTrace) {
+        let work = &run.work;
+        for (point, calls) in points(setup, run) {
             let known = self.entry(point, calls);
             let count =
                 |times: Range<f64>| calls.seconds.iter().filter(|at| times.contains(at)).count() as u64;
             let site = |cause, is_at_start, calls, wait| Site { cause, is_at_start, calls, wait, misses: 0 };
-            // The requests with which a consumer joins reach into the first moment of its work.
-            let (starting, working) = (count(0.0..work.start + 0.5), count(work.start + 0.5..work.end));
-            if working > 0 && setup.has_input() {
+            let starting = count(0.0..work.start + JOINING_SECONDS);
+            let working = count(work.start + JOINING_SECONDS..work.end);
+            if working > 0 && setup.options.has_input() {
                 known.is_steady = true;
                 // The call is sure to come, but the program may still be recovering from the previous episode.
                 known.add(site(Vec::new(), false, working, START_WAIT));
-            } else if starting + working > 0 && !setup.warms_up {
+            } else if starting + working > 0 && !setup.options.warms_up {
                 known.add(site(
                     Vec::new(),
                     true,
                     starting + working,
                     START_WAIT.min(calls.seconds[0] + REQUEST_WAIT),
                 ));
-            } else if setup.has_input() && setup.kinds.contains(&FaultKind::Restart) {
+            } else if setup.options.has_input() && setup.observed.kinds.contains(&FaultKind::Restart) {
                 known.add(site(
                     vec![Fault::Named(FaultKind::Restart, 0)],
                     false,
@@ -88,10 +91,16 @@ impl Sites {
 
     /// Adds the points that the program has reached from an episode until the next. Returns those that belong to its
     /// recovery, in the order of their calls.
-    pub fn add_episode(&mut self, run: &Run, episode: &Episode, times: &Range<f64>) -> Vec<Point> {
+    pub fn add_episode(
+        &mut self,
+        setup: &Setup,
+        run: &RunTrace,
+        episode: &Episode,
+        times: &Range<f64>,
+    ) -> Vec<Point> {
         let mut recovery = Vec::new();
         let last_aim = episode.faults.iter().rev().find_map(Fault::aim);
-        for (point, calls) in points(run) {
+        for (point, calls) in points(setup, run) {
             let within: Vec<f64> = calls.seconds.iter().copied().filter(|at| times.contains(at)).collect();
             let Some(first) = within.first() else { continue };
             let is_aimed_at = last_aim.is_some_and(|aim| aim.point == point);
@@ -159,24 +168,24 @@ pub fn can_go_on(episode: &Episode) -> bool {
 }
 
 /// Returns the points of a run with their calls. A point appears once for each instance that has reached it.
-pub fn points(run: &Run) -> Vec<(Point, &CensusEntry)> {
+fn points<'a>(setup: &Setup, run: &'a RunTrace) -> Vec<(Point, &'a CensusEntry)> {
     let mut points = Vec::new();
-    for calls in run.own_calls() {
+    for calls in &run.calls {
         // A fault on a whole HTTP request says more than one on some of its bytes.
         let is_http = |other: &CensusEntry| other.api == Api::HttpRequest && other.receiver == calls.receiver;
-        if calls.api == Api::TcpWrite && run.own_calls().any(is_http) {
+        if calls.api == Api::TcpWrite && run.calls.iter().any(is_http) {
             continue;
         }
         let point =
             |topic| Point { api: calls.api, from: calls.client.clone(), to: calls.receiver.clone(), topic };
-        points.extend(topics(&run.setup, calls).into_iter().map(|topic| (point(topic), calls)));
+        points.extend(topics(setup, calls).into_iter().map(|topic| (point(topic), calls)));
     }
     points
 }
 
 fn topics(setup: &Setup, calls: &CensusEntry) -> Vec<Option<String>> {
-    let is_write = calls.api == Api::Kafka(ApiKey::Produce) && calls.client == setup.name;
-    match &setup.written_topics[..] {
+    let is_write = calls.api == Api::Kafka(ApiKey::Produce) && calls.client == setup.options.name;
+    match &setup.observed.written_topics[..] {
         topics @ [_, _, ..] if is_write => topics.iter().cloned().map(Some).collect(),
         _ => vec![None],
     }

@@ -6,11 +6,11 @@ use reports::plain::counted;
 use reports::{FinalState, InputOutcome, PlaceRole};
 use serde_json::{Value, json};
 
-use super::model::{Fate, Model};
 use super::{INTERNAL_SUFFIXES, Reference};
 use crate::options::part::Sink;
 use crate::runs::Run;
 use crate::setup::Setup;
+use crate::setup::model::{Fate, Model};
 
 /// The number of different outcomes that are listed for a source.
 const MAX_FATES: usize = 5;
@@ -19,7 +19,7 @@ const MAX_QUOTED_CHARS: usize = 200;
 impl Reference {
     /// Returns a sentence for each source, or for the final state.
     pub fn findings(&self) -> Vec<String> {
-        if self.setup.same_state {
+        if self.setup.options.same_state {
             let sizes = self.outcomes.state.iter().map(|(place, state)| match state {
                 FinalState::Lines(lines) => {
                     format!("{} in {}", counted(lines.len() as u64, "line"), self.setup.label(place))
@@ -32,6 +32,7 @@ impl Reference {
             return vec![format!("Without faults, {inputs} inputs gave the same state twice: {sizes}.")];
         }
         self.setup
+            .options
             .sources()
             .zip(self.models.iter())
             .map(|(source, model)| fates(&self.setup, source, model))
@@ -54,7 +55,7 @@ impl Reference {
                  which do with --only REGEX (--only . for all)."
                     .to_owned(),
             );
-            let name = &self.setup.name;
+            let name = &self.setup.options.name;
             limits.extend(
                 self.errors.first().map(|line| format!("Without faults, {name} printed:\n  | {line}")),
             );
@@ -63,11 +64,13 @@ impl Reference {
             let text = "The number of an input's results varies without faults, so the loss of some of them may not show.";
             limits.push(text.to_owned());
         }
-        if !self.setup.same_state && !self.setup.assumes_stdout() {
+        if !self.setup.options.same_state && !self.setup.assumes_stdout() {
             limits.extend(self.fan_out_places().iter().map(|place| self.fan_out_limit(place)));
         }
         let sent = self.outcomes.inputs.last().map_or(0, |last| last.number as usize + 1);
-        if self.setup.http.request.is_some() && self.setup.only.is_none() && self.outcomes.inputs.len() < sent
+        if self.setup.options.http.request.is_some()
+            && self.setup.options.only.is_none()
+            && self.outcomes.inputs.len() < sent
         {
             let accepted = self.outcomes.inputs.len();
             limits.push(format!(
@@ -78,7 +81,9 @@ impl Reference {
             limits.push("Fewer inputs gave the same state, so the loss of an input may not show.".to_owned());
         }
         let places = self.setup.places();
-        for place in places.iter().filter(|place| !self.setup.same_state && self.inputs_in(place) == 0) {
+        for place in
+            places.iter().filter(|place| !self.setup.options.same_state && self.inputs_in(place) == 0)
+        {
             let place = self.setup.label(place);
             limits.push(format!(
                 "Nothing in {place} names an input without faults, so no result is required there."
@@ -91,14 +96,14 @@ impl Reference {
         let others: Vec<&String> = others.map(|(topic, _)| topic).collect();
         if !others.is_empty() {
             let topics = reports::condense::list(others.iter(), ", ");
-            limits.push(format!("What {} writes to {topics} was not checked.", self.setup.name));
+            limits.push(format!("What {} writes to {topics} was not checked.", self.setup.options.name));
         }
         limits
     }
 
     fn fan_out_limit(&self, place: &String) -> String {
         let label = self.setup.label(place);
-        if self.setup.distinct.contains(place) {
+        if self.setup.observed.distinct.contains(place) {
             format!(
                 "An input's different results in {label} were only counted, so one that is repeated with a new time \
                  or id can hide the loss of another."
@@ -113,7 +118,7 @@ impl Reference {
 
     pub fn to_json(&self) -> Value {
         let mut outcomes = Vec::new();
-        for (source, model) in self.setup.sources().zip(self.models.iter()) {
+        for (source, model) in self.setup.options.sources().zip(self.models.iter()) {
             outcomes.extend(model.fates.iter().map(|(fate, inputs)| {
                 let (key, value) = match fate {
                     Fate::Results(counts) => ("results", json!(counts)),
@@ -133,8 +138,12 @@ impl Reference {
 
     /// Returns the problem if a command or a stub has no results. An unused topic may be a route for other inputs.
     pub(super) fn unused_endpoint(&self) -> Option<String> {
-        let mut places =
-            self.setup.places().into_iter().zip(&self.setup.to).filter(|_| !self.setup.same_state);
+        let mut places = self
+            .setup
+            .places()
+            .into_iter()
+            .zip(&self.setup.observed.to)
+            .filter(|_| !self.setup.options.same_state);
         let (place, _) = places.find(|(place, sink)| {
             matches!(sink, Sink::Command(_) | Sink::Requests(_)) && self.inputs_in(place) == 0
         })?;
@@ -200,13 +209,13 @@ pub fn only_dead_letters(run: &Run) -> Option<String> {
         let is_retried = input.results.keys().all(|place| has_role(place, PlaceRole::Retries));
         if input.results.is_empty() { !input.is_fetched } else { is_retried }
     };
-    run.setup.sources().find_map(|source| {
+    run.setup.options.sources().find_map(|source| {
         let inputs = outcomes.inputs.iter().filter(|input| input.source == source && !is_pending(input));
         let topics: Vec<String> = inputs.map(dead_letter).collect::<Option<_>>()?;
         Some(format!(
             "every input that {} handled from {source} became a dead letter in {}, so there is nothing to test. Give \
              it input that it accepts with --value, --key and --header",
-            run.setup.name,
+            run.setup.options.name,
             topics.first()?
         ))
     })
@@ -214,7 +223,7 @@ pub fn only_dead_letters(run: &Run) -> Option<String> {
 
 /// Returns the reason why a run's final state must not be required of other runs.
 pub fn unusable_state(run: &Run) -> Option<String> {
-    let (name, outcomes) = (&run.setup.name, run.outcomes());
+    let (name, outcomes) = (&run.setup.options.name, run.outcomes());
     if let Some(InputOutcome { producer, number, source, .. }) =
         outcomes.inputs.iter().find(|input| !input.is_fetched)
     {

@@ -8,8 +8,8 @@
 //!
 //! So no seed fails for an input that was not also run without faults.
 
+mod confirm;
 mod describe;
-pub mod model;
 
 use std::sync::Arc;
 
@@ -17,11 +17,11 @@ use reports::{Outcomes, PlaceRole, Verdict};
 use wire::ApiKey;
 use world::intercept::Api;
 
-use crate::faults::{COMMITS, FaultKind, WRITES};
 use crate::runs::{Executor, Run, Stop};
-use crate::script::document::{Expected, ReferenceRun};
-use crate::setup::Setup;
-use model::{Fate, Model, Sample};
+use crate::script::writer::{COMMITS, WRITES};
+use crate::setup::model::{self, Fate, Model, Sample};
+use crate::setup::observed::Expected;
+use crate::setup::{ReferenceRun, Setup};
 
 /// With `--same-state`, the time for which input must go on after a fault has begun, in seconds.
 const INPUT_AFTER_FAULT: f64 = 3.0;
@@ -49,10 +49,10 @@ pub struct Reference {
 }
 
 impl Reference {
-    /// Also returns the runs that show the points of the program.
-    pub fn establish(setup: &Setup, executor: &Executor, seed: u64) -> Result<(Reference, Vec<Run>), Stop> {
-        let mut reference = Reference {
-            setup: setup.clone(),
+    /// Returns a reference that has made no run. That of a program without input stays so.
+    pub fn new(setup: Setup, seed: u64) -> Reference {
+        Reference {
+            setup,
             seed,
             runs: 0,
             count: 0,
@@ -61,11 +61,16 @@ impl Reference {
             errors: Vec::new(),
             models: Arc::default(),
             is_state_constant: false,
-        };
+        }
+    }
+
+    /// Also returns the runs that show the points of the program.
+    pub fn establish(setup: &Setup, executor: &Executor, seed: u64) -> Result<(Reference, Vec<Run>), Stop> {
+        let mut reference = Reference::new(setup.clone(), seed);
         let first = reference.first_run(executor, None)?;
         reference.count = steady_counts(&first).min().unwrap_or(0);
-        if setup.same_state {
-            reference.count += setup.inputs_in(STATE_EXTRA_INPUT);
+        if setup.options.same_state {
+            reference.count += setup.options.inputs_in(STATE_EXTRA_INPUT);
             reference.learn_state(executor)?;
             reference.is_state_constant = first.outcomes().state == reference.outcomes.state;
         } else {
@@ -73,65 +78,38 @@ impl Reference {
             let is_written = |topic: &&String| reference.inputs_in(topic) > 0;
             let written: Vec<String> = reference.setup.result_topics().filter(is_written).cloned().collect();
             if !written.is_empty() {
-                reference.setup.written_topics = written;
+                reference.setup.observed.written_topics = written;
             }
         }
         let runs = reference.learn_rhythm(executor, first)?;
+        let kinds = reference.setup.chosen_kinds();
+        reference.setup.observed.kinds = kinds.map_err(|error| Stop::Error(format!("error: {error}")))?;
         Ok((reference, runs))
+    }
+
+    pub fn has_runs(&self) -> bool {
+        self.runs > 0
     }
 
     fn learn_rhythm(&mut self, executor: &Executor, first: Run) -> Result<Vec<Run>, Stop> {
         let has_called = |apis: &[Api]| first.own_calls().any(|calls| apis.contains(&calls.api));
         // A consumer that has a group reads its offsets, even if it has yet to commit any.
-        let commits = self.setup.consumes() && has_called(&[Api::Kafka(ApiKey::OffsetFetch)]);
+        let commits = self.setup.options.consumes() && has_called(&[Api::Kafka(ApiKey::OffsetFetch)]);
         let expected: [(&'static [Api], bool); 2] = [(&COMMITS, commits), (&WRITES, has_called(&WRITES))];
-        self.setup.rhythm.learn(&first);
+        self.setup.observed.rhythm.learn(first.own_calls(), first.work());
         let mut runs = vec![first];
         for (awaits, is_expected) in expected {
-            if is_expected && !self.setup.rhythm.has_any(awaits) {
+            if is_expected && !self.setup.observed.rhythm.has_any(awaits) {
                 let reference = Some(ReferenceRun { has_backlog: false, is_reordered: false, awaits });
-                let setup = Setup { reference, count: None, expected: Expected::Any, ..self.setup.clone() };
+                let mut setup = self.setup.without_faults(reference, None);
+                setup.observed.expected = Expected::Any;
                 self.runs += 1;
                 let run = executor.run_alone(setup, Vec::new(), self.seed)?.passed()?;
-                self.setup.rhythm.learn(&run);
+                self.setup.observed.rhythm.learn(run.own_calls(), run.work());
                 runs.push(run);
             }
         }
         Ok(runs)
-    }
-
-    /// Returns true if the verdict of a seed stands without a longer reference.
-    pub fn supports(&self, run: &Run) -> bool {
-        let has_passed = run.result.report.verdict == Verdict::Pass;
-        if self.setup.same_state {
-            return !has_passed || self.count_for_faults(run) <= self.count;
-        }
-        let is_covered = steady_counts(run).all(|count| count <= self.count)
-            && (self.has_backlog || !run.has(FaultKind::Backlog));
-        is_covered || has_passed && self.models.iter().all(Model::is_uniform)
-    }
-
-    /// Makes the reference again with enough inputs for a seed.
-    pub fn extend(&mut self, executor: &Executor, run: &Run) -> Result<(), Stop> {
-        self.seed = run.result.report.seed;
-        if self.setup.same_state {
-            self.count = self.count_for_faults(run).max(self.count + self.count / 2);
-            return self.learn_state(executor);
-        }
-        // The margin is for shrinking, and without a uniform rule also for later seeds.
-        let needed = steady_counts(run).max().unwrap_or(0);
-        let margin = if self.models.iter().all(Model::is_uniform) { needed / 8 } else { needed };
-        if needed > self.count {
-            self.count = needed + margin;
-        }
-        self.has_backlog |= run.has(FaultKind::Backlog);
-        let first = self.first_run(executor, Some(self.count))?;
-        self.learn_results(executor, first)
-    }
-
-    /// Returns the number of inputs that lasts until all faults of a run have begun.
-    fn count_for_faults(&self, run: &Run) -> u32 {
-        self.setup.inputs_in(run.last_fault_seconds() + INPUT_AFTER_FAULT)
     }
 
     /// Runs the program without faults and without expectations.
@@ -140,7 +118,8 @@ impl Reference {
         // A single instance shows whether several results are fan-out, or the same work done by each instance.
         let instances =
             if is_reordered && self.may_repeat_in_each_instance() { 1 } else { self.setup.instances };
-        let setup = Setup { reference, count, instances, expected: Expected::Any, ..self.setup.clone() };
+        let mut setup = Setup { instances, ..self.setup.without_faults(reference, count) };
+        setup.observed.expected = Expected::Any;
         self.runs += 1;
         executor.run_alone(setup, Vec::new(), self.seed.wrapping_add(is_reordered.into()))
     }
@@ -149,7 +128,7 @@ impl Reference {
     fn may_repeat_in_each_instance(&self) -> bool {
         let is_read_by_all =
             self.outcomes.inputs.iter().all(|input| input.readers == self.setup.instances as usize);
-        self.setup.forbids_duplicates() && is_read_by_all && !self.fan_out_places().is_empty()
+        self.setup.options.forbids_duplicates() && is_read_by_all && !self.fan_out_places().is_empty()
     }
 
     /// Returns the places in which some input had several results.
@@ -163,7 +142,7 @@ impl Reference {
     fn first_run(&mut self, executor: &Executor, count: Option<u32>) -> Result<Run, Stop> {
         let mut run = self.observe(executor, count, false)?;
         self.add_places(run.outcomes());
-        if self.setup.to != run.setup.to && run.result.report.verdict != Verdict::Pass {
+        if self.setup.observed.to != run.setup.observed.to && run.result.report.verdict != Verdict::Pass {
             run = self.observe(executor, count, false)?;
         }
         self.outcomes = run.outcomes().clone();
@@ -181,7 +160,7 @@ impl Reference {
     /// Adds the topics in which the program has results. With `--to`, these are only the topics that take inputs in
     /// place of the named ones.
     fn add_places(&mut self, outcomes: &Outcomes) {
-        if self.setup.same_state {
+        if self.setup.options.same_state {
             return;
         }
         let places = self.setup.places();
@@ -192,7 +171,7 @@ impl Reference {
             let is_internal = INTERNAL_SUFFIXES.iter().any(|suffix| topic.ends_with(suffix));
             let is_candidate = *role == PlaceRole::Other && !is_internal && named().next().is_some();
             let is_route = || results().any(has_result) && !named().any(has_result);
-            if is_candidate && (self.setup.finds_places || is_route()) {
+            if is_candidate && (self.setup.options.finds_places || is_route()) {
                 self.setup.add_result_topic(topic);
             }
         }
@@ -206,7 +185,7 @@ impl Reference {
         let mut second = None;
         if learns && fates().any(Fate::needs_confirmation) {
             // The further inputs push out results that the first run has left in a buffer.
-            let count = self.count + self.count / 4 + self.setup.inputs_in(2.0);
+            let count = self.count + self.count / 4 + self.setup.options.inputs_in(2.0);
             second = Some(self.observe(executor, Some(count), true)?.passed()?);
         }
         let others = match &second {
@@ -217,14 +196,14 @@ impl Reference {
             self.setup.result_topics().filter(|topic| self.inputs_in(topic) == 0).cloned().collect();
         self.models =
             samples.iter().zip(&others).map(|(one, other)| Model::new(one, other, &spare)).collect();
-        self.setup.expected =
+        self.setup.observed.expected =
             if learns { Expected::Results(self.models.clone()) } else { Expected::OneResult };
-        self.setup.distinct = self.fan_out_places();
+        self.setup.observed.distinct = self.fan_out_places();
         for input in std::iter::once(&first).chain(&second).flat_map(|run| &run.outcomes().inputs) {
-            self.setup.distinct.retain(|place| !input.equal_results.contains(place));
+            self.setup.observed.distinct.retain(|place| !input.equal_results.contains(place));
         }
 
-        let may_repeat = self.setup.forbids_duplicates() && self.count_varies();
+        let may_repeat = self.setup.options.forbids_duplicates() && self.count_varies();
         for (index, run) in std::iter::once(first).chain(second).enumerate() {
             if may_repeat || self.models.iter().any(|model| model.has_loss[index]) {
                 self.judge(executor, &run)?;
@@ -235,10 +214,13 @@ impl Reference {
 
     fn samples(&self, run: &Run, may_filter: bool) -> Vec<Sample> {
         // `--only` says which inputs need a result, and an accepted request always does.
-        let may_filter =
-            may_filter && self.setup.only.is_none() && self.setup.consumes() && !run.has_errors();
+        let may_filter = may_filter
+            && self.setup.options.only.is_none()
+            && self.setup.options.consumes()
+            && !run.has_errors();
         let places = self.setup.places();
         self.setup
+            .options
             .sources()
             .map(|source| model::sample(run.outcomes(), source, &places, may_filter))
             .collect()
@@ -246,7 +228,7 @@ impl Reference {
 
     /// Repeats a run with the expected results, so that the checkers decide on what it lacks and explain it.
     fn judge(&mut self, executor: &Executor, run: &Run) -> Result<(), Stop> {
-        let setup = Setup { reference: run.setup.reference, count: run.setup.count, ..self.setup.clone() };
+        let setup = self.setup.without_faults(run.setup.reference, run.setup.observed.count);
         self.runs += 1;
         let mut judged = executor.run_alone(setup, Vec::new(), run.result.report.seed)?;
         judged.help = self.advice_on_skipped();
@@ -263,8 +245,8 @@ impl Reference {
         if let Some(reason) = describe::state_difference(&self.setup, state, &second.outcomes().state) {
             return Err(Stop::failed(second.reject(reason)));
         }
-        self.setup.expected = Expected::State(Arc::new(state.clone()));
-        self.setup.count = Some(self.count);
+        self.setup.observed.expected = Expected::State(Arc::new(state.clone()));
+        self.setup.observed.count = Some(self.count);
         Ok(())
     }
 

@@ -26,9 +26,9 @@ pub fn advice(run: &Run) -> Vec<String> {
         advice.extend((!quoted.is_empty()).then(|| format!("{name} printed:{quoted}")));
     }
     advice.extend(run.help.clone());
-    advice.extend(run.setup.dependencies.advice(&run.episodes));
+    advice.extend(run.setup.options.dependencies.advice(&run.episodes));
     let mut warnings = run.program().into_iter().flat_map(|program| &program.warnings);
-    if !run.setup.warms_up && warnings.any(|warning| warning.name == "starts-at-latest") {
+    if !run.setup.options.warms_up && warnings.any(|warning| warning.name == "starts-at-latest") {
         advice.push(
             "To accept that it skips the input before its first commit, and test the rest, add --warm-up."
                 .to_owned(),
@@ -36,11 +36,11 @@ pub fn advice(run: &Run) -> Vec<String> {
     }
     if run.episodes.is_empty() && run.setup.setting.rate.is_some() {
         let text = "It fails at this rate even without faults. To keep that of the first seeds, add --rate";
-        advice.push(format!("{text} {}.", run.setup.rate));
+        advice.push(format!("{text} {}.", run.setup.options.rate));
     }
     if run.is_minimal && run.setup.setting.spreads_results {
         let text = "If it needs as many partitions for results as for inputs, add --partitions";
-        advice.push(format!("{text} {}.", run.setup.partitions));
+        advice.push(format!("{text} {}.", run.setup.options.partitions));
     }
     advice.extend(last_unusual_error(run).map(|(api, error)| {
         format!(
@@ -49,7 +49,7 @@ pub fn advice(run: &Run) -> Vec<String> {
     }));
     let inputs = &run.outcomes().inputs;
     let reads_nothing =
-        run.setup.consumes() && !inputs.is_empty() && !inputs.iter().any(|input| input.is_fetched);
+        run.setup.options.consumes() && !inputs.is_empty() && !inputs.iter().any(|input| input.is_fetched);
     if run.setup.reference.is_some() && reads_nothing {
         let text = "--from must name a topic that it reads. If it waits for further topics, create them with --topic.";
         advice.push(text.to_owned());
@@ -86,16 +86,16 @@ fn may_have_results_elsewhere(run: &Run) -> bool {
         Some(PlaceRole::Results) => !run.setup.assumes_stdout(),
         role => role == Some(&PlaceRole::DeadLetters),
     };
-    !run.setup.same_state
+    !run.setup.options.same_state
         && outcomes.inputs.iter().any(|input| input.is_fetched)
         && !outcomes.inputs.iter().flat_map(|input| input.results.keys()).any(is_outcome)
 }
 
 /// Says how the scenario of `--print` differs from the one that a test would run.
 pub fn print_note(setup: &Setup) -> &'static str {
-    if setup.same_state {
+    if setup.options.same_state {
         "note: this scenario accepts any state. A test adds the number of inputs and the state of a run without faults."
-    } else if setup.finds_places {
+    } else if setup.options.finds_places {
         "note: a test adds the topics and the numbers of results that a run without faults shows, and may then choose \
          other faults for this seed. Name the topics with --to."
     } else {

@@ -10,8 +10,7 @@ use crate::planner::Planner;
 use crate::reference::Reference;
 use crate::results::saved::SavedRun;
 use crate::runs::Run;
-use crate::script::document::Expected;
-use crate::setup::Setup;
+use crate::setup::observed::Expected;
 
 /// The name for warnings about the run itself, which have none in a report.
 pub const RUN_WARNING: &str = "run";
@@ -166,7 +165,7 @@ fn faults(run: &Run) -> Vec<FaultRecord> {
 impl Counts {
     fn of(run: &Run) -> Counts {
         // A run that expects nothing cannot say what is missing.
-        let is_judged = !matches!(run.setup.expected, Expected::Any);
+        let is_judged = !matches!(run.setup.observed.expected, Expected::Any);
         let Some(delivery) = run.program().filter(|_| is_judged).and_then(|it| it.delivery.as_ref()) else {
             return Counts::default();
         };
@@ -179,7 +178,7 @@ impl Counts {
             inputs: delivery.inputs,
             missing: delivery.missing(),
             repeated: delivery.duplicates,
-            filtered: if run.setup.same_state { 0 } else { delivery.without_result },
+            filtered: if run.setup.options.same_state { 0 } else { delivery.without_result },
             same_states: u64::from(delivery.same_state == Some(true)),
             dead_letters: delivery.dead_letters.clone(),
             results: run.setup.places().into_iter().map(with_result).collect(),
@@ -203,15 +202,18 @@ impl Counts {
 }
 
 impl Basis {
-    pub fn new(setup: &Setup, reference: Option<&Reference>, planner: &Planner) -> Basis {
-        let (mut kinds, mut points) = (setup.named_kinds(), BTreeMap::new());
+    pub fn new(reference: &Reference, planner: &Planner) -> Basis {
+        let setup = &reference.setup;
+        let reference = Some(reference).filter(|reference| reference.has_runs());
+        let mut kinds = setup.named_kinds();
+        let mut points = BTreeMap::new();
         let named_kinds = kinds.len() as u64;
         for (point, outcomes, only_in_recovery) in planner.points() {
             kinds.extend(outcomes.iter().map(|outcome| outcome.kind(point)));
             points
                 .insert(point.to_string(), PointRecord { outcomes: outcomes.len() as u64, only_in_recovery });
         }
-        let kinds = setup.kinds.iter().filter(|kind| kinds.contains(kind));
+        let kinds = setup.observed.kinds.iter().filter(|kind| kinds.contains(kind));
         Basis {
             promise: setup.promise(),
             assumes_stdout: setup.assumes_stdout(),
@@ -219,13 +221,13 @@ impl Basis {
             labels: setup.places().into_iter().map(|place| (place.clone(), setup.label(&place))).collect(),
             findings: reference.map(Reference::findings).unwrap_or_default(),
             limits: reference.map(Reference::limits).unwrap_or_default(),
-            needs_equal_partitions: setup.needs_equal_partitions,
-            unsupported_partitions: setup.unsupported_partitions,
+            needs_equal_partitions: setup.observed.needs_equal_partitions,
+            unsupported_partitions: setup.observed.unsupported_partitions,
             kinds: kinds.map(|kind| kind.name().to_owned()).collect(),
             named_kinds,
             points,
             json: json!({
-                "from": setup.sources().collect::<Vec<_>>(),
+                "from": setup.options.sources().collect::<Vec<_>>(),
                 "to": setup.places(),
                 "stdout_assumed": setup.assumes_stdout(),
                 "reference": reference.map(Reference::to_json),

@@ -1,12 +1,12 @@
 //! The faults of `highwater test` that involve a dependency.
 //!
-//! They are fair in the sense of [`faults`](crate::faults): each ends, and the servers that Highwater configures keep
+//! They are fair in the sense of [`named_faults`](super::named_faults): each ends, and the servers that Highwater configures keep
 //! all that they have acknowledged.
 
 use serde_json::{Value, json};
 use world::intercept::Api;
 
-use crate::faults::{COMMIT_WAIT, FaultWriter};
+use super::writer::{COMMIT_WAIT, FaultWriter};
 use crate::options::dependencies::{DOWN_SECONDS, Dependency, Kind};
 
 /// Longer than the usual timeouts of drivers and pools, of up to 30 s.
@@ -15,9 +15,9 @@ const OUTAGE: &str = "35s";
 impl<'a> FaultWriter<'a> {
     pub fn kill_dependencies(&mut self) {
         self.await_first_write();
-        for (index, dependency) in self.setup.dependencies.all.iter().enumerate() {
+        for (index, dependency) in self.setup.options.dependencies.all.iter().enumerate() {
             // The program may have crashed in the previous outage.
-            if index > 0 && self.setup.has_input() {
+            if index > 0 && self.setup.options.has_input() {
                 self.await_reading();
             }
             self.steps.push(json!({ "kill": dependency.name }));
@@ -27,7 +27,7 @@ impl<'a> FaultWriter<'a> {
 
     pub fn pause_dependency(&mut self) {
         self.await_first_write();
-        let name = &self.in_turn(&self.setup.dependencies.all).name;
+        let name = &self.in_turn(&self.setup.options.dependencies.all).name;
         self.steps.push(json!({ "pause": name }));
         self.wait(OUTAGE);
         self.steps.push(json!({ "resume": name }));
@@ -58,8 +58,9 @@ impl<'a> FaultWriter<'a> {
     pub fn at_database_commit(&mut self, action: Value) {
         let databases = self.databases();
         // A worker, such as the relay of an outbox, has transactions of its own.
-        let workers = self.setup.dependencies.all[databases.len()..].iter().map(|worker| &worker.name);
-        let senders = [&self.setup.name].into_iter().chain(workers);
+        let workers =
+            self.setup.options.dependencies.all[databases.len()..].iter().map(|worker| &worker.name);
+        let senders = [&self.setup.options.name].into_iter().chain(workers);
         let pairs: Vec<_> = senders.flat_map(|from| databases.iter().map(move |to| (from, to))).collect();
         let (from, to) = self.in_turn(&pairs);
         // An input may take several commits, and a commit several requests.
@@ -79,8 +80,8 @@ impl<'a> FaultWriter<'a> {
     }
 
     fn cut_off_database(&mut self) {
-        let database = &self.in_turn(&self.setup.dependencies.all).name;
-        self.steps.push(json!({ "cut": { "between": [self.setup.name, database] } }));
+        let database = &self.in_turn(&self.setup.options.dependencies.all).name;
+        self.steps.push(json!({ "cut": { "between": [self.setup.options.name, database] } }));
     }
 
     /// Waits until a killed dependency has been restarted, so that the next fault finds it running.
@@ -90,7 +91,7 @@ impl<'a> FaultWriter<'a> {
 
     /// Returns the servers, or if there are none the commands.
     fn databases(&self) -> &'a [Dependency] {
-        let all = &self.setup.dependencies.all;
+        let all = &self.setup.options.dependencies.all;
         match all.partition_point(|dependency| dependency.kind != Kind::Command) {
             0 => all,
             servers => &all[..servers],

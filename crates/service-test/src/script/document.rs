@@ -1,25 +1,20 @@
 //! The scenario of `highwater test` for each seed: a cluster, the input, the program, and a few faults.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
-
 use reports::FinalState;
 use serde_json::{Value, json};
-use world::intercept::Api;
 use world::rng::derive;
 
+use super::writer::{FaultWriter, START_WAIT};
+use crate::faults::FaultKind;
 use crate::faults::episode::Episode;
-use crate::faults::{FaultKind, FaultWriter, START_WAIT};
-use crate::options::part::{Draft, Feed, Sink, Source};
-use crate::reference::model::Model;
+use crate::json::{one_or_list, seconds};
+use crate::options::names::{BACKLOG, BROKERS, SHOP, STDOUT, UPSTREAM, numbered};
+use crate::options::part::{Draft, Feed, Part, Sink, Source};
+use crate::setup::model::Model;
+use crate::setup::observed::Expected;
 use crate::setup::rhythm::MAX_INTERVAL;
-use crate::setup::{BROKERS, STDOUT, Setup};
+use crate::setup::{ReferenceRun, Setup};
 
-/// The producer of the steady input, and that of [`FaultKind::Backlog`].
-pub const SHOP: &str = "shop";
-pub const BACKLOG: &str = "backlog";
-/// The client that copies the input in transactions, and the topic that it reads, for [`FaultKind::AbortedInput`].
-pub const UPSTREAM: &str = "upstream";
 const UPSTREAM_TOPIC: &str = "highwater-upstream";
 const BACKLOG_COUNT: u32 = 600;
 /// The time for which a program gets input in the first run without faults, in seconds. It outlasts an automatic commit.
@@ -27,33 +22,12 @@ const REFERENCE_SECONDS: f64 = 8.0;
 /// Enough inputs to reach every key.
 const FEW_INPUTS: f64 = 12.0;
 
-/// What a scenario requires of the results.
-#[derive(Clone, Debug)]
-pub enum Expected {
-    Any,
-    OneResult,
-    /// Has a model for each source.
-    Results(Arc<[Model]>),
-    State(Arc<BTreeMap<String, FinalState>>),
-}
-
-/// The form of a run without faults.
-#[derive(Clone, Copy, Debug)]
-pub struct ReferenceRun {
-    /// True if the inputs of the backlog are sent too, at the steady rate.
-    pub has_backlog: bool,
-    /// True if the inputs arrive in other batches, and in another order between partitions.
-    pub is_reordered: bool,
-    /// If not empty, the run goes on until the program has called one of these APIs.
-    pub awaits: &'static [Api],
-}
-
 impl Setup {
     /// Returns the scenario with these episodes.
     pub fn document(&self, episodes: &[Episode]) -> Value {
         let has = |kind: FaultKind| episodes.iter().any(|episode| episode.has(kind));
         let feeds = self.feeds(self.reference.map_or(has(FaultKind::Backlog), |run| run.has_backlog));
-        let mut topics = self.topics.clone();
+        let mut topics = self.observed.topics.clone();
         let mut clients = json!({});
         for feed in &feeds {
             let Source::Topic(topic) = &feed.source else { continue };
@@ -66,17 +40,19 @@ impl Setup {
                 topics.push(upstream_topic);
             }
         }
-        clients[&self.name] = self.program(&feeds);
+        clients[&self.options.name] = self.program(&feeds);
         let mut steps = self.opening_steps();
         steps.extend(episodes.iter().flat_map(|episode| episode.script(self).steps));
         match self.reference {
             Some(run) => steps.extend(self.reference_steps(run, &feeds)),
-            None if self.same_state => steps.extend(feeds.iter().filter_map(|feed| self.await_input(feed))),
+            None if self.options.same_state => {
+                steps.extend(feeds.iter().filter_map(|feed| self.await_input(feed)))
+            }
             None => {}
         }
         // The program must also cope with the input after the last fault. One without input needs time to finish.
-        steps.push(json!({ "wait": if self.has_input() { "3s" } else { "15s" } }));
-        let partitions = self.setting.partitions.unwrap_or(self.partitions);
+        steps.push(json!({ "wait": if self.options.has_input() { "3s" } else { "15s" } }));
+        let partitions = self.setting.partitions.unwrap_or(self.options.partitions);
         let assignment = |topic: &str| -> Vec<[u32; 3]> {
             let replicas = |partition| [0, 1, 2].map(|replica| 1 + (partition + replica) % 3);
             (0..self.partitions_of(topic)).map(replicas).collect()
@@ -84,39 +60,40 @@ impl Setup {
         let topics: Vec<Value> =
             topics.iter().map(|name| json!({ "name": name, "assignment": assignment(name) })).collect();
         let mut document = json!({
-            "title": format!("{}: {}", self.name, self.promise()),
+            "title": format!("{}: {}", self.options.name, self.promise()),
             "cluster": { "brokers": BROKERS.len(), "config": cluster_config(partitions) },
             "topics": topics,
             "clients": clients,
             "steps": steps,
-            "finally": { "restore": true, "within": seconds(self.within) },
+            "finally": { "restore": true, "within": seconds(self.options.within) },
         });
-        if !self.is_live {
-            document["cpu_limit"] = seconds(self.cpu_limit).into();
+        if !self.options.is_live {
+            document["cpu_limit"] = seconds(self.options.cpu_limit).into();
         }
         if has(FaultKind::BrokerDown) {
             document["finally"]["leave_down"] = true.into();
         }
-        if self.fails_on_loss {
+        if self.options.fails_on_loss {
             document["finally"]["fail_on_loss"] = true.into();
         }
-        if self.fails_on_crash && episodes.iter().all(Episode::is_retriable) {
-            document["clients"][&self.name]["program"]["crashes"] = "fail".into();
+        if self.options.fails_on_crash && episodes.iter().all(Episode::is_retriable) {
+            document["clients"][&self.options.name]["program"]["crashes"] = "fail".into();
         }
-        if self.rate < 1.0 {
+        if self.options.rate < 1.0 {
             // A program that needs such a rate takes hours for a backlog.
             document["limit"] = "12h".into();
         }
-        let mut draft = Draft { setup: self, feeds, document };
-        self.parts().for_each(|part| part.edit(&mut draft));
+        let mut draft = Draft { options: &self.options, feeds, document };
+        self.setting.edit(&mut draft);
+        self.options.parts().for_each(|part| part.edit(&mut draft));
         draft.document
     }
 
     /// Returns the steps before the first fault.
     pub fn opening_steps(&self) -> Vec<Value> {
         let mut writer = FaultWriter::new(self, derive(0, "test/warm-up"), 0);
-        writer.steps.extend(self.setting.step(&self.name));
-        if !self.warms_up {
+        writer.steps.extend(self.setting.step(&self.options.name));
+        if !self.options.warms_up {
             return writer.steps;
         }
         writer.await_reading();
@@ -138,24 +115,24 @@ impl Setup {
         let (backlogs, steady): (Vec<&Feed>, Vec<&Feed>) = feeds.iter().partition(|feed| feed.index % 2 == 1);
         let mut start_backlogs: Vec<Value> =
             backlogs.iter().map(|feed| json!({ "start": feed.name })).collect();
-        if run.is_reordered && self.consumes() {
+        if run.is_reordered && self.options.consumes() {
             // Only the producers are delayed, so the program meets no fault.
             let names: Vec<&String> = feeds.iter().map(|feed| &feed.name).collect();
-            let delay = json!({ "delay": seconds((FEW_INPUTS / self.rate).min(4.0)) });
+            let delay = json!({ "delay": seconds((FEW_INPUTS / self.options.rate).min(4.0)) });
             writer.intercept(
                 "late-input",
                 json!({ "api": "Produce", "from": names, "to": BROKERS[0], "times": "always", "do": delay }),
             );
             writer.steps.append(&mut start_backlogs);
         }
-        if self.consumes() {
-            let reads = json!({ "client": self.name, "received": { "at_least": 1 } });
+        if self.options.consumes() {
+            let reads = json!({ "client": self.options.name, "received": { "at_least": 1 } });
             writer.steps.push(json!({ "expect": reads, "within": seconds(START_WAIT), "optional": true }));
         } else {
             writer.await_reading();
         }
-        if self.count.is_none() {
-            writer.wait(&seconds(REFERENCE_SECONDS.max(FEW_INPUTS / self.rate)));
+        if self.observed.count.is_none() {
+            writer.wait(&seconds(REFERENCE_SECONDS.max(FEW_INPUTS / self.options.rate)));
         }
         if !run.awaits.is_empty() {
             let apis = run.awaits.iter().map(|api| api.name()).collect();
@@ -170,11 +147,11 @@ impl Setup {
     /// Returns a step that waits until a feed with a count has sent everything.
     fn await_input(&self, feed: &Feed) -> Option<Value> {
         let count = feed.count?;
-        let duration = f64::from(count) / self.rate;
+        let duration = f64::from(count) / self.options.rate;
         Some(match feed.source {
             Source::Topic(_) => {
                 let is_done = json!({ "client": feed.name, "acked": { "at_least": count } });
-                json!({ "expect": is_done, "within": seconds(duration + 120.0), "optional": !self.same_state })
+                json!({ "expect": is_done, "within": seconds(duration + 120.0), "optional": !self.options.same_state })
             }
             Source::Requests(_) => {
                 let is_done = json!({ "client": feed.name, "sent": { "at_least": count } });
@@ -188,7 +165,7 @@ impl Setup {
     pub fn feeds(&self, has_backlog: bool) -> Vec<Feed> {
         let is_reordered = self.reference.is_some_and(|run| run.is_reordered);
         let mut feeds = Vec::new();
-        for (source_index, source) in self.from.iter().enumerate() {
+        for (source_index, source) in self.options.from.iter().enumerate() {
             let name = match source {
                 Source::Topic(_) => numbered(SHOP, source_index),
                 Source::Requests(client) => client.clone(),
@@ -199,8 +176,8 @@ impl Setup {
                 source_index,
                 index: 2 * source_index,
                 rate: format!("{}/s", self.input_rate()),
-                count: self.count,
-                starts_later: self.warms_up,
+                count: self.observed.count,
+                starts_later: self.options.warms_up,
             };
             let backlog = has_backlog.then(|| Feed {
                 name: numbered(BACKLOG, source_index),
@@ -217,14 +194,14 @@ impl Setup {
     }
 
     fn program(&self, feeds: &[Feed]) -> Value {
-        let mut program = json!({ "command": self.command, "restart": "1s" });
-        if !self.env.is_empty() {
-            program["env"] = self.env.clone().into();
+        let mut program = json!({ "command": self.options.command, "restart": "1s" });
+        if !self.options.env.is_empty() {
+            program["env"] = self.options.env.clone().into();
         }
         if self.instances > 1 {
             program["instances"] = self.instances.into();
         }
-        if self.has_delivery() {
+        if self.options.has_delivery() {
             program["delivery"] = self.delivery();
             self.add_expected(&mut program["delivery"], feeds);
         }
@@ -233,27 +210,27 @@ impl Setup {
 
     fn delivery(&self) -> Value {
         let mut delivery = json!({});
-        if self.has_input() {
-            delivery["from"] = one_or_list(self.from.iter().map(|source| match source {
+        if self.options.has_input() {
+            delivery["from"] = one_or_list(self.options.from.iter().map(|source| match source {
                 Source::Topic(topic) => json!(topic),
                 Source::Requests(client) => json!({ "requests": client }),
             }));
         }
-        delivery["to"] = one_or_list(self.to.iter().map(|sink| match sink {
+        delivery["to"] = one_or_list(self.observed.to.iter().map(|sink| match sink {
             Sink::Topic(topic) => json!(topic),
             Sink::Stdout => json!(STDOUT),
             Sink::Command(command) => json!({ "command": command }),
             Sink::Requests(stub) => json!({ "requests": stub }),
         }));
-        delivery["guarantee"] = self.guarantee.as_str().into();
-        if self.ordered {
+        delivery["guarantee"] = self.options.guarantee.as_str().into();
+        if self.options.ordered {
             delivery["ordered"] = true.into();
         }
-        if let Some(only) = &self.only {
+        if let Some(only) = &self.options.only {
             delivery["only"] = only.as_str().into();
         }
-        if !self.dead_letters.is_empty() {
-            delivery["dead_letters"] = json!(self.dead_letters);
+        if !self.options.dead_letters.is_empty() {
+            delivery["dead_letters"] = json!(self.options.dead_letters);
         }
         delivery
     }
@@ -261,8 +238,8 @@ impl Setup {
     fn add_expected(&self, delivery: &mut Value, feeds: &[Feed]) {
         let places = self.places();
         let is_default = |model: &Model| matches!(&places[..], [place] if model.is_one_result_in(place));
-        match &self.expected {
-            Expected::Any if self.same_state => {
+        match &self.observed.expected {
+            Expected::Any if self.options.same_state => {
                 delivery["state"] = places.into_iter().map(|place| (place, "any")).collect();
             }
             Expected::Any => delivery["expected"] = "any".into(),
@@ -274,8 +251,8 @@ impl Setup {
                     model.rules(&feeds.map(|feed| feed.name.as_str()).collect::<Vec<_>>())
                 });
                 delivery["expected"] = rules.collect();
-                if !self.distinct.is_empty() {
-                    delivery["distinct"] = json!(self.distinct);
+                if !self.observed.distinct.is_empty() {
+                    delivery["distinct"] = json!(self.observed.distinct);
                 }
             }
             Expected::State(states) => {
@@ -288,20 +265,6 @@ impl Setup {
             }
         }
     }
-}
-
-pub fn seconds(seconds: f64) -> String {
-    if seconds.fract() == 0.0 { format!("{seconds}s") } else { format!("{}ms", (seconds * 1000.0).ceil()) }
-}
-
-/// Returns the name of a client or topic that exists once for each source: `shop`, `shop2` and so on.
-pub fn numbered(name: &str, source_index: usize) -> String {
-    if source_index == 0 { name.to_owned() } else { format!("{name}{}", source_index + 1) }
-}
-
-pub fn one_or_list(values: impl Iterator<Item = Value>) -> Value {
-    let mut values: Vec<Value> = values.collect();
-    if values.len() == 1 { values.remove(0) } else { values.into() }
 }
 
 /// Returns the settings of a durable cluster, with few internal partitions and short waits so that runs are short.

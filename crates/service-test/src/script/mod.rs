@@ -2,3 +2,7 @@
 
 mod dependency_faults;
 pub mod document;
+pub mod episode;
+mod http_faults;
+mod named_faults;
+pub mod writer;

@@ -1,10 +1,10 @@
 //! The intervals between a program's requests to each API. They set the timeouts of faults.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
+use sim::runner::CensusEntry;
 use world::intercept::Api;
-
-use crate::runs::Run;
 
 /// The longest interval for which a fault waits, in seconds. Intervals of up to five minutes are common.
 pub const MAX_INTERVAL: f64 = 330.0;
@@ -14,9 +14,9 @@ pub const MAX_INTERVAL: f64 = 330.0;
 pub struct Rhythm(BTreeMap<Api, f64>);
 
 impl Rhythm {
-    pub fn learn(&mut self, run: &Run) {
-        let work = run.work();
-        for calls in run.own_calls() {
+    /// `work` is the time in which the program had input.
+    pub fn learn<'a>(&mut self, census: impl Iterator<Item = &'a CensusEntry>, work: Range<f64>) {
+        for calls in census {
             let during_work = calls.seconds.iter().copied().filter(|at| work.contains(at));
             let times: Vec<f64> = [work.start].into_iter().chain(during_work).collect();
             if let Some(longest) = times.windows(2).map(|pair| pair[1] - pair[0]).reduce(f64::max) {

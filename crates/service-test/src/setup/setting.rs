@@ -49,18 +49,19 @@ impl Setting {
         let latency = if rate == Some(Setting::HIGHEST_RATE) { Some("10ms..60ms") } else { latency };
         let holds_threads = rng.below(4) == 0;
         let spreads_results = rng.below(2) == 0;
-        if setup.is_live {
+        if setup.options.is_live {
             return Setting::default();
         }
         // A user who rules out a backlog does not want one from a higher rate.
-        let may_fall_behind = !setup.skipped.contains(&FaultKind::Backlog);
-        let is_rate_free = setup.has_input() && !setup.is_rate_given && !setup.same_state;
+        let may_fall_behind = !setup.options.skipped.contains(&FaultKind::Backlog);
+        let is_rate_free =
+            setup.options.has_input() && !setup.options.is_rate_given && !setup.options.same_state;
         Setting {
-            rate: rate.filter(|rate| is_rate_free && (may_fall_behind || *rate < setup.rate)),
-            partitions: partitions.filter(|_| !setup.same_state),
+            rate: rate.filter(|rate| is_rate_free && (may_fall_behind || *rate < setup.options.rate)),
+            partitions: partitions.filter(|_| !setup.options.same_state),
             spreads_results: spreads_results
-                && !setup.same_state
-                && setup.topics.iter().any(|topic| setup.is_only_result(topic)),
+                && !setup.options.same_state
+                && setup.observed.topics.iter().any(|topic| setup.is_only_result(topic)),
             latency,
             holds_threads,
         }
@@ -68,9 +69,9 @@ impl Setting {
 
     /// Returns what remains of the setting under the user's options, and after what the program has shown.
     pub fn within(self, setup: &Setup) -> Setting {
-        let partitions = self.partitions.filter(|_| setup.varies_partitions);
+        let partitions = self.partitions.filter(|_| setup.varies_partitions());
         let spreads_results =
-            self.spreads_results && setup.varies_partitions && !setup.needs_equal_partitions;
+            self.spreads_results && setup.varies_partitions() && !setup.observed.needs_equal_partitions;
         Setting { partitions, spreads_results, ..self }
     }
 
@@ -103,18 +104,22 @@ impl Setting {
 }
 
 impl Setup {
+    fn varies_partitions(&self) -> bool {
+        !self.options.are_partitions_given && self.observed.unsupported_partitions.is_none()
+    }
+
     pub fn partitions_of(&self, topic: &str) -> u32 {
         let is_spread = self.setting.spreads_results && self.is_only_result(topic);
-        self.setting.partitions.unwrap_or(self.partitions)
+        self.setting.partitions.unwrap_or(self.options.partitions)
             + if is_spread { Setting::FURTHER_PARTITIONS } else { 0 }
     }
 
     /// Returns true if the program reads some topic, and has only results in this one.
     fn is_only_result(&self, topic: &str) -> bool {
         let is_input = |source: &Source| matches!(source, Source::Topic(input) if input == topic);
-        self.consumes()
-            && self.written_topics.iter().any(|written| written == topic)
-            && !self.from.iter().any(is_input)
+        self.options.consumes()
+            && self.observed.written_topics.iter().any(|written| written == topic)
+            && !self.options.from.iter().any(is_input)
     }
 
     /// Learns from a setting in which the program has failed without faults. It may be written for its topics, as one
@@ -124,9 +129,9 @@ impl Setup {
             return;
         }
         if setting.spreads_results {
-            self.needs_equal_partitions = true;
+            self.observed.needs_equal_partitions = true;
         } else if setting.partitions.is_some() {
-            (self.varies_partitions, self.unsupported_partitions) = (false, setting.partitions);
+            self.observed.unsupported_partitions = setting.partitions;
         }
     }
 }

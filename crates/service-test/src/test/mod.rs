@@ -50,7 +50,6 @@ pub trait Listener {
 
 /// A test in progress. Its errors are complete messages for the user.
 pub struct Test {
-    pub given: GivenOptions,
     pub schedule: Schedule,
     pub setup: Setup,
     pub executor: Executor,
@@ -65,7 +64,7 @@ impl Test {
         let seeds = schedule.seeds(&setup);
         let executor = Executor::new(host, given.live.then(live::Options::default), schedule.budget);
         let (file, scenario) = executor
-            .load(&setup.file_name(seeds.0), &setup.document(&setup.named_episodes(seeds.0)))
+            .load(&setup.options.file_name(seeds.0), &setup.document(&setup.named_episodes(seeds.0)))
             .map_err(|error| format!("error: {error}"))?;
 
         let arguments = format!("{}{}", scenario.allow_flag(), if given.live { " --live" } else { "" });
@@ -78,20 +77,21 @@ impl Test {
             arguments,
         };
         let kinds: Vec<String> = setup
+            .observed
             .kinds
             .iter()
             .map(|kind| kind.name().to_owned())
-            .chain(setup.exclusions.iter().map(ToString::to_string))
+            .chain(setup.options.exclusions.iter().map(ToString::to_string))
             .collect();
         let plan = Plan {
-            scenario: setup.name.clone(),
+            scenario: setup.options.name.clone(),
             seeds,
             cases: vec![case],
             shard: schedule.shard,
             fingerprint: file.fingerprint(&kinds),
             skipped: Vec::new(),
         };
-        Ok(Test { given, schedule, setup, executor, plan, results: Results::default() })
+        Ok(Test { schedule, setup, executor, plan, results: Results::default() })
     }
 
     /// Runs the test to its end, and returns the reason for that.
@@ -133,7 +133,7 @@ impl Schedule {
     /// Returns the first and the last seed.
     pub fn seeds(&self, setup: &Setup) -> (u64, u64) {
         let last = match self.budget {
-            _ if setup.is_live => setup.kinds.len() as u64,
+            _ if setup.options.is_live => setup.observed.kinds.len() as u64,
             Some(_) => LAST_SEED,
             None if setup.searches() => DEFAULT_SEEDS,
             None => DEFAULT_SEEDS / 2,

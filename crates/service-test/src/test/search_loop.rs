@@ -13,11 +13,12 @@ use sim::runner::{self, RunFailure};
 
 use crate::faults::episode::{Episode, Fault};
 use crate::planner::Planner;
+use crate::planner::trace::Trial;
 use crate::reference::Reference;
 use crate::results::advice::advice;
 use crate::results::record::{Basis, RunRecord};
 use crate::results::saved::SavedRun;
-use crate::runs::{Run, Stop, Trial, WINDOW};
+use crate::runs::{Run, Stop, WINDOW};
 use crate::test::shrink::{isolate, shrink};
 use crate::test::{Listener, Test};
 
@@ -29,18 +30,19 @@ const MAX_SHRUNK_FAILURES: usize = 3;
 const MAX_SAVED_CRASHES: usize = 50;
 const MAX_SHRUNK_CRASHES: usize = 10;
 
+/// The faults of the saved runs of each kind of failure.
+type SavedFailures = BTreeMap<(Verdict, FailureKind), Vec<BTreeSet<String>>>;
+
 /// The state of a test while it runs seeds. Its errors are complete messages for the user.
 pub struct SearchLoop<'a> {
     test: &'a mut Test,
     listener: &'a mut dyn Listener,
-    /// `None` for a program without input, and until the runs without faults have passed.
-    reference: Option<Reference>,
+    reference: Reference,
     planner: Planner,
     /// The plans of the next runs, by their number.
     trials: Arc<Mutex<BTreeMap<u64, Trial>>>,
     planned: u64,
-    /// The faults of the saved runs of each kind of failure.
-    saved_failures: BTreeMap<(Verdict, FailureKind), Vec<BTreeSet<String>>>,
+    saved_failures: SavedFailures,
     saved_crashes: BTreeSet<(String, bool)>,
     last_basis: Option<Basis>,
 }
@@ -50,9 +52,9 @@ impl<'a> SearchLoop<'a> {
     pub fn run(test: &'a mut Test, listener: &'a mut dyn Listener) -> Result<StopReason, String> {
         let planner = Planner::new(test.setup.clone(), test.plan.shard);
         let mut search = SearchLoop {
+            reference: Reference::new(test.setup.clone(), test.plan.seeds.0),
             test,
             listener,
-            reference: None,
             planner,
             trials: Arc::default(),
             planned: 0,
@@ -63,7 +65,7 @@ impl<'a> SearchLoop<'a> {
         let ended = match search.run_seeds() {
             Ok(()) => Ok(StopReason::Done),
             Err(Stop::Failed(run)) => {
-                search.test.setup.to.clone_from(&run.setup.to);
+                search.reference.setup.observed.to.clone_from(&run.setup.observed.to);
                 let saved = SavedRun::new(&run, &search.test.executor);
                 search.record(&run, Some(saved)).map(|()| StopReason::Stopped)
             }
@@ -91,7 +93,7 @@ impl<'a> SearchLoop<'a> {
             }
             let Some(run) = self.run_routine_seeds(budget)? else { break };
             let run = self.confirm(run)?;
-            if !run.has_passed() && !run.is_unfinished() && !self.test.schedule.keep_going {
+            if run.has_failed() && !self.test.schedule.keep_going {
                 return Err(Stop::failed(run));
             }
             self.add(&run)?;
@@ -100,22 +102,19 @@ impl<'a> SearchLoop<'a> {
     }
 
     fn run_without_faults(&mut self) -> Result<(), Stop> {
-        let Test { given, schedule, setup, executor, plan, .. } = &mut *self.test;
+        let Test { schedule, setup, executor, plan, .. } = &mut *self.test;
         let mut runs = Vec::new();
-        if setup.has_input() {
-            let mut reference;
-            (reference, runs) = Reference::establish(setup, executor, plan.seeds.0)?;
-            let kinds = reference.setup.chosen_kinds(given);
-            reference.setup.kinds = kinds.map_err(|error| Stop::Error(format!("error: {error}")))?;
-            *setup = reference.setup.clone();
-            self.reference = Some(reference);
+        if setup.options.has_input() {
+            (self.reference, runs) = Reference::establish(setup, executor, plan.seeds.0)?;
+            *setup = self.reference.setup.clone();
             plan.seeds = schedule.seeds(setup);
             self.listener.on_plan(plan.len());
         } else if setup.searches() && plan.seeds.1 > setup.named_kinds().len() as u64 {
             runs.push(executor.run_alone(setup.clone(), Vec::new(), plan.seeds.0)?.passed()?);
         }
+
         self.planner = Planner::new(setup.clone(), plan.shard);
-        runs.iter().for_each(|run| self.planner.observe_reference(run));
+        runs.iter().for_each(|run| self.planner.observe_reference(&run.trace()));
         Ok(())
     }
 
@@ -140,7 +139,8 @@ impl<'a> SearchLoop<'a> {
             let trials = trials.lock().unwrap_or_else(PoisonError::into_inner);
             (plan.seed_and_case(first + number).0, trials[&(first + number)].clone())
         };
-        let limits = (self.test.schedule.jobs.unwrap_or(usize::from(self.test.setup.is_live)), budget);
+        let limits =
+            (self.test.schedule.jobs.unwrap_or(usize::from(self.test.setup.options.is_live)), budget);
         let mut outcome = Ok(None);
         let ended =
             self.test.executor.fork().run_trials(self.test.setup.clone(), count, trial, limits, |run| {
@@ -158,14 +158,10 @@ impl<'a> SearchLoop<'a> {
 
     fn is_routine(&self, run: &Run) -> bool {
         if run.has_passed() {
-            self.is_supported(run)
+            self.reference.supports(run)
         } else {
             run.is_unfinished() || self.is_known_failure(run)
         }
-    }
-
-    fn is_supported(&self, run: &Run) -> bool {
-        self.reference.as_ref().is_none_or(|reference| reference.supports(run))
     }
 
     /// Returns true if a saved run has failed in the same way, and with faults that this one has too.
@@ -177,69 +173,18 @@ impl<'a> SearchLoop<'a> {
         })
     }
 
-    /// Learns from runs without faults until they support a run's verdict, and repeats the seed if that changes its
-    /// scenario. Returns a failed run in its shrunk form, which has fewer inputs for the reference to cover.
-    fn confirm(&mut self, mut run: Run) -> Result<Run, Stop> {
-        loop {
-            let has_failed = !run.has_passed() && !run.is_unfinished();
-            let smallest = if has_failed { self.shrink_failure(run.clone()) } else { run.clone() };
-            if has_failed && smallest.episodes.is_empty() {
-                self.test.setup.avoid_partitions_of(smallest.setup.setting);
-            }
-            while !self.has_outdated_scenario(&run) && !self.is_supported(&smallest) {
-                self.extend_reference(&smallest)?;
-            }
-            if !self.has_outdated_scenario(&run) {
-                return Ok(smallest);
-            }
-            let setup = self.test.setup.with_setting(run.setup.setting);
-            run = self.test.executor.run_alone(setup, run.episodes.clone(), run.seed())?;
-        }
-    }
-
-    fn extend_reference(&mut self, run: &Run) -> Result<(), Stop> {
-        let reference = self.reference.as_mut().expect("only a reference can fail to support a run");
-        reference.setup = self.test.setup.clone();
-        reference.extend(&self.test.executor, run)?;
-        self.test.setup = reference.setup.clone();
-        Ok(())
-    }
-
-    fn has_outdated_scenario(&self, run: &Run) -> bool {
-        self.test.setup.with_setting(run.setup.setting).document(&run.episodes)
-            != run.setup.document(&run.episodes)
-    }
-
-    fn shrink_failure(&self, run: Run) -> Run {
-        let Some(goal) = Goal::from_run(&run.result, None).filter(|_| !self.test.setup.is_live) else {
-            return run;
-        };
-        let saved = self.saved_failures.get(&Failures::key(&line(&run)));
-        let is_frequent = saved.is_some_and(|saved| saved.len() >= MAX_SHRUNK_FAILURES);
-        // The shrunk run is reported for its group of failures, so it must stay in that group.
-        let group = self.test.schedule.keep_going.then(|| Failures::key(&line(&run)));
-        let fails_alike = |smaller: &Run| {
-            let is_in_group = group.as_ref().is_none_or(|group| *group == Failures::key(&line(smaller)));
-            !smaller.has_passed() && goal.is_reproduced_by(&smaller.result) && is_in_group
-        };
-        // A program that ends a run early has often used up a limit, which each attempt would have to reach again.
-        match run.result.failure {
-            _ if run.episodes.is_empty() => shrink(run, &self.test.executor, &fails_alike),
-            ref failure if is_frequent || matches!(failure, Some(RunFailure::Expectation(_))) => {
-                // A failure that needs no fault is worth the further attempts, since its setting may be the cause.
-                let without_faults = self.test.executor.run(run.setup.clone(), Vec::new(), run.seed());
-                match without_faults.ok().filter(fails_alike) {
-                    Some(simple) => shrink(simple, &self.test.executor, &fails_alike),
-                    None => isolate(run, f64::INFINITY, &self.test.executor, &fails_alike),
-                }
-            }
-            _ => shrink(run, &self.test.executor, &fails_alike),
-        }
+    fn confirm(&mut self, run: Run) -> Result<Run, Stop> {
+        let shrink = |run: Run| shrink_failure(self.test, &self.saved_failures, run);
+        let run = self.reference.confirm(&self.test.executor, run, &shrink)?;
+        self.test.setup = self.reference.setup.clone();
+        Ok(run)
     }
 
     /// Records a run with a confirmed verdict, and plans the next one.
     fn add(&mut self, run: &Run) -> Result<(), Stop> {
-        self.planner.observe(run);
+        if run.has_passed() {
+            self.planner.observe(&run.trace());
+        }
         let saved = if run.has_passed() {
             self.save_crash(run)
         } else if run.is_unfinished() {
@@ -269,8 +214,9 @@ impl<'a> SearchLoop<'a> {
     /// Saves a run if it is the first in which the program has some serious crash.
     fn save_crash(&mut self, run: &Run) -> Option<SavedRun> {
         let new = self.new_crashes(run);
-        let shrinks =
-            run.has_passed() && !self.test.setup.is_live && self.saved_crashes.len() < MAX_SHRUNK_CRASHES;
+        let shrinks = run.has_passed()
+            && !self.test.setup.options.is_live
+            && self.saved_crashes.len() < MAX_SHRUNK_CRASHES;
         let seconds = new.first()?.first_at_seconds;
         self.saved_crashes.extend(new.iter().map(|crash| crash_key(run, crash)));
         let has_crashes = |run: &Run| {
@@ -283,7 +229,7 @@ impl<'a> SearchLoop<'a> {
     }
 
     fn basis(&self) -> Basis {
-        Basis::new(&self.test.setup, self.reference.as_ref(), &self.planner)
+        Basis::new(&self.reference, &self.planner)
     }
 
     fn record(&mut self, run: &Run, saved: Option<SavedRun>) -> Result<(), String> {
@@ -298,6 +244,33 @@ impl<'a> SearchLoop<'a> {
             RunRecord { saved, basis, ..RunRecord::new(run, self.test.plan.shard) },
             self.listener,
         )
+    }
+}
+
+fn shrink_failure(test: &Test, saved_failures: &SavedFailures, run: Run) -> Run {
+    let Some(goal) = Goal::from_run(&run.result, None).filter(|_| !test.setup.options.is_live) else {
+        return run;
+    };
+    let saved = saved_failures.get(&Failures::key(&line(&run)));
+    let is_frequent = saved.is_some_and(|saved| saved.len() >= MAX_SHRUNK_FAILURES);
+    // The shrunk run is reported for its group of failures, so it must stay in that group.
+    let group = test.schedule.keep_going.then(|| Failures::key(&line(&run)));
+    let fails_alike = |smaller: &Run| {
+        let is_in_group = group.as_ref().is_none_or(|group| *group == Failures::key(&line(smaller)));
+        !smaller.has_passed() && goal.is_reproduced_by(&smaller.result) && is_in_group
+    };
+    // A program that ends a run early has often used up a limit, which each attempt would have to reach again.
+    match run.result.failure {
+        _ if run.episodes.is_empty() => shrink(run, &test.executor, &fails_alike),
+        ref failure if is_frequent || matches!(failure, Some(RunFailure::Expectation(_))) => {
+            // A failure that needs no fault is worth the further attempts, since its setting may be the cause.
+            let without_faults = test.executor.run(run.setup.clone(), Vec::new(), run.seed());
+            match without_faults.ok().filter(fails_alike) {
+                Some(simple) => shrink(simple, &test.executor, &fails_alike),
+                None => isolate(run, f64::INFINITY, &test.executor, &fails_alike),
+            }
+        }
+        _ => shrink(run, &test.executor, &fails_alike),
     }
 }
 

@@ -6,7 +6,8 @@
 use search::sweep::pool;
 
 use crate::faults::episode::Episode;
-use crate::runs::{EpisodeOutcome, Executor, Run};
+use crate::planner::trace::EpisodeOutcome;
+use crate::runs::{Executor, Run};
 use crate::setup::Setup;
 use crate::setup::setting::Setting;
 
@@ -55,7 +56,8 @@ impl Shrinker<'_> {
     /// Returns true if the run has become the best one.
     fn attempt(&mut self, setup: Setup, episodes: Vec<Episode>) -> bool {
         // With input, the program is known to pass without faults in the default setting.
-        let is_reference = episodes.is_empty() && setup.has_input() && setup.setting == Setting::default();
+        let is_reference =
+            episodes.is_empty() && setup.options.has_input() && setup.setting == Setting::default();
         if is_reference || self.must_stop() {
             return false;
         }

@@ -53,7 +53,7 @@ pub fn test(args: &TestArgs) -> u8 {
 
 fn print(setup: &Setup, seed: u64) {
     out::json(&search::shrink::write::text(&setup.document(&setup.named_episodes(seed))));
-    if setup.has_input() {
+    if setup.options.has_input() {
         out::eprintln(service_test::results::advice::print_note(setup));
     }
     let named = setup.named_kinds().len() as u64;
@@ -80,7 +80,7 @@ fn prepare(args: &TestArgs) -> Result<Test, String> {
 /// Runs a test or merges its shards, writes the reports, and returns the exit code.
 fn run(args: &TestArgs, mut test: Test) -> Result<u8, String> {
     let writes = [("--jsonl", &args.jsonl), ("--junit", &args.ci.junit), ("--sarif", &args.ci.sarif)];
-    let reads: Vec<&Path> = args.command.iter().map(Path::new).chain(test.setup.files()).collect();
+    let reads: Vec<&Path> = args.command.iter().map(Path::new).chain(test.setup.options.files()).collect();
     let given = args.options.iter().chain(&args.merge).map(|path| path.as_path());
     let reads: Vec<&Path> = reads.into_iter().chain(given).filter(|path| path.is_file()).collect();
     files::check(&reads, &writes.map(|(option, path)| (option, path.as_ref())))?;

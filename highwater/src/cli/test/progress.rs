@@ -67,7 +67,7 @@ impl Listener for Progress<'_> {
     fn on_run(&mut self, test: &Test, line: &RunSummary, record: &RunRecord) -> Result<(), String> {
         self.bar.inc(1);
 
-        let path = test.setup.file_name(line.seed);
+        let path = test.setup.options.file_name(line.seed);
         let written = record.saved.as_ref().map(|saved| save(saved, &path));
         let own_plan = Plan { scenario: path.display().to_string(), ..test.plan.clone() };
         let is_written = written.as_ref().is_some_and(Result::is_ok);
@@ -84,7 +84,7 @@ impl Listener for Progress<'_> {
     }
 
     fn on_bug(&mut self, test: &Test, seed: u64, error: &str, scenario: &str) -> String {
-        let path = test.setup.file_name(seed);
+        let path = test.setup.options.file_name(seed);
         let saved = write::scenario(&path, scenario);
         let file = saved.map_or(String::new(), |()| format!("; {} has the scenario", path.display()));
         format!("error: seed {seed}: {error}\n  = help: this is a bug in Highwater{file}")

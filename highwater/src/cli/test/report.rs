@@ -76,7 +76,7 @@ fn write_pages(dir: &Path, summary: &Summary<'_>, executor: &Executor) -> Result
         let (file, scenario) =
             executor.parse(plan.scenario.as_ref(), text).map_err(|error| format!("error: {error}"))?;
         // Pages add the seed to this name.
-        plan.cases[0].scenario = Arc::new(Scenario { name: summary.setup.name.clone(), ..scenario });
+        plan.cases[0].scenario = Arc::new(Scenario { name: summary.setup.options.name.clone(), ..scenario });
         let mut totals = SweepTotals::default();
         totals.add(&plan, &RunSummary::failed(0, seed, reports::Verdict::Violation, String::new()));
         pages.extend(pages::write(dir, 1, (&[file], &Changes::default()), &plan, &totals)?);
@@ -126,7 +126,7 @@ fn text(verbosity: Verbosity, summary: &Summary<'_>) -> String {
 
 fn save_overview(dir: &Path, summary: &Summary<'_>, pages: &[Page]) -> Result<PathBuf, String> {
     let mut overview = overview::sweep::overview(summary.plan, &summary.results.totals, &summary.info, pages);
-    overview.title = format!("Test of {}: {}", summary.setup.name, summary.results.basis.promise);
+    overview.title = format!("Test of {}: {}", summary.setup.options.name, summary.results.basis.promise);
     overview.status = summary.status();
     summary.label_ledger(&mut overview.scope);
     overview.scope.extend(summary.scope());
@@ -144,7 +144,7 @@ fn save_overview(dir: &Path, summary: &Summary<'_>, pages: &[Page]) -> Result<Pa
 }
 
 fn suite(summary: &Summary<'_>) -> Suite {
-    let (results, name) = (summary.results, &summary.setup.name);
+    let (results, name) = (summary.results, &summary.setup.options.name);
     let file = first_file(summary).unwrap_or_else(|| name.clone());
     let mut suite = show::suites(summary.plan, &results.totals, &summary.info, &file).remove(0);
     suite.name.clone_from(name);

@@ -44,8 +44,10 @@ impl Summary<'_> {
     /// Returns the plan of a sweep over the saved scenario of a seed, if there is one.
     pub fn plan_of(&self, seed: u64) -> Option<Plan> {
         let is_written = self.results.saved.contains_key(&seed) && !self.unwritten.contains(&seed);
-        is_written
-            .then(|| Plan { scenario: self.setup.file_name(seed).display().to_string(), ..self.plan.clone() })
+        is_written.then(|| Plan {
+            scenario: self.setup.options.file_name(seed).display().to_string(),
+            ..self.plan.clone()
+        })
     }
 
     pub fn reproduce(&self, seed: u64) -> Option<String> {
@@ -138,7 +140,7 @@ impl Summary<'_> {
                 let _ = writeln!(
                     text,
                     "  output: {}",
-                    self.setup.file_name(saved.seed).with_extension("log").display()
+                    self.setup.options.file_name(saved.seed).with_extension("log").display()
                 );
             }
             let _ =
@@ -151,7 +153,7 @@ impl Summary<'_> {
 
     fn counts(&self) -> Option<String> {
         let (counts, runs) = (&self.results.counts, self.results.totals.runs);
-        let mut text = match self.setup.same_state {
+        let mut text = match self.setup.options.same_state {
             true => {
                 format!("{} inputs, the same state in {} of {runs} runs", counts.inputs, counts.same_states)
             }
@@ -167,7 +169,7 @@ impl Summary<'_> {
         text.extend(
             counts.dead_letters.iter().map(|(topic, count)| format!(", {count} dead-lettered in {topic}")),
         );
-        if counts.results.len() > 1 && !self.setup.same_state {
+        if counts.results.len() > 1 && !self.setup.options.same_state {
             let label = |place| self.results.basis.labels.get(place).unwrap_or(place);
             let places = counts.results.iter().map(|(place, count)| format!("{count} in {}", label(place)));
             let _ = write!(text, "; results for {}", places.collect::<Vec<_>>().join(", "));
@@ -206,7 +208,7 @@ impl Summary<'_> {
 
     /// Returns a sentence for each thing that limits the verdict.
     fn notes(&self) -> Vec<String> {
-        let (results, mut notes) = (self.results, self.setup.notes());
+        let (results, mut notes) = (self.results, self.setup.options.notes());
         let idle = results.idle.iter().filter(|(_, runs)| **runs == results.runs());
         notes.extend(idle.map(|(text, _)| format!("In every run, {text}.")));
         if !results.unfinished.is_empty() {
@@ -218,15 +220,15 @@ impl Summary<'_> {
         }
         notes.extend(results.basis.limits.iter().cloned());
         notes.extend(results.basis.unsupported_partitions.map(|count| {
-            let name = &self.setup.name;
+            let name = &self.setup.options.name;
             format!("With --partitions {count}, {name} fails even without faults, so the number was not varied further.")
         }));
         notes.extend(results.basis.needs_equal_partitions.then(|| {
-            let name = &self.setup.name;
+            let name = &self.setup.options.name;
             format!("With more partitions for results than for inputs, {name} fails even without faults, so they were kept equal.")
         }));
         notes.extend(self.notes_on_faults());
-        notes.extend((!self.setup.has_delivery()).then(|| UNCHECKED.to_owned()));
+        notes.extend((!self.setup.options.has_delivery()).then(|| UNCHECKED.to_owned()));
         notes
     }
 
@@ -292,8 +294,9 @@ impl Summary<'_> {
         };
         let worst = self.results.serious_crashes().max_by_key(|group| group.first.is_retriable);
         let crashes = worst.map(|group| format!("it crashes{}", circumstances(&group.first)));
-        let partitions =
-            basis.unsupported_partitions.map(|_| format!("only with {} partitions", self.setup.partitions));
+        let partitions = basis
+            .unsupported_partitions
+            .map(|_| format!("only with {} partitions", self.setup.options.partitions));
         let partitions = partitions
             .or(basis.needs_equal_partitions.then(|| "only with equally many partitions".to_owned()));
         let all: Vec<String> = limit.into_iter().chain(partitions).chain(crashes).collect();
@@ -320,7 +323,7 @@ impl Summary<'_> {
         let (status, totals) = (self.status(), &self.results.totals);
         let qualification = self.qualification().map_or(String::new(), |text| format!(" ({text})"));
         let promise = &self.results.basis.promise;
-        let mut text = format!("{}  {}: {promise}{qualification}\n", status.word(), self.setup.name);
+        let mut text = format!("{}  {}: {promise}{qualification}\n", status.word(), self.setup.options.name);
         text.extend(self.lines().iter().map(|line| hanging("", line)));
         text += &hanging("", &self.ledger());
         let seeds = match totals.runs {
@@ -372,7 +375,7 @@ impl Summary<'_> {
             "filtered": counts.filtered,
             "dead_letters": counts.dead_letters,
             "with_result": counts.results,
-            "same_state": self.setup.same_state.then_some(counts.same_states),
+            "same_state": self.setup.options.same_state.then_some(counts.same_states),
             "faults": faults.collect::<Value>(),
             "notes": self.notes(),
             "status": self.status().word().to_lowercase(),
@@ -383,7 +386,7 @@ impl Summary<'_> {
             "unfinished": self.results.unfinished.keys().collect::<Vec<_>>(),
             "saved": saved.collect::<Value>(),
         });
-        service_test::faults::extend(&mut document, rest);
+        service_test::json::extend(&mut document, rest);
         document
     }
 }

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use reports::{InputOutcome, Outcomes, PlaceRole};
 use serde_json::{Map, Value, json};
 
-use crate::script::document::one_or_list;
+use crate::json::one_or_list;
 
 /// The number of results of one input in each place that has any.
 pub type Counts = BTreeMap<String, u64>;

@@ -1,0 +1,78 @@
+//! What earlier runs have shown about the program. Later scenarios rely on it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use reports::FinalState;
+
+use super::model::Model;
+use super::rhythm::Rhythm;
+use crate::faults::FaultKind;
+use crate::options::part::{Sink, Source};
+use crate::options::{Options, without_repeats};
+
+/// What a scenario requires of the results.
+#[derive(Clone, Debug)]
+pub enum Expected {
+    Any,
+    OneResult,
+    /// Has a model for each source.
+    Results(Arc<[Model]>),
+    State(Arc<BTreeMap<String, FinalState>>),
+}
+
+#[derive(Clone, Debug)]
+pub struct Observed {
+    /// The places of results: those that the user has named, and those that the reference has found.
+    pub to: Vec<Sink>,
+    /// The topics that exist from the start.
+    pub topics: Vec<String>,
+    /// The topics at whose writes faults aim.
+    pub written_topics: Vec<String>,
+    /// The kinds of faults that apply to these places. Not empty.
+    pub kinds: Vec<FaultKind>,
+    pub expected: Expected,
+    /// The places in which inputs had several results without faults, and never two equal ones.
+    pub distinct: Vec<String>,
+    /// The number of inputs of each steady feed. Without one, they send until the end of the steps.
+    pub count: Option<u32>,
+    pub rhythm: Rhythm,
+    /// A number of partitions with which the program has failed without faults.
+    pub unsupported_partitions: Option<u32>,
+    /// True if it has failed without faults when its results had more partitions than its inputs.
+    pub needs_equal_partitions: bool,
+}
+
+impl Observed {
+    /// Returns what is assumed before the first run. The kinds of faults are still to be chosen.
+    pub fn assumed(options: &Options) -> Observed {
+        let to = if options.has_input() && options.to.is_empty() {
+            vec![Sink::Stdout]
+        } else {
+            options.to.clone()
+        };
+        let written_topics: Vec<String> = topics_of(&to).cloned().collect();
+
+        let inputs = options.from.iter().filter_map(|source| match source {
+            Source::Topic(topic) => Some(topic),
+            Source::Requests(_) => None,
+        });
+        let topics = inputs.chain(&written_topics).chain(&options.dead_letters).chain(&options.other_topics);
+        Observed {
+            to,
+            topics: without_repeats(topics.cloned()),
+            written_topics,
+            kinds: Vec::new(),
+            expected: if options.same_state { Expected::Any } else { Expected::OneResult },
+            distinct: Vec::new(),
+            count: None,
+            rhythm: Rhythm::default(),
+            unsupported_partitions: None,
+            needs_equal_partitions: false,
+        }
+    }
+}
+
+pub(super) fn topics_of(sinks: &[Sink]) -> impl Iterator<Item = &String> {
+    sinks.iter().filter_map(|sink| if let Sink::Topic(topic) = sink { Some(topic) } else { None })
+}
