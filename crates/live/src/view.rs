@@ -89,6 +89,10 @@ impl View for RealView<'_> {
         self.runner.observer.printed(names.iter().map(|name| self.env.process(name)))
     }
 
+    fn starts(&self, _name: &str) -> usize {
+        0 // FIXME
+    }
+
     fn node_state(&self, name: &str) -> String {
         let mut nodes = self.env.real.scenario.cluster.nodes.iter();
         let is_fenced =

@@ -1,9 +1,10 @@
 //! Runs the scenarios of `highwater test`, in the simulator or on real nodes.
 
 use std::ops::{ControlFlow, Range};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock, PoisonError, RwLock};
 
+use checkers::Detail;
 use reports::scope::Unapplied;
 use reports::{Crash, Outcomes, ProgramReport, StepReport, VerbKind, Verdict};
 use scenario::program::ProgramHost;
@@ -16,7 +17,7 @@ use sim::runner::handle::Handle;
 use sim::runner::{self, CensusEntry, RunError, RunFailure, RunOptions};
 
 use crate::faults::FaultKind;
-use crate::faults::episode::Episode;
+use crate::faults::episode::{Episode, Fault};
 use crate::planner::trace::{EpisodeOutcome, RunTrace, Trial};
 use crate::setup::Setup;
 
@@ -29,6 +30,8 @@ const SHRINKING_GRACE: f64 = 20.0;
 /// Runs scenarios. Several threads may share it.
 pub struct Executor {
     host: Arc<ProgramHost>,
+    /// Names this build of Highwater.
+    build: Arc<str>,
     /// The options that all runs on real nodes share; `None` for the simulator.
     live: Option<live::Options>,
     handle: Arc<Handle>,
@@ -46,6 +49,12 @@ pub struct Run {
     pub result: CandidateRun,
     /// Empty on real nodes.
     census: Vec<CensusEntry>,
+    /// The times at which the program was started. Empty on real nodes.
+    starts: Vec<f64>,
+    /// The mistake behind each violation of the report, if the program has made one. Empty on real nodes.
+    pub mistakes: Vec<Option<String>>,
+    /// The file of the saved failure that it repeats.
+    pub kept_as: Option<PathBuf>,
     pub failure_kind: Option<FailureKind>,
     /// Advice to show if it has failed.
     pub help: Option<String>,
@@ -75,7 +84,33 @@ impl Stop {
     }
 }
 
+/// Returns the name that films have for a program's mistake, with hyphens as in the names of checkers.
+fn mistake_name(detail: &Detail) -> Option<String> {
+    let Detail::Program { mistake, .. } = detail else { return None };
+    Some(reports::json::to_value(mistake).as_str()?.replace('_', "-"))
+}
+
 impl Run {
+    fn new(setup: Setup, episodes: Vec<Episode>, result: CandidateRun) -> Run {
+        Run {
+            setup,
+            episodes,
+            result,
+            census: Vec::new(),
+            starts: Vec::new(),
+            mistakes: Vec::new(),
+            kept_as: None,
+            failure_kind: None,
+            help: None,
+            is_rejected: false,
+            is_minimal: false,
+        }
+    }
+
+    pub fn starts(&self) -> &[f64] {
+        &self.starts
+    }
+
     pub fn has(&self, kind: FaultKind) -> bool {
         self.kinds().any(|own| own == kind)
     }
@@ -192,10 +227,30 @@ impl Run {
             outcomes.push(EpisodeOutcome {
                 fired: script.triggers.iter().map(has_fired).collect(),
                 seconds: start..end,
+                faults_end: start_of(first + script.steps.len()),
+                found_working: !steps.iter().skip(first).take(script.preamble).any(|step| step.gave_up),
             });
             first += script.steps.len();
         }
         outcomes
+    }
+
+    pub fn fired_faults(&self) -> Vec<Fault> {
+        let faults = self.episodes.iter().flat_map(|episode| &episode.faults);
+        let fired = self.episode_outcomes().into_iter().flat_map(|outcome| outcome.fired);
+        faults.zip(fired).filter(|(_, has_fired)| *has_fired).map(|(fault, _)| fault.clone()).collect()
+    }
+
+    /// Returns the positions of the steps whose intercepts are faults, and have fired.
+    pub fn fired_intercepts(&self) -> Vec<usize> {
+        let mut positions = Vec::new();
+        let mut first = self.setup.opening_steps().len();
+        for script in self.episodes.iter().map(|episode| episode.script(&self.setup)) {
+            positions.extend(script.triggers.iter().flatten().map(|position| first + position));
+            first += script.steps.len();
+        }
+        positions.retain(|position| self.has_hit(*position));
+        positions
     }
 
     /// Returns true if the step at this position has started an intercept that has fired.
@@ -208,10 +263,11 @@ impl Run {
 
     /// Returns the time until which the last fault has waited for the program or the cluster.
     pub fn last_fault_seconds(&self) -> f64 {
-        let fault_steps: usize =
-            self.episodes.iter().map(|episode| episode.script(&self.setup).steps.len()).sum();
-        let steps = self.result.report.steps.iter().take(self.setup.opening_steps().len() + fault_steps);
-        steps.filter(|step| step.verb == VerbKind::Expect).map(|step| step.at_seconds).fold(0.0, f64::max)
+        let faults = self.episodes.iter().flat_map(|episode| episode.script(&self.setup).steps);
+        let steps = self.setup.opening_steps().into_iter().chain(faults).zip(&self.result.report.steps);
+        // The wait for the end of a long outage needs no input.
+        let waits = steps.filter(|(step, _)| step.get("expect").is_some_and(|it| it.get("starts").is_none()));
+        waits.map(|(_, report)| report.at_seconds).fold(0.0, f64::max)
     }
 }
 
@@ -240,10 +296,16 @@ fn invalid_options(error: &LoadError) -> String {
 }
 
 impl Executor {
-    pub fn new(host: Arc<ProgramHost>, live: Option<live::Options>, budget: Option<f64>) -> Executor {
+    pub fn new(
+        host: Arc<ProgramHost>,
+        build: &str,
+        live: Option<live::Options>,
+        budget: Option<f64>,
+    ) -> Executor {
         let elapsed = runner::stopwatch();
         Executor {
             host,
+            build: build.into(),
             live,
             handle: Arc::default(),
             is_overdue: Arc::new(move || budget.is_some_and(|budget| elapsed() >= budget + SHRINKING_GRACE)),
@@ -253,8 +315,18 @@ impl Executor {
 
     /// Returns an executor whose runs can be cancelled separately.
     pub fn fork(&self) -> Executor {
-        let (host, live, is_overdue) = (self.host.clone(), self.live.clone(), self.is_overdue.clone());
-        Executor { host, live, handle: Arc::default(), is_overdue, cancelled: RwLock::new(false) }
+        Executor {
+            host: self.host.clone(),
+            build: self.build.clone(),
+            live: self.live.clone(),
+            handle: Arc::default(),
+            is_overdue: self.is_overdue.clone(),
+            cancelled: RwLock::new(false),
+        }
+    }
+
+    pub fn build(&self) -> &str {
+        &self.build
     }
 
     pub fn is_overdue(&self) -> bool {
@@ -280,29 +352,24 @@ impl Executor {
         }
         let (_, scenario) = self.load(&setup.options.file_name(seed), &setup.document(&episodes))?;
         let handle = Some(self.handle.clone());
-        let (result, census, failure_kind) = match &self.live {
-            None => {
-                let mut outcome = runner::run(
-                    &scenario,
-                    &RunOptions { handle, census: true, ..RunOptions::of_seed(seed) },
-                )?;
-                let (census, failure_kind) = (std::mem::take(&mut outcome.census), FailureKind::of(&outcome));
-                (outcome.into(), census, failure_kind)
-            }
-            Some(shared) => {
-                let report = live::run(&scenario, &live::Options { seed, handle, ..shared.clone() })?.report;
-                (CandidateRun { report, waits: Vec::new(), failure: None, mismatch: None }, Vec::new(), None)
-            }
-        };
+        if let Some(shared) = &self.live {
+            let report = live::run(&scenario, &live::Options { seed, handle, ..shared.clone() })?.report;
+            let result = CandidateRun { report, waits: Vec::new(), failure: None, mismatch: None };
+            return Ok(Run::new(setup, episodes, result));
+        }
+
+        let mut outcome =
+            runner::run(&scenario, &RunOptions { handle, census: true, ..RunOptions::of_seed(seed) })?;
         Ok(Run {
-            setup,
-            episodes,
-            result,
-            census,
-            failure_kind,
-            help: None,
-            is_rejected: false,
-            is_minimal: false,
+            census: std::mem::take(&mut outcome.census),
+            starts: outcome.starts.remove(&setup.options.name).unwrap_or_default(),
+            mistakes: outcome
+                .findings
+                .iter()
+                .map(|finding| mistake_name(&finding.violation.detail))
+                .collect(),
+            failure_kind: FailureKind::of(&outcome),
+            ..Run::new(setup, episodes, outcome.into())
         })
     }
 

@@ -42,6 +42,7 @@ mod programs;
 mod record;
 mod replay;
 mod run;
+mod saved_failure;
 mod shell;
 mod shrink;
 mod spelling;
@@ -88,10 +89,11 @@ enum Command {
     /// Test your own Kafka program under faults, without a scenario file
     ///
     /// Starts three brokers and topics with three replicas. A run without faults shows which results each input
-    /// has, and where the program can fail. The first seeds try one named fault each, and later ones search.
+    /// has. By default the test is a quick gate: it tries each named fault, and the failures in the folder
+    /// highwater-failures. With --seeds or --budget, it searches for rarer faults. The first failure that
+    /// highwater-accepted.json does not list ends the test, and is shrunk and saved in the current directory.
     /// So that runs are short, a broker's session lasts 5 s, its heartbeat interval is 1 s, and the
-    /// first rebalance of a group waits 0.5 s. The first seed that fails ends the test, and is shrunk and saved in
-    /// the current directory.
+    /// first rebalance of a group waits 0.5 s.
     Test(test::LazyTestArgs),
     /// Replay a recorded run and compare it with the record
     Replay(replay::ReplayArgs),

@@ -14,6 +14,7 @@ use super::changes::Changes;
 use super::ci::CiArgs;
 use super::experiment::ExperimentArgs;
 use super::live::{self, LiveArgs};
+use super::saved_failure::{self, Retrial};
 use super::verbosity::VerbosityArgs;
 use super::write::{self, Readers};
 use super::{files, film, load_file, out, record, wait};
@@ -22,6 +23,7 @@ use render::svg;
 use scenario::Scenario;
 use scenario::text::shell_quote_path;
 use search::Effort;
+use service_test::saved_failure::SavedFailure;
 use sim::runner::handle::Handle;
 use sim::runner::{self, Outcome, RunError, RunOptions};
 
@@ -30,7 +32,7 @@ use sim::runner::{self, Outcome, RunError, RunOptions};
 pub struct RunArgs {
     /// A scenario file or the name of a built-in scenario
     pub scenario: PathBuf,
-    /// The seed [default: random, and printed]
+    /// The seed [default: random, and printed; for a saved failure of `highwater test`, its own]
     #[arg(long)]
     pub seed: Option<u64>,
     /// Run this variant of the scenario
@@ -101,18 +103,33 @@ pub struct RunArgs {
 
 /// Runs a scenario once.
 pub fn run(args: &RunArgs) -> u8 {
+    run_in_timing(args, None)
+}
+
+/// `retrial` is set if a saved failure is run in another timing than the recorded one.
+fn run_in_timing(args: &RunArgs, retrial: Option<&Retrial>) -> u8 {
+    let timing = retrial.and_then(|retrial| retrial.timing.as_ref());
+    let mut changes = args.changes.clone();
+    changes.overrides.extend(timing.and_then(|timing| timing.delay.clone()));
+
     let refuse = |error: &str| args.ci.report_error(&args.scenario, error, args.json);
     let refuse_at_line = |error: &Error| args.ci.report_invalid(&args.scenario, error, args.json);
     let file = match load_file(&args.scenario) {
         Ok(file) => args.changes.programs.grant(file),
         Err(error) => return refuse_at_line(&error),
     };
-    let applied = args.changes.apply(&file, args.variant.as_deref(), &args.changes.overrides);
+    let applied = changes.apply(&file, args.variant.as_deref(), &changes.overrides);
     let (mut scenario, overrides) = match applied {
         Ok(applied) => applied,
         Err(error) => return refuse_at_line(&error),
     };
-    let seed = args.seed.unwrap_or_else(source::random_seed);
+    let failure = match SavedFailure::of(&scenario) {
+        Ok(failure) => failure,
+        Err(problem) => return refuse(&format!("error: {}: {problem}", args.scenario.display())),
+    };
+    let seed =
+        timing.map(|timing| timing.seed).or(args.seed).or(failure.as_ref().map(|failure| failure.seed));
+    let seed = seed.unwrap_or_else(source::random_seed);
     let mark = files::run_mark(
         &file.text,
         &overrides,
@@ -149,7 +166,7 @@ pub fn run(args: &RunArgs) -> u8 {
     }
     let handle = Arc::new(Handle::default());
     if args.live.live {
-        return match live::run(args, &scenario, seed, reproduce(args, &scenario, seed), &handle) {
+        return match live::run(args, &scenario, seed, reproduce(args, &changes, &scenario, seed), &handle) {
             Ok(mut report) => {
                 report.unproved = report.has_symptom().then_some(Unproved::RealNodes);
                 publish_report(args, &file.path, &report, None)
@@ -179,17 +196,34 @@ pub fn run(args: &RunArgs) -> u8 {
             || args.svg.is_some()
             || release.is_some() && !args.json,
         frame_bytes: args.pcap.is_some(),
-        reproduce: reproduce(args, &scenario, seed),
+        reproduce: reproduce(args, &changes, &scenario, seed),
         handle: Some(handle.clone()),
         history: args.edn.is_some(),
         output: args.output.is_some(),
         node_logs: args.kafka_logs.is_some(),
         ..RunOptions::default()
     };
-    let outcome = match wait::for_run(&handle, args.json, || run_and_explain(args, &scenario, &options)) {
+    let mut outcome = match wait::for_run(&handle, args.json, || run_and_explain(args, &scenario, &options)) {
         Ok(outcome) => outcome,
         Err(error) => return refuse(&format!("error: {error}")),
     };
+    match (&failure, retrial) {
+        (_, Some(retrial)) => outcome.report.warnings.push(retrial.note.clone()),
+        (Some(failure), None) if seed == failure.seed && is_unchanged(args) => {
+            match saved_failure::retry(failure, &file, &scenario, &outcome.report, &handle) {
+                Ok(Some(Retrial { is_interrupted: true, .. })) => return super::INTERRUPTED,
+                Ok(Some(retrial @ Retrial { timing: Some(_), .. })) => {
+                    return run_in_timing(args, Some(&retrial));
+                }
+                Ok(retrial) => outcome.report.warnings.extend(retrial.map(|retrial| retrial.note)),
+                Err(error) => return refuse(&error),
+            }
+        }
+        (Some(failure), None) if outcome.report.verdict == Verdict::Pass => {
+            outcome.report.warnings.push(saved_failure::note_on_other_run(failure));
+        }
+        _ => {}
+    }
     let marked = args.keep_disks.as_ref().map_or(Ok(()), |dir| files::mark_disks(dir, &mark));
     let written = marked.and_then(|()| film::write(args, &scenario, &file.text, &overrides, &outcome));
     let recorded = || record_of(args, &scenario, &file.text, overrides, release.as_ref(), &outcome);
@@ -199,6 +233,17 @@ pub fn run(args: &RunArgs) -> u8 {
     let answer =
         if args.json { None } else { super::answer::of_run(&scenario, &outcome, args.verbosity.level()) };
     publish_report(args, &file.path, &outcome.report, answer.as_ref())
+}
+
+/// Returns true if the options leave the scenario as its file has it, and allow further runs.
+fn is_unchanged(args: &RunArgs) -> bool {
+    let Changes { overrides, mutants, .. } = &args.changes;
+    overrides.is_empty()
+        && mutants.is_empty()
+        && args.variant.is_none()
+        && args.keep_disks.is_none()
+        && args.kafka.source().is_none()
+        && args.experiment.arguments().is_empty()
 }
 
 /// Prints the report, writes the CI output, and returns the exit code.
@@ -273,9 +318,9 @@ fn check_output_paths(args: &RunArgs, mark: &str) -> Result<(), String> {
 }
 
 /// Returns the command that reproduces a run.
-fn reproduce(args: &RunArgs, scenario: &Scenario, seed: u64) -> String {
+fn reproduce(args: &RunArgs, changes: &Changes, scenario: &Scenario, seed: u64) -> String {
     let mut line = format!("highwater run {} --seed {seed}", shell_quote_path(&args.scenario));
-    line += &args.changes.arguments(scenario, args.variant.as_deref());
+    line += &changes.arguments(scenario, args.variant.as_deref());
     if args.check_determinism {
         line.push_str(" --check-determinism");
     }

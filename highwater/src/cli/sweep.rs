@@ -150,7 +150,7 @@ fn prepare(
 }
 
 fn run(args: &SweepArgs, files: &[ScenarioFile], plan: &Arc<Plan>) -> Result<u8, String> {
-    let mut lines = RunWriter::open(args.jsonl.as_deref(), args.json, plan)?;
+    let mut lines = RunWriter::open(args.jsonl.as_deref(), args.json, plan, plan.len())?;
     let (bar, elapsed) = (progress_bar(args.json || args.verbosity.quiet, plan.len()), runner::stopwatch());
     let (mut totals, mut failed) = (SweepTotals::default(), None);
     let work = plan.clone();
@@ -359,7 +359,12 @@ pub(super) struct RunWriter {
 }
 
 impl RunWriter {
-    pub(super) fn open(jsonl: Option<&Path>, json: bool, plan: &Plan) -> Result<RunWriter, String> {
+    pub(super) fn open(
+        jsonl: Option<&Path>,
+        json: bool,
+        plan: &Plan,
+        planned: u64,
+    ) -> Result<RunWriter, String> {
         let to_stdout = jsonl == Some(Path::new("-"));
         if to_stdout && json {
             return Err(
@@ -375,8 +380,7 @@ impl RunWriter {
             _ => None,
         };
         if json {
-            let info =
-                SweepInfo { planned: plan.len(), ended: StopReason::Done, search: false, wall_seconds: 0.0 };
+            let info = SweepInfo { planned, ended: StopReason::Done, search: false, wall_seconds: 0.0 };
             let head = Value::Object(head(plan, &info)).to_string();
             out::json(&format!("{},\"runs\":[", head.trim_end_matches('}')));
         }

@@ -9,6 +9,7 @@ use crate::Scenario;
 use crate::diagnostic::Diagnostic;
 use crate::format::build::{self, Timing};
 use crate::format::program::ProgramHost;
+use crate::format::saved_failure;
 use crate::format::settings::NodeConfigs;
 use crate::format::{self, override_warnings, overrides, settings, swarm};
 use crate::fragment::Place;
@@ -161,11 +162,15 @@ impl ScenarioFile {
             .map(|variant| variant.key.as_str())
     }
 
-    /// Returns the folder of the file. It is the current directory for a pipe or a built-in scenario.
+    /// Returns the folder in which the programs start: that of the file, or the one above the folder of saved failures.
+    /// It is the current directory for a pipe or a built-in scenario.
     pub fn dir(&self) -> PathBuf {
         let is_file = self.path.is_file() && !self.path.starts_with("/dev");
         let parent = self.path.parent().filter(|parent| is_file && !parent.as_os_str().is_empty());
-        parent.unwrap_or(Path::new(".")).to_owned()
+        let dir = parent.unwrap_or(Path::new("."));
+        let is_kept_failure = self.root.field(saved_failure::KEY).is_some()
+            && dir.canonicalize().is_ok_and(|dir| dir.ends_with(saved_failure::FOLDER));
+        if is_kept_failure { dir.join("..") } else { dir.to_owned() }
     }
 
     /// Returns the scenario with a variant applied, or the base scenario for `None`. Fails if the variant is
@@ -204,6 +209,8 @@ impl ScenarioFile {
         let about = self.about_of(variant);
         let map = document.as_object_mut().expect("a validated scenario is a JSON object");
         map.shift_remove("variants");
+        // It describes one run of the unchanged file.
+        map.shift_remove(saved_failure::KEY);
         // The document may be saved under another name.
         map.entry("title").or_insert_with(|| self.name.as_str().into());
         if let Some(about) = about {

@@ -1,9 +1,13 @@
 //! The requests and writes of a run's programs, for a search that aims faults at them.
 
+use std::collections::BTreeMap;
+
 use scenario::Scenario;
 use wire::ErrorCode;
 use world::intercept::Api;
 use world::{ProcId, SimTime, World};
+
+use crate::observer::Observer;
 
 /// The calls of one kind that one instance of a program has made.
 #[derive(Clone, Debug, PartialEq)]
@@ -40,4 +44,12 @@ pub(super) fn entries(world: &World, scenario: &Scenario, origin: SimTime) -> Ve
         });
     }
     entries
+}
+
+/// Returns the times of the report at which each program was started.
+pub(super) fn starts(observer: &Observer, scenario: &Scenario) -> BTreeMap<String, Vec<f64>> {
+    let Some(verdicts) = &observer.verdicts else { return BTreeMap::new() };
+    let seconds = |at: SimTime| at.since(observer.origin).0 as f64 / 1e9;
+    let of_program = |name: &String| (name.clone(), verdicts.programs.starts(name).map(seconds).collect());
+    scenario.programs().map(|(client, _)| of_program(&client.name)).collect()
 }

@@ -119,6 +119,8 @@ pub struct Outcome {
     pub node_logs: Vec<(String, String)>,
     /// The requests and writes of programs, if [`RunOptions::census`] is set.
     pub census: Vec<CensusEntry>,
+    /// The times at which each program was started, in seconds.
+    pub starts: std::collections::BTreeMap<String, Vec<f64>>,
     /// The time at which each send was acknowledged, in seconds, if [`RunOptions::history`] is set.
     pub ack_seconds: Vec<f64>,
     /// The recording of the run, if [`RunOptions::film`] or [`RunOptions::frame_bytes`] is set.
@@ -259,6 +261,7 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
         trace,
         traced_calls,
         census: census::entries(&world, &scenario, runner.observer.origin),
+        starts: census::starts(&runner.observer, &scenario),
         origin: runner.observer.origin,
         findings: runner.observer.findings().into_iter().map(|(_, finding)| finding.clone()).collect(),
         waits: if is_stuck { runner.pending_in_all_clusters(&world) } else { Vec::new() },

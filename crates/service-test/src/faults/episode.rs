@@ -13,6 +13,8 @@ pub struct Episode {
     pub is_at_start: bool,
     /// The seed and the position from which its times and its brokers are drawn.
     pub stream: (u64, usize),
+    /// A further wait before the faults, with which a saved failure is tried in another timing.
+    pub shift_ms: u64,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -78,8 +80,12 @@ impl Fault {
 }
 
 impl Episode {
+    pub fn new(faults: Vec<Fault>, is_at_start: bool, stream: (u64, usize)) -> Episode {
+        Episode { faults, is_at_start, stream, shift_ms: 0 }
+    }
+
     pub fn named(kind: FaultKind, form: u64, stream: (u64, usize)) -> Episode {
-        Episode { faults: vec![Fault::Named(kind, form)], is_at_start: false, stream }
+        Episode::new(vec![Fault::Named(kind, form)], false, stream)
     }
 
     pub fn kinds(&self) -> impl Iterator<Item = FaultKind> {

@@ -91,6 +91,10 @@ pub enum FaultKind {
     UnknownHost,
     /// No input arrives for up to 20 s, and then all of it
     IdleInput,
+    /// A commit reaches the database 2 s late, after later ones
+    LateDbCommit,
+    /// A dependency or a stub is down for 6 minutes, or until the program has exited twice
+    LongOutage,
     /// Search: the program is killed just before or after a write to a file or to its output
     KillAtWrite,
     /// Search: the program is killed just before or after a request
@@ -143,7 +147,13 @@ impl FaultKind {
         let is_in_doubt = matches!(self, LostDbAck | DbKillInCommit);
         let is_long = matches!(
             self,
-            Disconnect | DependencyDisconnect | DependencyPause | SlowStub | Pause | PauseAtRequest
+            Disconnect
+                | DependencyDisconnect
+                | DependencyPause
+                | LongOutage
+                | SlowStub
+                | Pause
+                | PauseAtRequest
         );
         !(is_rejection || is_in_doubt || is_long)
     }
@@ -180,11 +190,12 @@ impl FaultKind {
             PauseAtRequest => &[Pause],
             LostRequest => &[Disconnect, DependencyDisconnect],
             LostResponse => &[LostAck, LostDbAck, LostStubResponse, FailedCommit],
-            SlowRequest => &[Disconnect, SlowRetry, SlowStub, DependencyPause],
+            SlowRequest => &[Disconnect, SlowRetry, SlowStub, DependencyPause, LateDbCommit],
             RequestError => &[SlowRetry, FailedCommit, Rebalance, StubError],
             RejectedRequest => &[RejectedWrite, FailedCommit],
             LeaderChange => &[RollingRestart],
             UnknownHost => &[Disconnect],
+            LongOutage => &[DependencyKill, StubError],
             BrokerKillAtRequest | BrokerDown => &[BrokerKill, LeaderLoss],
             _ => &[],
         }

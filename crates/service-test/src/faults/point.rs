@@ -148,16 +148,12 @@ pub struct Exclusion {
 impl Exclusion {
     pub fn parse(text: &str) -> Result<Exclusion, String> {
         let (name, error) = text.split_once(':').map_or((text, None), |(name, error)| (name, Some(error)));
-        let kafka = intercept::client_apis().iter().copied().map(Api::Kafka);
-        let api = kafka.chain(Api::BETWEEN_PROGRAMS).chain(Api::WRITES).find(|api| api.name() == name);
-        let api = api.ok_or_else(|| {
+        let api = api_named(name).ok_or_else(|| {
             format!("there is no API {name}; expected one such as OffsetFetch or FileWrite")
         })?;
-        let is_tried = |code: &ErrorCode| {
-            is_fair(code) && api.kafka().is_some_and(|api| intercept::can_return(api, *code))
-        };
+        let is_tried = |code: &ErrorCode| api.kafka().is_some_and(|api| intercept::can_return(api, *code));
         let code = |error: &str| {
-            let code = intercept::all_errors().filter(is_tried).find(|code| code.name() == error);
+            let code = error_named(error).filter(is_tried);
             code.ok_or_else(|| format!("the search never answers {name} with {error}"))
         };
         Ok(Exclusion { api, error: error.map(code).transpose()? })
@@ -173,6 +169,17 @@ impl fmt::Display for Exclusion {
         write!(f, "{}", self.api)?;
         self.error.map_or(Ok(()), |code| write!(f, ":{code}"))
     }
+}
+
+/// Returns an API at which the search can aim.
+pub fn api_named(name: &str) -> Option<Api> {
+    let kafka = intercept::client_apis().iter().copied().map(Api::Kafka);
+    kafka.chain(Api::BETWEEN_PROGRAMS).chain(Api::WRITES).find(|api| api.name() == name)
+}
+
+/// Returns an error that the search can inject.
+pub fn error_named(name: &str) -> Option<ErrorCode> {
+    intercept::all_errors().filter(is_fair).find(|code| code.name() == name)
 }
 
 fn is_fair(code: &ErrorCode) -> bool {

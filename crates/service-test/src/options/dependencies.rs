@@ -100,13 +100,26 @@ impl Dependencies {
         Ok(Dependencies { all, sql: sql.clone(), results: results.clone() })
     }
 
+    /// Returns each sender of commits with each database. The databases are the servers, or if there are none the commands.
+    pub fn commit_routes<'a>(&'a self, program: &'a str) -> Vec<(&'a str, &'a Dependency)> {
+        let (databases, workers) =
+            match self.all.partition_point(|dependency| dependency.kind != Kind::Command) {
+                0 => (&self.all[..], &[][..]),
+                servers => self.all.split_at(servers),
+            };
+        // A worker, such as the relay of an outbox, has transactions of its own.
+        let senders = [program].into_iter().chain(workers.iter().map(|worker| worker.name.as_str()));
+        senders.flat_map(|from| databases.iter().map(move |to| (from, to))).collect()
+    }
+
     /// Returns a caveat for a failed run that has killed a command, whose durability Highwater does not configure.
     pub fn advice(&self, episodes: &[Episode]) -> Option<String> {
         let commands = self.all.iter().filter(|dependency| dependency.kind == Kind::Command);
         let names: Vec<&str> = commands.map(|command| command.name.as_str()).collect();
         let has = |kind: FaultKind| episodes.iter().any(|episode| episode.has(kind));
-        let was_killed =
-            has(FaultKind::DependencyKill) || has(FaultKind::DbKillInCommit) && names.len() == self.all.len();
+        let was_killed = has(FaultKind::DependencyKill)
+            || has(FaultKind::LongOutage)
+            || has(FaultKind::DbKillInCommit) && names.len() == self.all.len();
         (was_killed && !names.is_empty()).then(|| {
             format!(
                 "If {} forgets acknowledged writes when it is killed, that may be the cause: make it keep them in \

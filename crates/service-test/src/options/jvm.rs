@@ -18,6 +18,8 @@ const MAX_SCRIPT_BYTES: u64 = 64 << 10;
 
 #[derive(Clone, Debug)]
 pub struct Jvm {
+    /// True if the command seems to start a JVM.
+    pub is_used: bool,
     is_tuned: bool,
 }
 
@@ -25,10 +27,9 @@ impl Jvm {
     pub fn new(args: &GivenOptions) -> Jvm {
         let mut scripts = BTreeSet::new();
         let mut executable = args.command.first().and_then(|name| in_path(name)).into_iter();
-        let is_tuned = !args.no_jvm_defaults
-            && (starts_java(&args.command.join(" "), Path::new("."), &mut scripts)
-                || executable.any(|path| script_starts_java(&path, &mut scripts)));
-        Jvm { is_tuned }
+        let is_used = starts_java(&args.command.join(" "), Path::new("."), &mut scripts)
+            || executable.any(|path| script_starts_java(&path, &mut scripts));
+        Jvm { is_used, is_tuned: is_used && !args.no_jvm_defaults }
     }
 }
 

@@ -90,7 +90,7 @@ impl Planner {
         let aim = self.draw_aim(&combination, &site, slot, rng);
         let lasts = matches!(aim.extent, Seconds(_)) || aim.outcome.kills_broker();
         let faults = site.cause.into_iter().chain([Fault::Aimed(aim)]).collect();
-        let mut episode = Episode { faults, is_at_start: site.is_at_start, stream: slot.stream };
+        let mut episode = Episode::new(faults, site.is_at_start, slot.stream);
         let quarters = if episode.faults.len() > 1 { OVERLAP_QUARTERS_IN_RECOVERY } else { OVERLAP_QUARTERS };
         if lasts && rng.below(4) < quarters {
             self.overlap(&mut episode, rng);

@@ -12,6 +12,7 @@
 
 mod aim;
 mod cost;
+pub mod gate;
 mod sites;
 #[cfg(test)]
 mod tests;
@@ -33,6 +34,8 @@ use crate::setup::setting::{Setting, pick};
 use trace::{RunTrace, Trial};
 
 const EPISODES_PER_RUN: usize = 3;
+/// A JVM spends most of a short run on loading and compiling classes. Other programs gain more from a new setting.
+const EPISODES_PER_JVM_RUN: usize = 12;
 /// One episode in this many extends an earlier discovery. The others aim at what was tried least.
 const EXTEND_ONE_IN: u64 = 4;
 /// One extension in this many adds a named fault. The others aim at the discovery's recovery.
@@ -156,7 +159,11 @@ impl Planner {
     }
 
     fn search(&mut self, seed: u64, rng: &mut SimRng) -> Vec<Episode> {
-        let count = if self.setup.options.has_input() { EPISODES_PER_RUN } else { 1 };
+        let count = match self.setup.options.jvm.is_used {
+            _ if !self.setup.options.has_input() => 1,
+            true => EPISODES_PER_JVM_RUN,
+            false => EPISODES_PER_RUN,
+        };
         let mut episodes: Vec<Episode> = Vec::new();
         for position in 0..count {
             let slot = Slot {
@@ -168,6 +175,17 @@ impl Planner {
             let extended =
                 if rng.below(EXTEND_ONE_IN) == 0 { self.extend_discovery(slot, rng) } else { None };
             episodes.extend(extended.or_else(|| self.aim(slot, rng, |_, _| true)));
+        }
+
+        if count > EPISODES_PER_RUN {
+            // A restart would repair a stall from any earlier episode.
+            let restarts = |episode: &Episode| {
+                episode.faults.iter().any(|fault| match fault {
+                    Fault::Named(kind, form) => kind.restarts_program(&self.setup, *form),
+                    Fault::Aimed(_) => fault.kind().restarts_program(&self.setup, 0),
+                })
+            };
+            episodes.sort_by_key(|it| (!it.is_at_start, it.has(FaultKind::BrokerDown), !restarts(it)));
         }
 
         // Idle periods and bursts go before the last episode, which may have to stay the last.

@@ -161,9 +161,9 @@ impl Known {
 
 /// Returns true if a further fault can be added to an episode.
 pub fn can_go_on(episode: &Episode) -> bool {
-    use FaultKind::{AbortedInput, Backlog, BrokerDown, KillAtStart};
+    use FaultKind::{AbortedInput, Backlog, BrokerDown, KillAtStart, LongOutage};
     // These kinds need the start or the end of a run, or change its clients.
-    let is_once_only = |kind| matches!(kind, KillAtStart | AbortedInput | Backlog | BrokerDown);
+    let is_once_only = |kind| matches!(kind, KillAtStart | AbortedInput | Backlog | BrokerDown | LongOutage);
     episode.faults.len() < MAX_FAULTS && !episode.kinds().any(is_once_only)
 }
 

@@ -20,11 +20,11 @@ fn calls(api: ApiKey, seconds: &[f64], errors: &[ErrorCode]) -> CensusEntry {
     }
 }
 
-/// The consumer joins at `start`, and then fetches, writes and commits until 10 s.
-fn planner_of(options: &str, shard: (u64, u64), start: f64) -> Planner {
+/// The consumer joins, and then fetches, writes and commits until 10 s.
+fn planner_of(options: &str, shard: (u64, u64)) -> Planner {
     let steady = [5.0, 6.0, 7.0, 8.0];
     let calls = vec![
-        calls(ApiKey::JoinGroup, &[start], &[ErrorCode::NOT_COORDINATOR]),
+        calls(ApiKey::JoinGroup, &[0.1], &[ErrorCode::NOT_COORDINATOR]),
         calls(ApiKey::Fetch, &steady, &[ErrorCode::NOT_LEADER_OR_FOLLOWER, ErrorCode::OFFSET_OUT_OF_RANGE]),
         calls(ApiKey::Produce, &steady, &[ErrorCode::REQUEST_TIMED_OUT, ErrorCode::MESSAGE_TOO_LARGE]),
         calls(ApiKey::OffsetCommit, &steady, &[ErrorCode::ILLEGAL_GENERATION]),
@@ -35,7 +35,7 @@ fn planner_of(options: &str, shard: (u64, u64), start: f64) -> Planner {
 }
 
 fn planner(options: &str) -> Planner {
-    planner_of(options, (1, 1), 0.1)
+    planner_of(options, (1, 1))
 }
 
 fn plans(planner: &mut Planner, seeds: std::ops::RangeInclusive<u64>) -> Vec<Trial> {
@@ -50,7 +50,12 @@ fn aims(trials: &[Trial]) -> impl Iterator<Item = &Aim> {
 fn trace_after(kind: FaultKind, calls: Vec<CensusEntry>) -> RunTrace {
     RunTrace {
         trial: Trial { episodes: vec![Episode::named(kind, 0, (1, 0))], ..Trial::default() },
-        outcomes: vec![EpisodeOutcome { fired: vec![true], seconds: 10.0..30.0 }],
+        outcomes: vec![EpisodeOutcome {
+            fired: vec![true],
+            seconds: 10.0..30.0,
+            faults_end: 15.0,
+            found_working: true,
+        }],
         calls,
         ..RunTrace::default()
     }
@@ -99,8 +104,8 @@ fn what_the_options_leave_out_is_never_planned() {
 
 #[test]
 fn faults_that_need_the_start_or_the_end_of_a_run_get_it() {
-    for start in [0.1, 3.0] {
-        for trial in plans(&mut planner_of("--from a --to b", (1, 1), start), 1..=300) {
+    for options in ["--from a --to b", "--from a --to b -- java"] {
+        for trial in plans(&mut planner(options), 1..=300) {
             let count = trial.episodes.len();
             assert!(!trial.episodes[1..].iter().any(|episode| episode.is_at_start));
             assert!(!trial.episodes[..count - 1].iter().any(|episode| episode.has(FaultKind::BrokerDown)));
@@ -143,7 +148,7 @@ fn a_new_warning_is_followed_once_by_kills_and_a_restart() {
 #[test]
 fn shards_begin_with_different_combinations() {
     let first_of = |shard| {
-        let trials = plans(&mut planner_of("--from a --to b", (shard, 2), 0.1), 101..=102);
+        let trials = plans(&mut planner_of("--from a --to b", (shard, 2)), 101..=102);
         BTreeSet::from_iter(aims(&trials).map(|aim| (aim.point.clone(), aim.outcome)))
     };
     assert!(first_of(1).intersection(&first_of(2)).count() < first_of(1).len() / 2);

@@ -21,6 +21,10 @@ pub struct EpisodeOutcome {
     pub fired: Vec<bool>,
     /// The time from its first fault until the program worked again.
     pub seconds: Range<f64>,
+    /// The time at which its last step ended.
+    pub faults_end: f64,
+    /// False if it has waited in vain for the program to work before its first fault.
+    pub found_working: bool,
 }
 
 /// What a program did in a run that has passed. The requests after a failure are its symptoms, and teach nothing.

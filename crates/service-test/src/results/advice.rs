@@ -2,10 +2,7 @@
 
 use reports::{PlaceRole, Verdict};
 use search::sweep::summary::failure_reason;
-use wire::ErrorCode;
-use world::intercept::Api;
 
-use crate::faults::point::Outcome;
 use crate::runs::Run;
 use crate::setup::Setup;
 
@@ -42,15 +39,11 @@ pub fn advice(run: &Run) -> Vec<String> {
         let text = "If it needs as many partitions for results as for inputs, add --partitions";
         advice.push(format!("{text} {}.", run.setup.options.partitions));
     }
-    advice.extend(last_unusual_error(run).map(|(api, error)| {
-        format!(
-            "To test the rest without this error, add --skip-at {api}:{error}, or {api} for all its faults."
-        )
-    }));
     let inputs = &run.outcomes().inputs;
     let reads_nothing =
         run.setup.options.consumes() && !inputs.is_empty() && !inputs.iter().any(|input| input.is_fetched);
-    if run.setup.reference.is_some() && reads_nothing {
+    let has_connected = run.own_calls().any(|calls| calls.api.kafka().is_some()) || run.setup.options.is_live;
+    if run.setup.reference.is_some() && reads_nothing && has_connected {
         let text = "--from must name a topic that it reads. If it waits for further topics, create them with --topic.";
         advice.push(text.to_owned());
     }
@@ -62,21 +55,6 @@ pub fn advice(run: &Run) -> Vec<String> {
         );
     }
     advice
-}
-
-/// Returns the last injected error that the failure needs, of a request whose errors programs leave to their library.
-fn last_unusual_error(run: &Run) -> Option<(Api, ErrorCode)> {
-    let faults = run.episodes.iter().flat_map(|episode| &episode.faults);
-    if !run.is_minimal && faults.clone().count() > 1 {
-        return None;
-    }
-    let fired = run.episode_outcomes().into_iter().flat_map(|outcome| outcome.fired);
-    let aims = faults.zip(fired).filter(|(_, has_fired)| *has_fired).filter_map(|(fault, _)| fault.aim());
-    let errors = aims.filter(|aim| !aim.point.has_effect()).filter_map(|aim| match aim.outcome {
-        Outcome::Error(code) => Some((aim.point.api, code)),
-        _ => None,
-    });
-    errors.last()
 }
 
 /// Returns true if a program has fetched input, and nothing but perhaps its log shows what became of it.

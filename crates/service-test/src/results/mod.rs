@@ -12,7 +12,7 @@ use search::sweep::summary::RunSummary;
 use search::sweep::totals::SweepTotals;
 
 use crate::faults::FaultKind;
-use crate::results::record::{Basis, Counts, CrashRecord, RUN_WARNING, RunRecord};
+use crate::results::record::{AcceptedRun, Basis, Counts, CrashRecord, RUN_WARNING, RunRecord};
 use crate::results::saved::SavedRun;
 
 /// The number of different warnings that are kept, and that of different crashes.
@@ -40,6 +40,16 @@ pub struct Results {
     pub unfinished: BTreeMap<u64, String>,
     /// By seed.
     pub saved: BTreeMap<u64, SavedRun>,
+    /// The number of runs that have failed only with accepted findings. They are not among the totals.
+    pub accepted_runs: u64,
+    /// The first such run and its seed for each entry, by the entry's position.
+    pub accepted: BTreeMap<usize, (u64, AcceptedRun)>,
+    /// The positions of the entries whose faults some run has had.
+    pub tried_entries: BTreeSet<usize>,
+    /// The number of saved failures that the gate has repeated.
+    pub saved_failures: u64,
+    /// Sentences on what the gate has left out.
+    pub notes: Vec<String>,
 }
 
 /// A kind of warning, in the words of the first seed that had it.
@@ -67,11 +77,20 @@ pub struct FaultCount {
 
 impl Results {
     pub fn add(&mut self, plan: &Plan, line: &RunSummary, record: RunRecord) {
-        match record.unfinished {
-            Some(reason) => drop(self.unfinished.insert(line.seed, reason)),
-            None => self.totals.add(plan, line),
+        match (record.unfinished, record.accepted) {
+            (Some(reason), _) => drop(self.unfinished.insert(line.seed, reason)),
+            (None, Some(run)) => {
+                self.accepted_runs += 1;
+                for entry in &run.entries {
+                    self.accepted.entry(*entry).or_insert_with(|| (line.seed, run.clone()));
+                }
+            }
+            (None, None) => {
+                self.totals.add(plan, line);
+                self.counts.add(&record.counts);
+            }
         }
-        self.counts.add(&record.counts);
+        self.tried_entries.extend(record.tried_entries);
         self.first_seeds.extend((line.seed <= MAX_NAMED_KINDS).then_some(line.seed));
         for fault in record.faults {
             let of_combination = fault.combination.map(|label| self.combinations.entry(label).or_default());
@@ -128,9 +147,9 @@ impl Results {
         }
     }
 
-    /// Returns the number of runs, including those without a verdict.
+    /// Returns the number of runs, including the accepted ones and those without a verdict.
     pub fn runs(&self) -> u64 {
-        self.totals.runs + self.unfinished.len() as u64
+        self.totals.runs + self.unfinished.len() as u64 + self.accepted_runs
     }
 
     pub fn has_failure(&self) -> bool {

@@ -29,8 +29,23 @@ pub struct RunRecord {
     /// The report of a run that has reached the limit of processor time, and so has no verdict.
     pub unfinished: Option<String>,
     pub saved: Option<SavedRun>,
+    /// Set if it has failed only with accepted findings.
+    #[serde(default)]
+    pub accepted: Option<AcceptedRun>,
+    /// The positions of the accepted entries whose faults it has had.
+    #[serde(default)]
+    pub tried_entries: Vec<usize>,
     /// Set if it has changed since the previous run.
     pub basis: Option<Basis>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct AcceptedRun {
+    /// The positions of the entries in their file.
+    pub entries: Vec<usize>,
+    /// The first line of its report.
+    pub reason: String,
+    pub faults: String,
 }
 
 /// The numbers of inputs, by outcome.
@@ -145,6 +160,8 @@ impl RunRecord {
             libraries: run.program().map(|program| program.libraries.clone()).unwrap_or_default(),
             unfinished: report.reason.clone().filter(|_| run.is_unfinished()),
             saved: None,
+            accepted: None,
+            tried_entries: Vec::new(),
             basis: None,
         }
     }

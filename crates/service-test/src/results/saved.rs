@@ -1,6 +1,7 @@
 //! Saves a failed or crashed run as a self-contained scenario file, with its programs' output.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 use reports::{RunReport, Verdict};
 use search::sweep::summary::failure_reason;
@@ -8,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::results::advice::advice;
 use crate::runs::{Executor, Run};
+use crate::{findings, saved_failure};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SavedRun {
@@ -24,6 +26,15 @@ pub struct SavedRun {
     pub setting: String,
     /// True if its scenario passes, but cannot serve as the reference.
     pub is_rejected: bool,
+    /// The description of a library's bug with the same symptoms.
+    #[serde(default)]
+    pub library_bug: Option<String>,
+    /// The entries that would accept its findings.
+    #[serde(default)]
+    pub entries: Vec<String>,
+    /// The saved failure that it repeats.
+    #[serde(default)]
+    pub kept_as: Option<PathBuf>,
     pub scenario: String,
     pub output: String,
     /// `None` if it was read from the lines of a shard.
@@ -50,7 +61,10 @@ impl SavedRun {
             faults: run.setup.reference.is_none().then(|| run.describe_faults()),
             setting: run.setup.setting.describe().join(", "),
             is_rejected: run.is_rejected,
-            scenario: search::shrink::write::text(&run.setup.document(&run.episodes)),
+            library_bug: findings::library_bug(run).map(str::to_owned),
+            entries: findings::entries_for(run),
+            kept_as: run.kept_as.clone(),
+            scenario: search::shrink::write::text(&saved_failure::document(run, executor)),
             output: executor.output(run),
             report: Some(report.clone()),
         }

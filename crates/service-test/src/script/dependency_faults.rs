@@ -7,12 +7,22 @@ use serde_json::{Value, json};
 use world::intercept::Api;
 
 use super::writer::{COMMIT_WAIT, FaultWriter};
-use crate::options::dependencies::{DOWN_SECONDS, Dependency, Kind};
+use crate::json::seconds;
+use crate::options::dependencies::{DOWN_SECONDS, Kind};
+use crate::options::part::{Feed, Source};
 
 /// Longer than the usual timeouts of drivers and pools, of up to 30 s.
 const OUTAGE: &str = "35s";
+/// Longer than most loops of retries, and than the 5 minutes of `max.poll.interval.ms`.
+const LONG_OUTAGE: &str = "6m";
+/// A program that has exited this often during an outage has stopped retrying, and each further start would only cost time.
+const LONG_OUTAGE_EXITS: u32 = 2;
+/// The time for which input goes on in a long outage. More would only lengthen the backlog after it.
+const LONG_OUTAGE_INPUT_SECONDS: f64 = 3.0;
+/// Later transactions overtake the commit, and a relay polls meanwhile.
+const COMMIT_DELAY: &str = "2s";
 
-impl<'a> FaultWriter<'a> {
+impl FaultWriter<'_> {
     pub fn kill_dependencies(&mut self) {
         self.await_first_write();
         for (index, dependency) in self.setup.options.dependencies.all.iter().enumerate() {
@@ -48,6 +58,52 @@ impl<'a> FaultWriter<'a> {
         self.steps.extend([json!({ "kill": instance }), json!({ "heal": "all" })]);
     }
 
+    /// The form selects a dependency or a stub. This must be the first fault of its run that can restart the program.
+    pub fn long_outage(&mut self) {
+        let options = &*self.setup.options;
+        let dependencies = &options.dependencies.all;
+        let target = (self.form % (dependencies.len() + options.http.stubs.len()) as u64) as usize;
+        match dependencies.get(target) {
+            Some(dependency) => {
+                // The stop cancels the restart that would follow the kill.
+                self.steps.extend([json!({ "kill": dependency.name }), json!({ "stop": dependency.name })]);
+                self.await_giving_up();
+                self.steps.push(json!({ "start": dependency.name }));
+                self.await_dependency();
+            }
+            None => {
+                self.form = (target - dependencies.len()) as u64;
+                self.disturb_calls(json!({ "status": 503 }), json!("always"));
+                self.await_giving_up();
+                self.release("calls");
+            }
+        }
+    }
+
+    fn await_giving_up(&mut self) {
+        self.wait(&seconds(LONG_OUTAGE_INPUT_SECONDS.max(2.0 / self.setup.input_rate())));
+        // A test of the final state has a fixed number of inputs.
+        let feeds = if self.setup.options.same_state { Vec::new() } else { self.setup.feeds(false) };
+        // After a start, an HTTP client would send its first requests again.
+        let verbs = |feed: &Feed| match feed.source {
+            Source::Topic(_) => ["stop", "start"],
+            Source::Requests(_) => ["pause", "resume"],
+        };
+        self.steps.extend(feeds.iter().map(|feed| json!({ verbs(feed)[0]: feed.name })));
+
+        let starts = self.setup.instances * (1 + LONG_OUTAGE_EXITS);
+        let has_exited = json!({ "client": self.setup.options.name, "starts": { "at_least": starts } });
+        self.steps.push(json!({ "expect": has_exited, "within": LONG_OUTAGE, "optional": true }));
+        self.steps.extend(feeds.iter().map(|feed| json!({ verbs(feed)[1]: feed.name })));
+    }
+
+    /// Only PostgreSQL's commits are recognised, and it is the first dependency.
+    pub fn late_database_commit(&mut self) {
+        self.form = 0;
+        self.at_database_commit(json!({ "delay": COMMIT_DELAY }));
+        self.wait(COMMIT_DELAY);
+    }
+
     pub fn kill_database_in_commit(&mut self) {
         let when = self.choose(["after", "before"]);
         self.at_database_commit(json!({ "kill": "receiver", "when": when }));
@@ -56,12 +112,8 @@ impl<'a> FaultWriter<'a> {
 
     /// Applies an action to a COMMIT, or to any request where the protocol is not PostgreSQL's.
     pub fn at_database_commit(&mut self, action: Value) {
-        let databases = self.databases();
-        // A worker, such as the relay of an outbox, has transactions of its own.
-        let workers =
-            self.setup.options.dependencies.all[databases.len()..].iter().map(|worker| &worker.name);
-        let senders = [&self.setup.options.name].into_iter().chain(workers);
-        let pairs: Vec<_> = senders.flat_map(|from| databases.iter().map(move |to| (from, to))).collect();
+        let options = &*self.setup.options;
+        let pairs = options.dependencies.commit_routes(&options.name);
         let (from, to) = self.in_turn(&pairs);
         // An input may take several commits, and a commit several requests.
         let round = self.form / pairs.len() as u64;
@@ -87,15 +139,6 @@ impl<'a> FaultWriter<'a> {
     /// Waits until a killed dependency has been restarted, so that the next fault finds it running.
     pub fn await_dependency(&mut self) {
         self.wait(&format!("{}s", DOWN_SECONDS + 1));
-    }
-
-    /// Returns the servers, or if there are none the commands.
-    fn databases(&self) -> &'a [Dependency] {
-        let all = &self.setup.options.dependencies.all;
-        match all.partition_point(|dependency| dependency.kind != Kind::Command) {
-            0 => all,
-            servers => &all[..servers],
-        }
     }
 
     fn in_turn<'b, T>(&self, choices: &'b [T]) -> &'b T {

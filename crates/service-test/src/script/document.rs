@@ -19,6 +19,8 @@ const UPSTREAM_TOPIC: &str = "highwater-upstream";
 const BACKLOG_COUNT: u32 = 600;
 /// The time for which a program gets input in the first run without faults, in seconds. It outlasts an automatic commit.
 const REFERENCE_SECONDS: f64 = 8.0;
+/// A long run gets the processor time of `--cpu-limit` for each this many episodes.
+const EPISODES_PER_CPU_LIMIT: usize = 3;
 /// Enough inputs to reach every key.
 const FEW_INPUTS: f64 = 12.0;
 
@@ -68,7 +70,8 @@ impl Setup {
             "finally": { "restore": true, "within": seconds(self.options.within) },
         });
         if !self.options.is_live {
-            document["cpu_limit"] = seconds(self.options.cpu_limit).into();
+            let shares = (episodes.len() / EPISODES_PER_CPU_LIMIT).max(1);
+            document["cpu_limit"] = seconds(self.options.cpu_limit * shares as f64).into();
         }
         if has(FaultKind::BrokerDown) {
             document["finally"]["leave_down"] = true.into();

@@ -33,6 +33,9 @@ impl Episode {
         // A program without input may do all its work at once, so its fault must be ready when it starts.
         if setup.options.has_input() && !self.is_at_start && !begins_itself {
             writer.await_reading();
+            if self.shift_ms > 0 {
+                writer.wait(&format!("{}ms", self.shift_ms));
+            }
         }
         let preamble = writer.steps.len();
         let triggers = self.write_faults(&mut writer);
@@ -174,8 +177,7 @@ mod tests {
             let point = Point { api, from: "billing".to_owned(), to: None, topic: None };
             for outcome in point.outcomes([ErrorCode::REQUEST_TIMED_OUT].into_iter()) {
                 let faults = vec![Fault::Named(FaultKind::Restart, 0), aimed(api, outcome, Extent::Times(1))];
-                let text =
-                    setup.document(&[Episode { faults, is_at_start: false, stream: (1, 0) }]).to_string();
+                let text = setup.document(&[Episode::new(faults, false, (1, 0))]).to_string();
                 let file =
                     scenario::parse(Path::new("t.json"), text).unwrap_or_else(|e| panic!("{outcome:?}: {e}"));
                 assert_eq!(file.variant(None).unwrap().warnings, Vec::<String>::new());
@@ -190,8 +192,7 @@ mod tests {
             Fault::Named(FaultKind::Restart, 0),
             aimed(Api::Kafka(ApiKey::JoinGroup), Outcome::LostRequest, Extent::Times(1)),
         ];
-        let script =
-            Episode { faults, is_at_start: true, stream: (1, 0) }.script(&setup("--from a --to b").unwrap());
+        let script = Episode::new(faults, true, (1, 0)).script(&setup("--from a --to b").unwrap());
         let verb = |step: &Value| step.as_object().unwrap().keys().next().unwrap().clone();
         let verbs = script.steps.iter().map(verb).collect::<Vec<_>>().join(" ");
         assert_eq!(verbs, "intercept expect intercept stop wait kill start wait release expect release");

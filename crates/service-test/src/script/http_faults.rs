@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use super::writer::{COMMIT_WAIT, FaultWriter, READING, START_WAIT};
 use crate::json::seconds;
 use crate::options::http::CALLER;
+use crate::setup::Setup;
 
 impl FaultWriter<'_> {
     /// Waits until the program accepts requests, and then for a random time.
@@ -34,7 +35,7 @@ impl FaultWriter<'_> {
     pub fn stub_error(&mut self) {
         self.disturb_calls(json!({ "status": 503 }), json!("always"));
         self.wait("7s");
-        if self.is_second_form() {
+        if is_second_stub_form(self.setup, self.form) {
             self.kill_during_calls();
         }
         self.release("calls");
@@ -42,7 +43,7 @@ impl FaultWriter<'_> {
 
     /// Either calls queue up until a kill, or one response outlasts the usual timeouts.
     pub fn slow_stub(&mut self) {
-        if !self.is_second_form() {
+        if !is_second_stub_form(self.setup, self.form) {
             self.disturb_calls(json!({ "delay_response": "2s" }), json!("always"));
             self.wait("7s");
             self.kill_during_calls();
@@ -58,13 +59,8 @@ impl FaultWriter<'_> {
         self.release("calls");
     }
 
-    /// Each stub gets the first form of a fault, and then each the second.
-    fn is_second_form(&self) -> bool {
-        self.form / self.setup.options.http.stubs.len() as u64 % 2 == 1
-    }
-
     /// Applies an action to the calls to one stub, and waits for the first.
-    fn disturb_calls(&mut self, action: Value, times: Value) {
+    pub fn disturb_calls(&mut self, action: Value, times: Value) {
         let stubs = &self.setup.options.http.stubs;
         let stub = &stubs[(self.form % stubs.len() as u64) as usize].name;
         let from = self.workers();
@@ -82,4 +78,9 @@ impl FaultWriter<'_> {
             self.steps.push(json!({ "kill": instance }));
         }
     }
+}
+
+/// Each stub gets the first form of a fault, and then each the second.
+pub fn is_second_stub_form(setup: &Setup, form: u64) -> bool {
+    form / setup.options.http.stubs.len() as u64 % 2 == 1
 }

@@ -10,12 +10,25 @@
 
 use serde_json::{Value, json};
 
+use super::http_faults::is_second_stub_form;
 use super::writer::{FAILOVER, FaultWriter, READING, REQUEST_WAIT, WORKING, WRITES};
 use crate::faults::{FaultKind, MAX_IDLE_SECONDS};
 use crate::options::names::{BACKLOG, BROKERS, numbered};
 use crate::setup::Setup;
 
 impl FaultKind {
+    /// Returns true if this form ends the program's process, whatever the program does.
+    pub fn restarts_program(self, setup: &Setup, form: u64) -> bool {
+        use FaultKind::*;
+        match self {
+            StubError => is_second_stub_form(setup, form),
+            SlowStub => !is_second_stub_form(setup, form),
+            Rebalance => joins_late(setup, form),
+            Restart | StopInOutage | KillAfterResponse | StopAtRequest => true,
+            _ => self.kills_program(),
+        }
+    }
+
     /// Returns true if this form does not wait until the program works.
     pub fn begins_at_start(self, setup: &Setup, form: u64) -> bool {
         self == FaultKind::KillAtStart || self == FaultKind::Rebalance && joins_late(setup, form)
@@ -87,6 +100,8 @@ impl FaultWriter<'_> {
             FaultKind::LeaderChange => self.leader_change(),
             FaultKind::UnknownHost => self.unknown_host(),
             FaultKind::IdleInput => self.idle_input(),
+            FaultKind::LateDbCommit => self.late_database_commit(),
+            FaultKind::LongOutage => self.long_outage(),
             aimed => unreachable!("{aimed:?} has no steps of its own"),
         }
     }
@@ -151,10 +166,9 @@ impl FaultWriter<'_> {
 
     /// The error is the same as when another member joins and leaves at once.
     fn rebalance(&mut self) {
-        let fenced = json!({ "api": "ConsumerGroupHeartbeat", "do": { "error": "FENCED_MEMBER_EPOCH" } });
-        self.intercept("member", fenced);
-        self.once("heartbeat", json!("Heartbeat"), json!({ "error": "REBALANCE_IN_PROGRESS" }), REQUEST_WAIT);
-        self.release("member");
+        let apis = json!(["Heartbeat", "ConsumerGroupHeartbeat"]);
+        let errors = json!({ "error": ["REBALANCE_IN_PROGRESS", "FENCED_MEMBER_EPOCH"] });
+        self.once("heartbeat", apis, errors, REQUEST_WAIT);
         self.wait("3s");
     }
 

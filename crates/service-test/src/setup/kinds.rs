@@ -7,6 +7,7 @@ use crate::faults::FaultKind;
 use crate::faults::episode::Episode;
 use crate::faults::point::{Outcome, Point};
 use crate::options::OptionsError;
+use crate::options::dependencies::Kind;
 
 impl Setup {
     /// Returns the kinds of faults that the options select for the current places.
@@ -61,7 +62,10 @@ impl Setup {
             let second = named[rng.below(count) as usize];
             let is_once_only =
                 matches!(second, FaultKind::KillAtStart | FaultKind::AbortedInput | FaultKind::Backlog);
-            if !is_once_only || second != first {
+            // A long outage counts the program's starts from the beginning of the run.
+            let must_lead = |kind| kind == FaultKind::LongOutage;
+            let fits = !must_lead(second) && (!must_lead(first) || second != FaultKind::KillAtStart);
+            if fits && (!is_once_only || second != first) {
                 kinds.insert(usize::from(second != FaultKind::KillAtStart), (second, rng.below(6)));
             }
             let can_start =
@@ -101,6 +105,12 @@ impl FaultKind {
             | DbKillInCommit | DependencyDisconnect | DependencyPause => {
                 setup.options.dependencies.all.is_empty().then_some("--with DEPENDENCY")
             }
+            LateDbCommit => {
+                let has_postgres = setup.options.dependencies.all.iter().any(|it| it.kind == Kind::Postgres);
+                (!has_postgres).then_some("--with postgres")
+            }
+            LongOutage if !setup.options.has_input() => Some("--from TOPIC"),
+            LongOutage => (self.targets(setup) == 0).then_some("--with DEPENDENCY or --stub HOST:PORT"),
             KillAfterResponse => setup.options.http.request.is_none().then_some("--request"),
             StubError | SlowStub | LostStubResponse => {
                 setup.options.http.stubs.is_empty().then_some("--stub HOST:PORT")
@@ -121,6 +131,35 @@ impl FaultKind {
             KillAtWrite | KillAtRequest | StopAtRequest | PauseAtRequest | LostRequest | LostResponse
             | SlowRequest | RequestError | RejectedRequest | BrokerKillAtRequest | BrokerDown => None,
         }
+    }
+
+    /// Returns the number of dependencies, stubs or topics among which the forms of this kind take turns.
+    fn targets(self, setup: &Setup) -> u64 {
+        use FaultKind::*;
+        let dependencies = &setup.options.dependencies;
+        let stubs = setup.options.http.stubs.len();
+        let count = match self {
+            LongOutage => dependencies.all.len() + stubs,
+            KillInDbOutage | DependencyDisconnect | DependencyPause => dependencies.all.len(),
+            KillAfterDbCommit | KillBeforeDbCommit | LostDbAck => {
+                dependencies.commit_routes(&setup.options.name).len()
+            }
+            StubError | SlowStub | LostStubResponse => stubs,
+            KillInOutage | RejectedWrite | LostAck => setup.observed.written_topics.len(),
+            _ => 1,
+        };
+        count as u64
+    }
+
+    /// Returns the number of forms that the gate tries: one for each target, or two where the second finds other bugs.
+    pub fn gate_forms(self, setup: &Setup) -> u64 {
+        let variants = if matches!(self, FaultKind::StubError | FaultKind::SlowStub | FaultKind::FailedCommit)
+        {
+            2
+        } else {
+            1
+        };
+        variants * self.targets(setup).max(1)
     }
 
     /// Returns true if this kind is injected unless the user chooses the kinds.

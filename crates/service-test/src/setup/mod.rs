@@ -166,6 +166,7 @@ pub(super) mod tests {
                 "--warm-up" => given.warm_up = true,
                 "--ordered" => given.ordered = true,
                 "--fail-on-crash" => given.fail_on_crash = true,
+                "--" => given.command = vec![value()],
                 "--live" => given.live = true,
                 _ => panic!("the tests do not know {flag}"),
             }

@@ -1,5 +1,6 @@
 //! The parameters that are drawn for each seed: input rate, partition counts, network latency and thread delays.
 
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use world::rng::SimRng;
 
@@ -8,22 +9,29 @@ use crate::faults::episode::Episode;
 use crate::options::part::{Draft, Part, Source};
 use crate::setup::Setup;
 
-/// The default is the setting of the run without faults.
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
+const MAX_PARTITIONS: u32 = 12;
+/// The latencies of brokers in the same region, and in another.
+const NEAR_MS: (u32, u32) = (1, 10);
+const FAR_MS: (u32, u32) = (10, 60);
+
+/// The default is the setting of the run without faults. Saved failures have these fields, so their names must stay.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
 pub struct Setting {
     pub rate: Option<f64>,
     pub partitions: Option<u32>,
     /// True if the topics of results have further partitions. The results for one batch of input then go to several
     /// brokers, even if they keep the keys.
     pub spreads_results: bool,
-    /// The one-way latency between the program and the brokers.
-    latency: Option<&'static str>,
+    /// The one-way latency between the program and the brokers, as its least and its greatest value.
+    latency_ms: Option<(u32, u32)>,
     holds_threads: bool,
 }
 
 impl Setting {
     /// The lowest rate that is drawn, in inputs per second.
     const LOWEST_RATE: f64 = 2.0;
+    const LOW_RATE: f64 = 5.0;
     const HIGHEST_RATE: f64 = 60.0;
     const FURTHER_PARTITIONS: u32 = 2;
 
@@ -36,17 +44,23 @@ impl Setting {
                 None,
                 None,
                 Some(Setting::LOWEST_RATE),
-                Some(5.0),
-                Some(5.0),
+                Some(Setting::LOW_RATE),
+                Some(Setting::LOW_RATE),
                 Some(Setting::HIGHEST_RATE),
             ],
-            false => &[None, Some(Setting::LOWEST_RATE), Some(Setting::LOWEST_RATE), Some(5.0), Some(5.0)],
+            false => &[
+                None,
+                Some(Setting::LOWEST_RATE),
+                Some(Setting::LOWEST_RATE),
+                Some(Setting::LOW_RATE),
+                Some(Setting::LOW_RATE),
+            ],
         };
         let rate = pick(rng, rates);
         let partitions = pick(rng, &[None, None, None, Some(1), Some(6), Some(12), Some(12), Some(12)]);
-        let latency = pick(rng, &[None, None, Some("1ms..10ms"), Some("10ms..60ms"), Some("10ms..60ms")]);
+        let latency = pick(rng, &[None, None, Some(NEAR_MS), Some(FAR_MS), Some(FAR_MS)]);
         // A high rate is costly, and matters when it puts many requests in flight at once. That takes a slow network.
-        let latency = if rate == Some(Setting::HIGHEST_RATE) { Some("10ms..60ms") } else { latency };
+        let latency = if rate == Some(Setting::HIGHEST_RATE) { Some(FAR_MS) } else { latency };
         let holds_threads = rng.below(4) == 0;
         let spreads_results = rng.below(2) == 0;
         if setup.options.is_live {
@@ -54,17 +68,32 @@ impl Setting {
         }
         // A user who rules out a backlog does not want one from a higher rate.
         let may_fall_behind = !setup.options.skipped.contains(&FaultKind::Backlog);
-        let is_rate_free =
-            setup.options.has_input() && !setup.options.is_rate_given && !setup.options.same_state;
         Setting {
-            rate: rate.filter(|rate| is_rate_free && (may_fall_behind || *rate < setup.options.rate)),
+            rate: rate.filter(|rate| setup.is_rate_free() && (may_fall_behind || *rate < setup.options.rate)),
             partitions: partitions.filter(|_| !setup.options.same_state),
             spreads_results: spreads_results
                 && !setup.options.same_state
                 && setup.observed.topics.iter().any(|topic| setup.is_only_result(topic)),
-            latency,
+            latency_ms: latency,
             holds_threads,
         }
+    }
+
+    /// Returns the setting for a run whose faults last long, and need no particular rate.
+    pub fn with_few_inputs(setup: &Setup) -> Setting {
+        Setting { rate: setup.is_rate_free().then_some(Setting::LOW_RATE), ..Setting::default() }
+    }
+
+    /// Refuses a setting from a file that no test has drawn.
+    pub fn check(self) -> Result<(), String> {
+        let is_valid =
+            self.rate.is_none_or(|rate| (Setting::LOWEST_RATE..=Setting::HIGHEST_RATE).contains(&rate))
+                && self.partitions.is_none_or(|count| (1..=MAX_PARTITIONS).contains(&count));
+        if is_valid { Ok(()) } else { Err("its rate or its number of partitions is out of range".to_owned()) }
+    }
+
+    fn latency(&self) -> Option<String> {
+        self.latency_ms.map(|(least, greatest)| format!("{least}ms..{greatest}ms"))
     }
 
     /// Returns what remains of the setting under the user's options, and after what the program has shown.
@@ -78,7 +107,7 @@ impl Setting {
     /// The functions that each restore the default of one part.
     pub const RESETS: [fn(Setting) -> Setting; 5] = [
         |setting| Setting { holds_threads: false, ..setting },
-        |setting| Setting { latency: None, ..setting },
+        |setting| Setting { latency_ms: None, ..setting },
         |setting| Setting { spreads_results: false, ..setting },
         |setting| Setting { partitions: None, ..setting },
         |setting| Setting { rate: None, ..setting },
@@ -86,7 +115,7 @@ impl Setting {
 
     /// Returns the step with which a run begins.
     pub fn step(&self, program: &str) -> Option<Value> {
-        Some(json!({ "link": { "from": "brokers", "to": program, "latency": self.latency? } }))
+        Some(json!({ "link": { "from": "brokers", "to": program, "latency": self.latency()? } }))
     }
 
     /// Returns a phrase for each part that is not the default.
@@ -96,7 +125,7 @@ impl Setting {
             self.partitions.map(|count| reports::plain::counted(count.into(), "partition")),
             self.spreads_results
                 .then(|| format!("{} more partitions for results", Setting::FURTHER_PARTITIONS)),
-            self.latency.map(|latency| format!("a latency of {latency}")),
+            self.latency().map(|latency| format!("a latency of {latency}")),
             self.holds_threads.then(|| "threads that are held back".to_owned()),
         ];
         parts.into_iter().flatten().collect()
@@ -104,6 +133,10 @@ impl Setting {
 }
 
 impl Setup {
+    fn is_rate_free(&self) -> bool {
+        self.options.has_input() && !self.options.is_rate_given && !self.options.same_state
+    }
+
     fn varies_partitions(&self) -> bool {
         !self.options.are_partitions_given && self.observed.unsupported_partitions.is_none()
     }

@@ -1,22 +1,29 @@
 //! A test as a whole: what it runs, and the results so far.
 
-pub mod search_loop;
+mod gate;
+mod search;
+mod session;
 mod shrink;
 
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use ::search::sweep::plan::{Case, Plan};
+use ::search::sweep::pool::StopReason;
+use ::search::sweep::summary::RunSummary;
+use scenario::format::saved_failure::FOLDER;
 use scenario::program::ProgramHost;
-use search::sweep::plan::{Case, Plan};
-use search::sweep::pool::StopReason;
-use search::sweep::summary::RunSummary;
 use serde_json::Map;
 
+use crate::findings::entry::{self, Entry};
 use crate::options::given::GivenOptions;
 use crate::results::record::RunRecord;
 use crate::results::{MAX_NAMED_KINDS, Results};
 use crate::runs::Executor;
+use crate::saved_failure::folder::{self, KeptFailure};
 use crate::setup::Setup;
-use crate::test::search_loop::SearchLoop;
+pub use session::MAX_SAVED_FAILURES;
+use session::Session;
 
 const DEFAULT_SEEDS: u64 = 100;
 /// The last seed of a search that only its budget ends.
@@ -29,14 +36,15 @@ pub struct Schedule {
     /// In seconds of real time.
     pub budget: Option<f64>,
     pub jobs: Option<usize>,
-    pub shard: (u64, u64),
+    /// Set by `--shard`, and to 1/1 by `--merge`.
+    pub shard: Option<(u64, u64)>,
     pub keep_going: bool,
 }
 
 /// Gets the runs of a test as they end, to show its progress and write its files.
 pub trait Listener {
-    /// Tells it the number of runs, once the runs without faults have shown which faults apply.
-    fn on_plan(&mut self, runs: u64);
+    /// The search counts its seeds, and the gate its saved failures and named faults.
+    fn on_progress(&mut self, done: u64, total: u64);
 
     /// An error is a complete message for the user, and ends the test.
     fn on_run(&mut self, test: &Test, line: &RunSummary, record: &RunRecord) -> Result<(), String>;
@@ -48,6 +56,15 @@ pub trait Listener {
     fn is_closed(&self) -> bool;
 }
 
+/// What a team has committed beside its options file.
+#[derive(Clone, Debug, Default)]
+pub struct TeamFiles {
+    pub failures_folder: PathBuf,
+    pub failures: Vec<KeptFailure>,
+    pub accepted_file: PathBuf,
+    pub accepted: Vec<Entry>,
+}
+
 /// A test in progress. Its errors are complete messages for the user.
 pub struct Test {
     pub schedule: Schedule,
@@ -56,13 +73,35 @@ pub struct Test {
     /// Has one case, which describes the first seed's scenario.
     pub plan: Plan,
     pub results: Results,
+    /// True for the gate, and false for a search.
+    pub is_gate: bool,
+    pub team: TeamFiles,
+    /// The number of runs that the gate has made.
+    gate_runs: u64,
+}
+
+impl TeamFiles {
+    /// Returns their paths, and reads nothing.
+    pub fn in_folder(dir: &Path) -> TeamFiles {
+        TeamFiles {
+            failures_folder: dir.join(FOLDER),
+            accepted_file: dir.join(entry::FILE),
+            ..TeamFiles::default()
+        }
+    }
 }
 
 impl Test {
-    pub fn new(given: GivenOptions, schedule: Schedule, host: Arc<ProgramHost>) -> Result<Test, String> {
+    /// `build` names this build of Highwater.
+    pub fn new(
+        given: GivenOptions,
+        schedule: Schedule,
+        host: Arc<ProgramHost>,
+        build: &str,
+    ) -> Result<Test, String> {
         let setup = Setup::new(&given).map_err(|error| format!("error: {error}"))?;
         let seeds = schedule.seeds(&setup);
-        let executor = Executor::new(host, given.live.then(live::Options::default), schedule.budget);
+        let executor = Executor::new(host, build, given.live.then(live::Options::default), schedule.budget);
         let (file, scenario) = executor
             .load(&setup.options.file_name(seeds.0), &setup.document(&setup.named_episodes(seeds.0)))
             .map_err(|error| format!("error: {error}"))?;
@@ -87,16 +126,45 @@ impl Test {
             scenario: setup.options.name.clone(),
             seeds,
             cases: vec![case],
-            shard: schedule.shard,
+            shard: schedule.shard.unwrap_or((1, 1)),
             fingerprint: file.fingerprint(&kinds),
             skipped: Vec::new(),
         };
-        Ok(Test { schedule, setup, executor, plan, results: Results::default() })
+        Ok(Test {
+            is_gate: !schedule.searches(&setup),
+            schedule,
+            setup,
+            executor,
+            plan,
+            results: Results::default(),
+            team: TeamFiles::default(),
+            gate_runs: 0,
+        })
+    }
+
+    /// Reads the accepted findings, and for the gate the saved failures.
+    pub fn read_team_files(&mut self) -> Result<(), String> {
+        let team = &mut self.team;
+        team.accepted = entry::read(&team.accepted_file)?;
+        if self.is_gate {
+            team.failures = folder::read(&team.failures_folder, &self.setup.options.name)?;
+        }
+        Ok(())
+    }
+
+    /// Returns the number of parallel runs, or 0 for one on each core.
+    fn jobs(&self) -> usize {
+        self.schedule.jobs.unwrap_or(usize::from(self.setup.options.is_live))
+    }
+
+    /// Returns the number of runs with which the JSON document begins.
+    pub fn announced_runs(&self) -> u64 {
+        if self.is_gate { self.gate_runs } else { self.plan.len() }
     }
 
     /// Runs the test to its end, and returns the reason for that.
     pub fn run(&mut self, listener: &mut dyn Listener) -> Result<StopReason, String> {
-        SearchLoop::run(self, listener)
+        Session::run(self, listener)
     }
 
     /// Adds a run that was made here or by a shard.
@@ -113,14 +181,14 @@ impl Test {
 
     /// Returns true if only the budget ends the test.
     pub fn is_open_ended(&self) -> bool {
-        self.schedule.seeds.is_none() && self.plan.seeds.1 == LAST_SEED
+        !self.is_gate && self.schedule.seeds.is_none() && self.plan.seeds.1 == LAST_SEED
     }
 
     /// Returns the number of verdicts that a PASS needs. With a budget alone, each named fault must have been tried.
     pub fn planned(&self) -> u64 {
         let results = &self.results;
         if !self.is_open_ended() {
-            return self.plan.len().saturating_sub(results.unfinished.len() as u64);
+            return self.announced_runs().saturating_sub(results.runs() - results.totals.runs);
         }
         let first_round =
             Plan { seeds: (1, results.basis.named_kinds.clamp(1, MAX_NAMED_KINDS)), ..self.plan.clone() };
@@ -130,6 +198,18 @@ impl Test {
 }
 
 impl Schedule {
+    /// Returns true if some option has a meaning only for the search. On real nodes, each seed has one named fault.
+    fn searches(&self, setup: &Setup) -> bool {
+        let options = &setup.options;
+        self.seeds.is_some()
+            || self.budget.is_some()
+            || self.shard.is_some()
+            || options.is_live
+            || !options.exclusions.is_empty()
+            || options.chosen.iter().any(|kind| !kind.is_named())
+            || setup.named_kinds().is_empty()
+    }
+
     /// Returns the first and the last seed.
     pub fn seeds(&self, setup: &Setup) -> (u64, u64) {
         let last = match self.budget {

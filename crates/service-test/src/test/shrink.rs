@@ -13,6 +13,7 @@ use crate::setup::setting::Setting;
 
 /// The most runs for one failure. A limit in real time would let the machine's speed change what later seeds learn.
 const MAX_ATTEMPTS: u32 = 16;
+const MAX_UNHALVED_EPISODES: usize = 4;
 
 struct Shrinker<'a> {
     best: Run,
@@ -77,6 +78,15 @@ impl Shrinker<'_> {
     fn remove_episodes(&mut self) {
         if self.best.episodes.is_empty() || self.attempt_episodes(Vec::new()) {
             return;
+        }
+
+        // Removing the episodes of a long run one by one would take nearly as long for each.
+        while self.best.episodes.len() > MAX_UNHALVED_EPISODES {
+            let mut first = self.best.episodes.clone();
+            let second = first.split_off(first.len() / 2);
+            if !self.attempt_episodes(second) && !self.attempt_episodes(first) {
+                break;
+            }
         }
         for index in (0..self.best.episodes.len()).rev() {
             let mut fewer = self.best.episodes.clone();

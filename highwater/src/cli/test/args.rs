@@ -67,7 +67,10 @@ pub struct TestArgs {
     /// HIGHWATER_INSTANCE.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=10))]
     pub instances: u32,
-    /// Range of seeds, inclusive [default: 1..100; 1..50 with only named --faults; with --budget, as many as fit; with --live, one for each kind of fault]
+    /// Search with this range of seeds, inclusive, in place of the gate
+    ///
+    /// A search without it has 1..100, or 1..50 with only named --faults. With --budget it has as many as fit, and with
+    /// --live one for each kind of fault.
     #[arg(long, value_name = "A..B", value_parser = parse_seeds)]
     pub seeds: Option<Seeds>,
     /// Inputs per second for each source, from 0.1 to 10000 [default: 20, and varied by later seeds]
@@ -86,7 +89,7 @@ pub struct TestArgs {
     /// Do not give a JVM the options that shorten its start
     #[arg(long)]
     pub no_jvm_defaults: bool,
-    /// Inject only these kinds of faults [default: all that apply]
+    /// Inject only these kinds of faults; one of the search starts a search [default: all that apply]
     #[arg(long, alias = "fault", value_name = "KIND,…", value_delimiter = ',', value_parser = fault_kind())]
     pub faults: Vec<FaultKind>,
     /// Do not inject these kinds of faults, nor other kinds that can have the same effect
@@ -100,9 +103,9 @@ pub struct TestArgs {
         hide_possible_values = true
     )]
     pub skip: Vec<FaultKind>,
-    /// Do not let the search aim at these APIs, or only not with these errors, such as OffsetFetch:NOT_COORDINATOR
+    /// Search, but do not aim at these APIs, or only not with these errors, such as OffsetFetch:NOT_COORDINATOR
     ///
-    /// This gets past a known bug of a library. Named faults are not affected.
+    /// Named faults are not affected. To get past one known bug, prefer an entry in highwater-accepted.json.
     #[arg(long, value_name = "API[:ERROR],…", value_delimiter = ',', value_parser = Exclusion::parse, conflicts_with = "live")]
     pub skip_at: Vec<Exclusion>,
     /// Fail if the program crashes in a run whose faults are all retriable
@@ -115,13 +118,16 @@ pub struct TestArgs {
     #[arg(long, value_name = "TIME", value_parser = parse_budget, default_value = "60s")]
     pub within: f64,
     /// Give up a seed whose programs have used this much processor time (exits with 7 unless a seed fails)
+    ///
+    /// A long run gets this time for every three of its faults.
     #[arg(long, value_name = "TIME", value_parser = parse_budget, default_value = "2m", conflicts_with = "live")]
     pub cpu_limit: f64,
     /// Read options, and after `--` the command, from this file [default: highwater.args, unless the command line has
     /// a command and --from, --to or --request]
     ///
     /// Words are quoted as in a shell, nothing is expanded, and # starts a comment. Paths are relative to the current
-    /// directory. An option or a command on the command line replaces the file's; --env adds to it.
+    /// directory. An option or a command on the command line replaces the file's; --env adds to it. The folder
+    /// highwater-failures and the file highwater-accepted.json are read from beside it.
     #[arg(long, value_name = "FILE")]
     pub options: Option<PathBuf>,
     /// Run nothing; print the scenario of this seed with named faults, without what earlier runs would add to it

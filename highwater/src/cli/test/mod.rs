@@ -2,10 +2,12 @@
 //!
 //! The crate `service_test` makes the runs. This module has the flags, and prints and writes the results.
 
+mod accepted;
 mod arg_groups;
 mod args;
 mod merge;
 pub mod options_file;
+mod paragraphs;
 mod progress;
 mod report;
 mod summary;
@@ -16,12 +18,12 @@ use search::sweep::pool::StopReason;
 use search::sweep::show::SweepInfo;
 use sim::runner;
 
-use super::{files, out, pages, programs};
+use super::{files, out, pages, programs, record};
 pub use args::LazyTestArgs;
 use args::TestArgs;
 use progress::Progress;
 use service_test::setup::Setup;
-use service_test::test::{Schedule, Test};
+use service_test::test::{Schedule, TeamFiles, Test};
 use summary::Summary;
 
 /// Tests a program over many seeds. On ^C, reports the results so far.
@@ -71,10 +73,10 @@ fn prepare(args: &TestArgs) -> Result<Test, String> {
         seeds: args.seeds.map(|seeds| seeds.bounds()),
         budget: args.budget,
         jobs: args.jobs,
-        shard: args.shard.unwrap_or((1, 1)),
+        shard: args.shard.or((!args.merge.is_empty()).then_some((1, 1))),
         keep_going: args.keep_going,
     };
-    Test::new(given, schedule, programs::host(Path::new(".")))
+    Test::new(given, schedule, programs::host(Path::new(".")), &record::build())
 }
 
 /// Runs a test or merges its shards, writes the reports, and returns the exit code.
@@ -85,6 +87,7 @@ fn run(args: &TestArgs, mut test: Test) -> Result<u8, String> {
     let reads: Vec<&Path> = reads.into_iter().chain(given).filter(|path| path.is_file()).collect();
     files::check(&reads, &writes.map(|(option, path)| (option, path.as_ref())))?;
     args.html.as_deref().map_or(Ok(()), pages::prepare)?;
+    read_team_files(args, &mut test)?;
 
     let elapsed = runner::stopwatch();
     let mut progress = Progress::new(args, &test);
@@ -93,14 +96,38 @@ fn run(args: &TestArgs, mut test: Test) -> Result<u8, String> {
     progress.finish();
     let ended = ended?;
 
-    let lines = progress.take_lines(&test.plan)?;
+    let lines = progress.take_lines(&test)?;
     let info = SweepInfo { planned: test.planned(), ended, search: false, wall_seconds: elapsed() };
     let (unwritten, errors): (Vec<u64>, Vec<String>) = progress.unwritten.into_iter().unzip();
-    let summary =
-        Summary { setup: &test.setup, plan: &test.plan, results: &test.results, info, unwritten: &unwritten };
+    let summary = Summary {
+        setup: &test.setup,
+        plan: &test.plan,
+        results: &test.results,
+        info,
+        is_gate: test.is_gate,
+        team: &test.team,
+        unwritten: &unwritten,
+    };
     let code = report::write(args, &summary, &test.executor, lines)?;
     errors.iter().for_each(|error| out::eprintln(error));
     Ok(code)
+}
+
+/// The team's files belong to the options file. If that was not read, they are those of another test.
+fn read_team_files(args: &TestArgs, test: &mut Test) -> Result<(), String> {
+    let dir = args.options.as_deref().and_then(Path::parent).unwrap_or(Path::new(""));
+    test.team = TeamFiles::in_folder(dir);
+    if args.options.is_some() || !Path::new(options_file::DEFAULT_PATH).exists() {
+        return test.read_team_files();
+    }
+
+    for path in
+        [&test.team.failures_folder, &test.team.accepted_file].into_iter().filter(|path| path.exists())
+    {
+        let options = options_file::DEFAULT_PATH;
+        test.results.notes.push(format!("{} was not read, since it belongs to {options}.", path.display()));
+    }
+    Ok(())
 }
 
 fn merge(args: &TestArgs, test: &mut Test, progress: &mut Progress<'_>) -> Result<StopReason, String> {

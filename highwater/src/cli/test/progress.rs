@@ -1,6 +1,8 @@
 //! What `highwater test` shows and writes while it runs: its progress, its lines of JSON, and its failures' files.
 
 use std::path::Path;
+use std::sync::mpsc::{self, RecvTimeoutError, Sender};
+use std::time::Duration;
 
 use indicatif::ProgressBar;
 use search::sweep::plan::Plan;
@@ -15,9 +17,14 @@ use service_test::results::record::RunRecord;
 use service_test::results::saved::SavedRun;
 use service_test::test::{Listener, Test};
 
+/// Often enough to show that a CI job is alive, and rarely enough for its log.
+const PRINT_INTERVAL: Duration = Duration::from_secs(30);
+
 pub struct Progress<'a> {
     args: &'a TestArgs,
     bar: ProgressBar,
+    /// Dropping it ends the thread that prints the progress where nobody sees the bar.
+    ticker: Option<Sender<()>>,
     /// Opened with the first result, so that a program that cannot start leaves no incomplete JSON.
     lines: Option<RunWriter>,
     /// The seeds whose scenarios could not be written, and the reasons.
@@ -27,21 +34,25 @@ pub struct Progress<'a> {
 impl<'a> Progress<'a> {
     pub fn new(args: &'a TestArgs, test: &Test) -> Progress<'a> {
         let is_hidden = args.json || args.verbosity.quiet || !args.merge.is_empty();
-        let bar = progress_bar(is_hidden, test.plan.len());
+        let bar = progress_bar(is_hidden, 0);
         if test.is_open_ended() {
             let style = indicatif::ProgressStyle::with_template("{spinner} {pos} seeds in {elapsed}");
             bar.set_style(style.expect("the progress template is valid"));
         }
         bar.tick();
-        Progress { args, bar, lines: None, unwritten: Vec::new() }
+
+        let is_printed = bar.is_hidden() && !args.verbosity.quiet && args.merge.is_empty();
+        let ticker = is_printed.then(|| print_progress(bar.clone(), test));
+        Progress { args, bar, ticker, lines: None, unwritten: Vec::new() }
     }
 
-    pub fn finish(&self) {
+    pub fn finish(&mut self) {
+        self.ticker = None;
         self.bar.finish_and_clear();
     }
 
     /// Returns the writer of the lines, which is opened now unless a run has needed it.
-    pub fn take_lines(&mut self, plan: &Plan) -> Result<RunWriter, String> {
+    pub fn take_lines(&mut self, test: &Test) -> Result<RunWriter, String> {
         if let Some(lines) = self.lines.take() {
             return Ok(lines);
         }
@@ -54,19 +65,18 @@ impl<'a> Progress<'a> {
             write::file(path, b"", Readers::Owner)
                 .map_err(|error| format!("error: {} cannot be written: {error}", path.display()))?;
         }
-        RunWriter::open(self.args.jsonl.as_deref(), self.args.json, plan)
+        RunWriter::open(self.args.jsonl.as_deref(), self.args.json, &test.plan, test.announced_runs())
     }
 }
 
 impl Listener for Progress<'_> {
-    fn on_plan(&mut self, runs: u64) {
-        self.bar.set_length(runs);
+    fn on_progress(&mut self, done: u64, total: u64) {
+        self.bar.set_length(total);
+        self.bar.set_position(done);
     }
 
     /// A failure's scenario goes to the current directory, where its program starts.
     fn on_run(&mut self, test: &Test, line: &RunSummary, record: &RunRecord) -> Result<(), String> {
-        self.bar.inc(1);
-
         let path = test.setup.options.file_name(line.seed);
         let written = record.saved.as_ref().map(|saved| save(saved, &path));
         let own_plan = Plan { scenario: path.display().to_string(), ..test.plan.clone() };
@@ -78,8 +88,9 @@ impl Listener for Progress<'_> {
         let aimed: Vec<Value> =
             record.faults.iter().filter_map(|it| it.combination.clone()).map(Value::from).collect();
         more.extend((!aimed.is_empty()).then(|| ("aimed".to_owned(), aimed.into())));
+        more.extend(record.accepted.as_ref().map(|_| ("accepted".to_owned(), true.into())));
         more.extend(self.args.shard.map(|_| (MERGE_KEY.to_owned(), reports::json::to_value(record))));
-        let lines = self.take_lines(&test.plan)?;
+        let lines = self.take_lines(test)?;
         self.lines.insert(lines).write(&test.plan, line, more)
     }
 
@@ -93,6 +104,24 @@ impl Listener for Progress<'_> {
     fn is_closed(&self) -> bool {
         out::closed()
     }
+}
+
+/// Prints the position of a bar now and then, until the sender is dropped.
+fn print_progress(bar: ProgressBar, test: &Test) -> Sender<()> {
+    let unit = if test.is_gate { "faults" } else { "seeds" };
+    let is_open_ended = test.is_open_ended();
+    let (sender, receiver) = mpsc::channel();
+    std::thread::spawn(move || {
+        while receiver.recv_timeout(PRINT_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+            let state = match (bar.position(), bar.length().unwrap_or(0)) {
+                (_, 0) => "still running without faults".to_owned(),
+                (done, _) if is_open_ended => format!("{done} {unit} done"),
+                (done, total) => format!("{done} of {total} {unit} done"),
+            };
+            out::eprintln(&format!("after {} s: {state}", bar.elapsed().as_secs()));
+        }
+    });
+    sender
 }
 
 /// Writes the scenario of a run to `path`, and the output of its programs beside it.

@@ -187,7 +187,9 @@ fn suite(summary: &Summary<'_>) -> Suite {
             if group.first.is_under_retriable_faults() { RETRIABLE_CRASH_WARNING } else { CRASH_WARNING };
         remark(rule, group.seed, results.text_of(group))
     });
-    suite.cases.extend(warnings.chain(crashes).zip(1..).map(|(warning, number)| Case {
+    let accepted =
+        summary.accepted_findings().into_iter().map(|(seed, text)| remark("accepted", seed, &text));
+    suite.cases.extend(warnings.chain(crashes).chain(accepted).zip(1..).map(|(warning, number)| Case {
         name: format!("warning {number} about {name}: {}", warning.rule),
         seconds: 0.0,
         line: 1,

@@ -1,4 +1,4 @@
-//! The text and the JSON of a test's result: its warnings, crashes and failures, and what the verdict covers.
+//! The verdict of a test and what it covers, as text and as JSON.
 
 use std::fmt::Write;
 
@@ -6,21 +6,21 @@ use reports::plain::counted;
 use search::sweep::failures::FailureGroup;
 use search::sweep::plan::Plan;
 use search::sweep::pool::StopReason;
-use search::sweep::show::{MAX_SEED_RANGES, Status, SweepInfo};
+use search::sweep::show::{Status, SweepInfo};
 use serde_json::{Value, json};
 
-use crate::cli::out;
-use service_test::results::advice::MAX_QUOTED_LINES;
-use service_test::results::record::{CrashRecord, RUN_WARNING};
+use service_test::results::record::RUN_WARNING;
 use service_test::results::saved::SavedRun;
 use service_test::results::{CrashGroup, FaultCount, Results};
 use service_test::setup::Setup;
-use service_test::test::search_loop::MAX_SAVED_FAILURES;
+use service_test::test::TeamFiles;
+
+use super::paragraphs::{circumstances, hanging};
 
 const UNCHECKED: &str = "No results were checked: name the topics with --from and --to.";
 pub const UNTESTED: &str = "No fault fired, so nothing was tested. Choose other --faults, or more --seeds.";
 /// The most combinations that a note names.
-const MAX_LISTED: usize = 3;
+pub const MAX_LISTED: usize = 3;
 
 /// What a test has tried and shown.
 pub struct Summary<'a> {
@@ -28,6 +28,8 @@ pub struct Summary<'a> {
     pub plan: &'a Plan,
     pub results: &'a Results,
     pub info: SweepInfo,
+    pub is_gate: bool,
+    pub team: &'a TeamFiles,
     /// The seeds whose scenarios could not be written.
     pub unwritten: &'a [u64],
 }
@@ -62,94 +64,12 @@ impl Summary<'_> {
         self.results.totals.failures.groups().into_iter().map(|group| (group, saved_of(group))).collect()
     }
 
-    // --- paragraphs, each followed by an empty line
-
-    /// Renders the warnings, and then the crashes. The serious ones come last, next to the verdict.
-    pub fn warnings(&self, is_verbose: bool) -> String {
-        let mut text = String::new();
-        for warning in &self.results.warnings {
-            text += &(hanging(&format!("warning, seed {}: ", warning.seed), &warning.text) + "\n");
-        }
-        for CrashGroup { first, seed, .. } in self.results.crashes.iter().filter(|it| !it.first.is_serious())
-        {
-            // To exit is a correct reaction to these faults, so the error says enough.
-            let short =
-                format!("{} crashed with exit code {}:\n  | {}", first.program, first.exit_code, first.error);
-            let crash = if is_verbose || first.error.is_empty() { &first.text } else { &short };
-            text += &hanging(&format!("warning, seed {seed}: "), crash);
-            text += &(hanging("  faults: ", &first.faults) + "\n");
-        }
-        let crashes = self.results.serious_crashes().filter(|group| !self.is_quoted_by_failure(group));
-        text.extend(crashes.map(|group| self.crash(group) + "\n"));
-        for (seed, reason) in self.results.unfinished.iter().take(MAX_LISTED) {
-            text += &hanging(&format!("seed {seed} has no verdict: "), reason);
-            text += &(self.results.saved.get(seed).map_or(String::new(), |saved| self.origin(saved)) + "\n");
-        }
-        text
-    }
-
-    /// Returns true if a crash has failed its run, whose reason then quotes the same error.
-    fn is_quoted_by_failure(&self, CrashGroup { first, seed, .. }: &CrashGroup) -> bool {
-        let last_quoted = first.text.lines().skip(1).last();
-        let mut failed = self.failures().into_iter().flat_map(|(_, saved)| saved);
-        last_quoted.is_some_and(|line| failed.any(|saved| saved.seed == *seed && saved.reason.contains(line)))
-    }
-
-    fn crash(&self, group: &CrashGroup) -> String {
-        let (CrashGroup { first, seed, .. }, text) = (group, self.results.text_of(group));
-        let label = format!("CRASH{}, seed {seed}: ", circumstances(first));
-        let saved = self.results.saved.get(seed).filter(|saved| saved.crashes.contains_key(&first.signature));
-        let origin = saved.map_or_else(|| hanging("  faults: ", &first.faults), |saved| self.origin(saved));
-        // The lines of a crash are already chosen, and the first may be the library's reason.
-        let quoted: String = text.lines().skip(1).flat_map(|line| [line, "\n"]).collect();
-        hanging(&label, first_line(text)) + &quoted + &origin
-    }
-
-    pub fn failure(&self, group: &FailureGroup, saved: &[&SavedRun]) -> String {
-        let mut text = String::new();
-        if group.runs() > 1 {
-            let seeds = group.seed_lines(self.plan, MAX_SEED_RANGES).join("");
-            text += &hanging("", &format!("{}, {seeds}", group.title()));
-            if (1..group.runs()).contains(&(saved.len() as u64)) {
-                text += &hanging(
-                    "",
-                    &format!(
-                        "Those that are not shown have all faults of one that is, or came after {MAX_SAVED_FAILURES} were saved."
-                    ),
-                );
-            }
-        }
-        for saved in saved {
-            let label = saved
-                .faults
-                .as_ref()
-                .map_or("without faults: ".to_owned(), |_| format!("seed {}: ", saved.seed));
-            text += &hanging(&label, &saved.reason);
-            text.extend(saved.advice.iter().map(|advice| hanging("  ", advice)));
-            text += &(self.origin(saved) + "\n");
-        }
-        text
-    }
-
-    /// Renders the faults and the setting of a saved run, and the command that repeats it.
-    fn origin(&self, saved: &SavedRun) -> String {
-        let mut text: String = saved.faults.iter().map(|faults| hanging("  faults: ", faults)).collect();
-        text.extend((!saved.setting.is_empty()).then(|| hanging("  setting: ", &saved.setting)));
-        if let Some(reproduce) = self.reproduce(saved.seed) {
-            if !saved.output.is_empty() {
-                let _ = writeln!(
-                    text,
-                    "  output: {}",
-                    self.setup.options.file_name(saved.seed).with_extension("log").display()
-                );
-            }
-            let _ =
-                writeln!(text, "  {}{reproduce}", if saved.is_rejected { "to see the run: " } else { "" });
-        }
-        text
-    }
-
     // --- what stands beside the verdict
+
+    /// The seeds of the gate mean little to a user.
+    fn unit(&self) -> &'static str {
+        if self.is_gate { "run" } else { "seed" }
+    }
 
     fn counts(&self) -> Option<String> {
         let (counts, runs) = (&self.results.counts, self.results.totals.runs);
@@ -160,7 +80,7 @@ impl Summary<'_> {
             false => format!(
                 "{} inputs in {}; results: {} missing, {} repeated",
                 counts.inputs,
-                counted(runs, "seed"),
+                counted(runs, self.unit()),
                 counts.missing,
                 counts.repeated
             ),
@@ -194,8 +114,21 @@ impl Summary<'_> {
             .collect()
     }
 
-    /// Returns a sentence on how hard the search has tried.
+    /// Returns a sentence on how hard the test has tried, and how to try harder.
     fn effort(&self) -> Option<String> {
+        if self.is_gate {
+            let fired = self
+                .results
+                .kinds
+                .iter()
+                .filter(|(kind, count)| count.fired > 0 && self.results.basis.kinds.contains(kind));
+            let mut text = format!("The gate tried {}", counted(fired.count() as u64, "named fault"));
+            let saved = self.results.saved_failures;
+            text.extend((saved > 0).then(|| format!(" and {}", counted(saved, "saved failure"))));
+            return (self.status() == Status::Pass)
+                .then(|| text + ". To search for rarer faults, add --budget 10m.");
+        }
+
         let points = &self.results.basis.points;
         let mut text = format!("The search found {} of failure", counted(points.len() as u64, "point"));
         let in_recovery = points.values().filter(|point| point.only_in_recovery).count();
@@ -208,7 +141,9 @@ impl Summary<'_> {
 
     /// Returns a sentence for each thing that limits the verdict.
     fn notes(&self) -> Vec<String> {
-        let (results, mut notes) = (self.results, self.setup.options.notes());
+        let results = self.results;
+        let mut notes = self.setup.options.notes();
+        notes.extend(results.notes.iter().cloned());
         let idle = results.idle.iter().filter(|(_, runs)| **runs == results.runs());
         notes.extend(idle.map(|(text, _)| format!("In every run, {text}.")));
         if !results.unfinished.is_empty() {
@@ -228,6 +163,7 @@ impl Summary<'_> {
             format!("With more partitions for results than for inputs, {name} fails even without faults, so they were kept equal.")
         }));
         notes.extend(self.notes_on_faults());
+        notes.extend(self.notes_on_entries());
         notes.extend((!self.setup.options.has_delivery()).then(|| UNCHECKED.to_owned()));
         notes
     }
@@ -249,7 +185,7 @@ impl Summary<'_> {
         }
         let tried = kinds(|count| count.tried > 0).count();
         if tried < all.len() {
-            notes.push(format!("These seeds tried {tried} of {} kinds of faults.", all.len()));
+            notes.push(format!("These {}s tried {tried} of {} kinds of faults.", self.unit(), all.len()));
         }
         notes.extend(self.results.is_untested().then(|| UNTESTED.to_owned()));
         notes
@@ -277,7 +213,9 @@ impl Summary<'_> {
                 self.results.text_of(group)
             )
         });
-        self.lines().into_iter().chain(crashes).chain(habits).collect()
+        let accepted =
+            self.accepted_findings().into_iter().map(|(seed, text)| format!("accepted, seed {seed}: {text}"));
+        self.lines().into_iter().chain(accepted).chain(crashes).chain(habits).collect()
     }
 
     fn qualification(&self) -> Option<String> {
@@ -299,7 +237,9 @@ impl Summary<'_> {
             .map(|_| format!("only with {} partitions", self.setup.options.partitions));
         let partitions = partitions
             .or(basis.needs_equal_partitions.then(|| "only with equally many partitions".to_owned()));
-        let all: Vec<String> = limit.into_iter().chain(partitions).chain(crashes).collect();
+        let accepted = self.results.accepted.len() as u64;
+        let accepted = (accepted > 0).then(|| counted(accepted, "accepted finding"));
+        let all: Vec<String> = accepted.into_iter().chain(limit).chain(partitions).chain(crashes).collect();
         match self.status() {
             Status::Fail if self.results.is_untested() => Some("no fault fired".to_owned()),
             Status::Pass if !all.is_empty() => Some(all.join("; ")),
@@ -307,15 +247,19 @@ impl Summary<'_> {
         }
     }
 
-    /// Returns what has become of the records in Kafka. All of them can be present although a program has lost a result.
-    fn ledger(&self) -> String {
-        format!("Kafka's records, of all writers: {}", self.results.totals.counts.summary(&[]))
+    /// Returns what has become of the messages in Kafka. All of them can be present although a program has lost a result,
+    /// so a failed test has this line only if some are lost. The gate has no room for it otherwise either.
+    fn ledger(&self) -> Option<String> {
+        let counts = &self.results.totals.counts;
+        let is_shown = counts.lost > 0 || !self.is_gate && !self.results.has_failure();
+        is_shown.then(|| format!("Kafka's messages, of all writers: {}", counts.summary(&[])))
     }
 
     /// Replaces the line of the ledger, as a sweep words it, by one that cannot be taken for a count of results.
-    pub fn label_ledger(&self, lines: &mut [String]) {
+    pub fn label_ledger(&self, lines: &mut Vec<String>) {
         let of_sweep = self.results.totals.counts.summary(&[]);
-        lines.iter_mut().filter(|line| **line == of_sweep).for_each(|line| *line = self.ledger());
+        let label = |line: String| if line == of_sweep { self.ledger() } else { Some(line) };
+        *lines = std::mem::take(lines).into_iter().filter_map(label).collect();
     }
 
     /// Renders the last lines.
@@ -325,11 +269,10 @@ impl Summary<'_> {
         let promise = &self.results.basis.promise;
         let mut text = format!("{}  {}: {promise}{qualification}\n", status.word(), self.setup.options.name);
         text.extend(self.lines().iter().map(|line| hanging("", line)));
-        text += &hanging("", &self.ledger());
+        text.extend(self.ledger().map(|line| hanging("", &line)));
         let seeds = match totals.runs {
             runs if runs < self.info.planned => format!("{runs} of {} seeds", self.info.planned),
-            1 => "1 seed".to_owned(),
-            runs => format!("{runs} seeds"),
+            _ => counted(self.results.runs(), self.unit()),
         };
         let seconds = totals.virtual_ms / 1000;
         let _ = writeln!(text, "{seeds}, {seconds} s of cluster time in {:.1} s", self.info.wall_seconds);
@@ -364,7 +307,7 @@ impl Summary<'_> {
         });
         let saved = self.results.saved.values().map(|saved| {
             let (faults, reproduce) = (&saved.faults, self.reproduce(saved.seed));
-            json!({ "seed": saved.seed, "faults": faults, "setting": saved.setting, "reproduce": reproduce })
+            json!({ "seed": saved.seed, "faults": faults, "setting": saved.setting, "reproduce": reproduce, "library_bug": saved.library_bug })
         });
         let (fired, all) = self.combinations();
         let mut document = basis.json.clone();
@@ -385,38 +328,11 @@ impl Summary<'_> {
             "crashes": crashes.collect::<Value>(),
             "unfinished": self.results.unfinished.keys().collect::<Vec<_>>(),
             "saved": saved.collect::<Value>(),
+            "gate": self.is_gate,
+            "saved_failures": self.results.saved_failures,
+            "accepted": self.accepted_json(),
         });
         service_test::json::extend(&mut document, rest);
         document
     }
-}
-
-/// Returns what makes a crash serious, after a space.
-fn circumstances(crash: &CrashRecord) -> &'static str {
-    if crash.is_without_faults {
-        " without faults"
-    } else if crash.is_retriable {
-        " under retriable faults"
-    } else {
-        " with a signal"
-    }
-}
-
-fn first_line(text: &str) -> &str {
-    text.lines().next().unwrap_or_default()
-}
-
-/// Wraps the first line of a text behind a label. Further lines quote the program, and only the last few are kept.
-fn hanging(label: &str, text: &str) -> String {
-    let indent = " ".repeat(label.len().min(9));
-    let options = textwrap::Options::new(out::width())
-        .initial_indent(label)
-        .subsequent_indent(&indent)
-        .word_splitter(textwrap::WordSplitter::NoHyphenation);
-    let (first, rest) = text.split_once('\n').unwrap_or((text, ""));
-    let lines: Vec<&str> = rest.lines().collect();
-    let (dropped, kept) = lines.split_at(lines.len().saturating_sub(MAX_QUOTED_LINES));
-    // Without its heading, the last part of a quote would seem to belong to the first.
-    let heading = dropped.iter().rfind(|line| !line.starts_with("  |"));
-    heading.into_iter().chain(kept).fold(textwrap::fill(first, options) + "\n", |all, line| all + line + "\n")
 }

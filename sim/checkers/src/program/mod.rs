@@ -382,6 +382,14 @@ impl Programs {
         Operations::of(&self.cases(&placement, cluster).collect::<Vec<_>>())
     }
 
+    /// Returns the times at which a program, or one of its instances, was started.
+    pub fn starts(&self, name: &str) -> impl Iterator<Item = SimTime> {
+        self.journals.iter().flat_map(move |journal| {
+            let runs = journal.runs.iter().filter(move |run| journal.name == name || *run.process == *name);
+            runs.map(|run| run.started)
+        })
+    }
+
     /// Returns the part of a program's report that needs no final read.
     pub fn activity(&self, program: usize) -> ProgramReport {
         let journal = &self.journals[program];

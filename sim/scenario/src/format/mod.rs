@@ -28,6 +28,7 @@ pub mod program;
 pub(crate) mod properties;
 pub mod record_schemas;
 mod roles;
+pub mod saved_failure;
 pub(crate) mod security;
 pub mod server;
 pub(crate) mod setting_changes;
@@ -78,6 +79,7 @@ const SCENARIO_OBJECT: Object = Object {
         ),
         caveats::DIFFERENCES,
         caveats::DEFECTS,
+        saved_failure::FIELD,
         opt("cluster", CLUSTER, "The brokers and controllers."),
         opt(
             "clusters",

@@ -25,6 +25,8 @@ pub struct Scenario {
     pub differences: Vec<crate::Caveat>,
     /// The defects of the real cluster that the scenario does not have.
     pub defects: Vec<crate::Caveat>,
+    /// The value of that key, which only the test of a service interprets.
+    pub saved_failure: Option<serde_json::Value>,
     /// The cluster from which the scenario is seen: the first one, unless [`Scenario::seen_from`] chose another.
     pub cluster: Cluster,
     /// Its topics that exist at 0.0 s.

@@ -116,6 +116,7 @@ pub enum ObjectId {
     Reset,
     Restore,
     ResultRule,
+    SavedFailure,
     Scenario,
     SchemaRegistry,
     Security,

@@ -122,6 +122,10 @@ impl View for SimView<'_> {
         self.runner.observer.printed(names.iter().map(|name| self.world.proc(name)))
     }
 
+    fn starts(&self, name: &str) -> usize {
+        self.runner.observer.verdicts.as_ref().map_or(0, |verdicts| verdicts.programs.starts(name).count())
+    }
+
     fn node_state(&self, name: &str) -> String {
         let Some(proc) = self.world.proc(name) else { return "down".to_owned() };
         match self.world.state(proc) {

@@ -27,6 +27,8 @@ pub trait View {
     fn client(&self, name: &str) -> Option<&ClientStats>;
     /// Returns the output of a background command so far, or `None` if there is no such process.
     fn printed(&self, name: &str) -> Option<String>;
+    /// Returns the number of starts of a program, or of one of its instances.
+    fn starts(&self, name: &str) -> usize;
     /// Returns a node's state: `running`, `down`, ….
     fn node_state(&self, name: &str) -> String;
     /// Returns the name and, if any, the partition of each event that a node has emitted since the last step
@@ -251,6 +253,10 @@ fn on_client(expect: &Expect, view: &dyn View, name: &str) -> Result<String, Str
     for &(field, ref matcher) in &expect.fields {
         let checked = match field {
             ExpectField::Printed => printed(matcher, &view.printed(name).ok_or_else(absent)?),
+            ExpectField::Starts => {
+                let starts = view.starts(name);
+                (format!("{field} {starts}"), number(matcher, starts as f64))
+            }
             ExpectField::LongestOutage => longest_outage(matcher, view, &expect.subject),
             _ => client_field(field, matcher, view, view.client(name).ok_or_else(absent)?),
         };

@@ -151,6 +151,11 @@ impl ScenarioRunner {
         let name = entry.name.as_ref().map_or(String::new(), |name| format!(" {name}"));
         let advice = match &entry.not_injected {
             Some((client, reason)) => format!("{reason}, so choose another error for {client}"),
+            None if self.scenario.saved_failure.is_some() => {
+                "the saved failure needs it, so this run does not show that the failure is fixed. If the program \
+                 no longer sends this request, test it again with `highwater test`, and delete this file"
+                    .to_owned()
+            }
             None => {
                 "correct its conditions, wait for it with \"expect\", or add \"optional\": true".to_owned()
             }

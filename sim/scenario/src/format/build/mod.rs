@@ -73,6 +73,7 @@ pub(crate) fn scenario(
         from: optional_text("from"),
         differences: differences(root)?,
         defects: caveats::read(root, "defects")?,
+        saved_failure: root.field(super::saved_failure::KEY).map(Tree::to_json),
         cluster,
         topics,
         other_clusters,

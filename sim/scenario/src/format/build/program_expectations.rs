@@ -23,10 +23,9 @@ pub(super) fn check(root: &Tree, clients: &[Client]) -> Result<(), Diagnostic> {
         programs.extend(client.processes().into_iter().chain([client.name.clone()]));
         has_delivery |= program.delivery.is_some();
     }
-    if programs.is_empty() {
-        return Ok(());
+    if !programs.is_empty() {
+        super::delivery::check_producer_references(root, clients)?;
     }
-    super::delivery::check_producer_references(root, clients)?;
     check_steps(root.field("steps"), &programs)?;
     let finally = |key: &str| root.field("finally")?.field(key);
     if let Some(restore) =
@@ -44,7 +43,8 @@ fn check_steps(steps: Option<&Tree>, programs: &[String]) -> Result<(), Diagnost
         check_steps(step.field("repeat").and_then(|repeat| repeat.field("steps")), programs)?;
         let Some(expect) = step.field("expect") else { continue };
         check_fields(expect, programs, false)?;
-        let violation = expect.field("violation").map(|name| name.field("not").unwrap_or(name));
+        let violation = expect.field("violation").filter(|_| !programs.is_empty());
+        let violation = violation.map(|name| name.field("not").unwrap_or(name));
         if let Some(name) =
             violation.filter(|name| AT_THE_END.iter().any(|late| name.text() == Some(late.name())))
         {
@@ -63,7 +63,9 @@ fn check_fields(expect: &Tree, programs: &[String], is_final: bool) -> Result<()
     let Some(name) =
         expect.field("client").and_then(Tree::text).filter(|name| programs.iter().any(|p| p == name))
     else {
-        return Ok(());
+        let starts = expect.entries().iter().find(|entry| entry.key == Starts.key());
+        let refusal = starts.map(|entry| entry.key_error("only a program has \"starts\""));
+        return refusal.map_or(Ok(()), |error| Err(error.help("name a program in \"client\"")));
     };
     for entry in expect.entries() {
         let is_any = |fields: &[ExpectField]| fields.iter().any(|field| field.key() == entry.key);

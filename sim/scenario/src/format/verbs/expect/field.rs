@@ -31,6 +31,7 @@ pub enum ExpectField {
     LastError,
     LongestOutage,
     Printed,
+    Starts,
     State,
     Members,
     Assigned,

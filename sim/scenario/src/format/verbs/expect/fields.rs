@@ -140,6 +140,7 @@ pub(super) fn expectation_fields(subject: &str) -> &'static [ExpectField] {
             LastError,
             LongestOutage,
             Printed,
+            Starts,
         ],
         "group" => &[
             State,
@@ -290,6 +291,7 @@ pub(crate) const EXPECT: Schema = Schema::Object(&Object {
             "client: a number or [bounds](#bounds)\n\
              group: a number, [bounds](#bounds) or an object",
         ),
+        opt("starts", NUMBER, "The number of times that a program has been started, including the first."),
         opt(
             "aborted",
             NUMBER,

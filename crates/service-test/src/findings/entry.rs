@@ -1,0 +1,154 @@
+//! The file of accepted findings: a JSON list, which may have comments and trailing commas as a scenario may.
+
+use std::io::ErrorKind;
+use std::path::Path;
+
+use scenario::{Checker, json_tree};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::pattern::{self, FaultPattern};
+use super::{CANNOT_RUN, Finding, NOT_RECOVERED};
+use crate::faults::episode::Fault;
+
+/// The name of the file, beside the options file.
+pub const FILE: &str = "highwater-accepted.json";
+
+/// A known finding. Whatever it leaves out matches anything.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Entry {
+    pub finding: String,
+    mistake: Option<String>,
+    /// Each must match a fault of the run.
+    #[serde(default)]
+    pub(super) faults: Vec<FaultPattern>,
+    /// One must be a part of the name of a library of the program, in any case.
+    #[serde(default)]
+    pub(super) library: Vec<String>,
+    pub(super) text: Option<String>,
+    pub reason: String,
+}
+
+impl Entry {
+    pub fn matches(&self, finding: &Finding) -> bool {
+        let libraries = finding.libraries.join("\n").to_lowercase();
+        self.finding == finding.name
+            && self.mistake.as_ref().is_none_or(|mistake| finding.mistake.as_ref() == Some(mistake))
+            && self.is_tried_by(&finding.faults)
+            && (self.library.is_empty()
+                || self.library.iter().any(|name| libraries.contains(&name.to_lowercase())))
+            && self.text.as_ref().is_none_or(|text| finding.text.contains(text))
+    }
+
+    /// Returns true if a run with these faults could show the finding.
+    pub fn is_tried_by(&self, faults: &[Fault]) -> bool {
+        self.faults.iter().all(|pattern| faults.iter().any(|fault| pattern.matches(fault)))
+    }
+
+    fn new(mut value: Value) -> Result<Entry, String> {
+        // As in a scenario, one string stands for a list of one.
+        for key in ["faults", "library"] {
+            if let Some(one) = value.get_mut(key).filter(|it| it.is_string()) {
+                *one = json!([one.take()]);
+            }
+        }
+        let entry: Entry = serde_json::from_value(value).map_err(|error| error.to_string())?;
+
+        let checkers = Checker::ALL.iter().map(|checker| checker.name());
+        if !checkers.chain([NOT_RECOVERED, CANNOT_RUN]).any(|name| name == entry.finding) {
+            return Err(format!(
+                "found the finding {:?}, expected one such as \"missing-result\"",
+                entry.finding
+            ));
+        }
+        if entry.reason.trim().is_empty() {
+            return Err("\"reason\" is empty; say why the team accepts this finding".to_owned());
+        }
+        Ok(entry)
+    }
+}
+
+/// Returns the entry for a finding, on one line and without a reason.
+pub(super) fn suggest(finding: &Finding) -> String {
+    let faults = crate::options::without_repeats(finding.faults.iter().map(pattern::describe));
+    let mistake =
+        finding.mistake.as_ref().map_or(String::new(), |it| format!(" \"mistake\": {},", json!(it)));
+    format!(
+        "{{ \"finding\": {},{mistake} \"faults\": {}, \"reason\": \"\" }}",
+        json!(finding.name),
+        json!(faults)
+    )
+}
+
+/// Reads the entries of a file, which need not exist. An error is a complete message.
+pub fn read(path: &Path) -> Result<Vec<Entry>, String> {
+    let text = match std::fs::read_to_string(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
+        text => text.map_err(|error| format!("error: {} cannot be read: {error}", path.display()))?,
+    };
+    parse(&text).map_err(|(line, problem)| {
+        let help = "the file is a list of the entries that a failed test prints: [ { … }, { … } ]";
+        format!("error: {}:{line}: {problem}\n  = help: {help}", path.display())
+    })
+}
+
+/// An error has a line, counted from 1, and the problem.
+pub fn parse(text: &str) -> Result<Vec<Entry>, (usize, String)> {
+    let text = text.trim_start_matches('\u{feff}');
+    if text.trim().is_empty() {
+        return Ok(Vec::new());
+    }
+
+    let line_at = |offset: usize| {
+        1 + text.as_bytes()[..offset.min(text.len())].iter().filter(|it| **it == b'\n').count()
+    };
+    let tree = json_tree::parse(text).map_err(|error| (line_at(error.span.start), error.text))?;
+    let entry = |tree: &json_tree::Tree| {
+        Entry::new(tree.to_json()).map_err(|problem| (line_at(tree.span.start), problem))
+    };
+    tree.one_or_many().iter().map(entry).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::faults::FaultKind;
+
+    fn finding(name: &str, mistake: &str, kind: FaultKind) -> Finding {
+        let faults = vec![Fault::Named(kind, 0)];
+        Finding { name: name.to_owned(), mistake: Some(mistake.to_owned()), faults, ..Finding::default() }
+    }
+
+    #[test]
+    fn the_suggested_entry_accepts_only_its_own_finding_and_needs_a_reason() {
+        let own = finding("missing-result", "weak-acks", FaultKind::LeaderLoss);
+        assert!(parse(&suggest(&own)).unwrap_err().1.contains("reason"));
+
+        let line = suggest(&own).replace("\"\"", "\"These are metrics.\"");
+        let entries = parse(&format!("\u{feff}[\r\n  // Known.\r\n  {line},\r\n]")).unwrap();
+        assert!(entries[0].matches(&own));
+        for other in [
+            finding("duplicate-result", "weak-acks", FaultKind::LeaderLoss),
+            finding("missing-result", "failure-ignored", FaultKind::LeaderLoss),
+            finding("missing-result", "weak-acks", FaultKind::Restart),
+        ] {
+            assert!(!entries[0].matches(&other), "{other:?}");
+        }
+    }
+
+    #[test]
+    fn a_wrong_entry_is_refused_with_its_line() {
+        for (entry, problem) in [
+            (r#"{ "finding": "missing-results", "reason": "x" }"#, "missing-results"),
+            (r#"{ "finding": "program-crash", "fault": "pause", "reason": "x" }"#, "fault"),
+            (r#"{ "finding": "program-crash", "faults": "paws", "reason": "x" }"#, "paws"),
+            (r#"{ "finding": "program-crash" }"#, "reason"),
+            ("7", "7"),
+            ("{ {", ""),
+        ] {
+            let (line, text) = parse(&format!("[\n{entry}\n]")).unwrap_err();
+            assert!(line == 2 && text.contains(problem), "{entry}: {line}: {text}");
+        }
+    }
+}

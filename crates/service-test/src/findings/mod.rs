@@ -1,0 +1,126 @@
+//! What a failed run has found, and the lists of known findings: a team's accepted ones, and the bugs of libraries.
+//!
+//! A finding is known by its checker, its mistake and its faults. Seeds, times and the wording of the report are no part
+//! of it, so an entry survives changes of the program and of Highwater.
+
+pub mod entry;
+mod pattern;
+
+use std::sync::LazyLock;
+
+use reports::{Crash, Verdict};
+use scenario::Checker;
+use search::sweep::summary::failure_reason;
+
+use crate::faults::episode::Fault;
+use crate::runs::Run;
+use entry::Entry;
+
+/// The findings of failures that no checker reports, such as a program that crashes in a loop.
+const NOT_RECOVERED: &str = "not-recovered";
+const CANNOT_RUN: &str = "cannot-run";
+
+static LIBRARY_BUGS: LazyLock<Vec<Entry>> = LazyLock::new(|| {
+    entry::parse(include_str!("library-bugs.json")).expect("the list of library bugs is valid")
+});
+
+/// One thing that has gone wrong in a run.
+#[derive(Clone, Debug, Default)]
+pub struct Finding {
+    /// The name of a checker, or else of the verdict.
+    pub name: String,
+    pub mistake: Option<String>,
+    /// The faults of the run that have fired.
+    pub faults: Vec<Fault>,
+    pub libraries: Vec<String>,
+    /// The report, and the errors that the program has printed.
+    pub text: String,
+}
+
+impl Finding {
+    /// Returns all that makes a run fail. The first is the one that its report explains.
+    pub fn all_of(run: &Run) -> Vec<Finding> {
+        if !run.has_failed() {
+            return Vec::new();
+        }
+        let report = &run.result.report;
+        let all = &report.violations;
+        let errors = run.program().into_iter().flat_map(|program| &program.errors);
+        let crashes = run.crashes().map(|crash| &crash.text);
+        let printed = errors.chain(crashes).fold(failure_reason(report), |text, line| text + "\n" + line);
+
+        // A violation that only follows from another is no finding of its own.
+        let broken = all.iter().enumerate().filter(|(_, it)| it.guaranteed && it.primary(all) == *it);
+        let mut findings: Vec<Finding> = broken
+            .map(|(index, violation)| Finding {
+                mistake: run.mistakes.get(index).cloned().flatten(),
+                ..Finding::new(run, &violation.name, format!("{}\n{printed}", violation.explanation))
+            })
+            .collect();
+        if findings.is_empty() || report.verdict == Verdict::Expectation {
+            let name = if report.verdict == Verdict::Liveness { NOT_RECOVERED } else { CANNOT_RUN };
+            findings.push(Finding::new(run, name, printed));
+        }
+        findings
+    }
+
+    fn of_crash(run: &Run, crash: &Crash) -> Finding {
+        Finding::new(run, Checker::Crash.name(), crash.text.clone())
+    }
+
+    fn new(run: &Run, name: &str, text: String) -> Finding {
+        Finding {
+            name: name.to_owned(),
+            mistake: None,
+            faults: run.fired_faults(),
+            libraries: run.program().map(|program| program.libraries.clone()).unwrap_or_default(),
+            text,
+        }
+    }
+}
+
+/// Returns the positions of the entries that accept a failed run, or `None` if one of its findings is new.
+pub fn accepting(entries: &[Entry], run: &Run) -> Option<Vec<usize>> {
+    let findings = Finding::all_of(run);
+    // Without a reference there is nothing to test, and a saved failure that does not fire has found nothing.
+    if findings.is_empty() || run.setup.reference.is_some() || run.is_rejected {
+        return None;
+    }
+    findings.iter().map(|finding| entries.iter().position(|entry| entry.matches(finding))).collect()
+}
+
+/// Returns the entries that would accept a failed run, as the lines of a file. Each needs a reason.
+pub fn entries_for(run: &Run) -> Vec<String> {
+    // An entry without faults would accept its finding after any fault.
+    let findings = Finding::all_of(run).into_iter().filter(|it| !it.faults.is_empty() && !run.is_rejected);
+    crate::options::without_repeats(findings.map(|finding| entry::suggest(&finding)))
+}
+
+/// Returns the description of a library's bug that has the symptoms of this run's failure, or of one of its crashes.
+pub fn library_bug(run: &Run) -> Option<&'static str> {
+    let crashes = run.crashes().map(|crash| Finding::of_crash(run, crash));
+    let mut findings = Finding::all_of(run).into_iter().chain(crashes);
+    let bug = findings.find_map(|finding| {
+        // An entry without a library is for one that does not name itself.
+        let has_library = |bug: &&Entry| bug.library.is_empty() == finding.libraries.is_empty();
+        LIBRARY_BUGS.iter().filter(has_library).find(|bug| bug.matches(&finding))
+    })?;
+    Some(&bug.reason)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_bug_of_a_library_is_narrow_enough_not_to_name_a_program_s_own_mistake() {
+        assert!(LIBRARY_BUGS.len() > 10);
+        for bug in LIBRARY_BUGS.iter() {
+            assert!(
+                bug.text.is_some() || !bug.library.is_empty() && !bug.faults.is_empty(),
+                "{}",
+                bug.reason
+            );
+        }
+    }
+}

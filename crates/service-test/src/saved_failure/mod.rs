@@ -1,0 +1,147 @@
+//! A failure that is saved as a scenario, with what a later run needs to tell a fix from luck.
+//!
+//! A run depends on the program, its folder and its machine. So a saved failure can pass for three reasons:
+//!
+//! 1. The bug is fixed.
+//! 2. A fault no longer fires. The scenario therefore requires each intercept that has fired.
+//! 3. The fault lands at another moment. A run that passes with another digest is therefore repeated in other timings.
+
+mod episodes;
+pub mod folder;
+mod surroundings;
+
+use reports::scope::Unapplied;
+use reports::{RunReport, Verdict};
+use scenario::Scenario;
+use scenario::format::saved_failure::KEY;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::findings::Finding;
+use crate::json::seconds;
+use crate::runs::{Executor, Run};
+use crate::setup::rhythm::MAX_INTERVAL;
+use crate::setup::setting::Setting;
+use episodes::SavedEpisode;
+use surroundings::Surroundings;
+
+/// The delays of the other timings. They divide the 5 s between two automatic commits, and are no multiples of 500 ms,
+/// the usual timeout of a poll.
+pub const SHIFTS_MS: [u64; 3] = [1270, 2590, 3830];
+
+/// The value of the scenario's key `saved_failure`. Users keep it, so its names must stay.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SavedFailure {
+    pub finding: String,
+    pub seed: u64,
+    pub digest: String,
+    episodes: Vec<SavedEpisode>,
+    setting: Setting,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    shifted_step: Option<usize>,
+    surroundings: Surroundings,
+}
+
+/// Another timing of a saved scenario.
+pub struct Timing {
+    pub seed: u64,
+    /// The argument of `--set` that delays the faults, unless they aim at the program's start.
+    pub delay: Option<String>,
+}
+
+/// Returns the seed of a timing, counted from 0 for the recorded one.
+pub fn seed_of_timing(recorded: u64, index: u64) -> u64 {
+    recorded.wrapping_add(index)
+}
+
+/// Returns the scenario of a run for a file. That of a failure has the key `saved_failure`.
+pub fn document(run: &Run, executor: &Executor) -> Value {
+    let mut document = run.setup.document(&run.episodes);
+    if !run.has_failed() || run.is_rejected {
+        return document;
+    }
+    let Ok((_, scenario)) = executor.load(&run.setup.options.file_name(run.seed()), &document) else {
+        return document;
+    };
+
+    let steps = document["steps"].as_array_mut().expect("a scenario has steps");
+    run.fired_intercepts().into_iter().for_each(|position| require(&mut steps[position..]));
+
+    let preamble = run.episodes.first().map_or(0, |episode| episode.script(&run.setup).preamble);
+    let outcomes = run.episode_outcomes();
+    let episodes = run.episodes.iter().zip(&outcomes);
+    let failure = SavedFailure {
+        finding: Finding::all_of(run).into_iter().next().map_or_else(String::new, |finding| finding.name),
+        seed: run.seed(),
+        digest: run.result.report.digest.clone(),
+        episodes: episodes.map(|(episode, it)| SavedEpisode::new(episode, &it.fired, &run.setup)).collect(),
+        setting: run.setup.setting,
+        shifted_step: (preamble > 0).then(|| run.setup.opening_steps().len() + preamble - 1),
+        surroundings: Surroundings::of(&scenario, executor.build()),
+    };
+    document[KEY] = reports::json::to_value(&failure);
+    document
+}
+
+/// Makes the intercept of the first step required, and lets the run wait for it as long as any program may need. The
+/// recorded run stays the same, since the intercept has fired earlier there.
+fn require(steps: &mut [Value]) {
+    let Some((intercept, later)) = steps.split_first_mut() else { return };
+    if let Some(keys) = intercept["intercept"].as_object_mut() {
+        keys.shift_remove("optional");
+    }
+
+    let name = &intercept["as"];
+    let mut own = later.iter_mut().take_while(|step| step["release"] != *name);
+    if let Some(wait) = own.find(|step| step["expect"]["intercept"] == *name)
+        && wait["expect"]["hits"]["at_least"] == 1
+        && wait["within"]
+            .as_str()
+            .and_then(scenario::units::duration)
+            .is_some_and(|it| it.as_secs_f64() < MAX_INTERVAL)
+    {
+        wait["within"] = seconds(MAX_INTERVAL).into();
+    }
+}
+
+impl SavedFailure {
+    /// Returns `None` if the scenario is no saved failure. An error says what is wrong with the key.
+    pub fn of(scenario: &Scenario) -> Result<Option<SavedFailure>, String> {
+        let parse = |value| {
+            SavedFailure::deserialize(value).map_err(|error| format!("\"{KEY}\" is damaged: {error}"))
+        };
+        scenario.saved_failure.as_ref().map(parse).transpose()
+    }
+
+    /// Returns the other timings of the saved scenario, whose JSON is `document`.
+    pub fn timings(&self, document: &Value) -> Vec<Timing> {
+        let delay = |shift_ms: u64| {
+            let step = self.shifted_step?;
+            let wait = scenario::units::duration(document["steps"][step]["wait"].as_str()?)?;
+            Some(format!("/steps/{step}/wait={}ms", (wait.as_secs_f64() * 1000.0).round() as u64 + shift_ms))
+        };
+        let timing =
+            |(shift_ms, index)| Timing { seed: seed_of_timing(self.seed, index), delay: delay(shift_ms) };
+        SHIFTS_MS.into_iter().zip(1..).map(timing).collect()
+    }
+
+    /// Returns a sentence on why a run of `scenario` is not the recorded one.
+    pub fn changes(&self, scenario: &Scenario, build: &str) -> String {
+        let changed = self.surroundings.differences(&Surroundings::of(scenario, build));
+        if changed.is_empty() {
+            "This run differs from the recorded one, so another file of the program, a library, the scenario or the \
+             machine has changed."
+                .to_owned()
+        } else {
+            format!("This run differs from the recorded one. Changed since then: {}.", changed.join(", "))
+        }
+    }
+}
+
+/// Returns true if a run has failed only because an intercept has never fired.
+pub fn has_missed_fault(report: &RunReport) -> bool {
+    report.verdict == Verdict::Expectation
+        && report.steps.iter().all(|step| step.held == Some(true))
+        && report.scope.unapplied_faults.iter().any(|fault| fault.reason == Unapplied::NeverFired)
+}

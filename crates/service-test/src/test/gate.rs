@@ -1,0 +1,207 @@
+//! Runs the gate: the failures that the team has saved, and then the named faults as [`planner::gate`] groups them.
+//!
+//! [`planner::gate`]: crate::planner::gate
+
+use std::collections::VecDeque;
+use std::ops::ControlFlow;
+
+use super::session::Session;
+use crate::faults::episode::Episode;
+use crate::planner::gate::{self, Check, Doubt};
+use crate::planner::trace::Trial;
+use crate::runs::{Run, Stop};
+use crate::saved_failure::folder::KeptFailure;
+use crate::saved_failure::{SHIFTS_MS, seed_of_timing};
+
+/// The seed of the first run with several faults. Lower ones are those of single faults.
+const FIRST_LONG_SEED: u64 = 1001;
+/// Added to a seed under which another failure is saved already.
+const SEED_DETOUR: u64 = 1_000_000;
+
+/// The checks of one run.
+struct Batch {
+    checks: Vec<Check>,
+    seed: u64,
+    /// True if an earlier run has left them in doubt.
+    is_repetition: bool,
+}
+
+pub struct Gate<'a, 'b> {
+    session: &'b mut Session<'a>,
+    next_long_seed: u64,
+    /// The numbers of saved failures and checks: those with a verdict, and all.
+    done: u64,
+    total: u64,
+}
+
+impl<'a, 'b> Gate<'a, 'b> {
+    pub fn run(session: &'b mut Session<'a>) -> Result<(), Stop> {
+        session.establish_reference()?;
+        let setup = session.test.setup.clone();
+        let checks = gate::checks(&setup);
+
+        let mut kept = Vec::new();
+        for failure in session.test.team.failures.clone() {
+            match failure.left_out_kind(&setup).map_err(Stop::Error)? {
+                Some(kind) => session.test.results.notes.push(format!(
+                    "{} was not run, because the options leave out {}.",
+                    failure.path.display(),
+                    kind.name()
+                )),
+                None => kept.push(failure),
+            }
+        }
+
+        let total = (kept.len() + checks.len()) as u64;
+        let mut gate = Gate { session, next_long_seed: FIRST_LONG_SEED, done: 0, total };
+        gate.advance(0);
+        for failure in &kept {
+            gate.retry(failure)?;
+            gate.session.test.results.saved_failures += 1;
+            gate.advance(1);
+        }
+        let batches = gate.batches(gate::group(&setup, &checks), false);
+        gate.run_batches(batches)
+    }
+
+    fn advance(&mut self, count: usize) {
+        self.done += count as u64;
+        self.session.listener.on_progress(self.done, self.total);
+    }
+
+    /// Aims the faults of a saved failure at today's program: as they were recorded, and then in other timings.
+    fn retry(&mut self, kept: &KeptFailure) -> Result<(), Stop> {
+        let timing = |(shift_ms, index): (u64, u64)| {
+            let shifted = kept.trial.episodes.iter().map(|episode| Episode { shift_ms, ..episode.clone() });
+            let seed = self.session.unused_seed(seed_of_timing(kept.record.seed, index), SEED_DETOUR);
+            (seed, Trial { episodes: shifted.collect(), setting: kept.trial.setting })
+        };
+        let mut timings: VecDeque<_> = [0].into_iter().chain(SHIFTS_MS).zip(0..).map(timing).collect();
+
+        let mut passed: Vec<Run> = Vec::new();
+        while !timings.is_empty() {
+            for run in self.run_until_failure(timings.iter().cloned().collect())? {
+                timings.pop_front();
+                let mut run = self.session.confirm_unshrunk(run)?;
+                if !run.has_passed() {
+                    run.kept_as = Some(kept.path.clone());
+                    return self.session.finish(run);
+                }
+                passed.push(run);
+            }
+        }
+
+        if !passed.iter().any(|run| kept.missed_fault(run).is_none()) {
+            let first = passed.swap_remove(0);
+            let reason = format!(
+                "{} no longer fires, so the runs do not show that the failure in {} is fixed. If the program has \
+                 changed so that this fault cannot happen, delete that file",
+                kept.missed_fault(&first).expect("no timing has had all faults"),
+                kept.path.display()
+            );
+            return self.session.finish(first.reject(reason));
+        }
+        passed.into_iter().try_for_each(|run| self.session.finish(run))
+    }
+
+    fn batches(&mut self, groups: Vec<Vec<Check>>, is_repetition: bool) -> VecDeque<Batch> {
+        let mut batch = |checks: Vec<Check>| {
+            let seed = match checks[..] {
+                [only] => only.seed,
+                _ => {
+                    self.next_long_seed += 1;
+                    self.next_long_seed - 1
+                }
+            };
+            Batch { checks, seed: self.session.unused_seed(seed, SEED_DETOUR), is_repetition }
+        };
+        groups.into_iter().map(&mut batch).collect()
+    }
+
+    fn run_batches(&mut self, mut queue: VecDeque<Batch>) -> Result<(), Stop> {
+        while !queue.is_empty() {
+            let setup = &self.session.test.setup;
+            let trials = queue.iter().map(|batch| (batch.seed, gate::trial(setup, &batch.checks))).collect();
+            let mut runs = self.run_until_failure(trials)?;
+            let mut batches: Vec<Batch> = queue.drain(..runs.len()).collect();
+
+            // A failure usually ends the test, and the others then need no longer reference.
+            if let Some(failed) = runs.pop_if(|run| run.has_failed()) {
+                let batch = batches.pop().expect("each run has a batch");
+                queue.extend(self.judge(&batch, failed)?);
+            }
+            self.session.prepare_for(&runs)?;
+            for (batch, run) in batches.iter().zip(runs) {
+                queue.extend(self.judge(batch, run)?);
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes runs side by side, and returns them in order, up to the first that has failed.
+    fn run_until_failure(&self, trials: Vec<(u64, Trial)>) -> Result<Vec<Run>, Stop> {
+        let test = &*self.session.test;
+        let count = trials.len() as u64;
+        let trial = move |number: u64| trials[number as usize].clone();
+
+        let mut runs: Vec<Run> = Vec::new();
+        let collect = |run: Run| {
+            if !runs.last().is_some_and(Run::has_failed) {
+                runs.push(run);
+            }
+            if runs.last().is_some_and(Run::has_failed) {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
+            }
+        };
+        test.executor.fork().run_trials(test.setup.clone(), count, trial, (test.jobs(), None), collect)?;
+        Ok(runs)
+    }
+
+    /// Records the verdict of a run. Returns the runs that must follow for the checks that it leaves in doubt.
+    fn judge(&mut self, batch: &Batch, run: Run) -> Result<VecDeque<Batch>, Stop> {
+        if let [_] = batch.checks[..] {
+            let run = self.session.confirm(run)?;
+            self.session.finish(run)?;
+            self.advance(1);
+            return Ok(VecDeque::new());
+        }
+        let run = if run.has_passed() { self.session.confirm_unshrunk(run)? } else { run };
+        if !run.has_passed() {
+            self.find_cause(batch, run)?;
+            return Ok(VecDeque::new());
+        }
+
+        let mut together = Vec::new();
+        let mut alone = Vec::new();
+        for (check, doubt) in batch.checks.iter().zip(gate::doubts(&run.episode_outcomes(), run.starts())) {
+            match doubt {
+                None => self.advance(1),
+                Some(Doubt::Repaired) if !batch.is_repetition => together.push(*check),
+                // A run with one fault leaves no doubt, so the repetitions end.
+                Some(_) => alone.push(*check),
+            }
+        }
+        self.session.finish(run)?;
+
+        let mut groups = gate::group(&self.session.test.setup, &together);
+        groups.extend(gate::alone(&alone));
+        Ok(self.batches(groups, true))
+    }
+
+    /// Tries each fault of a run that has not passed by itself. Only if all of them pass is the long run shrunk.
+    fn find_cause(&mut self, batch: &Batch, long_run: Run) -> Result<(), Stop> {
+        let mut checks = batch.checks.clone();
+        checks.sort_by_key(|check| check.seed);
+        let singles = self.batches(gate::alone(&checks), true);
+
+        let failures_before = self.session.failures;
+        self.run_batches(singles)?;
+        if self.session.failures > failures_before || long_run.is_unfinished() {
+            return Ok(());
+        }
+        let run = self.session.confirm(long_run)?;
+        self.session.finish(run)
+    }
+}

@@ -1,0 +1,204 @@
+//! The paragraphs before a test's verdict: its warnings, crashes and failures. Each ends with an empty line.
+
+use std::fmt::Write;
+
+use reports::plain::counted;
+use scenario::text::shell_quote_path;
+use search::sweep::failures::FailureGroup;
+use search::sweep::show::MAX_SEED_RANGES;
+use service_test::results::CrashGroup;
+use service_test::results::advice::MAX_QUOTED_LINES;
+use service_test::results::record::CrashRecord;
+use service_test::results::saved::SavedRun;
+use service_test::test::MAX_SAVED_FAILURES;
+
+use super::summary::{MAX_LISTED, Summary};
+use crate::cli::out;
+
+impl Summary<'_> {
+    /// Renders the warnings, and then the crashes. The serious ones come last, next to the verdict.
+    pub fn warnings(&self, is_verbose: bool) -> String {
+        let text =
+            if self.is_gate && !is_verbose { self.brief_warnings() } else { self.full_warnings(is_verbose) };
+        text + &self.unfinished_runs() + &self.accepted_paragraphs()
+    }
+
+    /// Renders one line for each warning or crash, so that the gate's report fits a screen.
+    fn brief_warnings(&self) -> String {
+        let mut lines = Vec::new();
+        for group in self.results.serious_crashes().filter(|group| !self.is_quoted_by_failure(group)) {
+            let CrashRecord { error, exit_code, .. } = &group.first;
+            let what = if error.is_empty() { format!("exit code {exit_code}") } else { error.clone() };
+            lines.push(format!("CRASH{}: {what}", circumstances(&group.first)));
+        }
+        lines.extend(
+            self.results.warnings.iter().map(|warning| format!("warning: {}", first_line(&warning.text))),
+        );
+
+        let further = lines.len().saturating_sub(MAX_LISTED);
+        let mut text: String = lines.iter().take(MAX_LISTED).map(|line| shortened(line) + "\n").collect();
+        // To exit is a correct reaction to some faults.
+        let exits = self.results.crashes.iter().filter(|group| !group.first.is_serious()).count();
+        if exits > 0 {
+            let errors = counted(exits as u64, "error");
+            text += &format!("After harsh faults, the program exited with {errors}, and was restarted.\n");
+        }
+        match further {
+            _ if text.is_empty() => text,
+            0 => text + "-v shows the details.\n\n",
+            _ => text + &format!("-v shows the details, and {further} more.\n\n"),
+        }
+    }
+
+    fn full_warnings(&self, is_verbose: bool) -> String {
+        let mut text = String::new();
+        for warning in &self.results.warnings {
+            text += &(hanging(&format!("warning, seed {}: ", warning.seed), &warning.text) + "\n");
+        }
+        for CrashGroup { first, seed, .. } in self.results.crashes.iter().filter(|it| !it.first.is_serious())
+        {
+            // To exit is a correct reaction to these faults, so the error says enough.
+            let short =
+                format!("{} crashed with exit code {}:\n  | {}", first.program, first.exit_code, first.error);
+            let crash = if is_verbose || first.error.is_empty() { &first.text } else { &short };
+            text += &hanging(&format!("warning, seed {seed}: "), crash);
+            text += &(hanging("  faults: ", &first.faults) + "\n");
+        }
+        let crashes = self.results.serious_crashes().filter(|group| !self.is_quoted_by_failure(group));
+        text.extend(crashes.map(|group| self.crash(group) + "\n"));
+        text
+    }
+
+    fn unfinished_runs(&self) -> String {
+        let mut text = String::new();
+        for (seed, reason) in self.results.unfinished.iter().take(MAX_LISTED) {
+            text += &hanging(&format!("seed {seed} has no verdict: "), reason);
+            text += &(self.results.saved.get(seed).map_or(String::new(), |saved| self.origin(saved)) + "\n");
+        }
+        text
+    }
+
+    /// Returns true if a crash has failed its run, whose reason then quotes the same error.
+    fn is_quoted_by_failure(&self, CrashGroup { first, seed, .. }: &CrashGroup) -> bool {
+        let last_quoted = first.text.lines().skip(1).last();
+        let mut failed = self.failures().into_iter().flat_map(|(_, saved)| saved);
+        last_quoted.is_some_and(|line| failed.any(|saved| saved.seed == *seed && saved.reason.contains(line)))
+    }
+
+    fn crash(&self, group: &CrashGroup) -> String {
+        let (CrashGroup { first, seed, .. }, text) = (group, self.results.text_of(group));
+        let label = format!("CRASH{}, seed {seed}: ", circumstances(first));
+        let saved = self.results.saved.get(seed).filter(|saved| saved.crashes.contains_key(&first.signature));
+        let origin = saved.map_or_else(|| hanging("  faults: ", &first.faults), |saved| self.origin(saved));
+        // The lines of a crash are already chosen, and the first may be the library's reason.
+        let quoted: String = text.lines().skip(1).flat_map(|line| [line, "\n"]).collect();
+        hanging(&label, first_line(text)) + &quoted + &origin
+    }
+
+    pub fn failure(&self, group: &FailureGroup, saved: &[&SavedRun]) -> String {
+        let mut text = String::new();
+        if group.runs() > 1 {
+            let seeds = group.seed_lines(self.plan, MAX_SEED_RANGES).join("");
+            text += &hanging("", &format!("{}, {seeds}", group.title()));
+            if (1..group.runs()).contains(&(saved.len() as u64)) {
+                text += &hanging(
+                    "",
+                    &format!(
+                        "Those that are not shown have all faults of one that is, or came after {MAX_SAVED_FAILURES} were saved."
+                    ),
+                );
+            }
+        }
+        for saved in saved {
+            let label = saved
+                .faults
+                .as_ref()
+                .map_or("without faults: ".to_owned(), |_| format!("seed {}: ", saved.seed));
+            text.extend(
+                saved
+                    .kept_as
+                    .iter()
+                    .map(|path| format!("The saved failure {} fails again.\n", path.display())),
+            );
+            text += &hanging(&label, &saved.reason);
+            text.extend(saved.advice.iter().map(|advice| hanging("  ", advice)));
+            text += &(self.origin(saved) + &self.next_steps(saved) + "\n");
+        }
+        text
+    }
+
+    /// Says how a team keeps a failure in its gate, or accepts it.
+    fn next_steps(&self, saved: &SavedRun) -> String {
+        let mut text = String::new();
+        if !self.is_gate && !saved.entries.is_empty() && self.reproduce(saved.seed).is_some() {
+            let folder = shell_quote_path(&self.team.failures_folder);
+            let file = shell_quote_path(&self.setup.options.file_name(saved.seed));
+            text += &format!("  To keep it in the gate:\n    mkdir -p {folder} && mv {file} {folder}/\n");
+        }
+        if !saved.entries.is_empty() {
+            let file = self.team.accepted_file.display();
+            text += &format!("  To accept it, add this to the list in {file}, with a reason:\n");
+            text.extend(saved.entries.iter().map(|entry| format!("    {entry},\n")));
+        }
+        text
+    }
+
+    /// Renders the faults and the setting of a saved run, and the command that repeats it.
+    fn origin(&self, saved: &SavedRun) -> String {
+        let bug =
+            saved.library_bug.iter().map(|bug| hanging("  ", &format!("This looks like a known bug: {bug}")));
+        let mut text: String = bug.collect();
+        text.extend(saved.faults.iter().map(|faults| hanging("  faults: ", faults)));
+        text.extend((!saved.setting.is_empty()).then(|| hanging("  setting: ", &saved.setting)));
+        if let Some(reproduce) = self.reproduce(saved.seed) {
+            if !saved.output.is_empty() {
+                let _ = writeln!(
+                    text,
+                    "  output: {}",
+                    self.setup.options.file_name(saved.seed).with_extension("log").display()
+                );
+            }
+            let _ =
+                writeln!(text, "  {}{reproduce}", if saved.is_rejected { "to see the run: " } else { "" });
+        }
+        text
+    }
+}
+
+/// Returns what makes a crash serious, after a space.
+pub fn circumstances(crash: &CrashRecord) -> &'static str {
+    if crash.is_without_faults {
+        " without faults"
+    } else if crash.is_retriable {
+        " under retriable faults"
+    } else {
+        " with a signal"
+    }
+}
+
+/// Cuts a line to the width of the terminal.
+fn shortened(line: &str) -> String {
+    match line.char_indices().nth(out::width() - 1) {
+        Some((end, _)) => format!("{}…", &line[..end]),
+        None => line.to_owned(),
+    }
+}
+
+fn first_line(text: &str) -> &str {
+    text.lines().next().unwrap_or_default()
+}
+
+/// Wraps the first line of a text behind a label. Further lines quote the program, and only the last few are kept.
+pub fn hanging(label: &str, text: &str) -> String {
+    let indent = " ".repeat(label.len().min(9));
+    let options = textwrap::Options::new(out::width())
+        .initial_indent(label)
+        .subsequent_indent(&indent)
+        .word_splitter(textwrap::WordSplitter::NoHyphenation);
+    let (first, rest) = text.split_once('\n').unwrap_or((text, ""));
+    let lines: Vec<&str> = rest.lines().collect();
+    let (dropped, kept) = lines.split_at(lines.len().saturating_sub(MAX_QUOTED_LINES));
+    // Without its heading, the last part of a quote would seem to belong to the first.
+    let heading = dropped.iter().rfind(|line| !line.starts_with("  |"));
+    heading.into_iter().chain(kept).fold(textwrap::fill(first, options) + "\n", |all, line| all + line + "\n")
+}
