@@ -12,7 +12,7 @@ inputs:
       With neither, the options and the command are those of highwater.args in the repository's root.
     default: ""
   seeds:
-    description: First and last seed. The default is 1..200 for a scenario, and 1..100 for a command.
+    description: First and last seed. The default is 1..200 for a scenario. A command without seeds and budget runs the gate.
     default: ""
   budget:
     description: >-

@@ -151,13 +151,13 @@ impl FaultKind {
         count as u64
     }
 
-    /// Returns the number of forms that the gate tries: one for each target, or two where the second finds other bugs.
+    /// Returns the number of forms that the gate tries: one for each target, or several where they find different bugs.
     pub fn gate_forms(self, setup: &Setup) -> u64 {
-        let variants = if matches!(self, FaultKind::StubError | FaultKind::SlowStub | FaultKind::FailedCommit)
-        {
-            2
-        } else {
-            1
+        let variants = match self {
+            // Whether a retry overtakes a write depends on the moment in the program's batch. These faults are short.
+            FaultKind::SlowRetry => 3,
+            FaultKind::LostAck | FaultKind::FailedCommit | FaultKind::StubError | FaultKind::SlowStub => 2,
+            _ => 1,
         };
         variants * self.targets(setup).max(1)
     }

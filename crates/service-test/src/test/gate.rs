@@ -139,8 +139,8 @@ impl<'a, 'b> Gate<'a, 'b> {
     }
 
     /// Makes runs side by side, and returns them in order, up to the first that has failed.
-    fn run_until_failure(&self, trials: Vec<(u64, Trial)>) -> Result<Vec<Run>, Stop> {
-        let test = &*self.session.test;
+    fn run_until_failure(&mut self, trials: Vec<(u64, Trial)>) -> Result<Vec<Run>, Stop> {
+        let Session { test, listener, .. } = &mut *self.session;
         let count = trials.len() as u64;
         let trial = move |number: u64| trials[number as usize].clone();
 
@@ -148,6 +148,9 @@ impl<'a, 'b> Gate<'a, 'b> {
         let collect = |run: Run| {
             if !runs.last().is_some_and(Run::has_failed) {
                 runs.push(run);
+                // Judging the runs takes less time than making them, so they count as done already.
+                let arrived: usize = runs.iter().map(|run| run.episodes.len()).sum();
+                listener.on_progress((self.done + arrived as u64).min(self.total), self.total);
             }
             if runs.last().is_some_and(Run::has_failed) {
                 ControlFlow::Break(())
