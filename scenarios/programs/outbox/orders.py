@@ -4,7 +4,9 @@ highwater test
 """
 
 import json
+import logging
 import os
+import time
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import psycopg
@@ -12,7 +14,16 @@ from confluent_kafka import KafkaError, KafkaException, Message, Producer
 
 DATABASE = os.environ["DATABASE_URL"]
 producer = Producer({"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], "enable.idempotence": True})
-database = psycopg.connect(DATABASE)
+
+
+def connect() -> psycopg.Connection:
+    """Waits for the database, however long it is down."""
+    while True:
+        try:
+            return psycopg.connect(DATABASE, connect_timeout=5)
+        except psycopg.OperationalError as error:
+            logging.getLogger("orders").error("could not connect: %s", error)
+            time.sleep(1)
 
 
 def check(error: KafkaError | None, _: Message) -> None:
@@ -36,6 +47,7 @@ class Orders(BaseHTTPRequestHandler):
         self.end_headers()
 
 
+database = connect()
 server = HTTPServer(("", 8080), Orders)
 while not database.closed:
     server.handle_request()

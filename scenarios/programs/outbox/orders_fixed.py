@@ -4,6 +4,7 @@ highwater test -- python3 orders_fixed.py
 """
 
 import json
+import logging
 import os
 import threading
 import time
@@ -14,7 +15,16 @@ from confluent_kafka import KafkaError, KafkaException, Message, Producer
 
 DATABASE = os.environ["DATABASE_URL"]
 producer = Producer({"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], "enable.idempotence": True})
-database = psycopg.connect(DATABASE)
+
+
+def connect() -> psycopg.Connection:
+    """Waits for the database, however long it is down."""
+    while True:
+        try:
+            return psycopg.connect(DATABASE, connect_timeout=5)
+        except psycopg.OperationalError as error:
+            logging.getLogger("orders").error("could not connect: %s", error)
+            time.sleep(1)
 
 
 def check(error: KafkaError | None, _: Message) -> None:
@@ -31,7 +41,7 @@ def place(order: str, amount: int) -> None:
 
 def relay() -> None:
     """Deletes events only once they are acknowledged, so a failure can repeat them but not lose them."""
-    connection = psycopg.connect(DATABASE)
+    connection = connect()
     while True:
         with connection.transaction():
             for _, key, event in sorted(connection.execute("DELETE FROM outbox RETURNING position, key, event")):
@@ -48,6 +58,7 @@ class Orders(BaseHTTPRequestHandler):
         self.end_headers()
 
 
+database = connect()
 relay_thread = threading.Thread(target=relay, daemon=True)
 relay_thread.start()
 server = HTTPServer(("", 8080), Orders)

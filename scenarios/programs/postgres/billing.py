@@ -9,7 +9,7 @@ import logging
 import os
 
 import psycopg
-from confluent_kafka import Consumer
+from confluent_kafka import Consumer, KafkaException
 
 KAFKA = {"bootstrap.servers": os.environ.get("KAFKA_BOOTSTRAP_SERVERS", "localhost:9092")}
 consumer = Consumer({**KAFKA, "group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False})
@@ -30,8 +30,11 @@ consumer.subscribe(["orders"])
 with contextlib.closing(consumer):
     while True:
         message = consumer.poll(0.5)
-        if message is None or message.error():
+        if message is None:
             continue
+        if message.error():
+            # Never skip an error: after some, librdkafka reads no more until it is restarted.
+            raise KafkaException(message.error())
         order = json.loads(message.value())
         try:
             invoices.add(order["id"], order["amount"] * 120)

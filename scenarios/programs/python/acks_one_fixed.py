@@ -27,10 +27,13 @@ def check(error: KafkaError | None, _: Message) -> None:
 consumer.subscribe(["orders"])
 with contextlib.closing(consumer):
     while True:
-        batch = [message for message in consumer.consume(100, timeout=0.5) if not message.error()]
+        batch = consumer.consume(100, timeout=0.5)
         if not batch:
             continue
         for message in batch:
+            if message.error():
+                # Never skip an error: after some, librdkafka reads no more until it is restarted.
+                raise KafkaException(message.error())
             producer.produce("invoices", invoice(message), message.key(), on_delivery=check)
         producer.flush()
         consumer.commit(asynchronous=False)

@@ -8,7 +8,7 @@ import json
 import os
 import pathlib
 
-from confluent_kafka import Consumer, Message
+from confluent_kafka import Consumer, KafkaException, Message
 
 KAFKA = {"bootstrap.servers": os.environ.get("KAFKA_BOOTSTRAP_SERVERS", "localhost:9092")}
 consumer = Consumer({**KAFKA, "group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False})
@@ -30,9 +30,12 @@ def charge(message: Message) -> None:
 consumer.subscribe(["orders"])
 with contextlib.closing(consumer):
     while True:
-        batch = [message for message in consumer.consume(100, timeout=0.5) if not message.error()]
+        batch = consumer.consume(100, timeout=0.5)
         if not batch:
             continue
         for message in batch:
+            if message.error():
+                # Never skip an error: after some, librdkafka reads no more until it is restarted.
+                raise KafkaException(message.error())
             charge(message)
         consumer.commit(asynchronous=False)

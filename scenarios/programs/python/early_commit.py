@@ -28,7 +28,10 @@ consumer.subscribe(["orders"])
 with contextlib.closing(consumer):
     while True:
         message = consumer.poll(0.5)
-        if message is None or message.error():
+        if message is None:
             continue
+        if message.error():
+            # Never skip an error: after some, librdkafka reads no more until it is restarted.
+            raise KafkaException(message.error())
         producer.produce("invoices", invoice(message), message.key(), on_delivery=check)
         producer.flush()

@@ -28,8 +28,11 @@ consumer.subscribe(["orders"])
 with contextlib.closing(consumer):
     while True:
         message = consumer.poll(0.5)
-        if message is None or message.error():
+        if message is None:
             continue
+        if message.error():
+            # Never skip an error: after some, librdkafka reads no more until it is restarted.
+            raise KafkaException(message.error())
         producer.produce("invoices", invoice(message), message.key(), on_delivery=check)
         producer.flush()
         consumer.store_offsets(message)

@@ -7,7 +7,7 @@ import contextlib
 import json
 import os
 
-from confluent_kafka import Consumer, Message, Producer
+from confluent_kafka import Consumer, KafkaException, Message, Producer
 
 KAFKA = {"bootstrap.servers": os.environ.get("KAFKA_BOOTSTRAP_SERVERS", "localhost:9092")}
 consumer = Consumer({**KAFKA, "group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False})
@@ -22,10 +22,13 @@ def invoice(message: Message) -> str:
 consumer.subscribe(["orders"])
 with contextlib.closing(consumer):
     while True:
-        batch = [message for message in consumer.consume(100, timeout=0.5) if not message.error()]
+        batch = consumer.consume(100, timeout=0.5)
         if not batch:
             continue
         for message in batch:
+            if message.error():
+                # Never skip an error: after some, librdkafka reads no more until it is restarted.
+                raise KafkaException(message.error())
             producer.produce("invoices", invoice(message), message.key())
         producer.flush()
         consumer.commit(asynchronous=False)

@@ -34,8 +34,11 @@ with contextlib.closing(consumer):
     while not stopping.is_set():
         producer.poll(0)
         message = consumer.poll(0.5)
-        if message is None or message.error():
+        if message is None:
             continue
+        if message.error():
+            # Never skip an error: after some, librdkafka reads no more until it is restarted.
+            raise KafkaException(message.error())
         producer.produce("invoices", invoice(message), message.key(), on_delivery=check)
         uncommitted += 1
         if uncommitted == 100:

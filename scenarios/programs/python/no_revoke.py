@@ -9,7 +9,7 @@ import os
 import signal
 import time
 
-from confluent_kafka import Consumer, Message, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaException, Message, Producer, TopicPartition
 
 KAFKA = {"bootstrap.servers": os.environ.get("KAFKA_BOOTSTRAP_SERVERS", "localhost:9092")}
 consumer = Consumer({**KAFKA, "group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False})
@@ -26,8 +26,12 @@ def fill_batch() -> None:
     deadline = time.monotonic() + 2
     while not batch or time.monotonic() < deadline:
         message = consumer.poll(0.1)
-        if message is not None and not message.error():
-            batch.append(message)
+        if message is None:
+            continue
+        if message.error():
+            # Never skip an error: after some, librdkafka reads no more until it is restarted.
+            raise KafkaException(message.error())
+        batch.append(message)
 
 
 def next_offsets() -> list[TopicPartition]:

@@ -29,7 +29,10 @@ uncommitted = 0
 with contextlib.closing(consumer):
     while True:
         message = consumer.poll(0.5)
-        if message is not None and not message.error():
+        if message is not None:
+            if message.error():
+                # Never skip an error: after some, librdkafka reads no more until it is restarted.
+                raise KafkaException(message.error())
             producer.produce("invoices", invoice(message), message.key(), on_delivery=check)
             uncommitted += 1
         if uncommitted == 100 or (uncommitted and message is None):

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log"
 	"os"
@@ -27,6 +28,15 @@ func invoice(record *kgo.Record) *kgo.Record {
 	return &kgo.Record{Topic: "invoices", Key: record.Key, Value: value}
 }
 
+// checkFetchError exits unless an error is only informational. After any other, the client may skip the partition
+// until it is restarted.
+func checkFetchError(topic string, partition int32, err error) {
+	log.Println(topic, partition, err)
+	if !errors.As(err, new(*kgo.ErrDataLoss)) && !errors.As(err, new(*kgo.ErrGroupSession)) {
+		os.Exit(1)
+	}
+}
+
 func main() {
 	servers := cmp.Or(os.Getenv("KAFKA_BOOTSTRAP_SERVERS"), "localhost:9092")
 	client, err := kgo.NewClient(
@@ -41,7 +51,7 @@ func main() {
 	ctx := context.Background()
 	for {
 		fetches := client.PollFetches(ctx)
-		fetches.EachError(func(topic string, partition int32, err error) { log.Println(topic, partition, err) })
+		fetches.EachError(checkFetchError)
 		fetches.EachRecord(func(record *kgo.Record) { client.Produce(ctx, invoice(record), nil) })
 		if err := client.Flush(ctx); err != nil {
 			log.Fatal(err)
