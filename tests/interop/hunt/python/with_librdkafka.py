@@ -43,13 +43,10 @@ def fill(consumer: Consumer, batch: list[Message]) -> None:
         message = consumer.poll(0 if batch else service.POLL_TIMEOUT_MS / 1000)
         if message is None:
             return
-        error = message.error()
-        if error is None:
-            batch.append(message)
-        elif error.fatal():
-            raise KafkaException(error)
-        else:
-            service.log("poll", error)
+        if message.error():
+            # Even after an error that is not marked as fatal, the consumer may never read again.
+            raise KafkaException(message.error())
+        batch.append(message)
 
 
 def copy(consumer: Consumer, producer: Producer, batch: list[Message]) -> None:
