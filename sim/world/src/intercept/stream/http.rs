@@ -11,6 +11,8 @@ use crate::intercept::Api;
 const MAX_HEADERS: usize = 256;
 /// Servers refuse far shorter heads.
 const MAX_HEAD_BYTES: usize = 1 << 20;
+/// The limit of common servers.
+const MAX_REQUEST_LINE_BYTES: usize = 8 << 10;
 
 #[derive(Clone, Debug, Default)]
 pub struct Http {
@@ -51,6 +53,13 @@ impl Http {
         line.ends_with(b" HTTP/1.1") || line.ends_with(b" HTTP/1.0")
     }
 
+    /// Returns true if the bytes may be the beginning of a request line.
+    pub fn may_begin_later(bytes: &[u8]) -> bool {
+        bytes.len() < MAX_REQUEST_LINE_BYTES
+            && bytes.first().is_some_and(u8::is_ascii_uppercase)
+            && !bytes.contains(&b'\n')
+    }
+
     pub fn request(&mut self, bytes: &[u8]) -> Result<Part, NoPart> {
         if self.requests.next != Next::Head {
             return self.requests.body(bytes);
@@ -63,7 +72,7 @@ impl Http {
         }
         self.is_head.push_back(request.method == Some("HEAD"));
         let body = declared_body(request.headers)?.unwrap_or(Next::Head);
-        let mut part = self.requests.advance(len, body, Meaning::Request(Api::HttpRequest));
+        let mut part = self.requests.advance(len, body, Meaning::requests(Api::HttpRequest, 1));
         part.is_last |= header(request.headers, "expect").is_some();
         Ok(part)
     }

@@ -7,6 +7,7 @@ mod http;
 mod postgres;
 mod protocol;
 mod sql;
+mod sql_functions;
 #[cfg(test)]
 mod tests;
 
@@ -108,7 +109,7 @@ impl Stream {
             key,
             client,
             server,
-            protocol: Protocol::Undetected,
+            protocol: Protocol::default(),
             requests: Direction::default(),
             responses: Direction::default(),
             answered: 0,
@@ -181,20 +182,23 @@ impl Stream {
         }
         let next = self.requests.queue.front_mut()?;
         let exchange = next.part.exchange;
-        let api = if let Meaning::Request(api) = next.part.meaning { Some(api) } else { None };
+        let (api, unseen) = next.part.meaning.split_first_request();
         // A pipelined request waits for a claimed response, so that whether it is applied does not depend on timing.
         let follows_claim = |(hit, claimed): &(Hit, u64)| hit.api != Api::TcpWrite && exchange > *claimed;
         if api.is_some() && self.claim.as_ref().is_some_and(follows_claim) {
             return None;
         }
         let apis = [api, next.begins_write.then_some(Api::TcpWrite)];
-        (next.part.meaning, next.begins_write) = (Meaning::None, false);
+        next.part.meaning = unseen;
+        next.begins_write = false;
         for api in apis.into_iter().flatten() {
             cx.shared.count_call(cx.now, CallKind { client: self.client, api, receiver: Some(self.server) });
         }
         match self.find_rule(apis, cx) {
             Some(hit) if hit.action.stage() == Stage::Request => self.apply(hit, exchange, cx),
             Some(hit) => self.claim = Some((hit, exchange)),
+            // The rules have yet to see the part's other requests.
+            None if unseen != Meaning::None => {}
             None => {
                 let next = self.requests.queue.pop_front()?;
                 self.send(Side::Server, next.bytes, cx);

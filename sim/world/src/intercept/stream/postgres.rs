@@ -4,7 +4,7 @@
 //! that ends an implicit transaction. Clients pipeline, so the transaction's state is predicted from their statements,
 //! and corrected by ReadyForQuery whenever the server has caught up.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::protocol::{Meaning, NoPart, Part};
 use super::sql::{self, Statement};
@@ -12,6 +12,8 @@ use crate::intercept::Api;
 
 const SSL_REQUEST: u32 = 80_877_103;
 const GSS_REQUEST: u32 = 80_877_104;
+/// The length and the version, which every first message has.
+const STARTUP_HEAD_BYTES: usize = 8;
 /// The server's own limits.
 const MAX_STARTUP_BYTES: u32 = 10_000;
 const MAX_MESSAGE_BYTES: u32 = 1 << 30;
@@ -27,6 +29,9 @@ pub struct Postgres {
     is_extended: bool,
     /// Whether an Execute has come since the last Sync.
     needs_sync: bool,
+    /// The unanswered exchanges with several commits in one Query. The response to the first COMMIT does not show
+    /// that the others were applied.
+    several_commits: BTreeSet<u64>,
     statements: BTreeMap<Vec<u8>, Statement>,
     portals: BTreeMap<Vec<u8>, Statement>,
     transaction: Transaction,
@@ -59,6 +64,11 @@ impl Postgres {
         }
     }
 
+    /// Returns true if the bytes are too few to tell. The length of a startup message begins with a zero.
+    pub fn may_begin_later(bytes: &[u8]) -> bool {
+        bytes.len() < STARTUP_HEAD_BYTES && bytes.starts_with(&[0])
+    }
+
     pub fn request(&mut self, bytes: &[u8]) -> Result<Part, NoPart> {
         if self.sent == 0 {
             return self.startup(bytes);
@@ -72,9 +82,12 @@ impl Postgres {
         }
         if is_last && !self.transaction.is_block {
             self.portals.clear();
-            commits |= self.transaction.commit();
+            commits += usize::from(self.transaction.commit());
         }
-        let meaning = if commits { Meaning::Request(Api::SqlCommit) } else { Meaning::None };
+        if commits > 1 {
+            self.several_commits.insert(exchange);
+        }
+        let meaning = Meaning::requests(Api::SqlCommit, commits);
         Ok(Part { len: 5 + body.len(), exchange, meaning, is_last })
     }
 
@@ -90,16 +103,16 @@ impl Postgres {
         Ok(Part::opaque(len))
     }
 
-    /// Returns true if the message executes the COMMIT of a write.
-    fn on_message(&mut self, kind: u8, body: &[u8]) -> bool {
+    /// Returns the number of times that the message executes the COMMIT of a write.
+    fn on_message(&mut self, kind: u8, body: &[u8]) -> usize {
         let mut strings = body.split(|byte| *byte == 0);
         let (first, second) = (strings.next().unwrap_or_default(), strings.next().unwrap_or_default());
-        let mut commits = false;
+        let mut commits = 0;
         match (kind, first) {
             (b'Q', text) => {
                 self.is_extended = false;
                 for statement in sql::statements(text) {
-                    commits |= self.execute(statement);
+                    commits += usize::from(self.execute(statement));
                 }
             }
             (b'P', name) => {
@@ -111,7 +124,7 @@ impl Postgres {
             }
             (b'E', portal) => {
                 (self.is_extended, self.needs_sync) = (true, true);
-                commits = self.execute(self.portals.get(portal).cloned().unwrap_or_default());
+                commits = usize::from(self.execute(self.portals.get(portal).cloned().unwrap_or_default()));
             }
             (b'C', [b'S', name @ ..]) => _ = self.statements.remove(name),
             // CopyDone and CopyFail. The server has ignored the Sync behind the COPY, and another one follows.
@@ -153,7 +166,11 @@ impl Postgres {
         let (kind, body) = message(bytes)?;
         let meaning = match (kind, body) {
             (b'E', _) | (b'C', b"ROLLBACK\0") => Meaning::Failed,
-            (b'Z', _) | (b'C', b"COMMIT\0") => Meaning::Applied,
+            (b'C', b"COMMIT\0") if !self.several_commits.contains(&self.answered) => Meaning::Applied,
+            (b'Z', _) => {
+                self.several_commits.remove(&self.answered);
+                Meaning::Applied
+            }
             _ => Meaning::None,
         };
         let part = Part { len: 5 + body.len(), exchange: self.answered, meaning, is_last: kind == b'Z' };

@@ -1,4 +1,6 @@
-//! Detects the protocol of a connection from its first write, and splits both directions into parts.
+//! Detects the protocol of a connection from its first bytes, and splits both directions into parts.
+
+use std::borrow::Cow;
 
 use super::http::Http;
 use super::postgres::Postgres;
@@ -24,12 +26,29 @@ pub struct Part {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Meaning {
     None,
-    /// Without this part, the server does not apply the request.
-    Request(Api),
+    /// Without this part, the server does not apply these requests. Only a Query of PostgreSQL can hold several.
+    Requests {
+        api: Api,
+        count: usize,
+    },
     /// The server has applied the request.
     Applied,
     /// The server has not applied the request, and will not.
     Failed,
+}
+
+impl Meaning {
+    pub fn requests(api: Api, count: usize) -> Meaning {
+        if count == 0 { Meaning::None } else { Meaning::Requests { api, count } }
+    }
+
+    /// Returns the API of the first request, and the meaning that is left without that request.
+    pub fn split_first_request(self) -> (Option<Api>, Meaning) {
+        match self {
+            Meaning::Requests { api, count } => (Some(api), Meaning::requests(api, count - 1)),
+            _ => (None, Meaning::None),
+        }
+    }
 }
 
 impl Part {
@@ -47,8 +66,17 @@ pub enum NoPart {
     OtherProtocol,
 }
 
-#[derive(Clone, Debug)]
-pub enum Protocol {
+#[derive(Clone, Debug, Default)]
+pub struct Protocol {
+    kind: Kind,
+    /// The client's first bytes, if they were too few to show the protocol. They have been passed on, because the
+    /// client of an unknown protocol may be waiting for a response. The parser still needs them for its first part.
+    passed: Vec<u8>,
+}
+
+#[derive(Clone, Debug, Default)]
+enum Kind {
+    #[default]
     Undetected,
     Postgres(Postgres),
     Http(Http),
@@ -61,43 +89,55 @@ impl Protocol {
         if bytes.is_empty() {
             return None;
         }
-        let result = match (&mut *self, from) {
-            (Protocol::Undetected, Side::Client) => {
-                *self = Protocol::detect(bytes);
-                return self.next(from, bytes);
-            }
-            (Protocol::Postgres(postgres), Side::Client) => postgres.request(bytes),
-            (Protocol::Postgres(postgres), Side::Server) => postgres.response(bytes),
-            (Protocol::Http(http), Side::Client) => http.request(bytes),
-            (Protocol::Http(http), Side::Server) => http.response(bytes),
-            (Protocol::Undetected | Protocol::Opaque, _) => Err(NoPart::OtherProtocol),
-        };
-        match result {
-            Ok(part) => {
-                assert!((1..=bytes.len()).contains(&part.len), "a part is a prefix of the bytes");
-                Some(part)
-            }
-            Err(NoPart::Incomplete) => None,
-            Err(NoPart::OtherProtocol) => {
-                *self = Protocol::Opaque;
-                Some(Part::opaque(bytes.len()))
-            }
+        let passed = if from == Side::Client { &self.passed[..] } else { &[] };
+        let whole = if passed.is_empty() { Cow::Borrowed(bytes) } else { [passed, bytes].concat().into() };
+        if matches!(self.kind, Kind::Undetected) {
+            self.kind = if from == Side::Client { Kind::detect(&whole) } else { Kind::Opaque };
         }
-    }
 
-    /// It cannot wait for more bytes, because the client of an unknown protocol may itself be waiting.
-    fn detect(first_write: &[u8]) -> Protocol {
-        if Postgres::begins(first_write) {
-            Protocol::Postgres(Postgres::default())
-        } else if Http::begins(first_write) {
-            Protocol::Http(Http::default())
-        } else {
-            Protocol::Opaque
+        let result = match (&mut self.kind, from) {
+            (Kind::Undetected, _) => {
+                self.passed.extend_from_slice(bytes);
+                return Some(Part::opaque(bytes.len()));
+            }
+            (Kind::Postgres(postgres), Side::Client) => postgres.request(&whole),
+            (Kind::Postgres(postgres), Side::Server) => postgres.response(&whole),
+            (Kind::Http(http), Side::Client) => http.request(&whole),
+            (Kind::Http(http), Side::Server) => http.response(&whole),
+            (Kind::Opaque, _) => Err(NoPart::OtherProtocol),
+        };
+        let mut part = match result {
+            Ok(part) => part,
+            Err(NoPart::Incomplete) => return None,
+            Err(NoPart::OtherProtocol) => {
+                self.kind = Kind::Opaque;
+                Part::opaque(whole.len())
+            }
+        };
+
+        if from == Side::Client {
+            part.len = part.len.saturating_sub(std::mem::take(&mut self.passed).len());
         }
+        assert!((1..=bytes.len()).contains(&part.len), "a part is a prefix of the bytes");
+        Some(part)
     }
 
     /// Returns true if the response of this exchange has begun, and is complete when the server closes.
     pub fn ends_at_close(&self, exchange: u64) -> bool {
-        matches!(self, Protocol::Http(http) if http.ends_at_close(exchange))
+        matches!(&self.kind, Kind::Http(http) if http.ends_at_close(exchange))
+    }
+}
+
+impl Kind {
+    fn detect(first_bytes: &[u8]) -> Kind {
+        if Postgres::may_begin_later(first_bytes) || Http::may_begin_later(first_bytes) {
+            Kind::Undetected
+        } else if Postgres::begins(first_bytes) {
+            Kind::Postgres(Postgres::default())
+        } else if Http::begins(first_bytes) {
+            Kind::Http(Http::default())
+        } else {
+            Kind::Opaque
+        }
     }
 }

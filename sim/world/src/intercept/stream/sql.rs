@@ -1,5 +1,6 @@
-//! Classifies PostgreSQL's statements by their keywords. A function that writes inside a SELECT is not seen, and a change
-//! of the schema is no write.
+//! Classifies PostgreSQL's statements by their keywords. A change of the schema is no write.
+
+use super::sql_functions::calls_own_function;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Statement {
@@ -24,18 +25,22 @@ pub enum Statement {
 
 pub fn statements(text: &[u8]) -> Vec<Statement> {
     let text = text.to_ascii_lowercase();
-    let (mut rest, mut words) = (&text[..], Vec::new());
+    let mut rest = &text[..];
+    let mut tokens = Vec::new();
     while !rest.is_empty() {
         let (token, after) = rest.split_at(token_len(rest).unwrap_or(rest.len()));
-        if is_word_byte(&token[0]) || matches!(token[0], b';' | b'"') {
-            words.push(token);
+        if !matches!(token, [b'-', b'-', ..] | [b'/', b'*', ..]) && !token[0].is_ascii_whitespace() {
+            tokens.push(token);
         }
         rest = after;
     }
-    words.split(|word| *word == b";").filter(|words| !words.is_empty()).map(classify).collect()
+    tokens.split(|token| *token == b";").filter(|tokens| !tokens.is_empty()).map(classify).collect()
 }
 
-fn classify(words: &[&[u8]]) -> Statement {
+fn classify(tokens: &[&[u8]]) -> Statement {
+    let words: Vec<&[u8]> = tokens.iter().copied().filter(|token| is_word(token)).collect();
+    let words = &words[..];
+    let writes = || contains_write(words) || calls_own_function(tokens);
     let chains = matches!(words, [.., b"and", b"chain"]);
     match words {
         [b"begin", ..] | [b"start", b"transaction", ..] => Statement::Begin,
@@ -45,10 +50,13 @@ fn classify(words: &[&[u8]]) -> Statement {
         [b"commit" | b"end", ..] => Statement::Commit { chains },
         [b"rollback", b"to", ..] | [b"rollback", _, b"to", ..] => Statement::RollbackToSavepoint,
         [b"rollback" | b"abort", ..] => Statement::Rollback { chains },
-        [b"insert" | b"update" | b"delete" | b"merge" | b"truncate" | b"call", ..] => Statement::Write,
+        [b"insert" | b"update" | b"delete" | b"merge" | b"truncate", ..] => Statement::Write,
+        // Procedures and blocks of code return no rows, so they are run for their effects.
+        [b"call" | b"do", ..] => Statement::Write,
         [b"copy", ..] if words.windows(2).any(|pair| matches!(pair, [b"from", b"stdin"])) => Statement::Write,
-        [b"with", ..] if contains_write(words) => Statement::Write,
-        [b"prepare", name, ..] => Statement::Prepare { name: name.to_vec(), writes: contains_write(words) },
+        [b"with", ..] if writes() => Statement::Write,
+        [b"select", ..] if calls_own_function(tokens) => Statement::Write,
+        [b"prepare", name, ..] => Statement::Prepare { name: name.to_vec(), writes: writes() },
         [b"execute", name, ..] => Statement::Execute(name.to_vec()),
         _ => Statement::Other,
     }
@@ -61,6 +69,11 @@ fn contains_write(words: &[&[u8]]) -> bool {
         [_, b"update"] | [b"insert" | b"merge", b"into"] | [b"delete", b"from"] => true,
         _ => false,
     })
+}
+
+/// Returns true for a keyword, a number or a name, which may be quoted.
+pub fn is_word(token: &[u8]) -> bool {
+    token.first().is_some_and(|first| is_word_byte(first) || *first == b'"')
 }
 
 fn is_word_byte(byte: &u8) -> bool {

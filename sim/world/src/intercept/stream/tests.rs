@@ -97,6 +97,8 @@ fn only_the_commit_of_a_write_loses_its_response() {
             ("S", "ZI"),
         ],
         &[("Qbegin.", "ZT"), ("P.copy t from stdin.|B..|E.|S", "G"), ("d1|c|S", "CCOPY 1.|ZT"), commit],
+        &[("Qselect 1.", "ZI"), ("P.select add_invoice($1).|B..|E.|S", "CSELECT 1.|ZI")],
+        &[("Qbegin; select add_invoice(1).", "ZT"), commit],
         &[("Qcopy t from stdin.", "G"), ("d1|c", "CCOPY 1.|ZI")],
         &[("Qprepare p as delete from t.", "ZI"), ("Qexecute p.", "CDELETE 1.|ZI")],
     ] {
@@ -116,6 +118,64 @@ fn pipelined_commits_are_counted_one_by_one() {
     assert_eq!(relay.respond(&messages("C1.|ZI|C2.|ZI")), "< hit Kill-2 close");
     assert!(relay.to_server.ends_with(b"insert 2\0"));
     assert!(relay.to_client.ends_with(&messages("C1.|ZI")));
+}
+
+#[test]
+fn each_commit_of_one_query_is_counted() {
+    let query = messages("Qbegin; insert 1; commit; begin; insert 2; commit.");
+    let mut relay = Relay::postgres(1, DROP_RESPONSE);
+    assert_eq!(relay.request(&query), ">");
+    assert_eq!(relay.respond(&messages("CCOMMIT.")), "<");
+    assert_eq!(relay.respond(&messages("CCOMMIT.|ZI")), "hit close");
+
+    let mut relay = Relay::postgres(2, kill_receiver(Stage::Request));
+    assert_eq!(relay.request(&query), ">");
+    assert!(relay.request(&messages("Qinsert 3.")).starts_with("hit"));
+}
+
+#[test]
+fn a_select_is_a_write_if_it_only_calls_a_function_of_the_user() {
+    for text in [
+        "select add_invoice($1, 'a')",
+        "SELECT * FROM billing.add_invoice($1) AS result",
+        "select \"AddInvoice\" /* why */ (1)",
+        "select coalesce(add_invoice((select price from prices where id = $1)), 0)",
+        "select add_invoice(id, extract(epoch from $2)) from unnest($1::int[]) as item(id)",
+        "with added as (select add_invoice(1)) select * from added",
+        "call add_invoice(1)",
+        "do $$ begin insert into t values (1); end $$",
+    ] {
+        assert_eq!(statements(text.as_bytes()), [Statement::Write], "{text}");
+    }
+    for text in [
+        "select 1",
+        "select 2 * (3 + $1), (1), 1::numeric(9, 2), cast(1 as varchar(3))",
+        "select version(), now(), current_schema(), pg_is_in_recovery(), pg_catalog.format_type(1, 2)",
+        "select set_config('jit', 'off', false), to_regtype($1), nextval('ids')",
+        "select exists(select 1 from invoices where id = normalize_id($1))",
+        "select total(cents) from public.invoices where id in (1, 2)",
+        "select * from (values (1)) v(a)",
+        "with recursive r(a) as (select 1) select * from r",
+    ] {
+        assert_eq!(statements(text.as_bytes()), [Statement::Other], "{text}");
+    }
+}
+
+#[test]
+fn the_protocol_is_detected_wherever_the_first_write_ends() {
+    let postgres = [STARTUP, &messages("Qinsert.")].concat();
+    for (api, bytes) in [(Api::HttpRequest, GET), (Api::SqlCommit, &postgres)] {
+        for at in 1..bytes.len() {
+            let mut relay = Relay::new(api, 0, Action::Hold(Stage::Request));
+            relay.request(&bytes[..at]);
+            assert!(relay.request(&bytes[at..]).contains("hit"), "{api:?} at {at}");
+            relay.handle(Input::Control(Control::EndAll));
+            assert_eq!(relay.to_server, bytes);
+        }
+    }
+
+    // The client of another protocol may wait for a response to these bytes.
+    assert_eq!(Relay::new(Api::HttpRequest, 0, DROP_RESPONSE).request(b"PING"), ">");
 }
 
 #[test]
@@ -182,6 +242,14 @@ fn fragments() -> impl Strategy<Value = Vec<u8>> {
 }
 
 proptest! {
+    #[test]
+    fn a_query_of_a_table_is_no_write(list in "(f|[(),.:]|select|from| ){0,12}") {
+        // Any text must be classified without a panic.
+        statements(format!("select {list}").as_bytes());
+        let call = format!("select f({}) from t", list.replace(['(', ')'], " ").replace("select", " "));
+        prop_assert_eq!(statements(call.as_bytes()), [Statement::Other]);
+    }
+
     #[test]
     fn a_hold_loses_no_byte(is_http: bool, requests in fragments(), responses in fragments(), size in 1_usize..40) {
         let (api, first) = if is_http { (Api::HttpRequest, GET) } else { (Api::SqlCommit, STARTUP) };
