@@ -1,9 +1,10 @@
 //! An output file is written whole or not at all, wherever its path leads, and for the right readers.
 
 use std::fs::{self, Permissions};
+use std::io::{self, BufRead, BufReader};
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::{Command, Output, Stdio};
 
 use serde_json::json;
 use tempfile::TempDir;
@@ -117,4 +118,28 @@ fn only_the_owner_can_read_what_keeps_a_password() {
     for name in ["plain.rec", "report.xml"] {
         assert_eq!(mode_of(name), 0o644, "{name}");
     }
+}
+
+#[test]
+fn a_burst_of_signals_does_not_cost_a_sweep_its_report() {
+    let folder = folder();
+    fs::write(
+        folder.path().join("idle.json"),
+        r#"{ "cluster": { "brokers": 1 }, "steps": [{ "wait": "1ms" }] }"#,
+    )
+    .unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_highwater"));
+    command.args(
+        "sweep idle.json --seeds 1..1000000 --jobs 1 --jsonl /dev/stdout --junit report.xml".split(' '),
+    );
+    let mut sweep = command.current_dir(folder.path()).stdout(Stdio::piped()).spawn().unwrap();
+
+    // The first result shows that the sweep handles signals. Many are sent, because the kernel merges some.
+    let mut results = BufReader::new(sweep.stdout.take().unwrap());
+    results.read_line(&mut String::new()).unwrap();
+    shell(&folder, &format!("for i in $(seq 200); do kill -TERM {}; done", sweep.id()));
+    io::copy(&mut results, &mut io::sink()).unwrap();
+
+    assert_eq!(sweep.wait().unwrap().code(), Some(130));
+    assert!(fs::read_to_string(folder.path().join("report.xml")).unwrap().contains("</testsuite>"));
 }

@@ -116,10 +116,13 @@ fn catch_interrupts(flag: Arc<AtomicBool>) {
     let signals = SigSet::from(Signal::SIGINT);
     if signals.thread_block().is_ok() {
         std::thread::spawn(move || {
-            while signals.wait().is_ok() {
+            let mut on_signal = search::sweep::pool::once_per_burst(|| {
                 if flag.swap(true, Ordering::Relaxed) {
                     std::process::exit(130);
                 }
+            });
+            while signals.wait().is_ok() {
+                on_signal();
             }
         });
     }

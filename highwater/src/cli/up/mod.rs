@@ -109,7 +109,8 @@ impl Up<'_> {
         let metrics_listener = monitoring::bind(self.args.metrics).map_err(failed)?;
         let page_listener = self.bind_page()?;
         let sender = self.sender.clone();
-        if let Err(error) = ctrlc::set_handler(move || drop(sender.send(Message::Signal))) {
+        let on_signal = search::sweep::pool::once_per_burst(move || drop(sender.send(Message::Signal)));
+        if let Err(error) = ctrlc::set_handler(on_signal) {
             self.warn(format!("^C will not shut the cluster down gracefully: {error}"));
         }
         let session = Arc::new(Session::start(spec)?);

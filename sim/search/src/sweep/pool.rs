@@ -16,6 +16,9 @@ use wire::sorted::SortedMap;
 const MAX_AHEAD: u64 = 256;
 /// Interval between checks for an interrupt and for the time budget.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// The time after a signal in which further ones are ignored. It allows for a loaded machine, and is shorter than a
+/// person waits to see whether Ctrl-C has worked.
+const SIGNAL_BURST_SECONDS: f64 = 0.5;
 
 /// The reason why a sweep ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,15 +37,33 @@ pub enum StopReason {
 
 static STOP: AtomicBool = AtomicBool::new(false);
 
-/// Installs the Ctrl-C handler: the first signal requests a stop, and a second one exits the process.
+/// Wraps a signal handler so that signals in quick succession count as one. `timeout` sends SIGTERM both to its child
+/// and to the child's process group, and wrappers such as `npm run` forward a Ctrl-C that their child has got too.
+pub fn once_per_burst(handler: impl FnMut() + Send) -> impl FnMut() + Send {
+    once_per_burst_on(stopwatch(), handler)
+}
+
+fn once_per_burst_on(seconds: impl Fn() -> f64, mut handler: impl FnMut()) -> impl FnMut() {
+    // Only a signal that counts starts a burst, so a key that is held down gets through.
+    let mut burst_end = 0.0;
+    move || {
+        let now = seconds();
+        if now >= burst_end {
+            burst_end = now + SIGNAL_BURST_SECONDS;
+            handler();
+        }
+    }
+}
+
+/// Installs the Ctrl-C handler: the first signal requests a stop, and a later one exits the process.
 pub fn install_interrupt_handler() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
-        let on_interrupt = || {
+        let on_interrupt = once_per_burst(|| {
             if STOP.swap(true, Ordering::SeqCst) {
                 std::process::exit(130);
             }
-        };
+        });
         // If the process already has a handler, it stays in place and sweeps cannot be interrupted.
         #[cfg(not(target_family = "wasm"))]
         let _ = ctrlc::set_handler(on_interrupt);
@@ -178,5 +199,25 @@ pub fn run_in_window<T: Send + 'static, E: Send + 'static>(
             out_of_time = true;
             shared.stop();
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use super::*;
+
+    #[test]
+    fn signals_in_quick_succession_count_as_one() {
+        let now = Cell::new(0.0);
+        let mut counted = Vec::new();
+        let mut on_signal = once_per_burst_on(|| now.get(), || counted.push(now.get()));
+        for seconds in [0.0, 0.001, 0.3, 0.6, 0.601, 9.0] {
+            now.set(seconds);
+            on_signal();
+        }
+        drop(on_signal);
+        assert_eq!(counted, [0.0, 0.6, 9.0]);
     }
 }
