@@ -30,7 +30,7 @@ pub fn read_sources(file: &Path, search: SearchPath<'_>) -> Result<Vec<Source>, 
         Format::Avro => {
             let candidates = folders.chain(absolute.parent()).flat_map(avro_files);
             let candidates = candidates.filter_map(|path| search.read(&path, &file_name(&path)).ok());
-            Ok(formats::needed_avro_sources([main].into_iter().chain(candidates).collect()))
+            Ok(formats::needed_avro_sources(main, candidates))
         }
         Format::Json => Ok(vec![main]),
     }

@@ -4,10 +4,12 @@
 //! their ids, an [`Encoder`] writes the input of a program, and a [`Decoder`] reads its results. Equal JSON always
 //! gives equal bytes.
 
+mod base64_text;
 mod files;
 #[cfg_attr(target_family = "wasm", path = "formats/absent.rs")]
 mod formats;
 mod framing;
+mod guid;
 mod mismatch;
 mod registry;
 #[cfg(test)]
@@ -19,8 +21,10 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+pub use base64_text::decode_base64;
 pub use files::{SearchPath, read_sources};
-pub use framing::{DecodeError, Decoded, Decoder, Encoder};
+pub use framing::{DecodeError, Decoded, Decoder, Encoder, KEY_ID_HEADER, VALUE_ID_HEADER};
+pub use guid::Guid;
 pub use mismatch::Mismatch;
 pub use registry::{Definition, Reference, Registration, Registry, Version};
 
@@ -67,13 +71,25 @@ pub enum SchemaError {
     /// A type is used whose definition may be in a file that was not found.
     #[error("{place}: {problem}")]
     Incomplete { place: String, problem: String },
-    #[error("{file} has several types: {}", names.join(", "))]
+    #[error("{file} has several types: {}", listed(names))]
     Ambiguous { file: String, names: Vec<String> },
 }
 
 impl SchemaError {
     fn new(place: &str, problem: impl ToString) -> SchemaError {
         SchemaError::Invalid { place: place.to_owned(), problem: problem.to_string() }
+    }
+}
+
+/// Joins names for an error message. Of a long list, it shows only the start.
+fn listed(names: impl IntoIterator<Item: AsRef<str>, IntoIter: ExactSizeIterator>) -> String {
+    const MAX_NAMES: usize = 50;
+    let names = names.into_iter();
+    let omitted = names.len().saturating_sub(MAX_NAMES);
+    let shown: Vec<String> = names.take(MAX_NAMES).map(|name| name.as_ref().to_owned()).collect();
+    match omitted {
+        0 => shown.join(", "),
+        _ => format!("{} and {omitted} more", shown.join(", ")),
     }
 }
 

@@ -42,6 +42,10 @@ fn decode(schema: &Schema, bytes: &[u8]) -> Option<Value> {
     schema.codec.decode(bytes, false, &mut Vec::new())
 }
 
+fn round_trip(schema: &Schema, json: &str) -> Value {
+    decode(schema, &encode(schema, json).unwrap()).unwrap()
+}
+
 #[test]
 fn avro_accepts_natural_json() {
     let decimal = r#"{"type":"bytes","logicalType":"decimal","precision":4,"scale":2}"#;
@@ -66,6 +70,126 @@ fn avro_accepts_natural_json() {
         assert_eq!(encode(&avro(schema), json).ok().as_deref(), *bytes, "{json} as {schema}");
     }
     assert_eq!(decode(&avro(decimal), &[2, 0xfb]), Some(json!("-0.05")));
+}
+
+#[test]
+fn avro_takes_the_parts_of_a_timestamp() {
+    let now = r#""1970-01-02T00:00:01.001Z""#;
+    for (base, logical, expected) in [
+        ("int", "date", 1),
+        ("int", "time-millis", 1001),
+        ("long", "time-micros", 1_001_000),
+        ("long", "local-timestamp-millis", 86_401_001),
+    ] {
+        let schema = avro(&json!({ "type": base, "logicalType": logical }).to_string());
+        assert_eq!(round_trip(&schema, now), expected, "{logical}");
+        assert!(encode(&schema, r#""1970-01-02T25:00:00Z""#).is_err(), "{logical}");
+    }
+}
+
+#[test]
+fn a_union_takes_the_branch_that_changes_the_value_least() {
+    let record =
+        |name, kind| json!({ "type": "record", "name": name, "fields": [{ "name": "a", "type": kind }] });
+    let records = json!([record("A", json!(["null", "float"])), record("B", json!("long"))]).to_string();
+    let times = r#"[{"type":"int","logicalType":"date"},{"type":"long","logicalType":"timestamp-millis"}]"#;
+    for (schema, json, branch) in [
+        (r#"["float","long"]"#, "17100001", 1),
+        (r#"["float","long"]"#, "17100000", 0),
+        (r#"["float","long"]"#, r#"{"float":17100001}"#, 0),
+        (r#"["float","string"]"#, "0.1", 0),
+        (r#"["float","double"]"#, "0.1", 1),
+        (r#"["float","double"]"#, "0.5", 0),
+        (r#"["float","double"]"#, "9007199254740995", 1),
+        (r#"["double","long"]"#, "9007199254740993", 1),
+        (r#"["double","string"]"#, r#""NaN""#, 1),
+        (times, r#""2026-01-01T00:00:00Z""#, 1),
+        (&records, r#"{"a":17100001}"#, 1),
+        (&records, r#"{"a":0.1}"#, 0),
+    ] {
+        let schema = avro(schema);
+        let bytes = encode(&schema, json).unwrap();
+        assert_eq!(bytes[0] / 2, branch, "{json} as {schema:?}");
+        assert!(decode(&schema, &bytes).is_some());
+    }
+}
+
+/// This needs the feature `float_roundtrip` of serde_json.
+#[test]
+fn a_double_keeps_its_last_bit() {
+    let expected = 943_305.046_955_987_3_f64.to_le_bytes();
+    assert_eq!(encode(&avro(r#""double""#), "943305.0469559873").unwrap(), expected);
+    let schema = proto("message A { optional double a = 1; }");
+    assert_eq!(encode(&schema, r#"{"a":943305.0469559873}"#).unwrap()[1..], expected);
+}
+
+#[test]
+fn avro_may_have_comments_and_numbers_that_json_lacks() {
+    let schema = avro(
+        r#"// é "
+        {"type":"record","name":"A", /* "name":"B",
+        */ "fields":[{"name":"a","type":"double","default":"NaN"}, {"name":"b","type":"float"},
+            {"name":"c","type":"string","default":"http://a/*b*/"}]} // The end."#,
+    );
+    let expected = json!({ "a": "NaN", "b": "-Infinity", "c": "http://a/*b*/" });
+    assert_eq!(round_trip(&schema, r#"{"b":"-Infinity"}"#), expected);
+    assert!(encode(&schema, r#"{"b":"1"}"#).is_err());
+
+    let error = compile("a.avsc", "/*\n*/ [,]", None).unwrap_err().to_string();
+    assert!(error.ends_with("line 2 column 5"), "{error}");
+}
+
+#[test]
+fn a_decimal_may_exceed_128_bits() {
+    let schema =
+        avro(r#"{"type":"fixed","name":"A","size":33,"logicalType":"decimal","precision":77,"scale":38}"#);
+    assert_eq!(round_trip(&schema, "12.5"), format!("12.5{}", "0".repeat(37)));
+    let least = format!("-{}.{}", "9".repeat(39), "9".repeat(38));
+    assert_eq!(round_trip(&schema, &format!("\"{least}\"")), least);
+    assert!(encode(&schema, "1e39").is_err());
+}
+
+#[test]
+fn base64_may_have_either_alphabet_and_no_padding() {
+    let schema = proto("message A { optional bytes a = 1; }");
+    for text in ["+/8=", "+/8", "-_8=", "-_8"] {
+        assert_eq!(encode(&schema, &json!({ "a": text }).to_string()).unwrap(), [0x0a, 2, 0xfb, 0xff]);
+    }
+}
+
+/// Code that is quadratic in the number of fields or types takes minutes for these.
+#[test]
+fn large_schemas_are_usable() {
+    let count = 20_000;
+    let field = |n| json!({ "name": format!("f{n}"), "type": { "type": "fixed", "name": format!("F{n}"), "size": 0 } });
+    let fields: Value = (0..count).map(field).collect();
+    let schema = avro(&json!({ "type": "record", "name": "A", "fields": fields }).to_string());
+    let value: Value = (0..count).map(|n| (format!("f{n}"), "")).collect();
+    assert_eq!(round_trip(&schema, &value.to_string()), value);
+    assert!(encode(&schema, r#"{"g":1}"#).unwrap_err().to_string().ends_with("f49 and 19950 more"));
+
+    let chain: String =
+        (0..count).map(|n| format!("message M{n} {{ optional M{} a = 1; }}\n", n + 1)).collect();
+    let schema = proto(&format!("{chain} message M{count} {{}}"));
+    assert_eq!(schema.name(), "M0");
+    assert!(schema.codec.canonical_form().ends_with("M20000"));
+}
+
+#[test]
+fn a_header_may_name_the_schema() {
+    let schema = compile("a.proto", ORDER_PROTO, Some("Part")).unwrap();
+    let mut registry = Registry::default();
+    let guid = Guid::of_id(registry.preload("parts-value", &schema).unwrap().id);
+    assert_eq!(Guid::parse(&guid.to_string()), Some(guid));
+    let decoder = Decoder { registry: &registry, plain: &[] };
+    let decode = |guid: Guid, bytes: &[u8]| {
+        let header = [&[1][..], &guid.0.to_be_bytes(), &[4, 0, 0]].concat();
+        decoder.decode_with_header(Some(&header), bytes).map(|decoded| decoded.json)
+    };
+
+    assert_eq!(decode(guid, &[8, 1]), Ok(json!({ "ok": true })));
+    assert_eq!(decode(Guid(7), &[8, 1]), Err(DecodeError::UnknownGuid(Guid(7))));
+    assert_eq!(decode(Guid(7), &[0, 0, 0, 0, 1, 4, 0, 0, 8, 1]), Ok(json!({ "ok": true })));
 }
 
 #[test]
@@ -197,6 +321,21 @@ proptest! {
             let read = decode(&schema, &encode(&schema, &sent.to_string()).unwrap()).unwrap();
             prop_assert!([key, "note", "lines"].iter().all(|key| read[key] == sent[key]));
         }
+    }
+
+    #[test]
+    fn a_decimal_is_an_integer_in_twos_complement(bits: i128, shift in 0..128_u32) {
+        let number = bits >> shift;
+        let schema = avro(r#"{"type":"fixed","name":"A","size":16,"logicalType":"decimal","precision":39}"#);
+        prop_assert_eq!(encode(&schema, &format!("\"{number}\"")).unwrap(), number.to_be_bytes());
+        prop_assert_eq!(decode(&schema, &number.to_be_bytes()).unwrap(), number.to_string());
+    }
+
+    #[test]
+    fn any_comment_is_skipped_and_no_text_panics(text in r#"[ \[\]{}:,"'\\0-9a-fux.+/*é\r\n-]{0,30}"#) {
+        let _ = compile("a.avsc", &text, None);
+        let commented = format!("/* {} */ \"int\"", text.replace("*/", "* /"));
+        prop_assert!(compile("a.avsc", &commented, None).is_ok());
     }
 
     #[test]

@@ -1,16 +1,16 @@
 //! The part of the REST API of Confluent's Schema Registry that serializers use.
 //!
 //! Compatibility levels are stored, but not enforced: a second version of a subject gives a warning. Requests to test
-//! compatibility, to delete, or to register rules are refused. Credentials are not checked.
+//! compatibility, to delete, or to use rules or metadata are refused. Credentials are not checked.
 
 use std::collections::BTreeMap;
 use std::io;
 
 use bytes::Bytes;
-use hyper::header::CONTENT_TYPE;
+use hyper::header::{CONTENT_TYPE, USER_AGENT};
 use hyper::{Request, Response};
 use scenario::builtin::{Report, SchemaRegistry};
-use schemas::{Definition, Format, Registration, Registry, Version};
+use schemas::{Definition, Format, Guid, Registration, Registry, Version};
 use serde_json::{Value, json};
 
 use crate::server::{percent_decode, serve};
@@ -126,7 +126,7 @@ impl Api {
         let path: Vec<&str> = path.iter().map(String::as_str).collect();
         let query = Query(request.uri().query().unwrap_or_default());
         let body: Value = serde_json::from_slice(request.body()).unwrap_or_default();
-        let json = match (request.method().as_str(), &path[..]) {
+        let mut json = match (request.method().as_str(), &path[..]) {
             ("GET", [resource @ .., "schema"]) if resource.len() > 2 => {
                 let found = self.read(resource, query)?;
                 return found["schema"]
@@ -139,7 +139,7 @@ impl Api {
                 let registration =
                     Registration { subject: (*subject).to_owned(), definition: definition(&body)? };
                 let version = self.registry.register(registration).map_err(invalid)?;
-                json!({ "id": version.id })
+                json!({ "id": version.id, "guid": Guid::of_id(version.id).to_string() })
             }
             ("POST", ["subjects", subject]) => {
                 self.versions(subject)?;
@@ -156,6 +156,10 @@ impl Api {
             ("PUT", ["config", subject]) => self.set_level(subject, &body)?,
             _ => return Err(ApiError::Unsupported("this request".to_owned())),
         };
+
+        if let Some(fields) = json.as_object_mut().filter(|_| may_reject_new_fields(request)) {
+            fields.shift_remove("guid");
+        }
         Ok(Body::Json(json))
     }
 
@@ -171,6 +175,13 @@ impl Api {
             ["schemas", "ids", id, "versions"] => {
                 let uses = self.uses(self.id(id)?);
                 uses.map(|(subject, version)| json!({ "subject": subject, "version": version })).collect()
+            }
+            ["schemas", "guids", guid] => self.schema(self.id_of_guid(guid)?, query)?,
+            ["schemas", "guids", guid, "ids"] => json!([{ "context": ".", "id": self.id_of_guid(guid)? }]),
+            ["subjects", _, "metadata"] => {
+                return Err(ApiError::Unsupported(
+                    "metadata, which use.latest.with.metadata needs".to_owned(),
+                ));
             }
             ["subjects"] => {
                 let prefix = query.get("subjectPrefix").unwrap_or_default();
@@ -199,6 +210,11 @@ impl Api {
 
     fn id(&self, text: &str) -> Result<u32, ApiError> {
         text.parse().ok().filter(|id| self.registry.definition(*id).is_some()).ok_or(ApiError::NoSchema)
+    }
+
+    fn id_of_guid(&self, text: &str) -> Result<u32, ApiError> {
+        let id = Guid::parse(text).and_then(Guid::id);
+        id.filter(|id| self.registry.definition(*id).is_some()).ok_or(ApiError::NoSchema)
     }
 
     /// Returns the subjects and versions that have a schema.
@@ -233,7 +249,8 @@ impl Api {
             return Err(ApiError::Unsupported("format=resolved".to_owned()));
         }
         let serialized = query.is("format", "serialized").then(|| self.registry.serialized(id)).flatten();
-        let mut json = json!({ "schema": serialized.as_ref().unwrap_or(text) });
+        let mut json =
+            json!({ "schema": serialized.as_ref().unwrap_or(text), "guid": Guid::of_id(id).to_string() });
         // Clients from before these fields reject them.
         if *format != Format::Avro {
             json["schemaType"] = json!(format);
@@ -297,6 +314,14 @@ impl Query<'_> {
     fn is(self, name: &str, value: &str) -> bool {
         self.get(name).is_some_and(|found| found.eq_ignore_ascii_case(value))
     }
+}
+
+/// Returns true for a Java client that has not asked for new fields, because old ones reject them. Confluent Cloud
+/// sends a GUID only on request, and Confluent Platform always.
+fn may_reject_new_fields(request: &Request<Bytes>) -> bool {
+    let headers = request.headers();
+    headers.get(USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"Java/"))
+        && !headers.contains_key("confluent-accept-unknown-properties")
 }
 
 fn definition(body: &Value) -> Result<Definition, ApiError> {

@@ -16,6 +16,6 @@ pub fn imports(_: &Source) -> Result<Vec<String>, SchemaError> {
     Ok(Vec::new())
 }
 
-pub fn needed_avro_sources(sources: Vec<Source>) -> Vec<Source> {
-    sources
+pub fn needed_avro_sources(main: Source, _: impl Iterator<Item = Source>) -> Vec<Source> {
+    vec![main]
 }

@@ -3,7 +3,7 @@
 use prost_reflect::prost::encoding::{decode_varint, encode_varint};
 use serde_json::Value;
 
-use crate::Mismatch;
+use crate::{Mismatch, listed};
 
 impl Mismatch {
     pub(super) fn new(problem: impl Into<String>) -> Mismatch {
@@ -14,9 +14,12 @@ impl Mismatch {
         Mismatch::new(format!("found {}, expected {expected}", describe(found)))
     }
 
-    pub(super) fn unknown_field(field: &str, owner: &str, known: &[String]) -> Mismatch {
-        Mismatch::new(format!("{owner} has no such field; its fields are {}", known.join(", ")))
-            .in_field(field)
+    pub(super) fn unknown_field(
+        field: &str,
+        owner: &str,
+        known: impl ExactSizeIterator<Item: AsRef<str>>,
+    ) -> Mismatch {
+        Mismatch::new(format!("{owner} has no such field; its fields are {}", listed(known))).in_field(field)
     }
 
     pub(super) fn in_field(mut self, name: &str) -> Mismatch {
@@ -47,6 +50,17 @@ pub fn narrow(number: f64) -> Option<f32> {
     Some(number as f32).filter(|narrow| narrow.is_finite() == number.is_finite())
 }
 
+/// Returns a number, or the string that stands for it if JSON has no such number.
+pub fn from_float(number: impl Into<f64> + Into<Value> + Copy) -> Value {
+    let wide: f64 = number.into();
+    match wide {
+        f64::INFINITY => "Infinity".into(),
+        f64::NEG_INFINITY => "-Infinity".into(),
+        _ if wide.is_nan() => "NaN".into(),
+        _ => number.into(),
+    }
+}
+
 /// Returns the text in a field of bytes. Other contents are added to `binary`, and returned in hexadecimal.
 pub fn from_bytes(bytes: &[u8], binary: &mut Vec<Vec<u8>>) -> Value {
     match std::str::from_utf8(bytes) {
@@ -58,7 +72,7 @@ pub fn from_bytes(bytes: &[u8], binary: &mut Vec<Vec<u8>>) -> Value {
     }
 }
 
-pub fn hex(bytes: &[u8]) -> String {
+fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 

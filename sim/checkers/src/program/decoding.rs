@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 use client::WholeRecord;
 use scenario::format::record_schemas::RecordSchemas;
 use scenario::program::Delivery;
-use schemas::{DecodeError, Decoded, Decoder, Registration, Registry, Schema};
+use schemas::{
+    DecodeError, Decoded, Decoder, KEY_ID_HEADER, Registration, Registry, Schema, VALUE_ID_HEADER,
+};
 use serde_json::Value;
 use world::report::Report;
 use world::{ProgramEvent, SimEventKind};
@@ -36,12 +38,13 @@ impl Decoding {
     /// headers without a name, in which the names of messages are still found.
     pub fn decode<'a>(&self, topic: &str, record: &'a WholeRecord) -> Cow<'a, WholeRecord> {
         let mut decoded = Cow::Borrowed(record);
-        if let Ok(value) = self.decode_part(&self.schemas.plain_values, topic, &record.value) {
+        if let Ok(value) = self.decode_value(topic, record) {
             let decoded = decoded.to_mut();
             decoded.value = into_text(value, &mut decoded.headers);
         }
-        if !self.is_long(topic, &record.key)
-            && let Ok(key) = self.decode_part(&self.schemas.plain_keys, topic, &record.key)
+        let key_id = last_header(record, KEY_ID_HEADER);
+        if (key_id.is_some() || !self.is_long(topic, &record.key))
+            && let Ok(key) = self.decode_part(&self.schemas.plain_keys, topic, key_id, &record.key)
         {
             let decoded = decoded.to_mut();
             decoded.key = into_text(key, &mut decoded.headers);
@@ -50,12 +53,15 @@ impl Decoding {
     }
 
     /// Returns a sentence that says why the fields of a binary result cannot be read.
-    pub fn problem(&self, topic: &str, value: &[u8]) -> Option<String> {
-        let is_text =
-            std::str::from_utf8(value).is_ok_and(|text| text.chars().all(|c| c >= ' ' || c.is_whitespace()));
-        match self.decode_part(&self.schemas.plain_values, topic, value).err()? {
+    pub fn problem(&self, topic: &str, record: &WholeRecord) -> Option<String> {
+        let is_text = std::str::from_utf8(&record.value)
+            .is_ok_and(|text| text.chars().all(|c| c >= ' ' || c.is_whitespace()));
+        match self.decode_value(topic, record).err()? {
             DecodeError::Malformed(schema) => Some(format!("That result cannot be decoded as {schema}")),
             _ if is_text => None,
+            DecodeError::UnknownGuid(guid) => Some(format!(
+                "That result's header names the schema with GUID {guid}, which is not registered"
+            )),
             DecodeError::UnknownId(id @ 1..) => {
                 Some(format!("That result seems to name the schema with id {id}, which is not registered"))
             }
@@ -67,10 +73,20 @@ impl Decoding {
         }
     }
 
+    fn decode_value(&self, topic: &str, record: &WholeRecord) -> Result<Decoded, DecodeError> {
+        self.decode_part(
+            &self.schemas.plain_values,
+            topic,
+            last_header(record, VALUE_ID_HEADER),
+            &record.value,
+        )
+    }
+
     fn decode_part(
         &self,
         plain: &BTreeMap<String, Vec<Schema>>,
         topic: &str,
+        id_header: Option<&[u8]>,
         bytes: &[u8],
     ) -> Result<Decoded, DecodeError> {
         // Protobuf would read a tombstone as a message whose id is 0.
@@ -86,7 +102,7 @@ impl Decoding {
         };
         let plain = plain.get(topic).or_else(of_inputs).map_or(&[][..], Vec::as_slice);
         Decoder { registry: self.schemas.registry.as_ref().unwrap_or(&Registry::default()), plain }
-            .decode(bytes)
+            .decode_with_header(id_header, bytes)
     }
 
     /// Returns true for a key of `LongSerializer`, which begins with zeros as Confluent's wire format does.
@@ -96,6 +112,10 @@ impl Decoding {
             && self.schemas.plain_keys.is_empty()
             && !self.schemas.registry.as_ref().is_some_and(has_subject)
     }
+}
+
+fn last_header<'a>(record: &'a WholeRecord, name: &str) -> Option<&'a [u8]> {
+    record.headers.iter().rfind(|(key, _)| key == name).map(|(_, value)| &value[..])
 }
 
 fn into_text(decoded: Decoded, headers: &mut Vec<(String, Vec<u8>)>) -> Vec<u8> {

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use schemas::{Registration, Registry, SchemaError, SearchPath, Source};
+use schemas::{KEY_ID_HEADER, Registration, Registry, SchemaError, SearchPath, Source, VALUE_ID_HEADER};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -37,7 +37,9 @@ const URL_VARIABLES: [&str; 4] = [
 pub(super) const VALUE_SCHEMA: Field = opt(
     "value_schema",
     RECORD_SCHEMA,
-    "Encodes each value with this schema. The template must give JSON that fits the schema.",
+    "Encodes each value with this schema. The template must give JSON that fits the schema; a message that \
+     does not fit ends the run with exit code 2. In Avro, `{now}` fits every type of date or time, and a \
+     union takes the first branch that holds the value exactly, if there is one.",
 );
 pub(super) const KEY_SCHEMA: Field =
     opt("key_schema", RECORD_SCHEMA, "Encodes each key with this schema, like `value_schema`.");
@@ -45,7 +47,7 @@ pub(super) const RESULT_SCHEMAS: Field = opt(
     "result_schemas",
     Schema::Map(&RECORD_SCHEMA),
     "For each topic whose results are plain Avro or Protobuf, the schema that decodes them to JSON. Results \
-     in Confluent's wire format need no entry.",
+     in Confluent's wire format need no entry, even if the schema's id is in a header.",
 );
 
 const RECORD_SCHEMA: Schema = Schema::Object(&Object {
@@ -88,8 +90,8 @@ pub(super) const SCHEMA_REGISTRY: Schema = Schema::Object(&Object {
     doc: "A schema registry serves the part of Confluent's API that serializers use. A program that `needs` \
           it gets `SCHEMA_REGISTRY_URL`, and similar variables for Spring Boot and Quarkus. The registry \
           has no TLS, and checks neither credentials nor the compatibility of schemas. It refuses requests \
-          that delete something, and schemas that come with Confluent's rules. Schemas that differ only in \
-          comments or annotations share an id.",
+          that delete something, and schemas that come with Confluent's rules or metadata. Schemas that differ \
+          only in comments or annotations share an id. Their GUIDs differ from those of Confluent's registry.",
     fields: &[
         COMMON[1],
         RESTART,
@@ -191,6 +193,7 @@ impl RecordSchemas {
         let ClientKind::Producer { count, template: Some(template), .. } = &mut client.kind else {
             unreachable!("only a producer has these keys, and they give it a template");
         };
+        check_id_headers(tree)?;
         let has_key = template.key.is_some() || template.keys > 0;
         let parts = [
             ("value", true, &mut template.value_encoder, &mut self.plain_values),
@@ -246,6 +249,25 @@ impl RecordSchemas {
         }
         Ok(())
     }
+}
+
+/// Refuses a header that deserializers would read in place of the id at the start of a key or a value.
+fn check_id_headers(producer: &Tree) -> Result<(), Diagnostic> {
+    for (key, header) in [("key_schema", KEY_ID_HEADER), ("value_schema", VALUE_ID_HEADER)] {
+        let has_id = producer.field(key).is_some_and(|schema| schema.field("registry").is_some());
+        if let Some(entry) =
+            entries_of(producer, "headers").iter().find(|entry| has_id && entry.key == header)
+        {
+            return Err(entry
+                .key_error(format!(
+                    "found the header {header}, but Highwater writes a schema's id before the data"
+                ))
+                .help(
+                    "remove the header: by default, Confluent's deserializers read the id from either place",
+                ));
+        }
+    }
+    Ok(())
 }
 
 /// Returns a topic, and those to which transactional clients copy its records.

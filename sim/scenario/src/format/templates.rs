@@ -1,8 +1,8 @@
 //! The keys of a producer that describe whole records: templates for the key and the headers, and binary formats.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use base64::Engine;
 use client::workload::{EncodeError, Encoder, MESSAGE_HEADER, Placeholder, RecordTemplate, Template};
 use world::time::WALL_EPOCH_MS;
 
@@ -74,7 +74,7 @@ impl Encoder for Format {
             Format::Long => (text.parse().ok().map(|n: i64| n.to_be_bytes().into()), "an integer of 64 bits"),
             Format::Double => (text.parse().ok().map(|n: f64| n.to_be_bytes().into()), "a number"),
             Format::Hex => (decode_hex(text), "pairs of hexadecimal digits"),
-            Format::Base64 => (base64::prelude::BASE64_STANDARD.decode(text).ok(), "Base64 with padding"),
+            Format::Base64 => (schemas::decode_base64(text), "Base64"),
         };
         bytes.ok_or_else(|| format!("the format {} expects {expected}", self.name()))
     }
@@ -94,6 +94,10 @@ pub fn check_encoding(
     count: Option<u64>,
 ) -> Result<(), EncodeError> {
     const FIRST_MESSAGES: u64 = 101;
+    // Large messages are slow to encode, so fewer of them are tried. The run itself finds any other mistake.
+    const ENOUGH_BYTES: usize = 128 << 10;
+    // A run starts at midnight, which fits more types than any later time.
+    const SENT_AT_MS: i64 = WALL_EPOCH_MS + 1;
     if template.key_encoder.is_none() && template.value_encoder.is_none() {
         return Ok(());
     }
@@ -103,11 +107,23 @@ pub fn check_encoding(
             _ => None,
         });
     let last = count.and_then(|count| count.checked_sub(1));
-    let sample = (0..FIRST_MESSAGES.max(template.values.len() as u64)).chain(range_ends).chain(last);
-    for index in sample.filter(|index| count.is_none_or(|count| *index < count)) {
-        template.encode(&template.render(producer, index, WALL_EPOCH_MS))?;
+    let required: BTreeSet<u64> = (0..template.values.len() as u64).chain(range_ends).chain(last).collect();
+
+    let mut encoded_bytes = 0;
+    for index in &required | &(0..FIRST_MESSAGES).collect() {
+        let is_sent = count.is_none_or(|count| index < count);
+        if is_sent && (encoded_bytes < ENOUGH_BYTES || required.contains(&index)) {
+            let (key, value) = template.encode(&template.render(producer, index, SENT_AT_MS))?;
+            encoded_bytes += key.unwrap_or_default().len() + value.len();
+        }
     }
     Ok(())
+}
+
+/// Returns true if a producer's error is an [`EncodeError`], of which its event has only the text.
+pub fn is_encode_error(message: &str) -> bool {
+    (message.starts_with("the key `") || message.starts_with("the value `"))
+        && message.contains("` cannot be encoded: ")
 }
 
 /// Checks that keys do not depend on the time. The checkers derive them from the names of messages.

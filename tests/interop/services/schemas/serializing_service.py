@@ -1,6 +1,6 @@
 """Bills orders with Confluent's serializers, and fails if an order is not what test_schemas.py meant to send.
 
-Usage: serializing_service.py avro|derived|protobuf|plain|json [look-up] [commit-first]
+Usage: serializing_service.py avro|derived|protobuf|plain|json [look-up] [id-in-header] [commit-first]
 """
 
 import datetime
@@ -12,13 +12,17 @@ from collections.abc import Callable
 from typing import Any
 
 from confluent_kafka import Consumer, Producer
-from confluent_kafka.schema_registry import SchemaRegistryClient
+from confluent_kafka.schema_registry import SchemaRegistryClient, header_schema_id_serializer
 from confluent_kafka.serialization import MessageField, SerializationContext
 
 Handler = Callable[[bytes, bytes], Any]
 ORDERS = SerializationContext("orders", MessageField.VALUE)
-INVOICES = SerializationContext("invoices", MessageField.VALUE)
-SETTINGS = {"auto.register.schemas": "look-up" not in sys.argv}
+# The serializer adds the headers of the next invoice.
+HEADERS: dict[str, Any] = {}
+INVOICES = SerializationContext("invoices", MessageField.VALUE, HEADERS)
+SETTINGS: dict[str, Any] = {"auto.register.schemas": "look-up" not in sys.argv}
+if "id-in-header" in sys.argv:
+    SETTINGS["schema.id.serializer"] = header_schema_id_serializer
 # What protoc makes of the files in shop.
 DESCRIPTORS = """
 file { name: "shop/price.proto" package: "shop" syntax: "proto3"
@@ -111,7 +115,7 @@ def main() -> None:
         if batch and "commit-first" in sys.argv:
             consumer.commit(asynchronous=False)
         for message in batch:
-            producer.produce("invoices", handle(message.key(), message.value()))
+            producer.produce("invoices", handle(message.key(), message.value()), headers=HEADERS)
         producer.flush()
         if batch and "commit-first" not in sys.argv:
             consumer.commit(asynchronous=False)

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::{Avro, Field, MAX_STEPS, Type};
 use crate::formats::MAX_DEPTH;
-use crate::formats::values::{from_bytes, read_zigzag};
+use crate::formats::values::{from_bytes, from_float, read_zigzag};
 
 pub fn decode(schema: &Avro, bytes: &[u8], binary: &mut Vec<Vec<u8>>) -> Option<Value> {
     let mut reader = Reader { schema, rest: bytes, binary, steps: 0 };
@@ -28,11 +28,11 @@ impl<'a> Reader<'a> {
             Type::Null => Value::Null,
             Type::Boolean => (*[false, true].get(usize::from(self.take(1)?[0]))?).into(),
             Type::Int | Type::Long => read_zigzag(&mut self.rest)?.into(),
-            Type::Float => f32::from_le_bytes(self.take(4)?.try_into().ok()?).into(),
-            Type::Double => f64::from_le_bytes(self.take(8)?.try_into().ok()?).into(),
+            Type::Float => from_float(f32::from_le_bytes(self.take(4)?.try_into().ok()?)),
+            Type::Double => from_float(f64::from_le_bytes(self.take(8)?.try_into().ok()?)),
             Type::String => self.string()?.into(),
             Type::Bytes | Type::Fixed(_) => from_bytes(self.bytes(kind)?, self.binary),
-            Type::Enum(symbols) => symbols.get(self.count()?)?.as_str().into(),
+            Type::Enum { symbols, .. } => symbols.get(self.count()?)?.as_str().into(),
             Type::Array(item) => self.blocks(|reader| reader.read(item, depth + 1))?.into(),
             Type::Map(value) => {
                 let entries =

@@ -1,15 +1,17 @@
 //! Converts JSON to Avro. A union's value may have the wrapper of Avro's JSON encoding or not, and fields that have
 //! a default or can be null may be left out.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Map, Value};
 
 use super::{Avro, Field, MAX_STEPS, Type};
-use crate::Mismatch;
 use crate::formats::MAX_DEPTH;
 use crate::formats::values::{narrow, write_zigzag};
+use crate::{Mismatch, listed};
 
 pub fn encode(schema: &Avro, value: &Value) -> Result<Vec<u8>, Mismatch> {
-    let mut writer = Writer { schema, out: Vec::new(), steps: 0, is_in_default: false };
+    let mut writer = Writer { schema, out: Vec::new(), steps: 0, is_in_default: false, fit: Fit::Exact };
     writer.write(&schema.root, value, 0)?;
     Ok(writer.out)
 }
@@ -20,6 +22,18 @@ struct Writer<'a> {
     steps: usize,
     /// The default of a logical type is written as a value of its base type.
     is_in_default: bool,
+    /// The worst fit of the values that were written in the current branch of a union.
+    fit: Fit,
+}
+
+/// How much of a value is left in its encoding, the best first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Fit {
+    Exact,
+    /// The nearest double to an integer, or the number that a string such as "NaN" stands for.
+    Close,
+    /// The nearest float, or a part of a timestamp.
+    Coarse,
 }
 
 impl Writer<'_> {
@@ -40,7 +54,10 @@ impl Writer<'_> {
             }
             (Type::Logical(_, base), _) if self.is_in_default => self.write(base, value, depth)?,
             (Type::Logical(logical, base), _) => {
-                self.write(base, &logical.to_base(value, base).ok_or_else(mismatch)?, depth)?;
+                let part = logical.part_of_timestamp(value);
+                self.note(if part.is_some() { Fit::Coarse } else { Fit::Exact });
+                let converted = part.or_else(|| logical.to_base(value, base));
+                self.write(base, &converted.ok_or_else(mismatch)?, depth)?;
             }
             (Type::Array(kind), Value::Array(items)) => {
                 self.begin_block(items.len());
@@ -69,15 +86,45 @@ impl Writer<'_> {
             Type::Boolean => self.out.push(value.as_bool()?.into()),
             Type::Int => write_zigzag(i32::try_from(value.as_i64()?).ok()?.into(), &mut self.out),
             Type::Long => write_zigzag(value.as_i64()?, &mut self.out),
-            Type::Float => self.out.extend(narrow(value.as_f64()?)?.to_le_bytes()),
-            Type::Double => self.out.extend(value.as_f64()?.to_le_bytes()),
+            Type::Float => {
+                let wide = self.double(value)?;
+                let number = narrow(wide)?;
+                self.note(if wide.is_nan() || f64::from(number) == wide { Fit::Exact } else { Fit::Coarse });
+                self.out.extend(number.to_le_bytes());
+            }
+            Type::Double => {
+                let number = self.double(value)?;
+                self.out.extend(number.to_le_bytes());
+            }
             Type::String => self.bytes(value.as_str()?.as_bytes()),
             Type::Bytes => self.bytes(&latin1()?),
             Type::Fixed(size) => self.out.extend(latin1().filter(|bytes| bytes.len() == *size)?),
-            Type::Enum(symbols) => self.count(symbols.iter().position(|symbol| value == symbol)?),
+            Type::Enum { indexes, .. } => self.count(*indexes.get(value.as_str()?)?),
             _ => return None,
         }
         Some(())
+    }
+
+    fn double(&mut self, value: &Value) -> Option<f64> {
+        if let Value::String(text) = value {
+            // Avro's parser for Java accepts any quoted number as a default.
+            let is_allowed = self.is_in_default || matches!(text.as_str(), "NaN" | "Infinity" | "-Infinity");
+            self.note(Fit::Close);
+            return text.parse().ok().filter(|_| is_allowed);
+        }
+
+        let number = value.as_f64()?;
+        if value.as_number()?.as_i128().is_some_and(|integer| integer != number as i128) {
+            self.note(Fit::Close);
+        }
+        Some(number)
+    }
+
+    /// A default is the schema's own value, so it does not count.
+    fn note(&mut self, fit: Fit) {
+        if !self.is_in_default {
+            self.fit = self.fit.max(fit);
+        }
     }
 
     fn record(
@@ -87,12 +134,16 @@ impl Writer<'_> {
         object: &Map<String, Value>,
         depth: usize,
     ) -> Result<(), Mismatch> {
-        if let Some(unknown) = object.keys().find(|key| fields.iter().all(|field| field.name != **key)) {
-            let known: Vec<String> = fields.iter().map(|field| field.name.clone()).collect();
-            return Err(Mismatch::unknown_field(unknown, name, &known));
+        let values: Vec<Option<&Value>> = fields.iter().map(|field| object.get(&field.name)).collect();
+        if values.iter().flatten().count() < object.len() {
+            let names = fields.iter().map(|field| &field.name);
+            let known: BTreeSet<&String> = names.clone().collect();
+            let unknown = object.keys().find(|key| !known.contains(key)).expect("a key was not counted");
+            return Err(Mismatch::unknown_field(unknown, name, names));
         }
-        for field in fields {
-            let written = match object.get(&field.name) {
+
+        for (field, value) in fields.iter().zip(values) {
+            let written = match value {
                 Some(value) => self.write(&field.kind, value, depth + 1),
                 None => self.absent(field, depth + 1),
             };
@@ -112,7 +163,8 @@ impl Writer<'_> {
         })
     }
 
-    /// Writes the branch that a wrapper names, or else the first that fits. The error is the deepest inside a branch.
+    /// Writes the branch that a wrapper names, or else the first of those that fit best. The error is the deepest
+    /// inside a branch.
     fn union(&mut self, branches: &[Type], value: &Value, depth: usize) -> Result<(), Option<Mismatch>> {
         let wrapper =
             value.as_object().filter(|object| object.len() == 1).and_then(|object| object.iter().next());
@@ -121,20 +173,38 @@ impl Writer<'_> {
             let index = names.position(|name| name == key || name.rsplit('.').next() == Some(key))?;
             Some((index, inner, Some(key)))
         });
+        let candidates = wrapped.into_iter().chain((0..branches.len()).map(|index| (index, value, None)));
+
         let start = self.out.len();
+        let outer_fit = self.fit;
+        let mut best: Option<(Fit, Vec<u8>)> = None;
         let mut deepest: Option<Mismatch> = None;
-        for (index, value, key) in
-            wrapped.into_iter().chain((0..branches.len()).map(|index| (index, value, None)))
-        {
+        for (index, value, key) in candidates {
+            self.fit = Fit::Exact;
             self.count(index);
-            let Err(mut error) = self.write(&branches[index], value, depth + 1) else { return Ok(()) };
-            self.out.truncate(start);
-            error.path.extend(key.cloned());
-            if error.path.len() > deepest.as_ref().map_or(0, |deepest| deepest.path.len()) {
-                deepest = Some(error);
+            match self.write(&branches[index], value, depth + 1) {
+                Ok(()) if self.fit == Fit::Exact || key.is_some() => {
+                    self.fit = self.fit.max(outer_fit);
+                    return Ok(());
+                }
+                Ok(()) if best.as_ref().is_none_or(|(fit, _)| self.fit < *fit) => {
+                    best = Some((self.fit, self.out[start..].to_vec()));
+                }
+                Ok(()) => {}
+                Err(mut error) => {
+                    error.path.extend(key.cloned());
+                    if error.path.len() > deepest.as_ref().map_or(0, |deepest| deepest.path.len()) {
+                        deepest = Some(error);
+                    }
+                }
             }
+            self.out.truncate(start);
         }
-        Err(deepest)
+
+        let (fit, bytes) = best.ok_or(deepest)?;
+        self.fit = fit.max(outer_fit);
+        self.out.extend(bytes);
+        Ok(())
     }
 
     fn begin_block(&mut self, length: usize) {
@@ -167,7 +237,7 @@ fn describe(schema: &Avro, kind: &Type) -> String {
         Type::Array(_) => "a list".to_owned(),
         Type::Map(_) => "an object".to_owned(),
         Type::Record { name, .. } => format!("an object with the fields of {name}"),
-        Type::Enum(symbols) => format!("one of {}", symbols.join(", ")),
+        Type::Enum { symbols, .. } => format!("one of {}", listed(symbols)),
         Type::Union(branches) => {
             branches.iter().map(|it| describe(schema, it)).collect::<Vec<_>>().join(" or ")
         }

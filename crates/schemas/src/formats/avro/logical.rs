@@ -3,13 +3,12 @@
 use prost_reflect::prost_types::Timestamp;
 use serde_json::Value;
 
-use super::Type;
-use crate::formats::{template, values};
+use super::{Type, decimal};
+use crate::Guid;
+use crate::formats::template;
 
 const NANOS_PER_SECOND: i64 = 1_000_000_000;
 const NANOS_PER_DAY: i64 = 86_400 * NANOS_PER_SECOND;
-/// Decimals are computed in an `i128`, which holds every number of this many digits.
-const MAX_DIGITS: usize = 38;
 
 #[derive(Clone, Copy, Debug)]
 pub enum Logical {
@@ -62,7 +61,7 @@ impl Logical {
         match self {
             Logical::Decimal { precision, scale } => format!(
                 "a decimal with at most {} digits before the point and {scale} after it{}",
-                precision.min(MAX_DIGITS).saturating_sub(scale),
+                precision.min(decimal::MAX_DIGITS).saturating_sub(scale),
                 if precision > f64::DIGITS as usize { " (in quotes if it has over 15)" } else { "" }
             ),
             Logical::Uuid => format!("a UUID such as {}", self.sample()),
@@ -75,10 +74,11 @@ impl Logical {
         let latin1 = |bytes: &[u8]| bytes.iter().copied().map(char::from).collect::<String>().into();
         match (self, value.as_str()) {
             (Logical::Decimal { precision, scale }, _) => {
-                Some(latin1(&twos_complement(unscaled(value, precision, scale)?, base)?))
+                let size = if let Type::Fixed(size) = base { Some(*size) } else { None };
+                Some(latin1(&decimal::to_bytes(value, precision, scale, size)?))
             }
             (Logical::Uuid, text) => {
-                let bytes = uuid_bytes(text?)?;
+                let bytes = Guid::parse(text?)?.0.to_be_bytes();
                 Some(if matches!(base, Type::String) { value.clone() } else { latin1(&bytes) })
             }
             (_, None) => value.as_i64().map(Value::from),
@@ -93,23 +93,25 @@ impl Logical {
         }
     }
 
+    /// Returns the date, the time of day or the local time of a timestamp in UTC, such as a template's `{now}`, as a
+    /// value of the base type. Other types and other values give `None`.
+    pub(super) fn part_of_timestamp(self, value: &Value) -> Option<Value> {
+        let text = value.as_str().filter(|text| text.ends_with('Z'))?;
+        let (date, time) = text.split_once('T')?;
+        text.parse::<Timestamp>().ok()?;
+        match self {
+            Logical::Date => since_epoch(date, NANOS_PER_DAY),
+            Logical::Time { unit_nanos } => since_epoch(&format!("1970-01-01T{time}"), unit_nanos),
+            Logical::LocalTimestamp { unit_nanos } => since_epoch(text, unit_nanos),
+            Logical::Timestamp { .. } | Logical::Decimal { .. } | Logical::Uuid => None,
+        }
+    }
+
     /// Returns the text of a UUID or a decimal that is stored as bytes.
     pub fn format(self, bytes: &[u8]) -> Option<String> {
         match self {
-            Logical::Uuid => {
-                Some([0..4, 4..6, 6..8, 8..10, 10..16].map(|part| values::hex(&bytes[part])).join("-"))
-            }
-            Logical::Decimal { scale, .. } => {
-                let (first, rest) = bytes.split_first()?;
-                let append = |number: i128, byte: &u8| number.checked_mul(256)?.checked_add((*byte).into());
-                let number = rest.iter().try_fold(i128::from(*first as i8), append)?;
-                let mut digits = number.unsigned_abs().to_string();
-                digits.insert_str(0, &"0".repeat((scale + 1).saturating_sub(digits.len())));
-                if scale > 0 {
-                    digits.insert(digits.len() - scale, '.');
-                }
-                Some(if number < 0 { format!("-{digits}") } else { digits })
-            }
+            Logical::Uuid => Some(Guid(u128::from_be_bytes(bytes.try_into().ok()?)).to_string()),
+            Logical::Decimal { scale, .. } => decimal::to_text(bytes, scale),
             _ => None,
         }
     }
@@ -121,37 +123,4 @@ fn since_epoch(text: &str, unit_nanos: i64) -> Option<Value> {
     let nanos = i128::from(time.seconds) * i128::from(NANOS_PER_SECOND) + i128::from(time.nanos);
     let unit = i128::from(unit_nanos);
     i64::try_from(nanos / unit).ok().filter(|_| nanos % unit == 0).map(Value::from)
-}
-
-fn uuid_bytes(text: &str) -> Option<[u8; 16]> {
-    let has_form = text.split('-').map(str::len).eq([8, 4, 4, 4, 12]) && !text.starts_with('+');
-    u128::from_str_radix(&text.replace('-', ""), 16).ok().filter(|_| has_form).map(u128::to_be_bytes)
-}
-
-fn unscaled(value: &Value, precision: usize, scale: usize) -> Option<i128> {
-    // The JSON parser may have rounded a longer number.
-    let is_exact =
-        |text: &String| text.replace(['-', '.'], "").trim_matches('0').len() <= f64::DIGITS as usize;
-    let text = match value {
-        Value::String(text) => text.clone(),
-        Value::Number(number) if number.is_f64() => Some(number.as_f64()?.to_string()).filter(is_exact)?,
-        Value::Number(number) => number.to_string(),
-        _ => return None,
-    };
-    let (whole, fraction) = text.split_once('.').unwrap_or((&text, ""));
-    let fraction = fraction.trim_end_matches('0');
-    if fraction.len() > scale || !whole.ends_with(|c: char| c.is_ascii_digit()) {
-        return None;
-    }
-    let number: i128 = format!("{whole}{fraction:0<scale$}").parse().ok()?;
-    (number.unsigned_abs().to_string().len() <= precision.min(MAX_DIGITS)).then_some(number)
-}
-
-fn twos_complement(number: i128, base: &Type) -> Option<Vec<u8>> {
-    let sign_bits = number.leading_zeros().max(number.leading_ones());
-    let shortest = &number.to_be_bytes()[(sign_bits as usize - 1) / 8..];
-    let size = if let Type::Fixed(size) = base { *size } else { shortest.len() };
-    let mut bytes = vec![if number < 0 { 0xff } else { 0 }; size.checked_sub(shortest.len())?];
-    bytes.extend(shortest);
-    Some(bytes)
 }

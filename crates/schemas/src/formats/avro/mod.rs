@@ -3,10 +3,13 @@
 //! The crate `apache-avro` is not used because of its build time: it needs several macro crates, which other features
 //! of Highwater do not share.
 
+mod decimal;
 mod decode;
 mod encode;
 mod logical;
 mod parse;
+
+use std::collections::BTreeMap;
 
 use serde_json::Value;
 
@@ -44,7 +47,10 @@ enum Type {
         name: String,
         fields: Vec<Field>,
     },
-    Enum(Vec<String>),
+    Enum {
+        symbols: Vec<String>,
+        indexes: BTreeMap<String, usize>,
+    },
     Fixed(usize),
     Logical(Logical, Box<Type>),
     /// An index into [`Avro::named`].
@@ -74,7 +80,7 @@ impl Avro {
             Type::Map(_) => "map",
             Type::Union(_) => "union",
             Type::Record { name, .. } => name,
-            Type::Enum(_) => "enum",
+            Type::Enum { .. } => "enum",
             Type::Fixed(_) => "fixed",
             Type::Logical(_, base) => self.name_of(base),
             Type::Named(index) => &self.named[*index].0,
@@ -101,7 +107,7 @@ impl Avro {
                     |it: &Field| Some((it.name.clone(), self.sample(&it.kind, &it.name, open, budget)?));
                 template::object(&fields.iter().map(sample).collect::<Option<Vec<_>>>()?)
             }
-            Type::Enum(symbols) => Value::from(symbols.first()?.as_str()).to_string(),
+            Type::Enum { symbols, .. } => Value::from(symbols.first()?.as_str()).to_string(),
             Type::Fixed(size) => format!("\"{}\"", "0".repeat(*size)),
             Type::Logical(logical, _) => logical.sample().to_owned(),
             Type::Named(index) if open.contains(index) || open.len() == MAX_DEPTH => return None,

@@ -14,8 +14,10 @@ const MAX_FIXED_BYTES: u64 = 1 << 16;
 impl Avro {
     pub fn compile(sources: &[Source], selection: Selection<'_>) -> Result<Avro, SchemaError> {
         let file = &sources[0].name;
-        let mut parser = Parser::new(sources);
         let mut bundled = parse_json(&sources[0])?;
+        let documents = documents(bundled.clone(), &sources[1..]);
+        let mut parser = Parser::new(file, &documents);
+
         let own = parser.definitions.iter().filter(|(_, (source, _))| *source == 0);
         let own: Vec<String> = own.map(|(name, _)| name.clone()).collect();
         // Such a file is a list of definitions rather than a union.
@@ -30,46 +32,60 @@ impl Avro {
     }
 }
 
-/// Returns the first source, and those others that define a type which it uses.
-pub fn needed_sources(sources: Vec<Source>) -> Vec<Source> {
-    let mut parser = Parser::new(&sources);
-    // The compiler reports the same error from the files that were used up to it.
-    let _ = parse_json(&sources[0]).and_then(|mut json| parser.parse(&mut json, "", 0));
+/// Returns `main`, and those `candidates` that define a type which it uses.
+pub fn needed_sources(main: Source, candidates: impl Iterator<Item = Source>) -> Vec<Source> {
+    // The compiler reports any error again, from the files that were used up to it.
+    let Ok(json) = parse_json(&main) else { return vec![main] };
+    let alone = Parser::new(&main.name, std::slice::from_ref(&json)).parse(&mut json.clone(), "", 0);
+    if !matches!(alone, Err(SchemaError::Incomplete { .. })) {
+        return vec![main];
+    }
+
+    let sources: Vec<Source> = [main].into_iter().chain(candidates).collect();
+    let documents = documents(json, &sources[1..]);
+    let mut parser = Parser::new(&sources[0].name, &documents);
+    let _ = parser.parse(&mut documents[0].clone(), "", 0);
     parser.used.iter().map(|index| sources[*index].clone()).collect()
 }
 
-struct Parser {
+/// Returns the JSON of all sources. Another file that is not JSON defines nothing.
+fn documents(main: Value, others: &[Source]) -> Vec<Value> {
+    [main].into_iter().chain(others.iter().map(|source| parse_json(source).unwrap_or_default())).collect()
+}
+
+struct Parser<'a> {
     /// The index of the source and the JSON of each named type.
-    definitions: BTreeMap<String, (usize, Value)>,
+    definitions: BTreeMap<String, (usize, &'a Value)>,
     used: BTreeSet<usize>,
     named: Vec<(String, Type)>,
-    file: String,
+    /// The index of each name in `named`.
+    indexes: BTreeMap<String, usize>,
+    file: &'a str,
     /// The names of the fields around the current type.
     path: Vec<String>,
 }
 
-impl Parser {
-    fn new(sources: &[Source]) -> Parser {
+impl<'a> Parser<'a> {
+    fn new(file: &'a str, documents: &'a [Value]) -> Parser<'a> {
         let mut parser = Parser {
             definitions: BTreeMap::new(),
             used: BTreeSet::from([0]),
             named: Vec::new(),
-            file: sources[0].name.clone(),
+            indexes: BTreeMap::new(),
+            file,
             path: Vec::new(),
         };
-        for (index, source) in sources.iter().enumerate() {
-            parser.collect(index, &parse_json(source).unwrap_or_default(), "");
+        for (index, document) in documents.iter().enumerate() {
+            parser.collect(index, document, "");
         }
         parser
     }
 
-    fn collect(&mut self, source: usize, json: &Value, namespace: &str) {
+    fn collect(&mut self, source: usize, json: &'a Value, namespace: &str) {
         let name = defined_name(json, namespace);
         let namespace = name.as_deref().map_or(namespace, namespace_of);
         if let Some(name) = &name {
-            let mut definition = json.clone();
-            definition["namespace"] = namespace.into();
-            self.definitions.entry(name.clone()).or_insert((source, definition));
+            self.definitions.entry(name.clone()).or_insert((source, json));
         }
         let members = ["type", "fields", "items", "values"].iter().filter_map(|key| json.get(key));
         for inner in members.chain(json.as_array().into_iter().flatten()) {
@@ -80,7 +96,7 @@ impl Parser {
     /// Parses a type, and edits `json` so that each named type is defined at its first use.
     fn parse(&mut self, json: &mut Value, namespace: &str, depth: usize) -> Result<Type, SchemaError> {
         if depth > MAX_DEPTH {
-            return Err(SchemaError::new(&self.file, format!("its types are nested over {MAX_DEPTH} deep")));
+            return Err(SchemaError::new(self.file, format!("its types are nested over {MAX_DEPTH} deep")));
         }
         match json {
             Value::String(_) => self.reference(json, namespace, depth),
@@ -128,9 +144,11 @@ impl Parser {
             if let Some(known) = self.known(candidate) {
                 return Ok(known);
             }
-            if let Some((source, definition)) = self.definitions.get(candidate) {
-                self.used.insert(*source);
+            if let Some(&(source, definition)) = self.definitions.get(candidate) {
+                self.used.insert(source);
                 *json = definition.clone();
+                // The definition may have inherited its namespace from a type around it.
+                json["namespace"] = namespace_of(candidate).into();
                 return self.definition(json, namespace, depth);
             }
         }
@@ -141,7 +159,7 @@ impl Parser {
     }
 
     fn known(&self, name: &str) -> Option<Type> {
-        self.named.iter().position(|(known, _)| known == name).map(Type::Named)
+        self.indexes.get(name).copied().map(Type::Named)
     }
 
     fn definition(&mut self, json: &mut Value, namespace: &str, depth: usize) -> Result<Type, SchemaError> {
@@ -158,11 +176,14 @@ impl Parser {
         // The name is added first, because a record may contain itself.
         let index = self.named.len();
         self.named.push((name.clone(), Type::Null));
+        self.indexes.insert(name.clone(), index);
         self.named[index].1 = match json["type"].as_str() {
             Some("enum") => {
                 let text = |symbol: &Value| symbol.as_str().map(str::to_owned);
                 let symbols = json["symbols"].as_array().and_then(|list| list.iter().map(text).collect());
-                Type::Enum(symbols.ok_or_else(|| self.error(&format!("{name} needs a list of \"symbols\"")))?)
+                let symbols: Vec<String> =
+                    symbols.ok_or_else(|| self.error(&format!("{name} needs a list of \"symbols\"")))?;
+                Type::Enum { indexes: symbols.iter().cloned().zip(0..).collect(), symbols }
             }
             Some("fixed") => {
                 let size = json["size"].as_u64().filter(|size| *size <= MAX_FIXED_BYTES);
@@ -176,12 +197,13 @@ impl Parser {
 
     fn fields(&mut self, record: &mut Value, owner: &str, depth: usize) -> Result<Vec<Field>, SchemaError> {
         let list = record["fields"].as_array_mut();
-        let mut fields: Vec<Field> = Vec::new();
+        let mut fields = Vec::new();
+        let mut names = BTreeSet::new();
         for json in list.ok_or_else(|| self.error(&format!("{owner} needs a list of \"fields\"")))? {
             let unnamed = || self.error(&format!("a field of {owner} lacks its \"name\""));
             let name = json["name"].as_str().ok_or_else(unnamed)?.to_owned();
             self.path.push(name.clone());
-            if fields.iter().any(|field| field.name == name) {
+            if !names.insert(name.clone()) {
                 return Err(self.error("it is declared twice"));
             }
             let kind = self.member(json, "type", namespace_of(owner), depth)?;
@@ -193,7 +215,7 @@ impl Parser {
 
     fn place(&self) -> String {
         if self.path.is_empty() {
-            self.file.clone()
+            self.file.to_owned()
         } else {
             format!("{}, field {}", self.file, self.path.join("."))
         }

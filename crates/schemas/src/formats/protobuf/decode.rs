@@ -6,7 +6,7 @@ use prost_reflect::{DynamicMessage, Kind, MessageDescriptor, ReflectMessage, Val
 use serde_json::Value;
 
 use super::wrapped_field;
-use crate::formats::values::from_bytes;
+use crate::formats::values::{from_bytes, from_float};
 
 pub fn decode(kind: MessageDescriptor, bytes: &[u8], binary: &mut Vec<Vec<u8>>) -> Option<Value> {
     Some(message(&DynamicMessage::decode(kind, bytes).ok()?, binary))
@@ -33,8 +33,8 @@ fn convert(field: &Field, kind: &Kind, binary: &mut Vec<Vec<u8>>) -> Value {
         Field::I64(number) => (*number).into(),
         Field::U32(number) => (*number).into(),
         Field::U64(number) => (*number).into(),
-        Field::F32(number) => (*number).into(),
-        Field::F64(number) => (*number).into(),
+        Field::F32(number) => from_float(*number),
+        Field::F64(number) => from_float(*number),
         Field::String(text) => text.as_str().into(),
         Field::Bytes(bytes) => from_bytes(bytes, binary),
         Field::EnumNumber(number) => {

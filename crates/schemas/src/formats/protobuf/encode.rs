@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use base64::prelude::{BASE64_STANDARD, BASE64_STANDARD_NO_PAD, Engine};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use prost_reflect::prost::Message;
 use prost_reflect::prost::encoding::{WireType, encode_key, encode_varint};
 use prost_reflect::prost_types::{Duration, Timestamp};
@@ -12,9 +12,9 @@ use prost_reflect::{Cardinality, FieldDescriptor, Kind, MessageDescriptor};
 use serde_json::{Map, Value, json};
 
 use super::{well_known, wrapped_field};
-use crate::Mismatch;
 use crate::formats::template::TIMESTAMP;
 use crate::formats::values::{narrow, write_zigzag};
+use crate::{Mismatch, decode_base64, listed};
 
 pub fn message(kind: &MessageDescriptor, value: &Value) -> Result<Vec<u8>, Mismatch> {
     let mismatch = || Mismatch::expected(value, &describe(&Kind::Message(kind.clone())));
@@ -64,8 +64,8 @@ fn given_fields<'a>(
     let mut given: BTreeMap<u32, Given<'_>> = BTreeMap::new();
     for (key, value) in object {
         let Some(field) = kind.get_field_by_name(key).or_else(|| kind.get_field_by_json_name(key)) else {
-            let known: Vec<String> = kind.fields().map(|field| field.name().to_owned()).collect();
-            return Err(Mismatch::unknown_field(key, kind.full_name(), &known));
+            let known = kind.fields().map(|field| field.name().to_owned());
+            return Err(Mismatch::unknown_field(key, kind.full_name(), known));
         };
         if value.is_null() && field.kind().as_message().and_then(well_known) != Some("Value") {
             continue;
@@ -156,7 +156,7 @@ fn scalar(kind: &Kind, value: &Value) -> Option<Vec<u8>> {
         Kind::Float => out.extend(narrow(text.parse().ok()?)?.to_le_bytes()),
         Kind::Double => out.extend(text.parse::<f64>().ok()?.to_le_bytes()),
         Kind::String => out.extend(value.as_str()?.as_bytes()),
-        Kind::Bytes => out = BASE64_STANDARD_NO_PAD.decode(value.as_str()?.trim_end_matches('=')).ok()?,
+        Kind::Bytes => out = decode_base64(value.as_str()?)?,
         Kind::Enum(symbols) => {
             let named = symbols.get_value_by_name(&text).map(|symbol| symbol.number());
             encode_varint(named.or_else(|| text.parse().ok())? as u64, &mut out);
@@ -191,8 +191,7 @@ fn describe(kind: &Kind) -> String {
         Kind::String => "a string".to_owned(),
         Kind::Bytes => "a string in Base64".to_owned(),
         Kind::Enum(symbols) => {
-            let names: Vec<String> = symbols.values().map(|symbol| symbol.name().to_owned()).collect();
-            format!("one of {}", names.join(", "))
+            format!("one of {}", listed(symbols.values().map(|symbol| symbol.name().to_owned())))
         }
         Kind::Message(message) => match well_known(message) {
             Some("Timestamp") => format!("a time such as {TIMESTAMP}"),

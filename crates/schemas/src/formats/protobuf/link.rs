@@ -75,8 +75,13 @@ impl Linker<'_> {
             file.dependency.push(found.name().to_owned());
         }
         strip_file(&mut file);
+
+        // The pool would search all locations for each of its errors, of which only the first is shown.
+        let locations = file.source_code_info.take().unwrap_or_default().location;
         self.pool.add_file_descriptor_proto(file).map_err(|error| {
-            let place = error.line().map_or_else(|| name.to_owned(), |line| format!("{name}:{}", line + 1));
+            let location = locations.iter().find(|location| error.path() == Some(&location.path[..]));
+            let line = location.and_then(|location| location.span.first());
+            let place = line.map_or_else(|| name.to_owned(), |line| format!("{name}:{}", line + 1));
             if self.missing.is_empty() {
                 return SchemaError::new(&place, error);
             }

@@ -4,6 +4,8 @@ mod decode;
 mod encode;
 mod link;
 
+use std::collections::BTreeSet;
+
 use base64::prelude::{BASE64_STANDARD, Engine};
 use prost_reflect::prost::Message;
 use prost_reflect::{FieldDescriptor, FileDescriptor, Kind, MessageDescriptor};
@@ -29,18 +31,15 @@ impl Protobuf {
         let pool = file.parent_pool();
         let own: Vec<MessageDescriptor> =
             pool.all_messages().filter(|message| message.parent_file() == file).collect();
-        let contains = |outer: &MessageDescriptor, inner: &MessageDescriptor| {
-            outer != inner && outer.fields().any(|field| field.kind().as_message() == Some(inner))
-        };
         let name = |message: MessageDescriptor| message.full_name().to_owned();
         let all: Vec<String> =
             own.iter().filter(|message| !message.is_map_entry()).cloned().map(name).collect();
         let chosen = match selection {
             Selection::Named(wanted) => Some(select(file.name(), all, Some(wanted))?),
             Selection::Only => {
-                let outermost =
-                    file.messages().filter(|inner| !own.iter().any(|outer| contains(outer, inner)));
-                let outermost: Vec<String> = outermost.map(name).collect();
+                let contained: BTreeSet<String> = own.iter().flat_map(field_types).map(name).collect();
+                let outermost: Vec<String> =
+                    file.messages().map(name).filter(|name| !contained.contains(name)).collect();
                 Some(select(file.name(), if outermost.is_empty() { all } else { outermost }, None)?)
             }
             Selection::All => None,
@@ -56,6 +55,14 @@ impl Protobuf {
         let outer = self.file.messages().nth(if count == 0 { 0 } else { next()? })?;
         (1..count).try_fold(outer, |message, _| message.child_messages().nth(next()?))
     }
+}
+
+/// Returns the other messages that are the types of a message's fields.
+fn field_types(message: &MessageDescriptor) -> impl Iterator<Item = MessageDescriptor> {
+    message
+        .fields()
+        .filter_map(|field| field.kind().as_message().cloned())
+        .filter(move |inner| inner != message)
 }
 
 fn write_indexes(message: &MessageDescriptor, out: &mut Vec<u8>) {
@@ -103,7 +110,11 @@ impl Codec for Protobuf {
         if kinds.is_empty() {
             return format!("{:?}", self.file.file_descriptor_proto());
         }
-        let (mut lines, mut next) = (Vec::new(), 0);
+
+        // A kind is printed as its full name.
+        let mut seen: BTreeSet<String> = kinds.iter().map(|kind| format!("{kind:?}")).collect();
+        let mut lines = Vec::new();
+        let mut next = 0;
         while let Some(kind) = kinds.get(next).cloned() {
             next += 1;
             lines.push(format!("{kind:?}"));
@@ -117,7 +128,7 @@ impl Codec for Protobuf {
             for used in
                 message.child_messages().map(Kind::Message).chain(message.fields().map(|it| it.kind()))
             {
-                if !kinds.contains(&used) {
+                if matches!(used, Kind::Message(_) | Kind::Enum(_)) && seen.insert(format!("{used:?}")) {
                     kinds.push(used);
                 }
             }
@@ -126,9 +137,8 @@ impl Codec for Protobuf {
     }
 
     fn serialized(&self) -> Option<String> {
-        let mut file = self.file.file_descriptor_proto().clone();
-        file.source_code_info = None;
-        (!self.was_serialized).then(|| BASE64_STANDARD.encode(file.encode_to_vec()))
+        (!self.was_serialized)
+            .then(|| BASE64_STANDARD.encode(self.file.file_descriptor_proto().encode_to_vec()))
     }
 }
 
