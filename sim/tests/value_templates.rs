@@ -41,6 +41,30 @@ fn values_are_exact_and_every_client_recognizes_the_messages() {
 }
 
 #[test]
+fn a_message_that_cannot_be_encoded_ends_the_run_with_its_own_error() {
+    let schema = json!({ "type": "record", "name": "Order", "fields": [{ "name": "id", "type": "int" }] });
+    let value = json!({ "value": "{\"id\":{number}}", "value_schema": { "sources": { "a.avsc": schema.to_string() } } });
+    let key = json!({ "key": "{number}", "key_format": "int" });
+    for (mut producer, problem) in [
+        (value, "the value `{\"id\":2147483648}` cannot be encoded: field id: found 2147483648"),
+        (key, "the key `2147483648` cannot be encoded: the format int expects"),
+    ] {
+        // The check at load time does not get this far.
+        producer["first"] = (i32::MAX - 199).into();
+        producer["topic"] = "orders".into();
+        let mut document = document(&Value::Null);
+        document["clients"]["shop"]["producer"] = producer;
+        document["steps"] = json!([{ "wait": "60s" }]);
+
+        let file =
+            scenario::parse(Path::new("t.json"), document.to_string()).unwrap_or_else(|e| panic!("{e}"));
+        let error =
+            runner::run(&file.variant(None).unwrap(), &RunOptions::of_seed(1)).err().unwrap().to_string();
+        assert!(error.starts_with(&format!("shop cannot send its message 200: {problem}")), "{error}");
+    }
+}
+
+#[test]
 fn a_file_of_values_is_copied_into_the_text_or_refused() {
     let root = Path::new(env!("CARGO_TARGET_TMPDIR")).join("value-files");
     let folder = root.join("scenario");

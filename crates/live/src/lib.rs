@@ -110,6 +110,7 @@ pub fn run(scenario: &Scenario, options: &Options) -> Result<Outcome, LiveError>
         return Err(error.into());
     }
     runner.observer.programs.check_files(&scenario).map_err(sim::runner::RunError::from)?;
+    runner.observer.clients.check_encoded().map_err(sim::runner::RunError::from)?;
 
     env.refresh(runner, &ConditionInputs::consumption(&scenario));
     let mut report = runner.report(env, &result, &options.reproduce);

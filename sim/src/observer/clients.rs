@@ -7,6 +7,7 @@ use client::event::TransactionEnd;
 use client::mirror::MirrorEventKind;
 use client::{ClientEvent, FailureOutcome};
 use scenario::Scenario;
+use scenario::format::templates::is_encode_error;
 use wire::sorted::SortedSet;
 use world::{ProcEvent, SimEventKind, SimTime};
 
@@ -24,6 +25,17 @@ pub struct Clients {
     pub(super) producers: Vec<String>,
     /// Consumers' progress in processing the records that they polled.
     pub processing: Processing,
+    /// The first message that did not fit its schema or format. It ends the run.
+    unencodable: Option<UnencodableMessage>,
+}
+
+/// A mistake in a producer's template that the sample at load time did not show.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{client} cannot send its message {number}: {problem}")]
+pub struct UnencodableMessage {
+    client: String,
+    number: u64,
+    problem: String,
 }
 
 /// State of a client of the scenario, or of one of its processes.
@@ -59,6 +71,7 @@ impl Clients {
             clients: clients.collect(),
             producers: scenario.producer_names(),
             processing: Processing::default(),
+            unencodable: None,
         }
     }
 
@@ -68,6 +81,12 @@ impl Clients {
 
     pub(super) fn get(&self, name: &str) -> Option<&ClientView> {
         self.index_of(name).map(|index| &self.clients[index])
+    }
+
+    /// Fails if a producer could not encode a message.
+    #[inline]
+    pub fn check_encoded(&self) -> Result<(), UnencodableMessage> {
+        self.unencodable.clone().map_or(Ok(()), Err)
     }
 
     /// Sets the number of lost messages of each client and process.
@@ -158,6 +177,13 @@ impl Clients {
                         let latency = at.0.saturating_sub(same_time[0].at.0);
                         s.latency(at.0, latency, same_time.len() as u64);
                     }
+                });
+            }
+            ClientEvent::BatchFailed { message, records, .. } if is_encode_error(message) => {
+                self.unencodable.get_or_insert_with(|| UnencodableMessage {
+                    client: self.clients[index].name.clone(),
+                    number: records[0].number,
+                    problem: message.clone(),
                 });
             }
             ClientEvent::BatchFailed { error, fate, records, .. } => {

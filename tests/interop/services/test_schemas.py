@@ -38,12 +38,17 @@ def check(run: subprocess.CompletedProcess[str], code: int, text: str) -> None:
     ("options", "mode", "note"),
     [
         (AVRO, "avro", "shop.Order in Avro with Confluent's wire format"),
+        (AVRO, "avro id-in-header", "shop.Order in Avro"),
         ([*PROTO, "--with", "schema-registry://sr:9000"], "protobuf", "http://sr:9000"),
-        ([*PROTO, "--subject", "invoices-value=shop/order.proto:Invoice"], "protobuf look-up", "Confluent's wire format"),
+        (
+            [*PROTO, "--subject", "invoices-value=shop/order.proto:Invoice"],
+            "protobuf look-up id-in-header",
+            "Confluent's wire format",
+        ),
         ([*PROTO, "--result-schema", "shop/order.proto:Invoice"], "plain", "shop.Order in plain Protobuf"),
         (["--value-schema", "order.json", "--value", '{"id":{number}}'], "json", "not validated"),
     ],
-    ids=["avro", "protobuf", "look-up", "plain", "json"],
+    ids=["avro", "id-in-header", "protobuf", "look-up", "plain", "json"],
 )
 def test_integer_ids_tie_encoded_results(highwater: Highwater, options: list[str], mode: str, note: str) -> None:
     check(highwater(*TEST, *IDS, *options, *SERVICE, *mode.split()), 0, note)
@@ -60,6 +65,14 @@ def test_results_that_cannot_be_decoded_are_no_loss(highwater: Highwater) -> Non
     check(highwater(*TEST, *IDS, *PROTO, *SERVICE, "plain"), 1, "--result-schema")
 
 
+def test_an_input_that_outgrows_its_field_is_no_violation(highwater: Highwater) -> None:
+    order = '{"id":{number},"steps":[2{number}]}'
+    options = ["--value-schema", "shop/order.proto:Order", "--value", order, "--env", f"TEMPLATE={order}"]
+    run = highwater(*TEST, *IDS, *options, "--first", str(147_483_648 - 110), *SERVICE, "plain")
+    check(run, 2, "shop cannot send its message 110: the value")
+    check(run, 2, "field steps[0]: found 2147483648")
+
+
 def test_the_registry_has_confluents_codes_and_survives_a_kill(highwater: Highwater) -> None:
     check(highwater("run", "registry.json", "--seed", "1", "--allow-programs"), 0, "without checking its compatibility")
 
@@ -72,6 +85,7 @@ def test_the_registry_has_confluents_codes_and_survives_a_kill(highwater: Highwa
         (["--value-schema", "absent.avsc"], "cannot be read"),
         (["--value-schema", "order.json"], "--value"),
         (["--value-schema", "order.avsc", "--live"], "--live"),
+        ([*AVRO, "--header", "__value_schema_id=1"], "found the header __value_schema_id"),
         (["--wire-format", "plain"], "--value-schema"),
     ],
 )
