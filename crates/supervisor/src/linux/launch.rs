@@ -23,6 +23,11 @@ const DEFAULT_ENV: [(&str, &str); 3] =
     [("TERM", "dumb"), ("NO_COLOR", "1"), ("PYTHONDONTWRITEBYTECODE", "1")];
 const DEFAULT_PATH: &str = "/usr/local/bin:/usr/bin:/bin";
 
+/// The length of `PATH` is a multiple of this. Few are longer, and the padding stays well below `PATH_MAX`.
+const PATH_UNIT_BYTES: usize = 2048;
+/// The last entry of `PATH`, which does not exist.
+const PATH_PADDING: &str = ":/highwater-padding";
+
 /// Returns the program's first process, stopped at [`Stop::Executed`], and its listener if the host allows one.
 pub fn launch(launch: &Launch) -> Result<(Pid, Option<Listener>), Error> {
     let command = launch.command.first().map_or("", String::as_str);
@@ -40,6 +45,9 @@ pub fn launch(launch: &Launch) -> Result<(Pid, Option<Listener>), Error> {
     let executable = find(command, variables.get("PATH").unwrap_or(&DEFAULT_PATH)).ok_or_else(|| {
         cannot_run("it is in no directory of PATH; install it, or give its path".to_owned())
     })?;
+    let search_path = variables.get("PATH").map(|path| padded(path));
+    variables.extend(search_path.as_deref().map(|path| ("PATH", path)));
+
     let args: Vec<_> = launch.command.iter().map(|arg| c_string(arg.as_bytes())).collect::<Result<_, _>>()?;
     let env: Vec<_> = variables
         .iter()
@@ -72,6 +80,16 @@ pub fn launch(launch: &Launch) -> Result<(Pid, Option<Listener>), Error> {
         sys::watch_children().map_err(|error| internal("handle SIGCHLD", error))?;
     }
     Ok((child, listener))
+}
+
+/// Gives a search path a fixed length, without changing what it finds.
+///
+/// Runtimes copy the environment, so its size moves all their later allocations, and addresses decide a run: OpenSSL
+/// mixes one into its random numbers, from which librdkafka chooses brokers and delays.
+fn padded(search_path: &str) -> String {
+    let path = format!("{search_path}{PATH_PADDING}");
+    let slashes = path.len().next_multiple_of(PATH_UNIT_BYTES) - path.len();
+    path + &"/".repeat(slashes)
 }
 
 fn run_to_execve(child: Pid, command: &str, executable: &Path) -> Result<(), Error> {
