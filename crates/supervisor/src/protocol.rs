@@ -303,6 +303,12 @@ pub enum Notice {
          --stub"
     )]
     UnknownHost { name: String },
+    /// The world reports this one, because only it knows which connections lead to brokers.
+    #[error(
+        "began a TLS handshake with a broker, but the simulated brokers have no TLS; set security.protocol to \
+         PLAINTEXT, or to SASL_PLAINTEXT if it logs in"
+    )]
+    TlsToBroker,
     #[error("sent UDP datagrams, which the simulator discards")]
     DatagramsDiscarded,
     #[error("has a thread that has spun in a loop without a system call for over a second")]
@@ -333,10 +339,18 @@ pub enum Error {
     )]
     EndlessComputation { seconds: u64 },
     #[error(
-        "was blocked for {seconds} s by something outside the simulator, such as a named pipe or a device; \
+        "was blocked for {seconds} s by something outside the simulator, such as a device; \
          add --live to run it in real time"
     )]
     Blocked { seconds: u64 },
+    /// `is_temporary` is true if `folder` is the one that holds [`Launch::state_dir`].
+    #[error(
+        "cannot write to {}: {reason}. The disk of this machine is full, so the run says nothing about the \
+         program; free some space{}",
+        folder.display(),
+        if *is_temporary { ", or set TMPDIR to a folder on a larger disk" } else { "" }
+    )]
+    DiskFull { folder: PathBuf, is_temporary: bool, reason: String },
     /// `nanos` takes the place of [`Slice::processor_nanos`].
     #[error("has used up its processor time")]
     OverBudget { nanos: u64 },

@@ -1,5 +1,6 @@
 //! End-to-end tests of the client kind `program` in the simulator, with the small client `probe.c`.
 
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::LazyLock;
@@ -334,4 +335,41 @@ fn the_whole_output_of_a_failed_run_is_saved_without_passwords() {
     assert_eq!(lines[1001].1, "app out [hidden] pg://app:[hidden]@db");
     assert!(lines[1002].0.starts_with("2.0") && lines[1002].1.starts_with("app err password=[hidden]"));
     assert!(lines[1003].1.starts_with("app --- exited") && !saved.contains('\u{1b}'));
+}
+
+#[test]
+fn tls_is_named_before_any_failure_and_is_only_a_warning_without_one() {
+    let tls = "app began a TLS handshake with a broker";
+    let crashed = Project::of(json!({ "command": ["./probe", "tls"] })).run("", 1);
+    assert!(crashed["why"].as_str().unwrap().starts_with(tls), "{crashed}");
+
+    let program = json!({ "command": ["./probe", "tls", "then-plaintext"] });
+    let steps = json!([printed("app", "an absent line")]);
+    let unmet = Project::new(json!({ "app": { "program": program } }), steps).run("", 1);
+    assert!(unmet["why"].as_str().unwrap().starts_with(tls), "{unmet}");
+
+    let passed = Project::of(program).run("", 0);
+    assert!(passed["warnings"].to_string().contains(tls), "{passed}");
+}
+
+#[test]
+fn a_full_temporary_disk_is_not_the_fault_of_the_program() {
+    let on_small_disk = |project: &Project, command: &str| {
+        let script = format!("mount -t tmpfs -o size=64k,nr_inodes=32 none tmp && {command}");
+        let mut unshare = Command::new("unshare");
+        unshare.args(["-rm", "sh", "-c", &script, env!("CARGO_BIN_EXE_highwater")]);
+        unshare.current_dir(project.path("")).env("TMPDIR", project.path("tmp")).output()
+    };
+    for fill in ["while echo a line; do :; done >log", "i=0; while true >$i; do i=$((i+1)); done"] {
+        let project = Project::of(json!({ "command": ["sh", "-c", format!("cd $HIGHWATER_DIR; {fill}")] }));
+        if !on_small_disk(&project, "true").is_ok_and(|output| output.status.success()) {
+            // The test harness hides what `eprintln!` prints in a test that passes.
+            _ = writeln!(std::io::stderr(), "a test is skipped: this user cannot mount a small tmpfs");
+            return;
+        }
+        let output = on_small_disk(&project, "\"$0\" run service/s.json --allow-programs").unwrap();
+        let folder = format!("cannot write to {}:", project.path("tmp").canonicalize().unwrap().display());
+        assert_eq!(output.status.code(), Some(2), "{}", text(&output));
+        assert!(text(&output).contains(&folder) && text(&output).contains("TMPDIR"), "{}", text(&output));
+    }
 }

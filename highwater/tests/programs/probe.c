@@ -127,6 +127,11 @@ int main(int argc, char **argv) {
         for (int i = 2; i + 1 < argc; i += 2) send_text(argv[i], argv[i + 1]);
         return !ask_broker("localhost", "9092");
     }
+    if (!strcmp(mode, "tls")) {
+        send(dial("localhost", "9092"), "\x16\x03\x01\x02\x00", 5, 0);
+        if (argc > 2) client("localhost", "9092");
+        return 1;
+    }
     if (!strcmp(mode, "crash")) {
         fputs("no such module \033[2J<b>\n", stderr);
         return 3;

@@ -17,6 +17,7 @@ use world::{ProcEvent, ProgramEvent, SimEvent, SimEventKind, SimTime, World};
 
 use super::crashes::{Crashes, Exit, LastErrors, fault_signal};
 use super::dependencies::Dependencies;
+use super::last_error::LastError;
 use super::missing_file::{self, MissingFile};
 use super::program_output::{Output, Quote, readable};
 
@@ -82,6 +83,7 @@ struct Health {
     longest_life: Nanos,
     output: Output,
     last_errors: LastErrors,
+    last_error: LastError,
     /// The output up to the last crash.
     crash_output: Quote,
     /// The lines that said that something was not found, before the process had connected.
@@ -165,6 +167,7 @@ impl ProgramHealth {
         self.dependencies.record(name, event);
         if let Some((kind, line)) = health.output.record(&event.kind) {
             health.last_errors.record(event.at, kind, line);
+            health.last_error.record(event.at, kind, line);
         }
         let had_outage = |health: &Health| {
             let since = health.started_at.unwrap_or(event.at);
@@ -231,6 +234,11 @@ impl ProgramHealth {
         self.processes.values().any(|health| health.client == client && health.sent_request)
     }
 
+    /// Returns whether any instance of a program has got as far as to connect, or to take requests.
+    pub(crate) fn has_connected(&self, client: &str) -> bool {
+        self.processes.values().any(|health| health.client == client && health.connected)
+    }
+
     /// Returns the problem because of which the run cannot go on.
     pub(crate) fn fatal_problem(&self) -> Option<&ProgramProblem> {
         self.fatal.as_ref()
@@ -285,6 +293,13 @@ impl ProgramHealth {
             .flat_map(|(name, health)| [health.warnings(name), self.missing_servers(name, health)].concat())
     }
 
+    /// Returns the warning about the first process that has tried TLS with a broker.
+    pub(crate) fn tls_warning(&self) -> Option<String> {
+        let notice = Notice::TlsToBroker;
+        let (name, _) = self.processes.iter().find(|(_, health)| health.notices.contains(&notice))?;
+        Some(format!("{name} {notice}"))
+    }
+
     /// Describes the addresses that a process has tried, and at whose ports no program has ever listened.
     fn missing_servers(&self, name: &str, health: &Health) -> Vec<String> {
         let ports = || self.processes.values().flat_map(|health| &health.ports);
@@ -300,6 +315,18 @@ impl ProgramHealth {
     /// Returns the most telling lines of a process.
     pub(crate) fn quote(&self, process: &str) -> Quote {
         self.processes.get(process).map(|health| health.output.quote()).unwrap_or_default()
+    }
+
+    /// Returns the time and the lines of the last error that a process has printed since its start.
+    pub(crate) fn last_error(&self, process: &str) -> Option<(SimTime, Vec<String>)> {
+        self.processes.get(process)?.last_error.lines()
+    }
+
+    /// Returns whether a process has only just been started again, after a series of crashes.
+    pub(crate) fn is_in_crash_loop(&self, process: &str, now: SimTime) -> bool {
+        self.processes.get(process).is_some_and(|health| {
+            health.crashes >= CRASH_LOOP && health.started_at.is_some_and(|at| now < at + STABLE_LIFETIME)
+        })
     }
 
     /// Returns the number of a process's requests to brokers, and the API and the time of the last.
@@ -388,6 +415,7 @@ impl Health {
                 (self.started_at, self.asked_to_stop, self.crash_code) = (Some(at), false, None);
                 self.output.restart();
                 self.last_errors = LastErrors::default();
+                self.last_error = LastError::default();
             }
             ProcEvent::OpenFailed { reason } => {
                 return Some(ProgramProblem::CannotStart { name: name.to_owned(), reason: reason.clone() });

@@ -1,5 +1,6 @@
-use std::fs::{self, File};
-use std::io::{Read, Write};
+use std::fs;
+use std::io::Write;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use supervisor::protocol::{Error, ExitStatus, Notice};
@@ -101,28 +102,35 @@ fn a_wait_that_the_host_interrupts_leaves_no_trace() {
     assert_eq!(Some(interrupted), run(false));
 }
 
-/// Starts a program whose two processes hold a named pipe open. Its reader sees the end when both are gone.
-fn start_with_children() -> (World, File) {
-    let mut world = World::start(shell("exec 3<>$HIGHWATER_DIR/pipe; sleep 100 & sleep 100"), 1).unwrap();
-    let pipe = world.state_dir.path().join("pipe");
-    assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+/// Starts a program whose two processes hold a lock, and returns the lock's file.
+fn start_with_children() -> (World, PathBuf) {
+    let mut world =
+        World::start(shell("exec 3>$HIGHWATER_DIR/lock; flock 3; sleep 100 & sleep 100"), 1).unwrap();
     assert_eq!(world.run(SECOND), Ok(None));
-    (world, File::open(pipe).unwrap())
+    let lock = world.state_dir.path().join("lock");
+    assert!(!is_released(&lock, "0"));
+    (world, lock)
+}
+
+fn is_released(lock: &Path, within_seconds: &str) -> bool {
+    Command::new("flock").args(["-w", within_seconds]).arg(lock).arg("true").status().unwrap().success()
 }
 
 #[test]
 fn dropping_the_supervisor_kills_all_processes() {
-    let (world, mut pipe) = start_with_children();
+    let (mut world, lock) = start_with_children();
+    // The directory with the lock must outlive the supervisor.
+    let _state_dir = std::mem::replace(&mut world.state_dir, tempfile::tempdir().unwrap());
     drop(world);
-    assert_eq!(pipe.read(&mut [0]).unwrap(), 0);
+    assert!(is_released(&lock, "60"));
 }
 
 #[test]
 fn no_process_outlives_a_killed_supervisor() {
-    let (mut world, mut pipe) = start_with_children();
+    let (mut world, lock) = start_with_children();
     // The supervisor is the only child of this thread.
     let Some(supervisor) = child_of("thread-self") else { return };
     kill("KILL", &supervisor);
-    assert_eq!(pipe.read(&mut [0]).unwrap(), 0);
+    assert!(is_released(&lock, "60"));
     assert!(matches!(world.run(2 * SECOND), Err(Error::Internal { .. })));
 }

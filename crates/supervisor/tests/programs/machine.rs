@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
+use std::process::Command;
 
 use supervisor::protocol::{Error, ExitStatus, Notice};
 
@@ -100,4 +101,31 @@ fn a_call_with_another_effect_gives_a_warning() {
             world.notices()
         );
     }
+}
+
+#[test]
+fn an_existing_named_pipe_is_refused_under_any_name() {
+    let script = "cd $HIGHWATER_DIR; ln -s pipe link; \
+                  for name in pipe link $HIGHWATER_DIR/pipe; do (exec 3<>$name) 2>&- || echo refused; done";
+    let mut world = World::start(shell(script), 1).unwrap();
+    assert!(Command::new("mkfifo").arg(world.state_dir.path().join("pipe")).status().unwrap().success());
+    assert_eq!(world.run(SECOND), Ok(Some(ExitStatus::Code(0))));
+    assert_eq!(world.printed, "refused\n".repeat(3));
+    assert_eq!(world.notices(), [Notice::UnsupportedFeature { feature: "a named pipe".to_owned() }]);
+}
+
+#[test]
+fn the_length_of_path_does_not_reach_the_program() {
+    let length = |path: &str| {
+        let mut world = World::start(shell("echo ${#PATH}; command -v absent || echo absent"), 1).unwrap();
+        world.restart(|launch| launch.env = vec![("PATH".to_owned(), path.to_owned())]);
+        world.finish().printed
+    };
+    assert_eq!(length("/usr/bin:/bin"), "2048\nabsent\n");
+    assert_eq!(length("/opt/one/more/entry:/usr/bin:/bin"), "2048\nabsent\n");
+}
+
+#[test]
+fn a_full_device_is_no_full_disk() {
+    assert_eq!(World::succeed(shell("echo a 2>&- >/dev/full || echo failed"), 1).printed, "failed\n");
 }

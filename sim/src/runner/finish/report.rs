@@ -53,6 +53,10 @@ impl ScenarioRunner {
             program.errors.extend(commands.flat_map(|command| command.stderr.errors()));
         }
         self.add_crashes(&mut programs);
+        for (client, program) in &mut programs {
+            program.snapshots = self.stalls_of(client, result);
+            self.observer.liveness_probes.report(client, program, &|at| self.observer.seconds(at));
+        }
         let crashes = programs.values().flat_map(|program| &program.crashes);
         let crash_warnings: Vec<String> = crashes.map(|crash| crash.text.clone()).collect();
         let mut report = RunReport {
@@ -111,9 +115,21 @@ impl ScenarioRunner {
             report.outages.iter_mut().for_each(|outage| outage.phases.clear());
             report.warnings.extend(crate::runner::environment::apache::warnings(world));
         }
+        self.lead_with_tls(&mut report);
         report.scope = self.scope(&report);
         scenario.secrets.hide_in_report(&mut report);
         report
+    }
+
+    /// Moves the warning about TLS to the front of a failed run's reason. A client that needs TLS cannot work at all,
+    /// so whatever else has failed is probably a consequence.
+    fn lead_with_tls(&self, report: &mut RunReport) {
+        let Some(warning) = self.observer.programs.tls_warning() else { return };
+        let Some(reason) = report.reason.as_mut().filter(|_| report.verdict != Verdict::Crash) else {
+            return;
+        };
+        *reason = format!("{warning}. Also: {reason}");
+        report.warnings.retain(|other| *other != warning);
     }
 
     /// Adds the crashes of programs, also of those that were not judged because the run has ended early.

@@ -75,12 +75,12 @@ impl Kernel {
         (self.real_start..=(file.ctime(), file.ctime_nsec())).contains(&(file.mtime(), file.mtime_nsec()))
     }
 
-    /// Lets a write to a real file pass. Waiting for its end would cost a second stop.
+    /// Lets a write to a real file pass. Its time is stored later, because waiting for its end costs a second stop.
     pub(super) fn write_real_file(&mut self, call: &Call) -> Result<Outcome> {
         self.report_write(call)?;
         self.thread(call.thread).pending_write =
             Some(PendingWrite { fd: call.int(0), wall: self.clock.wall() });
-        Ok(Outcome::Pass)
+        self.pass_write(call)
     }
 
     /// Stores the time of a thread's last write, unless its `next` call writes to the same file.
@@ -117,7 +117,8 @@ impl Kernel {
             Change::Creation => true,
             Change::File | Change::Entry => false,
         };
-        let result = self.real_call(call, call.number, args)?;
+        let result = self.real_call(call, call.number, args);
+        let result = result.map_err(|failure| self.blame_disk(failure, &paths[paths.len() - 1]))?;
 
         self.report_path_change(call, &paths, change, creates);
         let wall = self.clock.wall();

@@ -12,6 +12,7 @@ mod directories;
 mod dispatch;
 mod file_times;
 mod files;
+mod full_disk;
 mod futex;
 mod host;
 mod identity;
@@ -31,8 +32,10 @@ mod signal;
 mod socket;
 mod socket_address;
 mod socket_options;
+mod stacks;
 mod temp_dirs;
 mod thread;
+mod thread_states;
 mod time;
 mod unix_socket;
 mod wait;
@@ -135,6 +138,8 @@ pub struct Kernel {
     watchdog: run::Watchdog,
     budget: budget::Budget,
     printed_bytes: usize,
+    /// The number of writes to real files so far.
+    file_writes: u64,
     cpuid: BTreeMap<(u32, u32), [u32; 4]>,
     notices: Vec<Notice>,
     write_limit: Option<WriteCounts>,
@@ -179,6 +184,7 @@ impl Kernel {
             watchdog: run::Watchdog::default(),
             budget: budget::Budget::default(),
             printed_bytes: 0,
+            file_writes: 0,
             cpuid: BTreeMap::new(),
             notices: Vec::new(),
             write_limit: None,

@@ -12,6 +12,7 @@ use std::ffi::OsStr;
 use std::fs::{self, FileTimes};
 use std::io::Write;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
+use std::os::unix::fs::FileTypeExt;
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
@@ -132,6 +133,22 @@ pub fn reachable_path(call: &Call, directory: i32, name: &[u8], target: Target) 
     }
 }
 
+/// Whether a call would open a named pipe, through which the program could exchange data with the real machine.
+fn opens_named_pipe(call: &Call, position: usize, flags: i32, target: &Target) -> bool {
+    if flags & (O_PATH | O_DIRECTORY) != 0 {
+        return false;
+    }
+    let name = match target {
+        Target::Unchanged => call.memory.read_path(call.args[position]).unwrap_or_default(),
+        Target::Path(path) => path.as_os_str().as_bytes().to_vec(),
+        Target::Content(_) | Target::Descriptor(_) | Target::Random => return false,
+    };
+    let path = reachable_path(call, directory_of(call, position), &name, Target::Unchanged);
+
+    // A link to /dev/stdout leads the supervisor to a pipe of its own. Such a pipe has no name to resolve.
+    path.metadata().is_ok_and(|file| file.file_type().is_fifo()) && path.canonicalize().is_ok()
+}
+
 impl Kernel {
     /// Returns the name by which the supervisor reaches a path of the program, which may be relative to `directory`.
     pub(super) fn host_path(&self, call: &Call, directory: i32, name: &[u8]) -> Result<PathBuf> {
@@ -146,7 +163,11 @@ impl Kernel {
         // The files of generated content must stay open until the call has ended.
         let (mut args, mut generated) = (call.args, Vec::new());
         for (slot, &position) in positions.iter().enumerate() {
-            match (self.target(call, position)?, open_flags) {
+            let target = self.target(call, position)?;
+            if open_flags.is_some_and(|flags| opens_named_pipe(call, position, flags, &target)) {
+                return self.unsupported("a named pipe", EPERM);
+            }
+            match (target, open_flags) {
                 (Target::Path(path), _) => args[position] = place(call, slot, &path)?,
                 (Target::Content(content), _) => {
                     let file = generated_file(&content)?;

@@ -12,7 +12,7 @@ use std::path::{Component, Path, PathBuf};
 use super::metadata::{Inode, inode};
 use super::paths::{Target, descriptor_path};
 use super::{Call, Kernel};
-use crate::linux::tracer::{Result, errno};
+use crate::linux::tracer::{Failure, Result, errno};
 use crate::protocol::STATE_DIR_PREFIX;
 
 /// The directory within `HIGHWATER_DIR` that holds the private entries. Listings leave it out.
@@ -79,7 +79,10 @@ impl Kernel {
             if is_in_working_dir || is_in(Path::new(temp_dir)) {
                 return Ok(Target::Unchanged);
             }
-            fs::create_dir_all(&private)?;
+            fs::create_dir_all(&private).map_err(|error| match error.raw_os_error() {
+                Some(full @ (libc::ENOSPC | libc::EDQUOT)) => self.blame_disk(Failure::Errno(full), &private),
+                _ => error.into(),
+            })?;
         }
         Ok(Target::Path(private.join(rest)))
     }

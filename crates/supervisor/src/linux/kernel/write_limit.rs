@@ -107,7 +107,7 @@ impl Kernel {
     }
 
     /// Lets the host's kernel execute a thread's call, without letting the thread go on.
-    fn pass_call(&mut self, id: Id) -> Result<u64> {
+    pub(super) fn pass_call(&mut self, id: Id) -> Result<u64> {
         let thread = self.threads.get_mut(&id).expect("the thread is alive");
         thread.stop(&mut self.tracer)?;
         self.tracer.complete_notifying_call(thread.real)?;

@@ -41,6 +41,16 @@ pub fn birth_time(path: &Path) -> Option<(i64, i64)> {
     (words[0] & STATX_BTIME != 0 && words[10] != 0).then_some((words[10], words[11]))
 }
 
+/// Returns the room that a user has on the file system of a path, unless that has no fixed size.
+pub fn free_bytes(path: &Path) -> Option<u64> {
+    let path = CString::new(path.as_os_str().as_bytes()).ok()?;
+    let mut words = [0u64; 15];
+    // SAFETY: The kernel reads a C string and writes one statfs, which has 120 bytes.
+    check(unsafe { libc::syscall(libc::SYS_statfs, path.as_ptr(), &raw mut words) }).ok()?;
+    let [_, block_bytes, blocks, _, available_blocks, ..] = words;
+    (blocks > 0).then_some(available_blocks.saturating_mul(block_bytes))
+}
+
 pub struct Inotify(File);
 
 /// An `inotify_event`.

@@ -63,6 +63,13 @@ pub enum Chunk {
     InvalidPrefix(Bytes),
 }
 
+impl Chunk {
+    /// Returns true for the beginning of a TLS record of the type `handshake`, with any version of TLS.
+    pub fn is_tls_handshake(&self) -> bool {
+        matches!(self, Chunk::InvalidPrefix(prefix) if matches!(prefix[..], [0x16, 3, 0..=4, _]))
+    }
+}
+
 impl FrameBuffer {
     pub fn new(limit: i32) -> FrameBuffer {
         FrameBuffer { pending: BytesMut::new(), limit, broken: false }

@@ -15,6 +15,7 @@ pub mod builtin;
 mod dir_image;
 pub mod function;
 mod host;
+mod inspection;
 pub mod node;
 mod node_disk;
 mod sockets;
@@ -89,6 +90,8 @@ pub struct LaunchOptions {
     pub is_server: bool,
     /// Its standard output is no terminal, for which tools would format it, and long lines stay whole.
     pub prints_data: bool,
+    /// It is a liveness probe, whose requests are not intercepted.
+    pub is_probe: bool,
     /// The process whose `HIGHWATER_DIR` it uses.
     pub shares_dir_of: Option<ProcId>,
     /// Written to `HIGHWATER_DIR` before its first start.
@@ -130,7 +133,10 @@ impl ProgramSpec {
 pub enum ProgramError {
     #[error(transparent)]
     Supervisor(#[from] protocol::Error),
-    #[error("cannot create HIGHWATER_DIR in the directory for temporary files: {0}")]
+    #[error(
+        "cannot prepare HIGHWATER_DIR in {folder}: {0}; set TMPDIR to a writable folder on a disk with room",
+        folder = std::env::temp_dir().display()
+    )]
     StateDir(String),
     #[error(
         "has run for {seconds} s of virtual time without waiting for anything; look for a loop that neither sleeps nor polls, in it or in a library"
@@ -163,10 +169,11 @@ impl ProgramError {
 
     /// Returns true if the cause is this machine or the command, and not what the program did in this run.
     pub fn prevents_start(&self) -> bool {
-        use protocol::Error::{Exec, Internal, UnsupportedPlatform};
+        use protocol::Error::{DiskFull, Exec, Internal, UnsupportedPlatform};
         matches!(
             self,
-            Self::StateDir(_) | Self::Supervisor(UnsupportedPlatform | Exec { .. } | Internal { .. })
+            Self::StateDir(_)
+                | Self::Supervisor(UnsupportedPlatform | Exec { .. } | DiskFull { .. } | Internal { .. })
         )
     }
 }

@@ -10,7 +10,7 @@ use wire::sorted::SortedMap;
 use crate::net::BROKER_PORT;
 use broker_core::io::Listener;
 use bytes::Bytes;
-use supervisor::protocol::{Input, SocketError, SocketId, TcpOptions};
+use supervisor::protocol::{Input, Notice, SocketError, SocketId, TcpOptions};
 use wire::Rope;
 use wire::sans_io::{ConnError, ConnId};
 
@@ -41,6 +41,8 @@ pub(super) struct Sockets {
     accepted: u64,
     /// A second of virtual time, and the number of connections that were opened in it.
     connects: (u64, u32),
+    /// Whether a TLS handshake with a broker has been reported. A client tries again many times.
+    has_tried_tls: bool,
 }
 
 struct Socket {
@@ -162,6 +164,10 @@ impl World {
             if let (Chunk::Frame(bytes), Some(broker)) = (&chunk, node) {
                 let frame = bytes.slice(4..).into();
                 self.emit_program_event(p, ProgramEvent::Request { conn, broker, frame });
+            }
+            if node.is_some() && chunk.is_tls_handshake() && !self.sockets(p).has_tried_tls {
+                self.sockets(p).has_tried_tls = true;
+                self.emit_program_event(p, ProgramEvent::Notice(Notice::TlsToBroker));
             }
             if let Chunk::Frame(bytes) = &chunk {
                 self.observe(p, Observation::Sent(conn, &bytes.slice(4..).into()));
