@@ -25,6 +25,7 @@ pub mod proof;
 mod related;
 pub mod sarif;
 pub mod scope;
+pub mod snapshot;
 pub mod terminal;
 pub mod tool_tables;
 mod unsettled;
@@ -38,6 +39,7 @@ pub use mirror::{CopyCounts, FailoverReads, FailoverReport, GroupFailover, Mirro
 pub use outage::{OutageKind, OutagePhase, OutageReport};
 pub use program::{
     Crash, DeliveryReport, FinalState, InputOutcome, Outcomes, PlaceRole, ProgramReport, ProgramWarning,
+    ResultContent,
 };
 pub use proof::{Proof, Unproved};
 pub use unsettled::Unsettled;

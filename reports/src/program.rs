@@ -1,8 +1,10 @@
 //! The verdict on a user's program, apart from its violations.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use crate::plain::counted;
+use crate::snapshot::ProcessSnapshot;
 
 /// The activity of a program in a run.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -18,6 +20,26 @@ pub struct ProgramReport {
     pub crashes: Vec<Crash>,
     /// The names and versions in its ApiVersions requests, such as `sarama v1.46.2`, sorted. Some libraries give none.
     pub libraries: Vec<String>,
+    /// The number of times that its liveness probe has restarted an instance. `None` if it has no probe.
+    pub liveness_restarts: Option<u64>,
+    /// What its instances were doing when it stalled, and at the time of `--stacks-at`.
+    pub snapshots: Vec<ProcessSnapshot>,
+}
+
+impl ProgramReport {
+    /// Returns the lines of all snapshots. An instance that has the stacks of an earlier one gets a single line.
+    pub fn snapshot_lines(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for (index, snapshot) in self.snapshots.iter().enumerate() {
+            match self.snapshots[..index].iter().find(|earlier| earlier.resembles(snapshot)) {
+                Some(earlier) => {
+                    lines.push(format!("{} has the same stacks as {}.", snapshot.process, earlier.process));
+                }
+                None => lines.extend(snapshot.lines()),
+            }
+        }
+        lines
+    }
 }
 
 /// The exits of a program with one code and one error. The texts are those of the first.
@@ -113,6 +135,22 @@ pub struct InputOutcome {
     pub equal_results: Vec<String>,
     /// The number of results in each place that has any.
     pub results: BTreeMap<String, u64>,
+    /// The index of its partition, unless it is a request.
+    pub partition: Option<i32>,
+    /// Its results in each place of `to` that has any, unless one of them also belongs to another input.
+    pub contents: BTreeMap<String, Vec<ResultContent>>,
+}
+
+/// The fields of one result, each with its name and its value. A name is repeated for each element of a list.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ResultContent(pub Arc<[(String, String)]>);
+
+impl ResultContent {
+    /// Returns the values that a field has in any of these results.
+    pub fn values<'a>(results: &'a [ResultContent], field: &str) -> BTreeSet<&'a str> {
+        let fields = results.iter().flat_map(|result| result.0.iter());
+        fields.filter(|(name, _)| name == field).map(|(_, value)| value.as_str()).collect()
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

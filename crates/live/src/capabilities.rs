@@ -47,6 +47,7 @@ impl Capabilities for NodeKind {
             }
             BrokerAddresses => "\"broker_addresses\" needs the simulated network",
             ThreadDelays => "only the simulator schedules a program's threads",
+            LivenessProbes => "liveness probes run only in the simulator",
             ResultCommands => "on this machine's network, a results command could reach a real database",
             Jam => "real links can be cut, but not jammed",
             ConnectionReset => "connections of real nodes cannot be reset",

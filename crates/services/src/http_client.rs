@@ -34,7 +34,7 @@ const RECONNECT_BACKOFF: Duration = Duration::from_millis(100);
 /// The start of a response's body has its id or its error.
 const MAX_REPORTED_BYTES: usize = 64 << 10;
 /// The characters that RFC 3986 allows in neither a path nor a query.
-const ESCAPED: &AsciiSet = &CONTROLS
+pub(crate) const ESCAPED: &AsciiSet = &CONTROLS
     .add(b' ')
     .add(b'"')
     .add(b'#')
@@ -194,7 +194,10 @@ impl Instance {
 }
 
 /// The connection is closed when this future, or the response, is dropped.
-async fn exchange(stream: TcpStream, request: Request<Full<Bytes>>) -> hyper::Result<Response<Incoming>> {
+pub(crate) async fn exchange(
+    stream: TcpStream,
+    request: Request<Full<Bytes>>,
+) -> hyper::Result<Response<Incoming>> {
     let (mut sender, connection) =
         http1::Builder::new().title_case_headers(true).handshake(TokioIo::new(stream)).await?;
     spawn_local(connection);

@@ -5,6 +5,7 @@
 //! thread, and prints a [`Report`] for each event that the verdict needs. Start reading at [`main`].
 
 mod http_client;
+mod liveness;
 mod message;
 mod registry;
 mod server;
@@ -15,6 +16,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use scenario::builtin::{Builtin, CONFIG_FILE, Report};
+use scenario::program::PROBE_VARIABLE;
 use tokio::task::LocalSet;
 use world::program::DIR_VARIABLE;
 
@@ -31,6 +33,11 @@ pub fn main() -> ExitCode {
 }
 
 async fn run() -> io::Result<()> {
+    // A probe shares the directory of a user's program, in which it must leave no file.
+    if let Ok(config) = std::env::var(PROBE_VARIABLE) {
+        return liveness::run(serde_json::from_str(&config)?).await;
+    }
+
     let config = std::fs::read(state_dir()?.join(CONFIG_FILE))?;
     match serde_json::from_slice(&config)? {
         Builtin::HttpClient(config) => http_client::run(config).await,

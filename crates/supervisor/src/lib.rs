@@ -10,6 +10,7 @@
 //! 4. Drop the supervisor after an exit or an error, or to kill the program.
 
 pub mod dns;
+pub mod inspection;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod linux;
 pub mod protocol;
@@ -23,6 +24,7 @@ use linux as platform;
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
 use unsupported as platform;
 
+use inspection::{StackDump, ThreadState};
 use protocol::{Error, Launch, Resume, Slice, SupervisorCommand};
 
 /// Whether this platform can run programs. If not, [`Supervisor::start`] returns [`Error::UnsupportedPlatform`].
@@ -43,6 +45,16 @@ impl Supervisor {
     /// Runs the program for one slice.
     pub fn resume(&mut self, resume: &Resume) -> Result<Slice, Error> {
         self.0.resume(resume)
+    }
+
+    /// Returns what each thread waits for. The program does not run, and cannot notice this.
+    pub fn threads(&mut self) -> Result<Vec<ThreadState>, Error> {
+        self.0.threads()
+    }
+
+    /// Makes each process whose runtime is known print its stacks. This ends the program: it cannot be resumed.
+    pub fn dump_stacks(&mut self) -> Result<Vec<StackDump>, Error> {
+        self.0.dump_stacks()
     }
 }
 

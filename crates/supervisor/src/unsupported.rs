@@ -2,6 +2,7 @@
 
 use std::process::ExitCode;
 
+use crate::inspection::{StackDump, ThreadState};
 use crate::protocol::{Error, Launch, Resume, Slice, SupervisorCommand};
 
 #[derive(Debug)]
@@ -13,6 +14,14 @@ impl Handle {
     }
 
     pub fn resume(&mut self, _resume: &Resume) -> Result<Slice, Error> {
+        match *self {}
+    }
+
+    pub fn threads(&mut self) -> Result<Vec<ThreadState>, Error> {
+        match *self {}
+    }
+
+    pub fn dump_stacks(&mut self) -> Result<Vec<StackDump>, Error> {
         match *self {}
     }
 }

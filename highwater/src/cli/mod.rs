@@ -45,6 +45,7 @@ mod run;
 mod shell;
 mod shrink;
 mod spelling;
+mod stacks;
 mod sweep;
 mod sweep_inputs;
 mod test;

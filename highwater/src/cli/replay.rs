@@ -9,6 +9,7 @@ use super::apache::{self, KafkaArgs};
 use super::cluster_files;
 use super::file_kind::FileKind;
 use super::record::RecordedKafka;
+use super::stacks::StacksArgs;
 use super::verbosity::VerbosityArgs;
 use super::{programs::Permission, record::Record, run::show};
 use scenario::text;
@@ -26,6 +27,8 @@ pub struct ReplayArgs {
     pub verbosity: VerbosityArgs,
     #[command(flatten)]
     pub programs: Permission,
+    #[command(flatten)]
+    stacks: StacksArgs,
     #[command(flatten)]
     pub kafka: KafkaArgs,
 }
@@ -89,6 +92,7 @@ pub fn replay(args: &ReplayArgs) -> Result<u8, String> {
         .with_overrides(record.variant.as_deref(), &record.overrides)
         .map_err(|error| error.to_string())?;
     apache::check(&scenario, &file).map_err(|error| error.to_string())?;
+    args.stacks.check(&scenario)?;
     let options = RunOptions {
         seed: record.seed,
         film: scenario.distribution().is_some() && !args.json,
@@ -122,6 +126,7 @@ pub fn replay(args: &ReplayArgs) -> Result<u8, String> {
             .map_err(|error| format!("error: {error}"))?;
         answer = super::answer::of_run(&scenario, &outcome, verbosity);
     }
+    args.stacks.add(&scenario, &options, &mut outcome)?;
     show(&outcome.report, answer.as_ref(), args.json, verbosity);
     if !args.json && !args.verbosity.quiet && !differs {
         super::out::eprintln("the digest matches the record");

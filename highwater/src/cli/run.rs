@@ -14,6 +14,7 @@ use super::changes::Changes;
 use super::ci::CiArgs;
 use super::experiment::ExperimentArgs;
 use super::live::{self, LiveArgs};
+use super::stacks::StacksArgs;
 use super::verbosity::VerbosityArgs;
 use super::write::{self, Readers};
 use super::{files, film, load_file, out, record, wait};
@@ -55,6 +56,8 @@ pub struct RunArgs {
     /// Write all that programs print, with the time, process and stream of each line
     #[arg(long, value_name = "FILE")]
     pub output: Option<PathBuf>,
+    #[command(flatten)]
+    stacks: StacksArgs,
     /// Write a film of the run: all events as JSON, compressed if the name ends in .gz
     #[arg(long, value_name = "FILE")]
     pub film: Option<PathBuf>,
@@ -126,6 +129,9 @@ pub fn run(args: &RunArgs) -> u8 {
     if let Ok(Err(refusal)) = scenario.drawn(seed).map(|drawn| drawn.check_programs_allowed()) {
         return refuse(&format!("error: {}", RunError::from(refusal)));
     }
+    if let Ok(Err(error)) = scenario.drawn(seed).map(|drawn| args.stacks.check(&drawn)) {
+        return refuse(&error);
+    }
     if args.live.live
         && let Err(error) = live::check(args, &scenario, &file)
     {
@@ -188,7 +194,7 @@ pub fn run(args: &RunArgs) -> u8 {
     };
     let outcome = match wait::for_run(&handle, args.json, || run_and_explain(args, &scenario, &options)) {
         Ok(outcome) => outcome,
-        Err(error) => return refuse(&format!("error: {error}")),
+        Err(error) => return refuse(&error),
     };
     let marked = args.keep_disks.as_ref().map_or(Ok(()), |dir| files::mark_disks(dir, &mark));
     let written = marked.and_then(|()| film::write(args, &scenario, &file.text, &overrides, &outcome));
@@ -214,12 +220,14 @@ fn publish_report(args: &RunArgs, path: &Path, report: &RunReport, answer: Optio
 }
 
 /// Runs the scenario and adds causes and remedies to the report.
-fn run_and_explain(args: &RunArgs, scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunError> {
-    let mut outcome = runner::run(scenario, options)?;
+fn run_and_explain(args: &RunArgs, scenario: &Scenario, options: &RunOptions) -> Result<Outcome, String> {
+    let message = |error: RunError| format!("error: {error}");
+    let mut outcome = runner::run(scenario, options).map_err(message)?;
     if args.check_determinism && outcome.report.verdict != Verdict::Interrupted {
-        check_determinism(scenario, options, &mut outcome)?;
+        check_determinism(scenario, options, &mut outcome).map_err(message)?;
     }
-    search::investigate(scenario, options, &mut outcome, effort(args))?;
+    search::investigate(scenario, options, &mut outcome, effort(args)).map_err(message)?;
+    args.stacks.add(scenario, options, &mut outcome)?;
     Ok(outcome)
 }
 

@@ -7,6 +7,7 @@ mod mirror;
 mod outage;
 mod proof;
 mod scope;
+mod snapshot;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -173,6 +174,8 @@ struct Program<'a> {
     warnings: Vec<Warning<'a>>,
     crashes: Vec<Crash<'a>>,
     libraries: &'a [String],
+    liveness_restarts: Option<u64>,
+    snapshots: Vec<snapshot::Snapshot<'a>>,
 }
 
 /// See [`crate::Crash`].
@@ -326,6 +329,8 @@ fn program(program: &ProgramReport) -> Program<'_> {
         warnings: warnings.collect(),
         crashes: crashes.collect(),
         libraries: &program.libraries,
+        liveness_restarts: program.liveness_restarts,
+        snapshots: program.snapshots.iter().map(snapshot::snapshot).collect(),
     }
 }
 

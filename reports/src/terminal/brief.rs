@@ -37,6 +37,7 @@ fn render_sections(report: &RunReport, answer: Option<&Answer>, width: usize, se
     mirror::mirrors(&mut page, &report.mirrors);
     programs(&mut page, report);
     found::each_once(&mut page, report);
+    super::snapshots(&mut page, report);
     if sections.outages {
         outages::worst(&mut page, &report.outages, 1);
     }

@@ -111,6 +111,7 @@ fn verbose(report: &RunReport, answer: Option<&Answer>, width: usize) -> Page {
     mirror::mirrors(&mut page, &report.mirrors);
     programs(&mut page, report);
     found::violations(&mut page, report);
+    snapshots(&mut page, report);
     outages::worst(&mut page, &report.outages, crate::outage::MAX_SHOWN);
     proofs::experiments(&mut page, report);
     answer::ribbon_of_run(&mut page, report, answer);
@@ -363,6 +364,21 @@ fn programs(page: &mut Page, report: &RunReport) {
     program_warnings(page, report);
 }
 
+/// Renders what programs were doing when they stalled, or when the user asked.
+fn snapshots(page: &mut Page, report: &RunReport) {
+    for program in report.programs.values().filter(|program| !program.snapshots.is_empty()) {
+        if !page.text.ends_with("\n\n") {
+            let _ = writeln!(page);
+        }
+        for line in program.snapshot_lines() {
+            let (indent, text) = line.split_at(line.len() - line.trim_start().len());
+            let style = if indent.is_empty() { BOLD } else { Style::new() };
+            wrapped(page, indent, &format!("{indent}  "), text, style);
+        }
+        let _ = writeln!(page);
+    }
+}
+
 fn program_warnings(page: &mut Page, report: &RunReport) {
     for warning in report.programs.values().flat_map(|program| &program.warnings) {
         wrapped(page, "warning: ", "         ", &format!("{} [{}]", warning.text, warning.name), CAUTION);
@@ -440,7 +456,7 @@ fn table<const N: usize>(page: &mut Page, rows: &[[String; N]], right: &[bool; N
 const MIN_NAME_WIDTH: usize = 12;
 
 /// Replaces the middle of a name by `…` if it is longer than `width`. Its end tells partitions and instances apart.
-fn elided(name: &str, width: usize) -> String {
+pub(crate) fn elided(name: &str, width: usize) -> String {
     let chars: Vec<char> = name.chars().collect();
     if chars.len() <= width {
         return name.to_owned();

@@ -37,6 +37,9 @@ pub fn investigate(
     effort: Effort,
 ) -> Result<(), RunError> {
     investigate_symptoms(scenario, options, outcome, effort)?;
+    if outcome.report.unproved != Some(Unproved::Unrepeatable) {
+        crate::stacks::add_to_stalls(scenario, options, outcome)?;
+    }
 
     let report = &mut outcome.report;
     if !report.unsettled.out_of_sync.is_empty() {

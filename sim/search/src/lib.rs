@@ -22,6 +22,7 @@ pub mod explore;
 mod outage_trials;
 
 mod investigate;
+pub mod stacks;
 
 pub use investigate::{Effort, investigate};
 pub use outage_trials::try_remedies;

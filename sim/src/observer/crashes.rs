@@ -63,7 +63,9 @@ impl LastErrors {
             (_, Some((_, name))) if !name.contains(' ') && line.trim_start().starts_with("Caused by: ") => {
                 *name = format!("{name}: {}", line.trim_start());
             }
-            (LineKind::Problem | LineKind::Message, _) => self.other = Some((at, line.to_owned())),
+            (LineKind::Error | LineKind::Warning | LineKind::Message, _) => {
+                self.other = Some((at, line.to_owned()));
+            }
             (LineKind::Routine, _) => {}
         }
     }

@@ -128,6 +128,7 @@ impl Observer {
         let known = sim_event.proc.and_then(|proc| Some((proc, self.roles.get(proc.0 as usize)?.clone()?)));
         // Events of the network have no process; the step that causes them writes their timeline entry.
         let Some((proc, process)) = known else {
+            self.liveness_probes.record_check(sim_event);
             return self
                 .result_commands
                 .iter_mut()

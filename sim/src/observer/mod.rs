@@ -17,7 +17,9 @@ pub mod group_history;
 pub mod groups;
 pub mod intercepts;
 mod isr_history;
+mod last_error;
 mod ledger;
+pub(crate) mod liveness_probes;
 pub mod logs;
 pub(crate) mod mirror_routes;
 pub(crate) mod mirrors;
@@ -36,6 +38,7 @@ pub(crate) mod result_commands;
 mod roles;
 mod selection;
 pub mod session_log;
+pub(crate) mod stack_dumps;
 mod stack_traces;
 pub mod stats;
 mod subscriber;
@@ -57,7 +60,7 @@ use scenario::{ClusterId, Scenario};
 use wire::sorted::SortedSet;
 use world::{ProcId, SimEvent, SimTime, World};
 
-pub use clients::Clients;
+pub use clients::{Clients, UnencodableMessage};
 use coverage::Coverage;
 use damage::DamageEvents;
 use export::Export;
@@ -163,6 +166,7 @@ pub struct Observer {
     pub coverage: Coverage,
     pub consoles: Consoles,
     pub restarts: Restarts,
+    pub(crate) liveness_probes: liveness_probes::LivenessProbes,
     pub intercepts: Intercepts,
     pub(crate) faults: faults::Faults,
     pub programs: ProgramHealth,
@@ -213,6 +217,7 @@ impl Observer {
             coverage: Coverage::default(),
             consoles: Consoles::new(),
             restarts: Restarts::new(scenario),
+            liveness_probes: liveness_probes::LivenessProbes::new(scenario),
             intercepts: Intercepts::default(),
             faults: Default::default(),
             programs: ProgramHealth::new(scenario),

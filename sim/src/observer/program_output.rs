@@ -34,8 +34,8 @@ enum Severity {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LineKind {
     Exception,
-    /// An error or a warning.
-    Problem,
+    Error,
+    Warning,
     /// A line on standard error without the level of a log, as programs print before they exit.
     Message,
     Routine,
@@ -126,7 +126,8 @@ impl Output {
         }
         let kind = match part {
             Part::Exception => LineKind::Exception,
-            _ if severity != Severity::Routine => LineKind::Problem,
+            _ if severity == Severity::Error => LineKind::Error,
+            _ if severity == Severity::Warning => LineKind::Warning,
             Part::None if matches!(event, SimEventKind::Stderr(_)) && is_message(&line) => LineKind::Message,
             _ => LineKind::Routine,
         };

@@ -1,7 +1,7 @@
 //! Decides which processes with the key `restart` are started again, and when.
 //!
 //! The rules are those of systemd's `Restart=on-failure`. A process stays down if it exits with 0, or was asked to stop.
-//! A supervisor cannot restore power.
+//! A supervisor cannot restore power. A process that its liveness probe has stopped is always started again.
 
 use scenario::{NodeDef, Scenario};
 use wire::sans_io::Nanos;
@@ -15,6 +15,8 @@ pub struct Restarts {
     delays: SortedMap<String, Nanos>,
     /// The processes whose current incarnation was asked to stop.
     stopping: SortedSet<String>,
+    /// Those of them that their liveness probe is stopping.
+    unhealthy: SortedSet<String>,
     due: SortedMap<String, SimTime>,
 }
 
@@ -35,9 +37,13 @@ impl Restarts {
         match event {
             ProcEvent::Started { .. } => {
                 self.stopping.remove(name);
+                self.unhealthy.remove(name);
                 self.due.remove(name);
             }
             ProcEvent::AskedToStop => _ = self.stopping.insert(name.to_owned()),
+            ProcEvent::Exited { .. } | ProcEvent::Killed if self.unhealthy.contains(name) => {
+                self.due.insert(name.to_owned(), at + *delay);
+            }
             ProcEvent::Exited { code: 0 } => {}
             ProcEvent::Exited { .. }
             | ProcEvent::Killed
@@ -70,7 +76,14 @@ impl Restarts {
         self.due.get(process).is_some_and(|due| *due <= now)
     }
 
+    /// Notes that a liveness probe is about to stop a process.
+    pub(crate) fn mark_unhealthy(&mut self, process: &str) {
+        assert!(self.applies_to(process), "a program with a probe has a delay for restarts");
+        self.unhealthy.insert(process.to_owned());
+    }
+
     pub(crate) fn cancel(&mut self, process: &str) {
+        self.unhealthy.remove(process);
         self.due.remove(process);
     }
 

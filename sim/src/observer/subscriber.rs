@@ -121,6 +121,7 @@ macro_rules! for_each_subscriber {
             $observer.consoles,
             $observer.transcript,
             $observer.restarts,
+            $observer.liveness_probes,
             $observer.outages,
             $observer.programs,
             $crate::observer::programs::ProgramWatcher {

@@ -62,6 +62,13 @@ impl Observer {
         }
         Some(file)
     }
+
+    /// Returns the stacks that a runtime has printed, as lines of the file of [`Observer::take_transcript`].
+    pub(crate) fn transcribe_stacks(&self, at: SimTime, process: &str, dump: &str) -> String {
+        let seconds = self.seconds(at);
+        let line = |text| format!("{seconds:11.6} {process} stk {}\n", shown(text, &self.secrets));
+        dump.lines().map(line).collect()
+    }
 }
 
 /// Files are passed on, so as in a film, standard output also loses the passwords that only their place gives away.

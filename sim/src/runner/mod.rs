@@ -17,6 +17,7 @@ mod failure;
 pub mod finish;
 mod halts;
 pub mod handle;
+mod liveness_probes;
 mod mirror;
 mod outages;
 mod restart;
@@ -25,6 +26,7 @@ mod scope;
 pub mod script;
 mod servers;
 mod session_film;
+mod snapshots;
 mod startup;
 pub mod steps;
 mod target;
@@ -50,6 +52,7 @@ pub use finish::unread::GroupAccount;
 use handle::Handle;
 pub use scenario_runner::{PlannedStep, ScenarioRunner, StepListener};
 use script::{NoScript, Script};
+pub use snapshots::DumpedProcess;
 pub use steps::intercepts::uses_intercepts;
 pub use target::TargetError;
 
@@ -75,6 +78,8 @@ pub struct RunOptions {
     pub history: bool,
     /// Fills [`Outcome::output`].
     pub output: bool,
+    /// Interrupts the run at this time of the report, and fills [`Outcome::dumped`].
+    pub stacks_at: Option<Duration>,
     /// Fills [`Outcome::node_logs`].
     pub node_logs: bool,
     /// Recorders for the events behind findings. They are returned in [`Outcome::recordings`].
@@ -115,6 +120,8 @@ pub struct Outcome {
     /// Each line that a program has printed, with its time, process and stream and without passwords, if
     /// [`RunOptions::output`] is set.
     pub output: Option<String>,
+    /// The instances of the user's programs with their stacks, if the run has reached [`RunOptions::stacks_at`].
+    pub dumped: Vec<DumpedProcess>,
     /// The name and the log of each node of Apache Kafka, if [`RunOptions::node_logs`] is set.
     pub node_logs: Vec<(String, String)>,
     /// The requests and writes of programs, if [`RunOptions::census`] is set.
@@ -164,6 +171,8 @@ pub enum RunError {
     Program { name: String, error: ProgramError },
     #[error(transparent)]
     MissingFile(#[from] crate::observer::missing_file::MissingFile),
+    #[error(transparent)]
+    Unencodable(#[from] crate::observer::UnencodableMessage),
     #[error("{name}: {error}")]
     Server { name: String, error: servers::ServerError },
     #[error(transparent)]
@@ -224,6 +233,7 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
         return Err(problem.into());
     }
     runner.observer.programs.check_files(&scenario)?;
+    runner.observer.clients.check_encoded()?;
     if let Some(dir) = &options.keep_disks {
         keep_disks(&world, &scenario, dir)
             .map_err(|error| RunError::KeepDisks { dir: dir.clone(), error })?;
@@ -271,6 +281,7 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
         ack_seconds: runner.observer.ack_seconds(),
         edn: runner.observer.take_history(),
         output: runner.observer.take_transcript(),
+        dumped: std::mem::take(&mut runner.snapshots.dumped),
         recordings: runner.observer.take_recordings(),
     })
 }

@@ -44,13 +44,14 @@ impl ScenarioRunner {
         done: &mut dyn FnMut(&ScenarioRunner, &E::Probe) -> bool,
     ) -> Result<bool, RunFailure> {
         loop {
-            let due = self.observer.restarts.next_due();
+            let due = self.next_supervision();
             let until = due.map_or(deadline, |due| due.min(deadline)).max(env.now());
             let mut is_done = false;
             env.advance(self, until, inputs, |runner, probe| {
                 is_done = done(runner, probe);
-                let observer = &runner.observer;
-                is_done || observer.restarts.next_due() != due || observer.programs.fatal_problem().is_some()
+                is_done
+                    || runner.next_supervision() != due
+                    || runner.observer.programs.fatal_problem().is_some()
             })?;
             if let Some(problem) = self.observer.programs.fatal_problem() {
                 return Err(RunFailure::expectation(problem));
@@ -58,11 +59,17 @@ impl ScenarioRunner {
             if is_done {
                 return Ok(true);
             }
+            self.run_liveness_probes(env)?;
             self.restart_due_processes(env)?;
             if until >= deadline && env.now() >= deadline {
                 return Ok(false);
             }
         }
+    }
+
+    /// Returns the time of the next restart, or of the next action of a liveness probe.
+    fn next_supervision(&self) -> Option<SimTime> {
+        self.observer.restarts.next_due().into_iter().chain(self.observer.liveness_probes.next_due()).min()
     }
 
     fn restart_due_processes<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {

@@ -19,6 +19,7 @@ use super::halts::Halts;
 use super::handle::Handle;
 use super::script::{NoScript, Script};
 use super::servers::Servers;
+use super::snapshots::Snapshots;
 use super::startup::dependencies::NotReady;
 use super::steps::chaos::Scheduled;
 use super::steps::look_ahead::CheckedAtOnce;
@@ -74,6 +75,7 @@ pub struct ScenarioRunner {
     /// The dependency because of which the run could not begin.
     pub(super) not_ready: Option<NotReady>,
     pub(super) halts: Halts,
+    pub(super) snapshots: Snapshots,
     pub(super) replay: Replay,
     plan: Arc<Vec<PlannedStep>>,
     next_step: usize,
@@ -145,6 +147,7 @@ impl ScenarioRunner {
             not_ready: None,
             initial_results: Vec::new(),
             halts: Halts::default(),
+            snapshots: Snapshots::default(),
             replay: Replay::default(),
             plan: Arc::new(plan),
             next_step: 0,
@@ -179,6 +182,7 @@ impl ScenarioRunner {
         runner.handle.clone_from(&options.handle);
         runner.replay.experiment.clone_from(&options.experiment);
         runner.takes_census = options.census;
+        runner.snapshots.stacks_at = options.stacks_at;
         runner.ignore_failed_expectations = options.ignore_failed_expectations;
         runner.observer.start_recordings(options.recordings.clone());
         if options.history {
@@ -472,12 +476,13 @@ impl ScenarioRunner {
         self.advance(env, deadline, &ConditionInputs::default(), done)
     }
 
-    /// Publishes the run's progress to its [`Handle`], and fails if a stop was requested.
+    /// Publishes the run's progress to its [`Handle`], and fails if a stop was requested, or if a producer could not
+    /// encode a message.
     #[inline]
     pub fn check_interrupt(&self, now: SimTime) -> Result<(), RunFailure> {
         match &self.handle {
             Some(handle) if handle.update(now.0) => Err(RunFailure::Interrupted),
-            _ => Ok(()),
+            _ => self.observer.clients.check_encoded().map_err(RunFailure::expectation),
         }
     }
 

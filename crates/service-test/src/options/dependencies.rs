@@ -169,7 +169,7 @@ fn server_settings(kind: Kind, name: &str, url: ServerUrl) -> Result<Value, Stri
     Ok(keys.into_iter().filter_map(|(key, value)| Some((key, value?))).collect())
 }
 
-fn shell(command: &str) -> Vec<String> {
+pub(super) fn shell(command: &str) -> Vec<String> {
     ["sh", "-c", command].map(str::to_owned).into()
 }
 

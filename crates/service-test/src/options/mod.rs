@@ -6,6 +6,7 @@ pub mod given;
 pub mod http;
 pub mod input;
 pub mod jvm;
+pub mod liveness;
 pub mod names;
 pub mod part;
 pub mod schemas;
@@ -25,6 +26,7 @@ use given::GivenOptions;
 use http::{CALLER, Http};
 use input::Input;
 use jvm::Jvm;
+use liveness::Liveness;
 use names::{STDOUT, client_name};
 use part::{Part, Sink, Source};
 use schemas::Schemas;
@@ -62,6 +64,7 @@ pub struct Options {
     pub same_state: bool,
     pub ordered: bool,
     pub only: Option<String>,
+    pub ignored_fields: Vec<String>,
     pub fails_on_crash: bool,
     pub fails_on_loss: bool,
     /// The program's time to catch up, in seconds.
@@ -80,6 +83,7 @@ pub struct Options {
     pub dependencies: Dependencies,
     pub http: Http,
     pub jvm: Jvm,
+    pub liveness: Liveness,
     pub connection: Connection,
 }
 
@@ -129,6 +133,7 @@ impl Options {
             dependencies: Dependencies::new(args, &name).map_err(OptionsError::part)?,
             http: Http::new(args, &name).map_err(OptionsError::part)?,
             jvm: Jvm::new(args),
+            liveness: Liveness::new(args).map_err(OptionsError::part)?,
             connection: Connection::new(args).map_err(OptionsError::part)?,
             name,
             command: args.command.clone(),
@@ -148,6 +153,7 @@ impl Options {
             same_state: args.same_state,
             ordered: args.ordered,
             only: args.only.clone(),
+            ignored_fields: args.ignore_field.clone(),
             fails_on_crash: args.fail_on_crash,
             fails_on_loss: args.fail_on_loss,
             within: args.within,
@@ -198,8 +204,15 @@ impl Options {
 
     /// Returns the groups of options in the order in which they edit a scenario.
     pub fn parts(&self) -> impl Iterator<Item = &dyn Part> {
-        let parts: [&dyn Part; 6] =
-            [&self.input, &self.schemas, &self.dependencies, &self.http, &self.jvm, &self.connection];
+        let parts: [&dyn Part; 7] = [
+            &self.input,
+            &self.schemas,
+            &self.dependencies,
+            &self.http,
+            &self.jvm,
+            &self.connection,
+            &self.liveness,
+        ];
         parts.into_iter()
     }
 

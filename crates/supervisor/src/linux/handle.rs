@@ -14,7 +14,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::channel::Channel;
-use super::{internal, sys};
+use super::{Request, internal, sys};
+use crate::inspection::{StackDump, ThreadState};
 use crate::protocol::{Error, Launch, Resume, Slice, SupervisorCommand};
 
 #[derive(Debug)]
@@ -46,7 +47,15 @@ impl Handle {
     }
 
     pub fn resume(&mut self, resume: &Resume) -> Result<Slice, Error> {
-        self.request(resume)
+        self.request(&Request::Resume(resume))
+    }
+
+    pub fn threads(&mut self) -> Result<Vec<ThreadState>, Error> {
+        self.request(&Request::<&Resume>::Threads)
+    }
+
+    pub fn dump_stacks(&mut self) -> Result<Vec<StackDump>, Error> {
+        self.request(&Request::<&Resume>::DumpStacks)
     }
 
     fn request<T: DeserializeOwned>(&mut self, request: &impl Serialize) -> Result<T, Error> {

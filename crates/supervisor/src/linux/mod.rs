@@ -3,6 +3,7 @@
 #![deny(unsafe_code)]
 
 mod channel;
+mod executables;
 mod filter;
 mod handle;
 mod kernel;
@@ -19,10 +20,20 @@ use std::io;
 use std::os::fd::AsFd;
 use std::process::ExitCode;
 
+use serde::{Deserialize, Serialize};
+
 use crate::protocol::{Error, Launch, Resume};
 use channel::Channel;
 pub use handle::Handle;
 use kernel::Kernel;
+
+/// A message to a supervisor whose program has started. `R` is a [`Resume`], which the sender only borrows.
+#[derive(Serialize, Deserialize)]
+enum Request<R> {
+    Resume(R),
+    Threads,
+    DumpStacks,
+}
 
 pub fn serve() -> ExitCode {
     match respond() {
@@ -49,11 +60,16 @@ fn respond() -> io::Result<()> {
     };
     channel.send(&Ok::<(), Error>(()))?;
     loop {
-        let resume: Resume = channel.receive()?;
-        let slice = kernel.resume(resume);
-        channel.send(&slice)?;
-        if slice.is_err() {
-            return Ok(());
+        match channel.receive::<Request<Resume>>()? {
+            Request::Resume(resume) => {
+                let slice = kernel.resume(resume);
+                channel.send(&slice)?;
+                if slice.is_err() {
+                    return Ok(());
+                }
+            }
+            Request::Threads => channel.send(&Ok::<_, Error>(kernel.thread_states()))?,
+            Request::DumpStacks => return channel.send(&Ok::<_, Error>(kernel.dump_stacks())),
         }
     }
 }

@@ -61,6 +61,11 @@ pub struct TestArgs {
     /// [default: all but those that the program skips in two runs without faults]
     #[arg(long, value_name = "REGEX", requires = "source", value_parser = parse_filter)]
     pub only: Option<String>,
+    /// Do not compare this field of the results with the runs without faults; may be repeated
+    ///
+    /// Name it as the report does, such as customer.name or 'column 3'. The name of an object covers all its fields.
+    #[arg(long, value_name = "NAME", requires = "source", conflicts_with = "same_state")]
+    pub ignore_field: Vec<String>,
     /// Number of processes of the program, from 1 to 10
     ///
     /// With two or more, partitions move between them. Derive a transactional.id from the variable
@@ -86,6 +91,11 @@ pub struct TestArgs {
     /// Do not give a JVM the options that shorten its start
     #[arg(long)]
     pub no_jvm_defaults: bool,
+    /// Restart the program when this liveness probe fails: a port and a path such as ':8080/health', or a command
+    ///
+    /// As in Kubernetes, the probe checks every 10 s, waits 1 s for the result, and restarts after 3 failures in a row.
+    #[arg(long, value_name = "PROBE", conflicts_with = "live")]
+    pub liveness: Option<String>,
     /// Inject only these kinds of faults [default: all that apply]
     #[arg(long, alias = "fault", value_name = "KIND,…", value_delimiter = ',', value_parser = fault_kind())]
     pub faults: Vec<FaultKind>,
@@ -202,11 +212,13 @@ impl TestArgs {
             guarantee: self.guarantee.clone(),
             ordered: self.ordered,
             only: self.only.clone(),
+            ignore_field: self.ignore_field.clone(),
             instances: self.instances,
             rate: self.rate,
             warm_up: self.warm_up,
             env: self.env.clone(),
             no_jvm_defaults: self.no_jvm_defaults,
+            liveness: self.liveness.clone(),
             faults: self.faults.clone(),
             skip: self.skip.clone(),
             skip_at: self.skip_at.clone(),

@@ -313,6 +313,7 @@ const PROGRAM: Schema = Schema::Object(&Object {
              would. A delay can be at most 10 s. All delays together take at most a tenth of the virtual \
              time. Default: no delays.",
         ),
+        super::liveness::FIELD,
         opt(
             "delivery",
             DELIVERY,

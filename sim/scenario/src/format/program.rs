@@ -5,9 +5,10 @@ use wire::sorted::SortedMap;
 pub use world::program::ProgramHost;
 
 pub use super::delivery::{
-    Counts, Delivery, Expected, Guarantee, IdSource, IdSourceError, InputFilter, Sink, Source,
-    has_dead_letter_name,
+    Counts, Delivery, Expected, ExpectedField, Guarantee, IdSource, IdSourceError, InputFilter, Route, Sink,
+    Source, has_dead_letter_name,
 };
+pub use super::liveness::{Liveness, LivenessCheck, PROBE_VARIABLE, ProbeConfig};
 pub use super::server::{Postgres, Redis, Server};
 use crate::secrets::Secrets;
 use crate::text::shell_quote;
@@ -32,6 +33,7 @@ pub struct Program {
     pub broker_addresses: Vec<wire::sans_io::Endpoint>,
     /// The time for which a thread that could run is now and then held back.
     pub thread_delays: Option<DurationRange>,
+    pub liveness: Option<Liveness>,
     /// The variables of the programs that need this one.
     pub exports: SortedMap<String, String>,
     /// For a server, `command` is only the name of its executable.
@@ -41,6 +43,11 @@ pub struct Program {
 impl Program {
     pub fn is_function(&self) -> bool {
         self.command.is_empty()
+    }
+
+    /// Returns whether it is the user's executable, and not a function, a server or a part of Highwater.
+    pub fn has_own_command(&self) -> bool {
+        !self.is_function() && self.builtin.is_none() && self.server.is_none()
     }
 
     pub fn has_result_commands(&self) -> bool {
@@ -116,7 +123,8 @@ impl Scenario {
         }
         let line = |(client, program): (&Client, &Program)| {
             let mut line = format!("    {}: {}", client.name, program.command_line(&self.secrets));
-            for (_, command) in program.delivery.iter().flat_map(Delivery::commands) {
+            let results = program.delivery.iter().flat_map(Delivery::commands).map(|(_, command)| command);
+            for command in results.chain(program.liveness.as_ref().and_then(Liveness::command)) {
                 let words = self.secrets.hide_arguments(command);
                 let words: Vec<_> = words.iter().map(|word| shell_quote(word)).collect();
                 line = format!("{line}; {}", words.join(" "));

@@ -69,11 +69,11 @@ impl Capabilities for ApacheNodes {
             InnerNodeEvents => "the frames and files of Apache Kafka's nodes do not show this event",
             InnerCheckers => "this checker needs the inner state of nodes, which Apache Kafka's do not show",
             NamedClusters | Programs | BuiltinPrograms | Dependencies | ResultCommands | BrokerAddresses
-            | ThreadDelays | Cut | Jam | ConnectionReset | FixedLatency | LinkModel | LinksBetweenNodes
-            | LinksBetweenPrograms | NameResolution | Intercepts | WriteIntercepts | SignalsToReceiver
-            | PowerLoss | DiskReplacement | ClockFaults | SettingChanges | Addresses | LateNodes
-            | BrokersLeftDown | CpuLimit | RollWithKill | LogEndOffsets | RebalanceCounts | NodeEvents
-            | Outages | DeletionCauses => return Ok(()),
+            | ThreadDelays | LivenessProbes | Cut | Jam | ConnectionReset | FixedLatency | LinkModel
+            | LinksBetweenNodes | LinksBetweenPrograms | NameResolution | Intercepts | WriteIntercepts
+            | SignalsToReceiver | PowerLoss | DiskReplacement | ClockFaults | SettingChanges | Addresses
+            | LateNodes | BrokersLeftDown | CpuLimit | RollWithKill | LogEndOffsets | RebalanceCounts
+            | NodeEvents | Outages | DeletionCauses => return Ok(()),
         }))
     }
 }

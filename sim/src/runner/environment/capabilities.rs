@@ -33,6 +33,7 @@ pub enum Capability {
     ResultCommands,
     BrokerAddresses,
     ThreadDelays,
+    LivenessProbes,
     Cut,
     Jam,
     ConnectionReset,
@@ -164,6 +165,7 @@ pub fn check(scenario: &Scenario, environment: &dyn Capabilities) -> Result<(), 
             (!program.aliases.is_empty(), Capability::Dependencies, "aliases"),
             (!program.broker_addresses.is_empty(), Capability::BrokerAddresses, "broker_addresses"),
             (program.thread_delays.is_some(), Capability::ThreadDelays, "thread_delays"),
+            (program.liveness.is_some(), Capability::LivenessProbes, "liveness"),
             (program.has_result_commands(), Capability::ResultCommands, "delivery"),
         ] {
             if is_set {

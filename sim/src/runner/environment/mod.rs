@@ -80,7 +80,12 @@ pub trait Environment: Capabilities {
     /// Starts a process without suspending, for a restart in the middle of a wait. The default suits an environment whose
     /// operations block the thread.
     fn start_now(&mut self, proc: ProcId) -> Result<(), EnvironmentError> {
-        match pin!(self.control(proc, ProcessAction::Start)).poll(&mut Context::from_waker(Waker::noop())) {
+        self.control_now(proc, ProcessAction::Start)
+    }
+
+    /// Applies an action without suspending. In the simulator, only a start can suspend.
+    fn control_now(&mut self, proc: ProcId, action: ProcessAction) -> Result<(), EnvironmentError> {
+        match pin!(self.control(proc, action)).poll(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(result) => result,
             Poll::Pending => panic!("a blocking environment never suspends"),
         }

@@ -60,6 +60,9 @@ impl Environment for Simulation {
         if runner.halts.are_set() {
             return crate::runner::halts::advance(runner, self, deadline, inputs, &mut done);
         }
+        if let Some(at) = runner.stacks_due().filter(|at| *at <= deadline) {
+            return advance_to_stacks(runner, self, at, deadline, inputs.time, &mut done);
+        }
         advance(runner, self, deadline, inputs.time, done)
     }
 
@@ -187,6 +190,34 @@ impl Environment for Simulation {
     fn simulator(&mut self) -> Option<&mut Simulation> {
         Some(self)
     }
+}
+
+/// Like [`advance`], but takes the stacks of programs and ends the run if it reaches `at`.
+///
+/// An earlier deadline would change the moments at which `done` is evaluated, and so the run. Therefore the time is
+/// examined only at those moments, and can be passed by up to [`POLL_INTERVAL`].
+#[cold]
+fn advance_to_stacks(
+    runner: &mut ScenarioRunner,
+    stage: &mut Simulation,
+    at: SimTime,
+    deadline: SimTime,
+    dependence: TimeDependence,
+    done: &mut dyn FnMut(&ScenarioRunner, &World) -> bool,
+) -> Result<bool, RunFailure> {
+    let mut has_arrived = false;
+    let is_done = advance(runner, stage, deadline, dependence, |runner, world| {
+        let is_done = done(runner, world);
+        let is_idle_until_then =
+            dependence == TimeDependence::None && world.next_at().is_none_or(|next| next > at);
+        has_arrived = world.now() >= at || !is_done && is_idle_until_then;
+        is_done || has_arrived
+    })?;
+    if !has_arrived {
+        return Ok(is_done);
+    }
+    runner.take_stacks(stage.world_mut(), at);
+    Err(RunFailure::Interrupted)
 }
 
 /// The main loop of a simulated run: see [`Environment::advance`].

@@ -8,6 +8,7 @@ use wire::TopicPartition;
 use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
+use super::routes::{Feeders, Rounds};
 use super::{control, resume_if_paused};
 use crate::observer::result_commands::State;
 use crate::runner::environment::{ClusterProbe, ConditionInputs, Environment, ProcessAction};
@@ -52,7 +53,11 @@ struct Awaited<'a> {
 
 impl ScenarioRunner {
     /// Lets the programs with a guarantee catch up, stops all programs, and waits for their transactions to end.
-    pub(crate) async fn finish_programs<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+    pub(crate) async fn finish_programs<E: Environment>(
+        &mut self,
+        env: &mut E,
+        feeders: &Feeders,
+    ) -> Result<(), RunFailure> {
         let Some(verdicts) = &mut self.observer.verdicts else { return Ok(()) };
         verdicts.programs.apply_response_ids();
         let scenario = self.scenario.clone();
@@ -65,7 +70,7 @@ impl ScenarioRunner {
             let programs =
                 scenario.programs().enumerate().filter(|(_, (_, program))| Stage::of(program) == stage);
             let programs: Vec<(usize, (&Client, &Program))> = programs.collect();
-            have_caught_up &= self.catch_up(env, &programs).await?;
+            have_caught_up &= self.catch_up(env, &programs, feeders).await?;
             // A program that is behind is stopped first, or it could recover with the broker and hide its stall.
             if have_caught_up && Some(stage) == last_awaited {
                 self.start_down_brokers(env).await?;
@@ -108,19 +113,29 @@ impl ScenarioRunner {
         &mut self,
         env: &mut E,
         programs: &[(usize, (&Client, &Program))],
+        feeders: &Feeders,
     ) -> Result<bool, RunFailure> {
-        let within = Nanos(self.scenario.finally.within.0);
+        let mut rounds = Rounds::default();
         let awaited = loop {
             let awaited = programs.iter().filter_map(|&(index, (client, program))| {
                 let from = program.delivery.as_ref()?.input_topics().collect();
-                Some(Awaited { index, client, from, wait: Wait::new(env.now(), within), last: None })
+                let wait = Wait::new(env.now(), self.time_to_recover(program));
+                Some(Awaited { index, client, from, wait, last: None })
             });
             let mut awaited: Vec<Awaited<'_>> = awaited.collect();
             if awaited.is_empty() {
                 return Ok(true);
             }
             self.await_programs(env, &mut awaited).await?;
-            if !self.start_needed_brokers(env).await? {
+            if self.start_needed_brokers(env).await? {
+                continue;
+            }
+            // A program that is behind has failed already, and further input would only add to its backlog.
+            let caught_up = awaited.iter().filter(|it| matches!(it.last, Some((Ending::CaughtUp, _))));
+            let caught_up: Vec<usize> = caught_up.map(|it| it.index).collect();
+            if caught_up.len() < awaited.len()
+                || !self.probe_routes(env, &caught_up, feeders, &mut rounds).await?
+            {
                 break awaited;
             }
         };
@@ -131,6 +146,7 @@ impl ScenarioRunner {
             };
             verdicts.programs.stop_waiting(index, ending, situation);
             if matches!(ending, Ending::TimedOut { .. }) {
+                self.record_stall(env, client);
                 self.observer.add_entry(
                     env.now(),
                     &client.name,

@@ -15,9 +15,12 @@ impl ScenarioRunner {
             return Ok(());
         };
         self.restore_programs(env).await?;
+        let scenario = self.scenario.clone();
+        let within =
+            scenario.programs().map(|(_, program)| self.time_to_recover(program).0).max().unwrap_or(0);
         let healed = loop {
             let healed = env.now();
-            self.run_until(env, self.scenario.finally.within.0.saturating_add(delay.0), |runner, _| {
+            self.run_until(env, within.saturating_add(delay.0), |runner, _| {
                 runner.observer.verdicts.iter().all(|it| it.programs.unrecovered(healed).next().is_none())
                     || runner.has_stranded_program()
             })?;
@@ -25,6 +28,12 @@ impl ScenarioRunner {
                 break healed;
             }
         };
+
+        let stalled: Vec<usize> =
+            self.observer.verdicts.iter().flat_map(|it| it.programs.unrecovered(healed)).collect();
+        for (client, _) in stalled.into_iter().filter_map(|index| scenario.programs().nth(index)) {
+            self.record_stall(env, client);
+        }
         if let Some(verdicts) = &mut self.observer.verdicts {
             verdicts.programs.end_recovery(healed, env.now());
         }

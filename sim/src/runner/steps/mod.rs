@@ -264,7 +264,10 @@ impl ScenarioRunner {
             }
             if !self.has_failed(name, env.probe().process_state(proc)) {
                 let result = env.control(proc, action).await;
-                if result.is_err() && self.replay.has_diverged {
+                // A liveness probe ends a long pause by a restart, whose timing is not the scenario's to know.
+                let has_ended_pause =
+                    action == ProcessAction::Resume && self.observer.liveness_probes.has_restarted(name);
+                if result.is_err() && (self.replay.has_diverged || has_ended_pause) {
                     continue;
                 }
                 result.map_err(|error| RunFailure::in_verb(step.verb.word(), error))?;

@@ -103,6 +103,7 @@ impl World {
             [_, ProcessFactory::Node(setup)] => {
                 Input::Opened { conn: key, client, broker: setup.config.node_id }
             }
+            [ProcessFactory::Program(spec), _] if spec.options.is_probe => return,
             [ProcessFactory::Program(_), ProcessFactory::Program(_)] if client.0 != p => {
                 Input::StreamOpened { conn: key, client, server: ProcId(p) }
             }

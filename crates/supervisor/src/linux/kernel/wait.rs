@@ -101,6 +101,8 @@ impl Wait {
 #[derive(Default)]
 pub struct Attempt {
     pub repeated: bool,
+    /// The time at which the call began to wait.
+    pub since: u64,
     pub deadline: Option<u64>,
     pub follows_wall: bool,
     /// The bytes that a blocking transfer has moved.
@@ -177,6 +179,7 @@ impl Kernel {
         });
         let attempt = self.attempt(call);
         attempt.repeated = true;
+        attempt.since = now;
         attempt.follows_wall = follows_wall;
         // A timeout of centuries means none, and would overflow the world's clock.
         attempt.deadline = nanos.filter(|&nanos| nanos < 1 << 62).map(|nanos| now + nanos);

@@ -12,6 +12,7 @@ use world::SimTime;
 
 use super::loss::Gap;
 use super::results::Assessment;
+use super::usual::Received;
 use super::{Judgement, Medium, Results, Status};
 use crate::Checker;
 use crate::history::Message;
@@ -63,6 +64,9 @@ impl<'a> Case<'a> {
                 let last = last_complete.entry(request.sent.run).or_default();
                 *last = request.sent.at.time.max(*last);
             }
+            let handling = &|| self.request_handling(message, request, assessment);
+            let received = Received { message, assessment, arrival: Some(request.sent), handling };
+            self.check_usual(&received, results, &mut judgement.findings);
             if assessment.surplus > 0 && self.journal.forbids_duplicates() {
                 self.report_repeated_request(handled, results, &mut judgement.findings);
             }
@@ -249,11 +253,10 @@ impl<'a> Case<'a> {
             false => "No connection to it could be established.".to_owned(),
         };
         if let Some(end) = self.journal.runs[run].end.filter(|end| end.at.time <= recovery.until) {
-            facts += &format!(" {} {}.", self.who(run), self.ended(end));
+            facts += &format!(" {} {}.{}", self.who(run), self.ended(end), self.last_error_line(run));
         } else if last.status().is_none() && last.last_act().at.time > last.sent.at.time + OVERTAKEN_AFTER {
             facts += " If it is only too slow, lower the rate.";
         }
-        facts += &self.last_error_line(run);
         Some(Mistake::Unknown.because(facts).finding(Checker::NoProgress, self.subject(), &headline))
     }
 

@@ -9,7 +9,7 @@ use crate::Checker;
 use crate::mistake::{MORE_TIME, Mistake};
 use crate::program::case::{Case, Explanation, times};
 use crate::program::catch_up::Ending;
-use crate::program::journal::{End, RunId, Stamp};
+use crate::program::journal::{End, RunId};
 
 /// The number of repetitions from which crashes without progress are a loop.
 const LOOP: usize = 2;
@@ -39,7 +39,14 @@ impl Case<'_> {
         let assessment = results.assess(first.message, 1);
         let is_somewhere = is_partial || assessment.traces.iter().any(|trace| trace.count > 0);
         let shortfall = self.shortfall(results, &assessment);
+        // The table also counts the inputs that the program has passed over.
+        let missing = judgement.missing();
         let left = match count {
+            _ if (count as u64) < missing => {
+                format!(
+                    "it has yet to finish {count} of the {missing} inputs that lack a result; the first, {place}, {shortfall}"
+                )
+            }
             1 if is_somewhere => format!("{place} {shortfall}"),
             _ if is_somewhere => format!("{count} inputs lack a result; the first, {place}, {shortfall}"),
             1 => format!("{place} has no result"),
@@ -57,7 +64,7 @@ impl Case<'_> {
             }
             Ending::Ongoing => (
                 format!("{name} has not caught up: {left}."),
-                Mistake::Behind.because(self.stall_facts(first, results, None, None).facts),
+                Mistake::Behind.because(self.stall_facts(first, results, None).facts),
             ),
             Ending::NotRunning => {
                 let last = self
@@ -149,7 +156,7 @@ impl Case<'_> {
             return Mistake::Slow
                 .because(format!("It still made new results, the last at {}.", self.time(progress)));
         }
-        let mut explanation = self.stall_facts(first, results, progress, Some(until));
+        let mut explanation = self.stall_facts(first, results, Some(until));
         explanation.facts += &self.still_trying(until);
         explanation
     }
@@ -187,15 +194,9 @@ impl Case<'_> {
         self.journal.runs[run].end.filter(|end| self.journal.stopped_at.is_none_or(|stop| end.at < stop))
     }
 
-    /// States what happened to an input and what the instance that should process it did last. `progress` is the time
-    /// of the last new result, and `until` the end of the wait.
-    fn stall_facts(
-        &self,
-        first: &Input<'_>,
-        results: &Results<'_>,
-        progress: Option<Stamp>,
-        until: Option<SimTime>,
-    ) -> Explanation {
+    /// States what happened to an input and what the instance that should process it did last. `until` is the end of
+    /// the wait.
+    fn stall_facts(&self, first: &Input<'_>, results: &Results<'_>, until: Option<SimTime>) -> Explanation {
         let name = self.names.format(first.message);
         let partition = self.journal.input.partition(first.index);
         let last_fetch =
@@ -234,13 +235,6 @@ impl Case<'_> {
             return Mistake::Unknown.because(facts);
         };
         let standstill = self.explain_standstill(run, first, until);
-        // A line from before the last progress is about something that the program has overcome.
-        let line = self.journal.runs[run].last_error_line.as_ref().filter(|(at, _)| Some(*at) > progress);
-        facts.extend(
-            line.map(|(at, line)| {
-                format!(" At {}, its standard error ended with \"{line}\".", self.time(*at))
-            }),
-        );
         Explanation { facts: facts + &standstill.facts, ..standstill }
     }
 }

@@ -145,7 +145,9 @@ fn client(name: &str, kind: &str, tree: &Tree, clusters: &[Cluster]) -> Result<C
         name: name.to_owned(),
         config,
         starts_later: text("start").as_deref() == Some("later"),
-        restart: tree.optional("restart", restart_delay)?,
+        restart: tree
+            .optional("restart", restart_delay)?
+            .or(tree.field("liveness").map(|_| crate::format::liveness::DEFAULT_RESTART)),
         instances: tree.optional("instances", read::integer)?.unwrap_or(1),
         rack: tree.optional("rack", read::protocol_string)?,
         clusters: used,

@@ -5,7 +5,7 @@ mod clients;
 mod cluster;
 mod clusters;
 mod delivery;
-mod program;
+pub(super) mod program;
 mod program_expectations;
 mod server;
 mod topics;

@@ -17,7 +17,7 @@ pub(super) fn program(tree: &Tree) -> Result<Program, Diagnostic> {
     with_command(tree, command(tree.required("command")?)?)
 }
 
-pub(super) fn command(words: &Tree) -> Result<Vec<String>, Diagnostic> {
+pub(in crate::format) fn command(words: &Tree) -> Result<Vec<String>, Diagnostic> {
     let command: Vec<String> = words.one_or_many().iter().map(os_string).collect::<Result<_, _>>()?;
     if command.first().is_none_or(String::is_empty) {
         return Err(words
@@ -41,6 +41,7 @@ pub(super) fn with_command(tree: &Tree, command: Vec<String>) -> Result<Program,
             .optional("broker_addresses", crate::format::broker_addresses::read)?
             .unwrap_or_default(),
         thread_delays: tree.optional("thread_delays", thread_delays)?,
+        liveness: tree.optional("liveness", crate::format::liveness::read)?,
         ..Program::default()
     })
 }
