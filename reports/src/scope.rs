@@ -111,6 +111,34 @@ pub struct Counts {
     /// The differences from the real cluster. All runs of a sweep have the same ones, so they are not summed.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub differences: u64,
+    /// The totals of the programs with a `delivery`, if there are any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub results: Option<ResultCounts>,
+}
+
+/// What became of the inputs of programs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ResultCounts {
+    pub inputs: u64,
+    pub missing: u64,
+    pub repeated: u64,
+    /// True if the run has failed, or any run of the sweep.
+    pub failed: bool,
+}
+
+impl ResultCounts {
+    fn add(&mut self, other: &ResultCounts) {
+        self.inputs = self.inputs.saturating_add(other.inputs);
+        self.missing = self.missing.saturating_add(other.missing);
+        self.repeated = self.repeated.saturating_add(other.repeated);
+        self.failed |= other.failed;
+    }
+
+    fn summary(&self) -> String {
+        let inputs = if self.inputs == 1 { "input" } else { "inputs" };
+        let [count, missing, repeated] = [self.inputs, self.missing, self.repeated].map(thousands);
+        format!("{count} {inputs}; results: {missing} missing, {repeated} repeated")
+    }
 }
 
 fn is_zero(count: &u64) -> bool {
@@ -137,11 +165,19 @@ impl Counts {
             *sum = sum.saturating_add(count);
         }
         self.differences = self.differences.max(other.differences);
+        if let Some(results) = &other.results {
+            self.results.get_or_insert_default().add(results);
+        }
     }
 
     /// Returns `2,817 acknowledged, all present; 1 of 1 faults applied`. A single client in `idle` is named.
     pub fn summary(&self, idle: &[IdleClient]) -> String {
-        let mut parts = vec![self.messages()];
+        // That Kafka has kept every message would read as if the program had lost nothing.
+        let of_failure = self.results.filter(|results| results.failed);
+        let mut parts = Vec::from_iter(of_failure.map(|results| results.summary()));
+        if of_failure.is_none() || self.acknowledged != self.present {
+            parts.push(self.messages());
+        }
         parts.extend(
             [(self.missed, "missed"), (self.not_mirrored, "not mirrored")].into_iter().filter_map(counted),
         );
@@ -198,7 +234,21 @@ impl RunReport {
             faults: self.scope.faults(),
             applied_faults: self.scope.applied_faults,
             differences: self.scope.differences.len() as u64,
+            results: self.result_counts(),
         }
+    }
+
+    fn result_counts(&self) -> Option<ResultCounts> {
+        let mut total: Option<ResultCounts> = None;
+        for delivery in self.programs.values().filter_map(|program| program.delivery.as_ref()) {
+            total.get_or_insert_default().add(&ResultCounts {
+                inputs: delivery.inputs,
+                missing: delivery.missing(),
+                repeated: delivery.duplicates,
+                failed: self.verdict != crate::Verdict::Pass,
+            });
+        }
+        total
     }
 
     /// Returns the text beside the verdict.
@@ -220,4 +270,26 @@ pub fn differences(count: u64) -> Option<String> {
 
 fn counted((count, state): (u64, &str)) -> Option<String> {
     (count > 0).then(|| format!("{} {state}", thousands(count)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failed_delivery_has_its_own_total_and_is_never_all_present() {
+        let run = |missing, failed| Counts {
+            acknowledged: 96,
+            present: 96,
+            results: Some(ResultCounts { inputs: 66, missing, repeated: 0, failed }),
+            ..Counts::default()
+        };
+        let mut sweep = run(0, false);
+        assert_eq!(sweep.summary(&[]), "96 acknowledged, all present; no faults");
+        sweep.add(&run(36, true));
+        assert_eq!(sweep.summary(&[]), "132 inputs; results: 36 missing, 0 repeated; no faults");
+
+        let with_loss = Counts { present: 95, lost: 1, ..run(1, true) }.summary(&[]);
+        assert!(with_loss.contains("1 missing, 0 repeated; 96 acknowledged, 1 lost"), "{with_loss}");
+    }
 }

@@ -22,7 +22,13 @@ pub(super) fn each_once(page: &mut Page, report: &RunReport) {
             0 => first.subject.clone(),
             others => format!("{} and {others} more", first.subject),
         };
-        title(page, first, &subjects, group.findings.iter().map(|finding| finding.count).sum());
+        title(
+            page,
+            &report.programs,
+            first,
+            &subjects,
+            group.findings.iter().map(|finding| finding.count).sum(),
+        );
         if index < MAX_EXPLAINED {
             explain(page, report, group);
         }
@@ -67,8 +73,24 @@ fn explain(page: &mut Page, report: &RunReport, group: &Related<'_>) {
     }
 }
 
-fn title(page: &mut Page, finding: &ViolationReport, subjects: &str, count: u64) {
-    let times = if count > 1 { format!(" ({count} times)") } else { String::new() };
+type Programs = std::collections::BTreeMap<String, crate::ProgramReport>;
+
+/// Returns the figure in the table of programs of which a finding counts a part.
+fn total_in_table(programs: &Programs, finding: &ViolationReport) -> Option<(u64, &'static str)> {
+    let delivery = programs.get(&finding.subject)?.delivery.as_ref()?;
+    match finding.name.as_str() {
+        "missing-result" => Some((delivery.missing(), "missing")),
+        "duplicate-result" => Some((delivery.duplicates, "duplicates")),
+        _ => None,
+    }
+}
+
+fn title(page: &mut Page, programs: &Programs, finding: &ViolationReport, subjects: &str, count: u64) {
+    let times = match total_in_table(programs, finding) {
+        Some((total, column)) if count < total => format!(" ({count} of the {total} {column})"),
+        _ if count > 1 => format!(" ({count} times)"),
+        _ => String::new(),
+    };
     let title = format!("{} on {subjects}{times}, {}", finding.name, guarantee(finding));
     wrapped(page, "", "  ", &title, if finding.guaranteed { BAD.bold() } else { BOLD });
 }
@@ -84,14 +106,14 @@ pub(super) fn violations(page: &mut Page, report: &RunReport) {
         wrapped(page, "", "", &format!("No checker found a violation.{outages}"), GOOD);
         return;
     }
-    findings(page, &report.violations);
+    findings(page, &report.violations, &report.programs);
 }
 
-fn findings(page: &mut Page, violations: &[ViolationReport]) {
+fn findings(page: &mut Page, violations: &[ViolationReport], programs: &Programs) {
     let findings = condense::findings(violations);
     for (i, v) in findings.shown.iter().enumerate() {
         let above = &findings.shown[..i];
-        title(page, v, &v.subject, v.count);
+        title(page, programs, v, &v.subject, v.count);
         wrapped(page, "  ", "  ", &new_sentences(v, above), Style::new());
         if let Some(evidence) = &v.evidence {
             let first = above.iter().find(|other| other.evidence == v.evidence);
@@ -238,7 +260,7 @@ mod tests {
 
     fn page(found: &[ViolationReport]) -> String {
         let mut page = Page { text: String::new(), width: 80 };
-        findings(&mut page, found);
+        findings(&mut page, found, &Programs::new());
         anstream::adapter::strip_str(&page.text).to_string()
     }
 

@@ -139,6 +139,11 @@ checkers! {
     NoProgress = "no-progress",
     /// At the end of the run, a program's results differ from the `state` in its `delivery`.
     DifferentState = "different-state",
+    /// A field of a program's result differs from the value that `fields` in its `delivery` gives.
+    WrongResult = "wrong-result",
+    /// Long after the last fault, a program still sends new inputs to dead letters, or to other places than its
+    /// `routes` allow.
+    WrongRoute = "wrong-route",
     /// A program with `"crashes": "fail"` has crashed.
     Crash = "program-crash",
 }

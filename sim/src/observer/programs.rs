@@ -37,7 +37,12 @@ impl ProgramVerdicts {
             programs.push((client.name.clone(), program.delivery.clone()));
             indexes.extend(client.processes().into_iter().map(|process| (process.into(), index)));
         }
-        let programs = Programs::of(scenario, programs).hiding(scenario.secrets.clone()).with_http(scenario);
+        let mut programs = Programs::of(scenario, programs).hiding(scenario.secrets.clone());
+        // The events of producers in other clusters are not seen here.
+        for producer in scenario.local_clients().filter(|client| client.kind.makes_inputs()) {
+            producer.processes().iter().for_each(|process| programs.on_inputs_sent(process, 0));
+        }
+        let programs = programs.with_http(scenario);
         Some(Box::new(ProgramVerdicts {
             programs: programs.decoding(scenario.schemas.clone()),
             scenario: Arc::new(scenario.clone()),
@@ -107,7 +112,13 @@ fn watch(
     event: &Observed<'_>,
 ) {
     let (at, process) = (event.sim_event.at, &event.process.name);
+    if event.world.is_none() {
+        verdicts.programs.allow_early_results();
+    }
     match (event.original, event.process.role) {
+        (SimEventKind::Client(ClientEvent::MessagesMade { first, count, .. }), Role::Client(_)) => {
+            verdicts.programs.on_inputs_sent(process, first + u64::from(*count));
+        }
         (SimEventKind::Client(ClientEvent::RecordRead { partition, record }), Role::Reader) => {
             verdicts.programs.on_final_record(partition, record);
         }

@@ -61,6 +61,8 @@ pub(crate) fn finding(checker: Checker, it: &str) -> String {
         DuplicateResult => format!("{it} has processed an input twice."),
         ReorderedResult => format!("The results of {it} are out of order."),
         DifferentState => format!("The final state of {it} is not the expected one."),
+        WrongResult => format!("{it} has made a result with a wrong value."),
+        WrongRoute => format!("{it} has not returned to the usual route of its inputs."),
         Crash => format!("{it} has crashed."),
         NoProgress => format!("{it} has not caught up with its inputs."),
     }
@@ -74,6 +76,8 @@ pub(crate) fn harm(checker: Option<Checker>, is_input: bool) -> &'static str {
         (Some(Checker::DuplicateResult), true) => "has a duplicate result",
         (Some(Checker::DuplicateResult), false) => "is duplicated",
         (Some(Checker::ReorderedResult), _) => "is out of order",
+        (Some(Checker::WrongResult), _) => "has a wrong result",
+        (Some(Checker::WrongRoute), _) => "took the wrong route",
         (Some(Checker::AbortedInput), _) => "was aborted, yet processed",
         (Some(Checker::NoProgress), _) => "is never finished",
         _ => "was handled wrongly",

@@ -33,7 +33,7 @@ pub struct Stub {
 #[derive(Clone, Debug)]
 pub struct Http {
     pub request: Option<Request>,
-    response_id: Option<String>,
+    pub response_id: Option<String>,
     pub stubs: Vec<Stub>,
 }
 

@@ -113,6 +113,13 @@ impl Input {
         Ok(Input { sources, id: id.clone(), result_id: result_id.clone() })
     }
 
+    /// Returns the templates from which a feed makes its inputs.
+    pub fn template(&self, feed: &Feed) -> RecordTemplate {
+        let template = &self.sources[feed.source_index].template;
+        let first = if template.first > 0 { template.first + feed.index as u64 * MAX_NUMBERS } else { 0 };
+        RecordTemplate { first, ..template.clone() }
+    }
+
     /// Writes the templates to the settings of a producer or an HTTP client, which differ in `value_key`.
     pub fn write(&self, feed: &Feed, value_key: &str, client: &mut Value) {
         let SourceInput { template, key_format, value_format, .. } = &self.sources[feed.source_index];
@@ -127,7 +134,7 @@ impl Input {
         }
         client[value_key] = one_or_list(template.values.iter().map(|value| json!(value.text())));
         if template.first > 0 {
-            client["first"] = (template.first + feed.index as u64 * MAX_NUMBERS).into();
+            client["first"] = self.template(feed).first.into();
         }
         for (key, format) in [("key_format", key_format), ("value_format", value_format)] {
             if let Some(format) = format {

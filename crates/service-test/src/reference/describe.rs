@@ -1,19 +1,23 @@
 //! Says what the runs without faults have shown, or why they cannot serve as a reference.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use reports::plain::counted;
+use reports::plain::{counted, sanitize_line};
 use reports::{FinalState, InputOutcome, PlaceRole};
+use scenario::Checker;
 use serde_json::{Value, json};
 
-use super::{INTERNAL_SUFFIXES, Reference};
+use super::{Extent, INTERNAL_SUFFIXES, Reference};
 use crate::options::part::Sink;
 use crate::runs::Run;
 use crate::setup::Setup;
 use crate::setup::model::{Fate, Model};
+use crate::setup::observed::Expected;
 
 /// The number of different outcomes that are listed for a source.
 const MAX_FATES: usize = 5;
+/// The number of compared fields that are named.
+const MAX_FIELDS: usize = 8;
 const MAX_QUOTED_CHARS: usize = 200;
 
 impl Reference {
@@ -31,17 +35,55 @@ impl Reference {
             let (inputs, sizes) = (self.outcomes.inputs.len(), sizes.collect::<Vec<_>>().join(" and "));
             return vec![format!("Without faults, {inputs} inputs gave the same state twice: {sizes}.")];
         }
-        self.setup
-            .options
-            .sources()
-            .zip(self.models.iter())
+        let sources = self.setup.options.sources().zip(self.models.iter());
+        sources
             .map(|(source, model)| fates(&self.setup, source, model))
+            .chain(self.compared_fields())
             .collect()
+    }
+
+    fn compared_fields(&self) -> Option<String> {
+        if !matches!(self.setup.observed.expected, Expected::Results(_)) {
+            return None;
+        }
+        // Without any survey, a difference could not have been confirmed.
+        let can_confirm = !self.has_survey_failed || self.surveyed != Extent::default();
+        let fields = self.comparison.fields().filter(|_| can_confirm);
+        let names: BTreeSet<&String> = fields.map(|field| &field.name).collect();
+        let mut shown: Vec<String> =
+            names.iter().take(MAX_FIELDS).map(|name| sanitize_line(name).to_string()).collect();
+        shown.extend((names.len() > MAX_FIELDS).then(|| format!("and {} more", names.len() - MAX_FIELDS)));
+        Some(match shown.is_empty() {
+            true => "No field of the results was compared with those runs.".to_owned(),
+            false => format!("Fields compared with those runs: {}.", shown.join(", ")),
+        })
+    }
+
+    /// Returns a sentence for each thing about fields and routes that is not checked.
+    fn comparison_limits(&self) -> Vec<String> {
+        let mut limits = Vec::new();
+        for name in self.setup.options.ignored_fields.iter().filter(|name| !self.comparison.has_field(name)) {
+            limits.push(format!("--ignore-field {name} had no effect, since no result has such a field."));
+        }
+        if self.has_survey_failed {
+            let text = "A further run without faults, with shifted clocks, has failed. So a wrong field or route may not show.";
+            limits.push(text.to_owned());
+        }
+        let places = self.comparison.used_places();
+        if self.comparison.routes_vary {
+            let places = Vec::from_iter(places.iter().map(|place| self.setup.label(place))).join(", ");
+            limits.push(format!("An input's route varies without faults, so it may go to any of {places}."));
+        } else if self.setup.options.http.response_id.is_some() && !self.setup.options.dead_letters.is_empty()
+        {
+            limits
+                .push("With --response-id, dead letters are accepted even long after the faults.".to_owned());
+        }
+        limits
     }
 
     /// Returns a sentence for each thing that the seeds do not check.
     pub fn limits(&self) -> Vec<String> {
-        let mut limits = Vec::new();
+        let mut limits = self.comparison_limits();
         if self.setup.assumes_stdout() {
             limits.push(
                 "Any printed line that names an input was taken for its result, even a log line. Say where the \
@@ -198,6 +240,20 @@ fn fates(setup: &Setup, source: &str, model: &Model) -> String {
     format!("In the runs without faults, of {all} from {source}, {}.", parts.join("; "))
 }
 
+/// Says where the expected value of a wrong result is from, and how to leave its field out.
+pub fn advice_on_field(run: &Run) -> Option<String> {
+    let violation = run.result.report.violations.iter().find(|it| it.name == Checker::WrongResult.name())?;
+    let mut names = run.setup.observed.usual.fields.keys().map(|field| &field.name);
+    let name = names.find(|name| violation.explanation.contains(&format!("field \"{name}\"")))?;
+    let is_plain = name.chars().all(|c| c.is_alphanumeric() || "._-".contains(c));
+    let quote = if is_plain { "" } else { "'" };
+    Some(format!(
+        "Two runs without faults had the expected value. If faults may change this field, add --ignore-field \
+         {quote}{}{quote}.",
+        sanitize_line(name)
+    ))
+}
+
 /// Returns the problem if all inputs of a source that have any outcome are dead letters.
 pub fn only_dead_letters(run: &Run) -> Option<String> {
     let outcomes = run.outcomes();
@@ -254,7 +310,7 @@ pub fn state_difference(
     let quote = |lines: &[String]| match lines.get(index) {
         Some(line) => {
             let part: String = line.chars().skip(start).take(MAX_QUOTED_CHARS).collect();
-            format!("{}{}", if start > 0 { "…" } else { "" }, reports::plain::sanitize_line(&part))
+            format!("{}{}", if start > 0 { "…" } else { "" }, sanitize_line(&part))
         }
         None => "(no further line)".to_owned(),
     };

@@ -2,15 +2,18 @@
 //!
 //! 1. A short run comes first. If each input has one result, that is all.
 //! 2. Fan-out, filters and a final state count only if a second run, with the inputs in another order, agrees.
-//! 3. A seed usually has more inputs than the reference. A rule that held for all inputs is tried on those too. If the
-//!    seed then fails, or if there is no such rule, the reference is made again with all of the seed's inputs.
+//! 3. A seed usually has more inputs than the reference. If it fails, the reference is made again with all of its
+//!    inputs. If it passes, its results, their fields and its last routes are compared with the reference afterwards.
 //! 4. If the first run is too short to show a commit or a write, a longer one finds out how long faults must wait.
 //!
 //! So no seed fails for an input that was not also run without faults.
 
+mod comparison;
 mod confirm;
 mod describe;
+mod rules;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use reports::{Outcomes, PlaceRole, Verdict};
@@ -22,6 +25,9 @@ use crate::script::writer::{COMMITS, WRITES};
 use crate::setup::model::{self, Fate, Model, Sample};
 use crate::setup::observed::Expected;
 use crate::setup::{ReferenceRun, Setup};
+use comparison::{Aspect, Comparison};
+use confirm::Extent;
+pub use describe::advice_on_field;
 
 /// With `--same-state`, the time for which input must go on after a fault has begun, in seconds.
 const INPUT_AFTER_FAULT: f64 = 3.0;
@@ -46,6 +52,12 @@ pub struct Reference {
     models: Arc<[Model]>,
     /// True if more input did not change the final state.
     is_state_constant: bool,
+    comparison: Comparison,
+    /// The inputs of the last survey that has passed.
+    surveyed: Extent,
+    has_survey_failed: bool,
+    /// What some run has differed in. Later scenarios state it for each input.
+    suspected: BTreeSet<Aspect>,
 }
 
 impl Reference {
@@ -61,6 +73,10 @@ impl Reference {
             errors: Vec::new(),
             models: Arc::default(),
             is_state_constant: false,
+            comparison: Comparison::default(),
+            surveyed: Extent::default(),
+            has_survey_failed: false,
+            suspected: BTreeSet::new(),
         }
     }
 
@@ -100,7 +116,8 @@ impl Reference {
         let mut runs = vec![first];
         for (awaits, is_expected) in expected {
             if is_expected && !self.setup.observed.rhythm.has_any(awaits) {
-                let reference = Some(ReferenceRun { has_backlog: false, is_reordered: false, awaits });
+                let reference =
+                    Some(ReferenceRun { has_backlog: false, is_reordered: false, awaits, survey: None });
                 let mut setup = self.setup.without_faults(reference, None);
                 setup.observed.expected = Expected::Any;
                 self.runs += 1;
@@ -114,7 +131,8 @@ impl Reference {
 
     /// Runs the program without faults and without expectations.
     fn observe(&mut self, executor: &Executor, count: Option<u32>, is_reordered: bool) -> Result<Run, Stop> {
-        let reference = Some(ReferenceRun { has_backlog: self.has_backlog, is_reordered, awaits: &[] });
+        let reference =
+            Some(ReferenceRun { has_backlog: self.has_backlog, is_reordered, awaits: &[], survey: None });
         // A single instance shows whether several results are fan-out, or the same work done by each instance.
         let instances =
             if is_reordered && self.may_repeat_in_each_instance() { 1 } else { self.setup.instances };
@@ -201,6 +219,11 @@ impl Reference {
         self.setup.observed.distinct = self.fan_out_places();
         for input in std::iter::once(&first).chain(&second).flat_map(|run| &run.outcomes().inputs) {
             self.setup.observed.distinct.retain(|place| !input.equal_results.contains(place));
+        }
+
+        if learns {
+            self.comparison.set_first(&self.setup, first.outcomes());
+            self.state_usual();
         }
 
         let may_repeat = self.setup.options.forbids_duplicates() && self.count_varies();

@@ -26,6 +26,7 @@ pub fn advice(run: &Run) -> Vec<String> {
         advice.extend((!quoted.is_empty()).then(|| format!("{name} printed:{quoted}")));
     }
     advice.extend(run.help.clone());
+    advice.extend(crate::reference::advice_on_field(run));
     advice.extend(run.setup.options.dependencies.advice(&run.episodes));
     let mut warnings = run.program().into_iter().flat_map(|program| &program.warnings);
     if !run.setup.options.warms_up && warnings.any(|warning| warning.name == "starts-at-latest") {

@@ -16,9 +16,12 @@ use crate::setup::rhythm::MAX_INTERVAL;
 use crate::setup::{ReferenceRun, Setup};
 
 const UPSTREAM_TOPIC: &str = "highwater-upstream";
-const BACKLOG_COUNT: u32 = 600;
+pub const BACKLOG_COUNT: u32 = 600;
 /// The time for which a program gets input in the first run without faults, in seconds. It outlasts an automatic commit.
 const REFERENCE_SECONDS: f64 = 8.0;
+/// The error of the clients' clocks in a survey: 25 h, 7 min and 11 s, which changes every part of a date and a time.
+/// They are behind, since brokers refuse messages from the future.
+const SURVEY_CLOCK: &str = "-90431s";
 /// Enough inputs to reach every key.
 const FEW_INPUTS: f64 = 12.0;
 
@@ -86,6 +89,9 @@ impl Setup {
         let mut draft = Draft { options: &self.options, feeds, document };
         self.setting.edit(&mut draft);
         self.options.parts().for_each(|part| part.edit(&mut draft));
+        if self.reference.is_some_and(|run| run.survey.is_some()) && !self.options.is_live {
+            shift_clocks(&mut draft.document);
+        }
         draft.document
     }
 
@@ -183,7 +189,8 @@ impl Setup {
                 name: numbered(BACKLOG, source_index),
                 index: steady.index + 1,
                 rate: if self.reference.is_some() { steady.rate.clone() } else { "3000/s".to_owned() },
-                count: Some(BACKLOG_COUNT + if is_reordered { BACKLOG_COUNT / 4 } else { 0 }),
+                count: (self.reference.and_then(|run| run.survey))
+                    .or(Some(BACKLOG_COUNT + if is_reordered { BACKLOG_COUNT / 4 } else { 0 })),
                 starts_later: true,
                 ..steady.clone()
             });
@@ -204,6 +211,9 @@ impl Setup {
         if self.options.has_delivery() {
             program["delivery"] = self.delivery();
             self.add_expected(&mut program["delivery"], feeds);
+            if self.reference.is_none() {
+                self.observed.usual.write(&mut program["delivery"], feeds);
+            }
         }
         json!({ "program": program })
     }
@@ -280,6 +290,13 @@ fn cluster_config(partitions: u32) -> Value {
         "broker.heartbeat.interval.ms": 1000,
         "broker.session.timeout.ms": 5000,
     })
+}
+
+fn shift_clocks(document: &mut Value) {
+    let clients = document["clients"].as_object().into_iter().flatten();
+    let shifts: Vec<Value> =
+        clients.map(|(name, _)| json!({ "clock": { "node": name, "step": SURVEY_CLOCK } })).collect();
+    document["steps"].as_array_mut().expect("a scenario has steps").splice(0..0, shifts);
 }
 
 fn upstream(from: &str, to: &str) -> Value {

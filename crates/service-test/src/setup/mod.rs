@@ -5,6 +5,7 @@ pub mod model;
 pub mod observed;
 pub mod rhythm;
 pub mod setting;
+pub mod usual;
 
 use std::sync::Arc;
 
@@ -38,6 +39,8 @@ pub struct ReferenceRun {
     pub is_reordered: bool,
     /// If not empty, the run goes on until the program has called one of these APIs.
     pub awaits: &'static [Api],
+    /// Set for a survey, whose clocks differ from those of all other runs. It is the size of its backlog.
+    pub survey: Option<u32>,
 }
 
 impl Setup {
@@ -159,6 +162,7 @@ pub(super) mod tests {
                 "--skip-at" => given.skip_at.push(Exclusion::parse(&value()).unwrap()),
                 "--guarantee" => given.guarantee = Some(value()),
                 "--only" => given.only = Some(value()),
+                "--ignore-field" => given.ignore_field.push(value()),
                 "--partitions" => given.partitions = Some(value().parse().unwrap()),
                 "--rate" => given.rate = Some(value().parse().unwrap()),
                 "--instances" => given.instances = value().parse().unwrap(),

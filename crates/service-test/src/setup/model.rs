@@ -142,6 +142,11 @@ impl Model {
         self.exceptions.is_empty()
     }
 
+    /// Returns true if an input was in the runs that the model is from.
+    pub fn has_seen(&self, producer: &str, number: u32) -> bool {
+        self.ends.get(producer).is_some_and(|end| number < *end)
+    }
+
     /// Returns true if each input needs one result in this place, which needs no rule.
     pub fn is_one_result_in(&self, place: &str) -> bool {
         self.is_uniform() && self.usual == [Counts::from([(place.to_owned(), 1)])]
@@ -160,7 +165,7 @@ impl Model {
         };
         add(&self.usual, &|_| Some("0..".to_owned()));
         if self.fates.contains_key(&Fate::Skipped) {
-            // Later inputs may be filtered too. A seed that has any is repeated with a longer reference.
+            // Later inputs may be filtered too. They are compared with the reference after the run.
             let alternatives = [&self.usual[..], &[Counts::new()]].concat();
             add(&alternatives, &|producer| Some(format!("{}..", self.ends.get(producer).unwrap_or(&0))));
         }
@@ -177,7 +182,7 @@ fn is_filtered(first: &Fate, second: Option<&Fate>) -> bool {
 }
 
 /// Returns true if `one` is what remains of `other` after a loss.
-fn is_less(one: &Counts, other: &Counts) -> bool {
+pub fn is_less(one: &Counts, other: &Counts) -> bool {
     one != other && one.iter().all(|(place, count)| other.get(place) >= Some(count))
 }
 
@@ -196,7 +201,7 @@ fn lower_bounds(seen: &BTreeMap<&Counts, u64>) -> Vec<Counts> {
 }
 
 /// Formats ascending numbers as `3,13,20..25`.
-fn ranges(numbers: &[u32]) -> String {
+pub fn ranges(numbers: &[u32]) -> String {
     let runs = numbers.chunk_by(|one, next| one + 1 == *next).map(|run| match run {
         [first, .., last] => format!("{first}..{last}"),
         _ => run[0].to_string(),

@@ -7,6 +7,7 @@ use reports::FinalState;
 
 use super::model::Model;
 use super::rhythm::Rhythm;
+use super::usual::Usual;
 use crate::faults::FaultKind;
 use crate::options::part::{Sink, Source};
 use crate::options::{Options, without_repeats};
@@ -32,6 +33,7 @@ pub struct Observed {
     /// The kinds of faults that apply to these places. Not empty.
     pub kinds: Vec<FaultKind>,
     pub expected: Expected,
+    pub usual: Arc<Usual>,
     /// The places in which inputs had several results without faults, and never two equal ones.
     pub distinct: Vec<String>,
     /// The number of inputs of each steady feed. Without one, they send until the end of the steps.
@@ -64,6 +66,7 @@ impl Observed {
             written_topics,
             kinds: Vec::new(),
             expected: if options.same_state { Expected::Any } else { Expected::OneResult },
+            usual: Arc::default(),
             distinct: Vec::new(),
             count: None,
             rhythm: Rhythm::default(),

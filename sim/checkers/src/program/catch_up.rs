@@ -256,11 +256,12 @@ impl Wait {
             return is_settled && progress.is_drained(true);
         }
         if journal.forbids_loss() {
-            if !progress.has_fetched_all() || self.has_unresolved(progress) {
+            if !progress.has_fetched_all() || self.has_unresolved(progress) || progress.has_wrong_field() {
                 return false;
             }
             // A result with weak acks may be lost, and be made again by an instance that has yet to fetch its input.
-            if !progress.minds_redelivery() && !journal.output.has_weak_acks {
+            let may_get_more = journal.output.has_weak_acks || journal.needs.has_optional_results;
+            if !progress.minds_redelivery() && !may_get_more {
                 return true;
             }
         }

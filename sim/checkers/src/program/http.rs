@@ -124,6 +124,7 @@ impl Programs {
         effects.acked = matches!(report, Report::Answered { status: 200..300, .. }).into();
         let caller = self.shared.http.callers.get_mut(process)?;
         caller.remaining -= effects.sent;
+        self.shared.names.count_sent(process, number.saturating_add(1));
         let message = Message { client: caller.index, number: u32::try_from(*number).ok()? };
         if let Report::Answered { status: 200..300, headers, body, .. } = report {
             self.shared.names.responses.learn(message, &as_record("", headers, body));
@@ -142,7 +143,9 @@ impl Programs {
             key.is_some_and(|(_, key)| !stub.applied.insert((request.path.clone(), key.clone())));
         if stub.config.selects(&request.path) && !is_repeated {
             let record = as_record(&request.path, &request.headers, &request.body);
-            self.journals.iter_mut().for_each(|it| it.on_stub_request(&self.shared, name, &record, status));
+            self.journals
+                .iter_mut()
+                .for_each(|it| it.on_stub_request(&mut self.shared, name, &record, status));
         }
     }
 

@@ -14,13 +14,20 @@ use regex::bytes::Regex;
 use scenario::format::ids::{self, DISTINCTIVE_NUMBER, InputId, Part, ProducerIds};
 use scenario::program::{Delivery, IdSource, Sink};
 
-use super::names::MessageNames;
+use super::names::{MessageNames, SentInputs};
 use crate::history::Message;
 
 static UUID: LazyLock<Regex> =
     LazyLock::new(|| compile("[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-f]{12}4[0-9a-f]{19}"));
 static NUMBER: LazyLock<Regex> = LazyLock::new(|| compile(r"[0-9]+(?:\.[0-9]+(?:e\+?[0-9]+)?)?"));
+/// Any UUID, and any run of hexadecimal digits that is as long as a short hash.
+static HEXADECIMAL: LazyLock<Regex> =
+    LazyLock::new(|| compile("[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-f]{12,}"));
 static COLOUR: LazyLock<Regex> = LazyLock::new(|| compile(r"\x1b\[[0-9;]*m"));
+
+/// A word of this length, in which letters and digits alternate this often, is Base64 or a random id.
+const RANDOM_WORD_LENGTH: usize = 20;
+const RANDOM_WORD_CHANGES: usize = 4;
 
 /// The words by which the name of a field refers to another record.
 const RELATIONS: [&str; 10] =
@@ -101,34 +108,35 @@ impl TemplateIds {
         Some(template.variables(name, message.number.into(), 0).text_of(&id.placeholder))
     }
 
-    /// Returns the inputs of a result, sorted and each once.
+    /// Returns the inputs of a result, sorted and each once. A number counts only if its input is among the `sent`.
     pub fn in_result(
         &self,
         names: &MessageNames,
         record: &WholeRecord,
         given: Option<&ResultId>,
+        sent: &SentInputs,
     ) -> Vec<Message> {
         let picked = given.map(|given| given.place.pick(record)).unwrap_or_default();
         let mut found: Vec<Message> = match given {
             Some(ResultId { place, is_optional }) if !picked.is_empty() || !is_optional => {
                 let parts = picked.into_iter().map(|bytes| Part { place: place.clone(), bytes });
-                parts.flat_map(|part| self.select(names, &[part])).collect()
+                parts.flat_map(|part| self.select(names, &[part], sent)).collect()
             }
-            _ => self.select(names, &ids::parts(record)),
+            _ => self.select(names, &ids::parts(record), sent),
         };
         found.sort_unstable();
         found.dedup();
         found
     }
 
-    fn select(&self, names: &MessageNames, parts: &[Part<'_>]) -> Vec<Message> {
+    fn select(&self, names: &MessageNames, parts: &[Part<'_>], sent: &SentInputs) -> Vec<Message> {
         let is_content = |part: &&Part<'_>| !matches!(part.place, IdSource::Header(_) | IdSource::Key);
         let numbers_in = |part: &Part<'_>| NUMBER.find_iter(&without_colours(&part.bytes)).count();
         let has_one_number = parts.iter().filter(is_content).map(numbers_in).sum::<usize>() == 1;
         let (mut candidates, mut without_id) = (Vec::new(), Vec::new());
         for part in parts {
             let text = without_colours(&part.bytes);
-            let mentions = self.mentions(names, &text, &part.place);
+            let mentions = self.mentions(names, &text, &part.place, sent);
             let is_alone = mentions.iter().any(|it| it.is_small) && numbers_in(part) <= 1;
             for (mention, list) in mentions.iter().zip(lists(&text, &mentions)) {
                 let own = self.ids_of(mention.message);
@@ -163,7 +171,13 @@ impl TemplateIds {
     }
 
     /// Returns the names, UUIDs and numbers of inputs in a text, from left to right.
-    fn mentions(&self, names: &MessageNames, text: &[u8], place: &IdSource) -> Vec<Mention> {
+    fn mentions(
+        &self,
+        names: &MessageNames,
+        text: &[u8],
+        place: &IdSource,
+        sent: &SentInputs,
+    ) -> Vec<Mention> {
         let mut certain: Vec<(Range<usize>, Message)> = names.with_spans(text).collect();
         certain.extend(UUID.find_iter(text).filter_map(|found| {
             let digits = found.as_bytes().iter().filter_map(|byte| char::from(*byte).to_digit(16));
@@ -179,18 +193,54 @@ impl TemplateIds {
         }
         let mut found: Vec<Mention> =
             certain.into_iter().map(|(span, message)| Mention { span, message, is_small: false }).collect();
-        match binary_number(text) {
-            _ if self.paddings.is_empty() || place.field_name() == Some(MESSAGE_HEADER) => {}
-            Some(number) => found.extend(self.with_number(0..text.len(), &number.to_string())),
-            None => found.extend(
-                NUMBER
-                    .find_iter(text)
-                    .filter_map(|it| self.with_number(it.range(), &integer(it.as_bytes())?)),
-            ),
-        }
+        let numbers = match binary_number(text) {
+            _ if self.paddings.is_empty() || place.field_name() == Some(MESSAGE_HEADER) => Vec::new(),
+            Some(number) => Vec::from_iter(self.with_number(0..text.len(), &number.to_string())),
+            None => NUMBER
+                .find_iter(text)
+                .filter_map(|it| self.with_number(it.range(), &integer(it.as_bytes())?))
+                .filter(|mention| self.is_token(text, mention))
+                .collect(),
+        };
+        found.extend(numbers.into_iter().filter(|mention| sent.contains(mention.message)));
         found.sort_by_key(|mention| mention.span.start);
         found.dedup_by(|next, last| next.span.start < last.span.end);
         found
+    }
+
+    /// Returns false for digits that are only a part of a UUID, a hash or another random word.
+    fn is_token(&self, text: &[u8], mention: &Mention) -> bool {
+        let Range { start, end } = mention.span;
+        let is_letter_or_digit = |byte: &&u8| byte.is_ascii_alphanumeric();
+        let is_in_name = |byte: &&u8| byte.is_ascii_alphanumeric() || **byte == b'-';
+        let widened = |belongs: &dyn Fn(&&u8) -> bool| {
+            start - text[..start].iter().rev().take_while(belongs).count()
+                ..end + text[end..].iter().take_while(belongs).count()
+        };
+
+        // A template may itself put the number into something like a UUID.
+        let is_digit = |c: char| c.is_ascii_digit();
+        let has_affixes = |id: &InputId| {
+            let prefix = id.prefix.trim_end_matches(is_digit).as_bytes();
+            let suffix = id.suffix.trim_start_matches(is_digit).as_bytes();
+            prefix.len() + suffix.len() > 0
+                && text[..start].ends_with(prefix)
+                && text[end..].starts_with(suffix)
+        };
+        if self.ids_of(mention.message).iter().any(has_affixes) {
+            return true;
+        }
+
+        let name = widened(&is_in_name);
+        let is_in_hexadecimal = HEXADECIMAL.find_iter(&text[name.clone()]).any(|found| {
+            // Digits alone are a number with leading zeros.
+            let has_others = !found.as_bytes().iter().all(u8::is_ascii_digit);
+            has_others && found.range().contains(&(start - name.start))
+        });
+        let word = &text[widened(&is_letter_or_digit)];
+        let changes = word.windows(2).filter(|pair| pair[0].is_ascii_digit() != pair[1].is_ascii_digit());
+        let is_random = word.len() >= RANDOM_WORD_LENGTH && changes.count() >= RANDOM_WORD_CHANGES;
+        !is_in_hexadecimal && !is_random
     }
 
     fn with_uuid(&self, bits: u128) -> Option<Message> {
@@ -382,6 +432,47 @@ mod tests {
         assert_eq!(found(&names, &7_100_002_u64.to_be_bytes(), br#"{"total":7100009}"#), [2]);
         assert_eq!(found(&names, b"/v1/orders/7100002/pay?amount=7100009", b""), [2]);
         assert_eq!(names.format(Message { client: 0, number: 2 }), "shop-2 (id 7100002)");
+    }
+
+    #[test]
+    fn digits_inside_a_uuid_or_a_hash_are_no_id() {
+        let cases: &[(&str, &[u32])] = &[
+            ("order-7100002", &[2]),
+            (r#""ORD7100002""#, &[2]),
+            ("/orders/7100002", &[2]),
+            ("A7100002", &[2]),
+            ("000000007100002", &[2]),
+            ("0b5e1c3a-88bc-44d4-86e1-fb505143bfcf-7100002", &[2]),
+            ("e7100277-88bc-44d4-86e1-fb505143bfcf", &[]),
+            ("0b5e1c3a-88bc-44d4-86e1-000007100277", &[]),
+            ("da39a3ee5e6b4b0d7100277fef95601890afd807", &[]),
+            ("Zm9vQmF7100277yZ3h4UXo1", &[]),
+        ];
+        check(&names(r#"{"id":{number}}"#, FIRST, json!({})), cases);
+
+        let padded = names(r#"{"id":"00000000-0000-4000-8000-00000{number}"}"#, FIRST, json!({}));
+        check(&padded, &[("00000000-0000-4000-8000-000007100002", &[2])]);
+    }
+
+    #[test]
+    fn a_number_is_no_id_before_its_input_was_sent() {
+        let mut names = names(r#"{"id":{number}}"#, FIRST, json!({}));
+        let early = WholeRecord {
+            offset: 0,
+            create_time: None,
+            key: Vec::new(),
+            value: b"7100005".into(),
+            headers: Vec::new(),
+        };
+        names.count_sent("shop", 5);
+        check(&names, &[("7100004", &[4]), ("7100005", &[]), ("id=7100900 order=7100003", &[3])]);
+        assert_eq!(names.in_written("out", &early), []);
+
+        // The final reader finds the same message when all inputs have been sent.
+        names.count_sent("shop", 10);
+        check(&names, &[("7100005", &[]), ("paid 7100005", &[5])]);
+        assert_eq!(names.in_written("out", &early).len(), 1);
+        check(&names, &[("7100005", &[5])]);
     }
 
     #[test]

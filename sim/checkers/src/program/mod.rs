@@ -17,6 +17,7 @@ mod case;
 mod catch_up;
 mod commits;
 mod concerns;
+mod contents;
 mod decoding;
 mod delivery;
 mod dependencies;
@@ -34,6 +35,7 @@ pub mod outside;
 mod progress;
 mod reads;
 mod response_ids;
+mod routes;
 mod sequences;
 mod stored;
 #[cfg(test)]
@@ -69,6 +71,7 @@ use log::{FinalLog, Placement};
 use names::MessageNames;
 pub use operations::{Operations, Outcome, PollOperation, RecordId, SendOperation};
 use progress::Progress;
+pub use routes::RECOVERED_INPUTS;
 use writes::Anomaly;
 pub use writes::{ProgramWrites, WriteFates};
 
@@ -194,6 +197,7 @@ impl Programs {
             if delivery.from.is_empty() {
                 shared.stated_topics.extend(delivery.result_topics().map(str::to_owned));
             }
+            shared.contents.input_topics.extend(delivery.input_topics().map(str::to_owned));
             for topic in delivery.result_topics().filter(|topic| delivery.state.contains_key(*topic)) {
                 shared.acked_values.track(topic);
                 log.last_values.track(topic);
@@ -225,6 +229,17 @@ impl Programs {
         self.dispatch(program, process, event)
     }
 
+    /// Records that a simulated producer has sent this many inputs. From the first call on, which may have a count of
+    /// 0, the number of one of its inputs is no id until that input has been sent.
+    pub fn on_inputs_sent(&mut self, producer: &str, count: u64) {
+        self.shared.names.count_sent(producer, count);
+    }
+
+    /// Records that a result may be observed before its input, as on real nodes.
+    pub fn allow_early_results(&mut self) {
+        self.shared.names.allows_early_results = true;
+    }
+
     /// Records an event of a node, if it commits the transaction of a program.
     pub fn on_node_event(&mut self, at: SimTime, event: &SimEventKind) {
         let SimEventKind::Node(decision) = event else { return };
@@ -251,7 +266,7 @@ impl Programs {
     /// the delivery's `to`.
     pub fn on_results(&mut self, program: usize, sink: usize, at: SimTime, lines: Vec<String>) {
         self.shared.tick(at);
-        self.journals[program].on_results(&self.shared, sink, lines);
+        self.journals[program].on_results(&mut self.shared, sink, lines);
     }
 
     /// Returns the first of these lines that would count as the result of one of a program's inputs.

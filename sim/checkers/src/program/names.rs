@@ -10,6 +10,7 @@ use scenario::Scenario;
 use wire::TopicPartition;
 
 use super::ids::InputIds;
+use super::journal::fingerprint;
 use super::mentions::{ResultId, TemplateIds};
 use super::response_ids::ResponseIds;
 use crate::history::Message;
@@ -24,6 +25,25 @@ pub struct MessageNames {
     result_ids: BTreeMap<String, ResultId>,
     outside: Option<Arc<InputIds>>,
     pub(super) responses: ResponseIds,
+    pub(super) sent: SentInputs,
+    pub(super) allows_early_results: bool,
+    /// What had been sent when a program wrote a message with the number of a later input, by its fingerprint.
+    premature: BTreeMap<u64, SentInputs>,
+}
+
+/// The number of inputs that each producer has sent, by [`Message::client`]. A producer that is not observed has none.
+#[derive(Clone, Debug, Default)]
+pub struct SentInputs(BTreeMap<u32, u64>);
+
+impl SentInputs {
+    /// Returns false if the input is known not to have been sent.
+    pub fn contains(&self, message: Message) -> bool {
+        self.0.get(&message.client).is_none_or(|count| u64::from(message.number) < *count)
+    }
+
+    pub fn total(&self) -> u64 {
+        self.0.values().sum()
+    }
 }
 
 impl MessageNames {
@@ -47,6 +67,14 @@ impl MessageNames {
 
     pub fn outside(ids: InputIds) -> MessageNames {
         MessageNames { outside: Some(Arc::new(ids)), ..MessageNames::default() }
+    }
+
+    /// Records that a process has sent at least this many inputs, if it is a producer.
+    pub(crate) fn count_sent(&mut self, process: &str, count: u64) {
+        if let Some(client) = self.producers.iter().position(|name| name == process) {
+            let known = self.sent.0.entry(client as u32).or_default();
+            *known = count.max(*known);
+        }
     }
 
     /// Returns `None` unless the clients are outside ones.
@@ -94,11 +122,34 @@ impl MessageNames {
         self.in_record(record, self.result_ids.get(topic))
     }
 
+    /// Like [`MessageNames::in_result`], at the time at which a program writes the message. Whoever reads the message
+    /// later then finds no input in it that had not been sent by now.
+    pub(crate) fn in_written(&mut self, topic: &str, record: &WholeRecord) -> Vec<Message> {
+        let named = self.among(&SentInputs::default(), record, self.result_ids.get(topic));
+        let may_be_premature = self.templates.is_some() && !self.allows_early_results;
+        if may_be_premature && named.iter().any(|message| !self.sent.contains(*message)) {
+            self.premature.insert(fingerprint(record), self.sent.clone());
+            return self.in_result(topic, record);
+        }
+        if !self.premature.is_empty() {
+            self.premature.remove(&fingerprint(record));
+        }
+        named
+    }
+
     /// Returns the messages that a result names in its value, its key or the values of its headers.
     pub(crate) fn in_record(&self, record: &WholeRecord, id: Option<&ResultId>) -> Vec<Message> {
+        if self.allows_early_results {
+            return self.among(&SentInputs::default(), record, id);
+        }
+        let earlier = if self.premature.is_empty() { None } else { self.premature.get(&fingerprint(record)) };
+        self.among(earlier.unwrap_or(&self.sent), record, id)
+    }
+
+    fn among(&self, sent: &SentInputs, record: &WholeRecord, id: Option<&ResultId>) -> Vec<Message> {
         let named = match (self.ids(), &self.templates) {
             (Some(ids), _) => ids.in_result(record),
-            (None, Some(templates)) => templates.in_result(self, record, id),
+            (None, Some(templates)) => templates.in_result(self, record, id, sent),
             (None, None) => self.in_fields(fields(record)),
         };
         self.responses.apply(named, record, id)

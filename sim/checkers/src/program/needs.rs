@@ -15,6 +15,8 @@ pub struct Needs {
     pub counted: Vec<usize>,
     /// The highest number of results that an input needs in one sink, and at least 1.
     pub most: u64,
+    /// True if an input that has enough results may still get more.
+    pub has_optional_results: bool,
     rules: Vec<Expected>,
     /// The alternatives without a rule: one result in any counted sink.
     default: Vec<Counts>,
@@ -31,7 +33,12 @@ impl Needs {
         };
         let most =
             delivery.expected.iter().flat_map(|rule| &rule.results).flatten().copied().fold(1, u64::max);
-        Needs { counted, most, rules: delivery.expected.clone(), default }
+        let has_optional_results = delivery.expected.iter().any(|rule| {
+            rule.results
+                .iter()
+                .any(|fewer| rule.results.iter().any(|more| more != fewer && meets(more, fewer)))
+        });
+        Needs { counted, most, has_optional_results, rules: delivery.expected.clone(), default }
     }
 
     /// Returns the alternatives that a rule gives for a message.

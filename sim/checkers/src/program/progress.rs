@@ -6,6 +6,7 @@ use reports::PlaceRole;
 use scenario::program::{Counts, Delivery, Sink};
 use world::SimTime;
 
+use super::contents::lacking_value;
 use super::journal::{Journal, PartitionId, Shared, Tally};
 use super::needs::{count_copies, meets, writes_results_of};
 use crate::history::Message;
@@ -18,7 +19,8 @@ pub struct Progress<'a> {
     ends: BTreeMap<PartitionId, i64>,
     /// The results, each with the index of its sink and with its writer.
     results: Vec<(usize, &'a Journal, &'a Tally)>,
-    dead_letters: Vec<&'a Tally>,
+    /// Each with its topic.
+    dead_letters: Vec<(&'a str, &'a Tally)>,
     retries: Vec<&'a Tally>,
 }
 
@@ -43,7 +45,7 @@ impl<'a> Progress<'a> {
                 let sink = delivery.to.iter().position(|sink| sink.topic() == Some(topic));
                 match journal.role_of(topic) {
                     PlaceRole::Results => results.extend(sink.map(|sink| (sink, writer, tally))),
-                    PlaceRole::DeadLetters => dead_letters.push(tally),
+                    PlaceRole::DeadLetters => dead_letters.push((&**topic, tally)),
                     PlaceRole::Retries => retries.push(tally),
                     PlaceRole::Other => {}
                 }
@@ -83,7 +85,7 @@ impl<'a> Progress<'a> {
     }
 
     fn is_dead_letter(&self, message: Message) -> bool {
-        self.dead_letters.iter().any(|tally| tally.of(message).0 > 0)
+        self.dead_letters.iter().any(|(_, tally)| tally.of(message).0 > 0)
     }
 
     /// Returns whether an input has all its results, or a dead letter.
@@ -91,6 +93,28 @@ impl<'a> Progress<'a> {
         let (found, alternatives) =
             (self.counts(message), self.journal.needs.of(&self.shared.names, message));
         alternatives.iter().any(|needed| meets(&found, needed)) || self.is_dead_letter(message)
+    }
+
+    /// Returns the sinks and the topics of dead letters in which an input has results.
+    pub fn places_of(&self, message: Message) -> Vec<String> {
+        let has_result = |tally: &Tally| tally.of(message).0 > 0;
+        let sinks = self.results.iter().filter(|(.., tally)| has_result(tally));
+        let dead_letters = self.dead_letters.iter().filter(|(_, tally)| has_result(tally));
+        let sinks = sinks.map(|(sink, ..)| self.delivery.place(*sink));
+        sinks.chain(dead_letters.map(|(topic, _)| (*topic).to_owned())).collect()
+    }
+
+    /// Returns whether a result lacks an expected value. A row may still be updated, and a message be made again.
+    pub fn has_wrong_field(&self) -> bool {
+        self.delivery.fields.iter().any(|field| {
+            let tallies = self.results.iter().filter(|(sink, ..)| *sink == field.sink);
+            self.inputs().any(|message| {
+                let results = tallies.clone().flat_map(|(.., tally)| tally.of(message).1);
+                let contents = self.shared.contents.of(results.map(|result| result.fingerprint));
+                let expected = field.values_of(self.shared.names.producer(message), message.number);
+                lacking_value(&self.delivery.to[field.sink], &field.name, &contents, expected).is_some()
+            })
+        })
     }
 
     /// Returns whether all inputs but dead letters have equally many results, and some in every sink.
@@ -103,7 +127,8 @@ impl<'a> Progress<'a> {
     /// Returns a number that grows whenever an input gets a result that it may need, or reaches another retry topic.
     pub fn count_results(&self) -> usize {
         let results = self.results.iter().map(|(.., tally)| tally.count_up_to(self.journal.needs.most));
-        results.chain(self.dead_letters.iter().chain(&self.retries).map(|tally| tally.count_up_to(1))).sum()
+        let detours = self.dead_letters.iter().map(|(_, tally)| tally).chain(&self.retries);
+        results.chain(detours.map(|tally| tally.count_up_to(1))).sum()
     }
 
     /// Returns a number that changes with the committed offsets and with the state. They are the only signs of work

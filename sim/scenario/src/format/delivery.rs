@@ -18,6 +18,7 @@ const COUNTS: Schema = Schema::Map(&Schema::Int(0, 1_000_000));
 const PLACE: Schema = Schema::Either(&[Schema::Text, ENDPOINT], "a topic or an endpoint");
 const PLACES: Schema =
     Schema::Either(&[Schema::Text, ENDPOINT, Schema::List(&PLACE)], "a topic, an endpoint or a list of them");
+const VALUES: Schema = Schema::Either(&[Schema::Text, TEXTS], "a string or a list of strings");
 const STATE: Schema =
     Schema::Either(&[TEXTS, Schema::Map(&Schema::Text), ANY], "a list of lines, values by key, or \"any\"");
 
@@ -98,6 +99,17 @@ pub(super) const DELIVERY: Schema = Schema::Object(&Object {
              equal result is a duplicate, and does not count towards `expected`.",
         ),
         opt(
+            "fields",
+            Schema::List(&FIELD),
+            "The values that fields of the results must have. Default: the content of a result is not checked.",
+        ),
+        opt(
+            "routes",
+            Schema::List(&ROUTE),
+            "The places to which inputs must go again once the program has recovered. The last route that \
+             matches an input applies. Default: any input may become a dead letter.",
+        ),
+        opt(
             "state",
             Schema::Map(&STATE),
             "For places of `to`, the content that each must have at the end. For the place `\"command\"`, \
@@ -152,6 +164,44 @@ const RULE: Schema = Schema::Object(&Object {
     ],
 });
 
+const FIELD: Schema = Schema::Object(&Object {
+    id: ObjectId::ResultField,
+    name: "a result field",
+    doc: "A result field gives the values that one field must have in the results of some inputs. If an input \
+          has repeated results, one with the right value is enough. A result that belongs to several inputs \
+          is not checked.",
+    fields: &[
+        req("place", Schema::Text, "The place of `to` that has the results."),
+        req(
+            "field",
+            Schema::Text,
+            "The [name of the field](services.md#fields), such as `\"customer.name\"` or `\"column 2\"`.",
+        ),
+        req(
+            "values",
+            Schema::Map(&Schema::Map(&VALUES)),
+            "For each producer, the value by the numbers of its inputs, as in `{ \"shop\": { \"0..9\": \"42\", \
+             \"10\": \"7\" } }`. With a list of values, each must be in some result of the input.",
+        ),
+    ],
+});
+
+const ROUTE: Schema = Schema::Object(&Object {
+    id: ObjectId::Route,
+    name: "a route",
+    doc: "A route says where inputs go while nothing is broken. If the last inputs of a run went elsewhere, \
+          the producers without a `count` send more, until the inputs take their route again. An input that \
+          is sent after `finally.within` must take its route.",
+    fields: &[
+        opt("inputs", Schema::Map(&Schema::Text), "The inputs, as in a result rule. Default: all inputs."),
+        req(
+            "places",
+            TEXTS,
+            "The places of `to`, and the topics of dead letters, in which these inputs may have results.",
+        ),
+    ],
+});
+
 /// The relation between a program's inputs and its results.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Delivery {
@@ -175,6 +225,9 @@ pub struct Delivery {
     pub expects_any: bool,
     /// The indexes of the sinks in which equal results of one input are copies.
     pub distinct: Vec<usize>,
+    pub fields: Vec<ExpectedField>,
+    /// The last route that matches an input applies.
+    pub routes: Vec<Route>,
     /// By the name of the place. `None` accepts any state.
     pub state: BTreeMap<String, Option<FinalState>>,
 }
@@ -201,22 +254,61 @@ pub enum Sink {
 /// A number of results for each sink, in the order of [`Delivery::to`].
 pub type Counts = Vec<u64>;
 
+/// The numbers of some inputs, by producer. The ranges are disjoint and ascending.
+pub type InputNumbers = BTreeMap<String, Vec<RangeInclusive<u32>>>;
+
 /// The results that some inputs need.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Expected {
-    /// The numbers of the inputs by producer, or `None` for all. The ranges are disjoint and ascending.
-    pub inputs: Option<BTreeMap<String, Vec<RangeInclusive<u32>>>>,
+    /// `None` for all inputs.
+    pub inputs: Option<InputNumbers>,
     /// Alternatives. Without any, one result in any place is enough.
     pub results: Vec<Counts>,
 }
 
 impl Expected {
     pub fn matches(&self, producer: &str, number: u32) -> bool {
-        let Some(inputs) = &self.inputs else { return true };
-        let Some(ranges) = inputs.get(producer) else { return false };
-        ranges
-            .get(ranges.partition_point(|range| *range.end() < number))
-            .is_some_and(|range| range.contains(&number))
+        selects(self.inputs.as_ref(), producer, number)
+    }
+}
+
+fn selects(inputs: Option<&InputNumbers>, producer: &str, number: u32) -> bool {
+    let Some(inputs) = inputs else { return true };
+    let Some(ranges) = inputs.get(producer) else { return false };
+    ranges
+        .get(ranges.partition_point(|range| *range.end() < number))
+        .is_some_and(|range| range.contains(&number))
+}
+
+/// The places to which some inputs go while nothing is broken.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Route {
+    /// `None` for all inputs.
+    pub inputs: Option<InputNumbers>,
+    /// The names of sinks, and of topics for dead letters.
+    pub places: Vec<String>,
+}
+
+/// The values that one field must have in the results of some inputs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ExpectedField {
+    pub sink: usize,
+    pub name: String,
+    /// By producer. The ranges are disjoint and ascending.
+    pub values: BTreeMap<String, Vec<RangeValues>>,
+}
+
+/// The numbers of some inputs, and the values that each of them needs.
+pub type RangeValues = (RangeInclusive<u32>, Vec<String>);
+
+impl ExpectedField {
+    /// Returns the values of which each must be in some result of an input.
+    pub fn values_of(&self, producer: &str, number: u32) -> &[String] {
+        let ranges = self.values.get(producer).map_or(&[][..], Vec::as_slice);
+        match ranges.get(ranges.partition_point(|(range, _)| *range.end() < number)) {
+            Some((range, values)) if range.contains(&number) => values,
+            _ => &[],
+        }
     }
 }
 
@@ -262,6 +354,11 @@ impl Delivery {
     pub fn is_counted(&self, sink: usize) -> bool {
         let mut alternatives = self.expected.iter().flat_map(|rule| &rule.results);
         !self.state.contains_key(&self.place(sink)) || alternatives.any(|counts| counts[sink] > 0)
+    }
+
+    /// Returns the index in `routes` of the route that applies to an input.
+    pub fn route_of(&self, producer: &str, number: u32) -> Option<usize> {
+        self.routes.iter().rposition(|route| selects(route.inputs.as_ref(), producer, number))
     }
 
     /// Returns whether any results or any state are accepted, as in a run that finds out what to expect.

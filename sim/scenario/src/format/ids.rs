@@ -61,8 +61,8 @@ impl IdSource {
     }
 }
 
-/// Skips the five bytes with which the serializers of a schema registry begin.
-fn parse_json(value: &[u8]) -> Option<Value> {
+/// Parses a value, after the five bytes with which the serializers of a schema registry may begin.
+pub fn parse_json(value: &[u8]) -> Option<Value> {
     serde_json::from_slice(if let [0, _, _, _, _, json @ ..] = value { json } else { value }).ok()
 }
 

@@ -11,6 +11,7 @@ mod progress;
 pub(crate) mod report;
 mod requests;
 mod results;
+mod routes;
 pub mod unread;
 
 use scenario::{ClientKind, ClusterId};
@@ -95,6 +96,7 @@ impl ScenarioRunner {
             self.restore_for_programs(env).await?;
             self.await_accepted_requests(env).await?;
         }
+        let feeders = self.running_feeders(env);
         // The cluster cannot become idle while other clients write or change it.
         self.stop_clients(env, |kind| {
             kind.makes_inputs()
@@ -108,7 +110,7 @@ impl ScenarioRunner {
         }
         self.finish_mirrors(env).await?;
         self.select(self.observer.cluster_of_programs());
-        self.finish_programs(env).await?;
+        self.finish_programs(env, &feeders).await?;
         for id in self.cluster_ids() {
             self.select(id);
             if restores {

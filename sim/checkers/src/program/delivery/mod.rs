@@ -14,6 +14,7 @@ mod standstill;
 mod state;
 mod steps;
 mod traces;
+mod usual;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,10 +27,11 @@ use super::catch_up::Ending;
 use super::journal::{Act, Fetched, PartitionId};
 use crate::history::Message;
 use crate::mistake::Mistake;
-use crate::{Checker, ExemptionKind};
+use crate::{Checker, Detail, ExemptionKind};
 use results::{Results, Status};
 pub use traces::Medium;
 use traces::{Outcome, Trace, Traces};
+use usual::Received;
 
 /// The outcome of the check of one guarantee.
 #[derive(Clone, Debug, Default)]
@@ -52,6 +54,12 @@ pub struct Judgement {
 }
 
 impl Judgement {
+    /// Returns the number of inputs that lack a result, as [`DeliveryReport::missing`] does.
+    fn missing(&self) -> u64 {
+        let dead_letters: u64 = self.dead_letters.values().sum();
+        self.inputs.saturating_sub(self.processed + self.without_result + dead_letters)
+    }
+
     pub fn report(&self, delivery: &Delivery) -> DeliveryReport {
         let Judgement { inputs, processed, duplicates, without_result, same_state, .. } = *self;
         DeliveryReport {
@@ -143,11 +151,36 @@ impl<'a> Case<'a> {
             let rest = inputs.iter().filter(|input| !aborted.contains(&input.message));
             self.check_repeated(rest, results, &mut judgement);
         }
+        if !delivery.fields.is_empty() || self.journal.overdue.is_some() {
+            for input in inputs.iter().filter(|input| input.needs_result) {
+                let assessment = &results.assess(input.message, 1);
+                let handling = &|| self.input_handling(input, &assessment.traces, None);
+                let arrival = self.fetches(input).first().copied();
+                let received = Received { message: input.message, assessment, arrival, handling };
+                self.check_usual(&received, results, &mut judgement.findings);
+            }
+        }
         self.check_backlog(&pending, results, ending, &mut judgement);
+        judgement.findings.iter_mut().for_each(|finding| self.quote_own_input(finding));
         if let Some(problem) = self.wrong_setup(delivery, inputs, results, ending, &judgement) {
             (judgement.problem, judgement.findings) = (Some(problem), Vec::new());
         }
         judgement
+    }
+
+    /// Adds the message to a finding about an input that a program wrote, since no template shows what it contains.
+    fn quote_own_input(&self, finding: &mut ProgramFinding) {
+        let violation = &mut finding.violation;
+        let Detail::Program { handling: Some(handling), summary, .. } = &mut violation.detail else { return };
+        let origin = handling.offset.and_then(|at| self.placement.origin(self.log, &handling.partition, at));
+        let Some(origin) = origin else { return };
+        let Some(content) = self.shared.contents.own_input(self.record(origin).fingerprint) else { return };
+
+        let writer = &self.journals[origin.journal].name;
+        let content = self.shared.secrets.hide_known(content);
+        let extended = format!("{summary} This input was written by {writer}, with {content}.");
+        violation.text = violation.text.replacen(summary.as_str(), &extended, 1);
+        *summary = extended;
     }
 
     fn count_inputs(&self, inputs: &[Input<'_>], results: &Results<'_>) -> Judgement {
@@ -171,6 +204,7 @@ impl<'a> Case<'a> {
         let readers: BTreeSet<_> = self.fetches(input).iter().map(|fetch| self.who(fetch.run)).collect();
         InputOutcome {
             readers: readers.len(),
+            partition: Some(input.partition.partition),
             is_fetched: self.fetched(input).is_some(),
             is_committed: self.journal.committed(input.index) > Some(input.offset),
             ..self.outcome(results, input.message, &input.partition.topic)

@@ -16,7 +16,7 @@ use crate::program::needs::{meets, writes_results_of};
 
 pub(in crate::program) struct Results<'a> {
     case: Case<'a>,
-    delivery: &'a Delivery,
+    pub(super) delivery: &'a Delivery,
     /// The sinks in their order, followed by the other topics that the program wrote to.
     pub(super) places: Vec<Place<'a>>,
 }
@@ -257,7 +257,13 @@ impl<'a> Case<'a> {
         let traces = results.places.iter().map(|place| (&place.name, place.traces.of(&message)));
         let used: Vec<(&String, Trace)> = traces.filter(|(_, trace)| trace.count > 0).collect();
         let with_copies = used.iter().filter(|(_, trace)| trace.count > 1 && trace.copies() > 0);
+        let contents = used.iter().filter(|(place, _)| results.counted().any(|it| it.name == **place));
+        let contents = contents.map(|(place, trace)| {
+            ((*place).clone(), self.shared.contents.of(trace.results.iter().map(|result| result.fingerprint)))
+        });
         InputOutcome {
+            partition: None,
+            contents: contents.filter(|(_, contents)| !contents.is_empty()).collect(),
             producer: self.names.producer(message).to_owned(),
             number: message.number,
             source: source.to_owned(),

@@ -9,6 +9,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::{Journal, Shared, Stamp, Tally, fingerprint, quotation};
 use crate::history::Message;
+use crate::program::contents;
 use crate::program::mentions::ResultId;
 
 /// The results in one sink.
@@ -30,17 +31,15 @@ impl Journal {
         ResultId::of(self.delivery.as_ref()?, self.sinks().get(sink)?)
     }
 
-    pub fn on_results(&mut self, shared: &Shared, sink: usize, lines: Vec<String>) {
+    pub fn on_results(&mut self, shared: &mut Shared, sink: usize, lines: Vec<String>) {
         let id = self.result_id(sink);
         let external = self.external.entry(sink).or_default();
         external.tally = Tally::default();
         for line in &lines {
-            external.tally.add(
-                &shared.names.in_line(line, id.as_ref()),
-                shared.now,
-                None,
-                xxh3_64(line.as_bytes()),
-            );
+            let names = shared.names.in_line(line, id.as_ref());
+            let fingerprint = xxh3_64(line.as_bytes());
+            external.tally.add(&names, shared.now, None, fingerprint);
+            shared.contents.add(&names, fingerprint, || contents::of_row(line));
         }
         let first = lines.iter().find(|line| !line.trim().is_empty());
         external.sample = first.map(|line| quotation(shared.secrets.hide_known(line).as_bytes()));
@@ -49,7 +48,7 @@ impl Journal {
         external.state = state;
     }
 
-    pub fn on_stub_request(&mut self, shared: &Shared, stub: &str, request: &WholeRecord, status: u16) {
+    pub fn on_stub_request(&mut self, shared: &mut Shared, stub: &str, request: &WholeRecord, status: u16) {
         let is_stub = |sink: &Sink| matches!(sink, Sink::Requests(name) if name == stub);
         let Some(sink) = self.sinks().iter().position(is_stub) else { return };
         let names = shared.names.in_record(request, self.result_id(sink).as_ref());
@@ -62,6 +61,7 @@ impl Journal {
             return;
         }
         external.tally.add(&names, shared.now, None, fingerprint(request));
+        shared.contents.add(&names, fingerprint(request), || contents::of_request(request));
         external.sample.get_or_insert_with(|| {
             let text = [&request.key[..], &request.value].join(&b' ');
             quotation(shared.secrets.hide(&String::from_utf8_lossy(&text)).as_bytes())

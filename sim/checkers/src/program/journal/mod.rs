@@ -25,6 +25,7 @@ use wire::{ErrorCode, TopicPartition};
 use world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
 
 use super::commits::Commits;
+use super::contents::Contents;
 use super::dependencies::Incidents;
 use super::frames::Decoder;
 use super::http::Http;
@@ -201,6 +202,7 @@ pub struct Shared {
     pub incidents: Incidents,
     /// The values in the records of programs that are acknowledged and committed.
     pub acked_values: LastValues,
+    pub contents: Contents,
     /// The stamp of the current event.
     pub now: Stamp,
     effects: Effects,
@@ -219,6 +221,7 @@ impl Shared {
             stated_topics: BTreeSet::new(),
             incidents: Incidents::default(),
             acked_values: LastValues::default(),
+            contents: Contents::default(),
             now: Stamp::default(),
             effects: Effects::default(),
         }
@@ -257,7 +260,9 @@ pub struct Journal {
     pub last_errors: [Option<(Act, ErrorCode)>; 2],
     /// The time at which the end of the run stopped the program.
     pub stopped_at: Option<Stamp>,
-    /// The names of the brokers that were kept down until then.
+    /// Set if the program's time to return to its routes has passed.
+    pub overdue: Option<super::routes::Overdue>,
+    /// The names of the brokers that were kept down until `stopped_at`.
     pub down_brokers: Vec<String>,
 }
 
@@ -279,6 +284,7 @@ impl Journal {
             last_activity: SimTime::ZERO,
             last_errors: [None; 2],
             stopped_at: None,
+            overdue: None,
             down_brokers: Vec::new(),
         }
     }

@@ -15,6 +15,7 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 use super::{Act, Answer, MAX_REPEATS, RunId, Shared, Stamp, Tally, Write, quotation};
 use crate::history::Message;
 use crate::ledger::Ack;
+use crate::program::contents;
 use crate::program::frames::{ProducedBatch, whole_records};
 use crate::program::mentions::ResultId;
 use crate::program::names::fields;
@@ -237,7 +238,9 @@ impl Output {
             return false;
         }
         let names = shared.names.in_line(line, self.printed_id.as_ref());
-        self.printed.add(&names, act.at, Some(act.run), xxh3_64(line.as_bytes()));
+        let fingerprint = xxh3_64(line.as_bytes());
+        self.printed.add(&names, act.at, Some(act.run), fingerprint);
+        shared.contents.add(&names, fingerprint, || contents::of_printed_line(line));
         for message in &names {
             shared.effects.processed += u64::from(self.processed.insert(*message));
         }
@@ -327,18 +330,26 @@ impl Output {
         recent.push_back(RecentBatch { sequence, content, attempt: index });
     }
 
-    fn on_record(&mut self, shared: &Shared, partition: &TopicPartition, record: &WholeRecord) -> SentRecord {
+    fn on_record(
+        &mut self,
+        shared: &mut Shared,
+        partition: &TopicPartition,
+        record: &WholeRecord,
+    ) -> SentRecord {
         let decoded = shared.decoding.decode(&partition.topic, record);
         let sent = SentRecord {
             fingerprint: fingerprint(record),
             create_time: record.create_time,
             key: key_hash(record),
-            names: shared.names.in_result(&partition.topic, &decoded).into(),
+            names: shared.names.in_written(&partition.topic, &decoded).into(),
         };
+        if shared.names.ids().is_none() {
+            shared.contents.add_message(&partition.topic, &sent, &decoded);
+        }
         let is_stated = self.stated_topic.as_deref() == Some(&*partition.topic);
         if is_stated || self.is_sink(&partition.topic) {
             if self.sample.is_none() {
-                self.undecoded = shared.decoding.problem(&partition.topic, &record.value);
+                self.undecoded = shared.decoding.problem(&partition.topic, record);
             }
             self.sample.get_or_insert_with(|| quotation(&decoded.value));
         }

@@ -375,3 +375,58 @@ fn only_an_allowed_loss_that_can_change_a_state_excuses_it() {
         assert_eq!(state.map(|it| it.exemption.is_some()), Some(is_excused), "{script}");
     }
 }
+
+#[test]
+fn one_result_with_the_expected_value_is_enough() {
+    for (to, place) in [(TOPIC, "invoices"), (ROWS, "command"), (STUB, "payments")] {
+        let values = "'values': { 'shop': { '0..': '42' } }";
+        let keys = format!("{to}, 'fields': [{{ 'place': '{place}', 'field': 'column 2', {values} }}]");
+        let wrong = |results: &str| {
+            let findings =
+                play(&keys, &format!("fetch 0 2; {}; commit 2", acts(to, results))).judge().findings;
+            findings.into_iter().find(|it| it.violation.checker == crate::Checker::WrongResult)
+        };
+        assert_eq!(wrong("shop-0|42 shop-1|42"), None);
+        assert_eq!(wrong("shop-0|42 shop-1|0 shop-1|42"), None);
+        assert_eq!(wrong("shop-0|shop-1|0"), None);
+
+        let text = wrong("shop-0|42 shop-1|0").unwrap().violation.text;
+        let expected =
+            format!(r#"shop-1 in {place} has "0" in the field "column 2", where "42" is expected"#);
+        assert!(text.contains(&expected), "{text}");
+    }
+}
+
+#[test]
+fn a_detour_is_a_violation_only_after_the_time_to_recover() {
+    let mut delivery = delivery(TOPIC).unwrap();
+    delivery.routes = vec![scenario::program::Route { inputs: None, places: vec!["invoices".to_owned()] }];
+    let script = "fetch 0 2; send 0; to orders.DLT; send 1; commit 2";
+    for (sent_in_time, violations) in [(2, 0), (1, 1)] {
+        let mut lab = Lab::play(Dialect::Old, delivery.clone(), 2, script);
+        assert!(lab.programs.has_recent_detour(0, &["shop".to_owned()]));
+        lab.programs.on_inputs_sent("shop", sent_in_time);
+        lab.programs.require_routes(0, wire::sans_io::Nanos::from_secs(60));
+
+        let findings = lab.judge().findings;
+        assert_eq!(findings.len(), violations);
+        let sentence = "shop-1 was sent more than 60 s after the last fault, and still became a dead letter";
+        assert!(findings.iter().all(|it| it.violation.text.contains(sentence)), "{findings:?}");
+    }
+}
+
+#[test]
+fn fields_and_routes_that_cannot_be_checked_are_refused() {
+    let field =
+        |values: &str| format!("'fields': [{{ 'place': 'invoices', 'field': 'a', 'values': {values} }}]");
+    for (keys, error) in [
+        (field("{ 'shop': { '0..5': 'x', '5': 'y' } }"), "input 5 has two entries"),
+        (field("{ 'shop': { 'first': 'x' } }"), "expected numbers and ranges"),
+        (field("{ 'till': { '0': 'x' } }"), "there is no producer"),
+        ("'routes': [{ 'places': ['audit'] }]".to_owned(), "is not in \"to\""),
+        ("'routes': [{ 'places': ['invoices'] }]".to_owned(), "every producer has a \"count\""),
+    ] {
+        let found = delivery(&format!("{TOPIC}, {keys}")).unwrap_err();
+        assert!(found.contains(error), "{found}");
+    }
+}

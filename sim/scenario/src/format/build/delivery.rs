@@ -5,14 +5,15 @@ use std::ops::RangeInclusive;
 
 use reports::FinalState;
 
-use crate::Client;
 use crate::diagnostic::Diagnostic;
 use crate::format::delivery::{
-    Counts, Delivery, Expected, Guarantee, IdSource, InputFilter, STDOUT, Sink, Source,
+    Counts, Delivery, Expected, ExpectedField, Guarantee, IdSource, InputFilter, InputNumbers, RangeValues,
+    Route, STDOUT, Sink, Source,
 };
 use crate::format::names::Names;
 use crate::syntax::read;
 use crate::syntax::tree::{Entry, Kind, Tree};
+use crate::{Client, ClientKind};
 
 pub(super) fn delivery(tree: &Tree) -> Result<Delivery, Diagnostic> {
     let mut delivery = Delivery {
@@ -48,6 +49,14 @@ pub(super) fn delivery(tree: &Tree) -> Result<Delivery, Diagnostic> {
                 .help("give them in \"expected\""));
         }
         delivery.distinct.push(sink);
+    }
+    delivery.fields =
+        items(tree, "fields").iter().map(|tree| field(tree, &delivery)).collect::<Result<_, _>>()?;
+    delivery.routes =
+        items(tree, "routes").iter().map(|tree| route(tree, &delivery)).collect::<Result<_, _>>()?;
+    if delivery.response_id.is_some() && !delivery.routes.is_empty() {
+        let text = "\"routes\" cannot be checked if the ids are in responses";
+        return Err(tree.required("routes")?.error(text).help("remove \"routes\""));
     }
     if delivery.ordered && !(0..delivery.to.len()).any(|sink| delivery.is_counted(sink)) {
         let text = "\"ordered\" needs results that belong to inputs, and only the final state is checked";
@@ -127,7 +136,7 @@ fn check_producer(tree: &Tree, delivery: &Delivery) -> Result<(), Diagnostic> {
     if let Some(only) = tree.field("only") {
         return Err(only.error("\"only\" selects inputs, and there are none").help(help));
     }
-    for key in ["dead_letters", "id", "result_id", "expected", "state"] {
+    for key in ["dead_letters", "id", "result_id", "expected", "fields", "routes", "state"] {
         if let Some(value) = tree.field(key) {
             return Err(value.error(format!("\"{key}\" needs inputs, and there are none")).help(help));
         }
@@ -166,6 +175,11 @@ fn rule(tree: &Tree, delivery: &Delivery) -> Result<Expected, Diagnostic> {
             .error("this list has no alternative")
             .help("write {} for inputs that need no result"));
     }
+    Ok(Expected { inputs: input_numbers(tree)?, results })
+}
+
+/// Reads the key `inputs` of a rule or a route.
+fn input_numbers(tree: &Tree) -> Result<Option<InputNumbers>, Diagnostic> {
     let numbers = |entry: &Entry| {
         let ranges = parse_ranges(read::text(&entry.value)?).ok_or_else(|| {
             let found = entry.value.describe();
@@ -173,8 +187,55 @@ fn rule(tree: &Tree, delivery: &Delivery) -> Result<Expected, Diagnostic> {
         })?;
         Ok((entry.key.clone(), ranges))
     };
-    let inputs = tree.optional("inputs", |inputs| inputs.entries().iter().map(numbers).collect())?;
-    Ok(Expected { inputs, results })
+    tree.optional("inputs", |inputs| inputs.entries().iter().map(numbers).collect())
+}
+
+fn route(tree: &Tree, delivery: &Delivery) -> Result<Route, Diagnostic> {
+    let mut places = Vec::new();
+    for place in items(tree, "places") {
+        let name = read::string(place)?;
+        if !delivery.is_dead_letter_topic(&name) {
+            find_sink(&name, delivery, &|text| place.error(text))?;
+        }
+        places.push(name);
+    }
+    Ok(Route { inputs: input_numbers(tree)?, places })
+}
+
+fn field(tree: &Tree, delivery: &Delivery) -> Result<ExpectedField, Diagnostic> {
+    let place = tree.required("place")?;
+    let mut values = BTreeMap::new();
+    for producer in tree.required("values")?.entries() {
+        values.insert(producer.key.clone(), values_by_range(&producer.value)?);
+    }
+    Ok(ExpectedField {
+        sink: find_sink(read::text(place)?, delivery, &|text| place.error(text))?,
+        name: read::string(tree.required("field")?)?,
+        values,
+    })
+}
+
+fn values_by_range(tree: &Tree) -> Result<Vec<RangeValues>, Diagnostic> {
+    let mut all: Vec<RangeValues> = Vec::new();
+    for entry in tree.entries() {
+        let ranges = parse_ranges(&entry.key).ok_or_else(|| {
+            let found = &entry.key;
+            entry.key_error(format!(
+                "found \"{found}\", expected numbers and ranges such as \"3,20..25,90..\""
+            ))
+        })?;
+        let values: Vec<String> =
+            entry.value.one_or_many().iter().map(read::string).collect::<Result<_, _>>()?;
+        all.extend(ranges.into_iter().map(|range| (range, values.clone())));
+    }
+
+    all.sort_by_key(|(range, _)| *range.start());
+    match all.windows(2).find(|pair| pair[1].0.start() <= pair[0].0.end()) {
+        Some(pair) => Err(tree
+            .error(format!("input {} has two entries", pair[1].0.start()))
+            .help("give several values of one input as a list")),
+        None => Ok(all),
+    }
 }
 
 fn parse_ranges(text: &str) -> Option<Vec<RangeInclusive<u32>>> {
@@ -246,14 +307,32 @@ impl IdSource {
     }
 }
 
+impl ClientKind {
+    /// Returns true for a producer or an HTTP client without a `count`.
+    pub fn makes_endless_inputs(&self) -> bool {
+        matches!(self, ClientKind::Producer { count: None, .. })
+            || self.http_client().is_some_and(|client| client.count.is_none())
+    }
+}
+
 /// Checks that the rules of all deliveries name processes that produce inputs.
 pub(super) fn check_producer_references(root: &Tree, clients: &[Client]) -> Result<(), Diagnostic> {
     let producers: Vec<String> =
         clients.iter().filter(|client| client.kind.makes_inputs()).flat_map(Client::processes).collect();
     let kinds =
         items(root, "clients").iter().flat_map(Tree::entries).flat_map(|client| client.value.entries());
-    let rules = kinds.filter_map(|kind| kind.value.field("delivery")).flat_map(|it| items(it, "expected"));
-    let mut named = rules.filter_map(|rule| rule.field("inputs")).flat_map(Tree::entries);
+    let deliveries: Vec<&Tree> = kinds.filter_map(|kind| kind.value.field("delivery")).collect();
+    if let Some(route) = deliveries.iter().find_map(|delivery| items(delivery, "routes").first())
+        && !clients.iter().any(|client| client.kind.makes_endless_inputs())
+    {
+        return Err(route
+            .error("a route is checked with further inputs, and every producer has a \"count\"")
+            .help("remove a \"count\", or \"routes\""));
+    }
+
+    let rules = deliveries.iter().flat_map(|it| ["expected", "fields", "routes"].map(|key| items(it, key)));
+    let numbers = rules.flatten().filter_map(|rule| rule.field("inputs").or(rule.field("values")));
+    let mut named = numbers.flat_map(Tree::entries);
     let Some(unknown) = named.find(|entry| !producers.contains(&entry.key)) else { return Ok(()) };
     let known: Vec<&str> = producers.iter().map(String::as_str).collect();
     Err(unknown.key_error(format!("there is no producer \"{}\"", unknown.key)).suggest(&unknown.key, &known))

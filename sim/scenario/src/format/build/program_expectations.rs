@@ -6,13 +6,15 @@ use crate::syntax::tree::Tree;
 use crate::{Client, ClientKind, ExpectField};
 
 /// The checkers of programs, which run only at the end.
-const AT_THE_END: [Checker; 7] = [
+const AT_THE_END: [Checker; 9] = [
     Checker::MissingResult,
     Checker::AbortedInput,
     Checker::DuplicateResult,
     Checker::ReorderedResult,
     Checker::NoProgress,
     Checker::DifferentState,
+    Checker::WrongResult,
+    Checker::WrongRoute,
     Checker::Crash,
 ];
 
