@@ -91,7 +91,8 @@ fn avro_takes_the_parts_of_a_timestamp() {
 fn a_union_takes_the_branch_that_changes_the_value_least() {
     let record =
         |name, kind| json!({ "type": "record", "name": name, "fields": [{ "name": "a", "type": kind }] });
-    let records = json!([record("A", json!(["null", "float"])), record("B", json!("long"))]).to_string();
+    let records =
+        json!([record("A", json!(["null", "float"])), record("B", json!("long")), "null"]).to_string();
     let times = r#"[{"type":"int","logicalType":"date"},{"type":"long","logicalType":"timestamp-millis"}]"#;
     for (schema, json, branch) in [
         (r#"["float","long"]"#, "17100001", 1),
