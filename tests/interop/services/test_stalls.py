@@ -154,7 +154,10 @@ http.server.HTTPServer(("", 80), Orders).serve_forever()
 """
     write(tmp_path, source, WAIT, delivery={"from": {"requests": "shop"}, "to": "stdout"})
     caller = {"http_client": {"url": "http://billing/", "body": "{message}", "rate": "2/s", "timeout": "1s"}}
-    done = highwater(*RUN, "--set", f"/clients/shop={json.dumps(caller)}")
+    scenario = json.loads((tmp_path / "s.json").read_text())
+    scenario["clients"]["shop"] = caller
+    (tmp_path / "s.json").write_text(json.dumps(scenario))
+    done = highwater(*RUN)
     assert done.returncode == 3 and "do_POST (billing.py:5)" in done.stdout, done.stdout + done.stderr
 
 
