@@ -253,6 +253,14 @@ impl Comparison {
         self.fields.keys()
     }
 
+    /// Returns the fields that have followed a rule, or that a survey has confirmed. The others may yet prove random.
+    pub fn stable_fields(&self) -> impl Iterator<Item = &ResultField> {
+        let fields = self.fields.iter();
+        fields
+            .filter(|(_, rules)| self.survey.is_some() || rules.iter().any(Option::is_some))
+            .map(|(it, _)| it)
+    }
+
     /// Returns the places that any input has reached.
     pub fn used_places(&self) -> Route {
         all(&self.first).flat_map(Seen::route).collect()

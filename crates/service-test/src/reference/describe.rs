@@ -48,7 +48,7 @@ impl Reference {
         }
         // Without any survey, a difference could not have been confirmed.
         let can_confirm = !self.has_survey_failed || self.surveyed != Extent::default();
-        let fields = self.comparison.fields().filter(|_| can_confirm);
+        let fields = self.comparison.stable_fields().filter(|_| can_confirm);
         let names: BTreeSet<&String> = fields.map(|field| &field.name).collect();
         let mut shown: Vec<String> =
             names.iter().take(MAX_FIELDS).map(|name| sanitize_line(name).to_string()).collect();

@@ -90,7 +90,12 @@ impl Case<'_> {
             self.names.format(input.message),
             overdue.waited.0 / 1_000_000_000
         );
-        let last_error = input.arrival.map(|arrival| self.last_error_line(arrival.run)).unwrap_or_default();
+        // An earlier line may be from the program's start.
+        let has_printed_since = |arrival: &Act| {
+            self.journal.runs[arrival.run].last_error_line.as_ref().is_some_and(|(at, _)| *at > arrival.at)
+        };
+        let last_error = input.arrival.filter(has_printed_since).map(|it| self.last_error_line(it.run));
+        let last_error = last_error.unwrap_or_default();
         let facts = format!(
             "Look for a connection that is never renewed, or a circuit breaker that never closes.{last_error} \
              {MORE_TIME}"
