@@ -12,7 +12,10 @@ const ROOT: &str = "lib.rs";
 #[test]
 fn no_import_cycle_spans_top_level_modules() {
     let mut report = String::new();
-    for src in ["crates/client/src".into(), "broker-core/src".into(), "crates/service-test/src".into()].into_iter().chain(sim_crates()) {
+    for src in ["crates/client/src".into(), "broker-core/src".into(), "crates/service-test/src".into()]
+        .into_iter()
+        .chain(sim_crates())
+    {
         for cycle in Crate::on_disk(&src).cycles() {
             report += &format!("{}: {cycle}", src.display());
         }

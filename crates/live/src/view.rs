@@ -89,8 +89,8 @@ impl View for RealView<'_> {
         self.runner.observer.printed(names.iter().map(|name| self.env.process(name)))
     }
 
-    fn starts(&self, _name: &str) -> usize {
-        0 // FIXME
+    fn starts(&self, name: &str) -> usize {
+        self.runner.observer.program_starts(name).count()
     }
 
     fn node_state(&self, name: &str) -> String {

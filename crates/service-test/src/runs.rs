@@ -373,15 +373,19 @@ impl Executor {
         })
     }
 
-    /// Repeats a simulated run, and returns all that its programs have printed.
-    pub fn output(&self, run: &Run) -> String {
+    /// Repeats a simulated run. Returns all that its programs have printed, and the lines that explain a stall.
+    pub fn output(&self, run: &Run) -> Option<(String, Vec<String>)> {
         if self.live.is_some() || run.is_unfinished() || pool::interrupted() {
-            return String::new();
+            return None;
         }
-        let loaded = self.load(&run.setup.options.file_name(run.seed()), &run.setup.document(&run.episodes));
+        let path = run.setup.options.file_name(run.seed());
+        let (_, scenario) = self.load(&path, &run.setup.document(&run.episodes)).ok()?;
         let options = RunOptions { output: true, ..RunOptions::of_seed(run.seed()) };
-        let outcome = loaded.ok().and_then(|(_, scenario)| runner::run(&scenario, &options).ok());
-        outcome.and_then(|outcome| outcome.output).unwrap_or_default()
+
+        let mut outcome = runner::run(&scenario, &options).ok()?;
+        search::stacks::add_to_stalls(&scenario, &options, &mut outcome).ok()?;
+        let stall = outcome.report.programs.values().flat_map(ProgramReport::snapshot_lines).collect();
+        Some((outcome.output?, stall))
     }
 
     /// Makes `count` runs, and hands them to `on_run` in order. `plan` returns the seed and the trial for a number, and is

@@ -46,6 +46,7 @@ mod saved_failure;
 mod shell;
 mod shrink;
 mod spelling;
+mod stacks;
 mod sweep;
 mod sweep_inputs;
 mod test;

@@ -141,7 +141,10 @@ impl Mistake {
                 "Unless the library has reported the failure to the program, try another version, and report this run to its authors."
             }
             Mistake::CrashLoop => "Handle the error, or set aside a record that cannot be processed.",
-            Mistake::Exited => "Keep the program running, or give its client the key \"restart\".",
+            Mistake::Exited => {
+                "Keep the program running, or exit with a code other than 0: only then is it restarted, if it has \
+ the key \"restart\"."
+            }
             Mistake::PollInterval => "Process fewer records between polls, or raise max.poll.interval.ms.",
             Mistake::Slow => MORE_TIME,
             Mistake::Behind => "Raise \"within\" if it needs more time.",

@@ -48,8 +48,7 @@ pub(super) fn entries(world: &World, scenario: &Scenario, origin: SimTime) -> Ve
 
 /// Returns the times of the report at which each program was started.
 pub(super) fn starts(observer: &Observer, scenario: &Scenario) -> BTreeMap<String, Vec<f64>> {
-    let Some(verdicts) = &observer.verdicts else { return BTreeMap::new() };
     let seconds = |at: SimTime| at.since(observer.origin).0 as f64 / 1e9;
-    let of_program = |name: &String| (name.clone(), verdicts.programs.starts(name).map(seconds).collect());
+    let of_program = |name: &String| (name.clone(), observer.program_starts(name).map(seconds).collect());
     scenario.programs().map(|(client, _)| of_program(&client.name)).collect()
 }

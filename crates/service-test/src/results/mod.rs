@@ -48,7 +48,7 @@ pub struct Results {
     pub tried_entries: BTreeSet<usize>,
     /// The number of saved failures that the gate has repeated.
     pub saved_failures: u64,
-    /// Sentences on what the gate has left out.
+    /// Sentences on what was left out, and on the runs without faults.
     pub notes: Vec<String>,
 }
 

@@ -37,6 +37,9 @@ pub struct SavedRun {
     pub kept_as: Option<PathBuf>,
     pub scenario: String,
     pub output: String,
+    /// The lines that show the threads and stacks of a program that has stalled.
+    #[serde(default)]
+    pub stall: Vec<String>,
     /// `None` if it was read from the lines of a shard.
     #[serde(skip)]
     pub report: Option<RunReport>,
@@ -51,6 +54,7 @@ impl SavedRun {
             Some(violation) => violation.explanation.clone(),
             None => failure_reason(report),
         };
+        let (output, stall) = executor.output(run).unwrap_or_default();
         SavedRun {
             seed: run.seed(),
             crashes: run.crashes().map(|crash| (crash.signature.clone(), crash.text.clone())).collect(),
@@ -65,7 +69,8 @@ impl SavedRun {
             entries: findings::entries_for(run),
             kept_as: run.kept_as.clone(),
             scenario: search::shrink::write::text(&saved_failure::document(run, executor)),
-            output: executor.output(run),
+            output,
+            stall,
             report: Some(report.clone()),
         }
     }

@@ -103,12 +103,17 @@ impl<'a> Session<'a> {
 
     /// Runs a program with input without faults. Returns the runs that show its points.
     pub fn establish_reference(&mut self) -> Result<Vec<Run>, Stop> {
-        let Test { setup, executor, plan, .. } = &mut *self.test;
+        let Test { setup, executor, plan, results, .. } = &mut *self.test;
         if !setup.options.has_input() {
             return Ok(Vec::new());
         }
 
         let (reference, runs) = Reference::establish(setup, executor, plan.seeds.0)?;
+        if runs.iter().filter_map(Run::program).any(|program| program.liveness_restarts > Some(0)) {
+            results
+                .notes
+                .push(format!("The liveness probe restarted {} even without faults.", setup.options.name));
+        }
         *setup = reference.setup.clone();
         self.planner = Planner::new(setup.clone(), plan.shard);
         self.reference = reference;

@@ -121,6 +121,7 @@ impl Summary<'_> {
                     .map(|path| format!("The saved failure {} fails again.\n", path.display())),
             );
             text += &hanging(&label, &saved.reason);
+            text.extend(saved.stall.iter().map(|line| format!("  {line}\n")));
             text.extend(saved.advice.iter().map(|advice| hanging("  ", advice)));
             text += &(self.origin(saved) + &self.next_steps(saved) + "\n");
         }

@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use reports::plain::counted;
+use reports::scope::Counts;
 use search::sweep::failures::FailureGroup;
 use search::sweep::plan::Plan;
 use search::sweep::pool::StopReason;
@@ -250,7 +251,7 @@ impl Summary<'_> {
     /// Returns what has become of the messages in Kafka. All of them can be present although a program has lost a result,
     /// so a failed test has this line only if some are lost. The gate has no room for it otherwise either.
     fn ledger(&self) -> Option<String> {
-        let counts = &self.results.totals.counts;
+        let counts = Counts { results: None, ..self.results.totals.counts };
         let is_shown = counts.lost > 0 || !self.is_gate && !self.results.has_failure();
         is_shown.then(|| format!("Kafka's messages, of all writers: {}", counts.summary(&[])))
     }

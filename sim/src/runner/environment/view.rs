@@ -123,7 +123,7 @@ impl View for SimView<'_> {
     }
 
     fn starts(&self, name: &str) -> usize {
-        self.runner.observer.verdicts.as_ref().map_or(0, |verdicts| verdicts.programs.starts(name).count())
+        self.runner.observer.program_starts(name).count()
     }
 
     fn node_state(&self, name: &str) -> String {
