@@ -149,6 +149,10 @@ impl Clients {
         }
     }
 
+    pub(super) fn process_name(&self, role: ClientRole) -> &str {
+        &self.clients[role.identity.index].name
+    }
+
     /// Updates the client's statistics.
     #[inline(always)]
     fn count(&mut self, judge: &mut Checkers, at: SimTime, role: ClientRole, event: &ClientEvent) {

@@ -15,7 +15,7 @@ use world::intercept::{Action, Api, Hit, Receiver};
 use world::{SimEvent, SimEventKind, SimTime, World};
 
 use super::subscriber::{Observed, Subscriber};
-use super::{Clients, Observer, Role};
+use super::{ClientRole, Clients, Observer, Role};
 
 /// The state of the verdict on programs. A scenario without programs has none.
 #[derive(Clone)]
@@ -102,6 +102,15 @@ impl Subscriber for ProgramWatcher<'_> {
             watch(verdicts, self.clients, self.checkers, event);
         }
     }
+
+    #[inline(always)]
+    fn on_client_event(&mut self, _at: SimTime, client: ClientRole, event: &ClientEvent) {
+        if let Some(verdicts) = self.verdicts
+            && let ClientEvent::MessagesMade { first, count, .. } = event
+        {
+            verdicts.programs.on_inputs_sent(self.clients.process_name(client), first + u64::from(*count));
+        }
+    }
 }
 
 #[inline(never)]
@@ -116,9 +125,6 @@ fn watch(
         verdicts.programs.allow_early_results();
     }
     match (event.original, event.process.role) {
-        (SimEventKind::Client(ClientEvent::MessagesMade { first, count, .. }), Role::Client(_)) => {
-            verdicts.programs.on_inputs_sent(process, first + u64::from(*count));
-        }
         (SimEventKind::Client(ClientEvent::RecordRead { partition, record }), Role::Reader) => {
             verdicts.programs.on_final_record(partition, record);
         }
