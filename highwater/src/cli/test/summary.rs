@@ -308,7 +308,15 @@ impl Summary<'_> {
         });
         let saved = self.results.saved.values().map(|saved| {
             let (faults, reproduce) = (&saved.faults, self.reproduce(saved.seed));
-            json!({ "seed": saved.seed, "faults": faults, "setting": saved.setting, "reproduce": reproduce, "library_bug": saved.library_bug })
+            json!({
+                "seed": saved.seed,
+                "faults": faults,
+                "setting": saved.setting,
+                "reproduce": reproduce,
+                "repeats": saved.kept_as.as_ref().map(|path| path.to_string_lossy()),
+                "entries": saved.entries,
+                "library_bug": saved.library_bug,
+            })
         });
         let (fired, all) = self.combinations();
         let mut document = basis.json.clone();
