@@ -207,7 +207,8 @@ def digests(entries: dict[str, Entry]) -> dict[str, str]:
 
 def prepare(args: argparse.Namespace) -> Job:
     if args.test:
-        implied, subject = ["highwater.args"] if os.path.isfile("highwater.args") else [], ["test"]
+        implied = [name for name in ("highwater.args", "highwater-accepted.json") if os.path.isfile(name)]
+        subject = ["test"]
     else:
         implied = scenario_files(args.scenario)
         subject = ["sweep", os.path.relpath(args.scenario) if implied else args.scenario]

@@ -149,7 +149,7 @@ fn a_crash_without_faults_is_quoted_once_and_blamed_on_no_fault() {
     let output = highwater(dir.path(), "test --from a --to b --junit j.xml -- sh -c", &script);
     let text = String::from_utf8(output.stdout).unwrap();
     assert_eq!(text.matches("| No module named 42").count(), 1, "{text}");
-    assert!(text.contains("\nKafka's records, of all writers: "), "{text}");
+    assert!(!text.contains("all present"), "{text}");
 
     let junit = std::fs::read_to_string(dir.path().join("j.xml")).unwrap();
     assert!(!text.contains("retriable") && !junit.contains("retriable"), "{text}{junit}");

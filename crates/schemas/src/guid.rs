@@ -3,7 +3,7 @@
 use std::fmt;
 
 /// The first 96 bits of every GUID. They are arbitrary, apart from the version and the variant of a UUID.
-const PREFIX: u128 = 0xa1f3c8e2_9bd4_3e87_b5c6_f0d9;
+const PREFIX: u128 = 0xa1f3_c8e2_9bd4_3e87_b5c6_f0d9;
 
 /// Confluent's registry derives a GUID from a hash of the schema. Clients treat it as opaque, so this one ends with
 /// the schema's id.

@@ -383,7 +383,8 @@ impl Executor {
         let options = RunOptions { output: true, ..RunOptions::of_seed(run.seed()) };
 
         let mut outcome = runner::run(&scenario, &options).ok()?;
-        search::stacks::add_to_stalls(&scenario, &options, &mut outcome).ok()?;
+        // Without stacks, the output is still worth saving.
+        let _ = search::stacks::add_to_stalls(&scenario, &options, &mut outcome);
         let stall = outcome.report.programs.values().flat_map(ProgramReport::snapshot_lines).collect();
         Some((outcome.output?, stall))
     }

@@ -143,7 +143,7 @@ impl Mistake {
             Mistake::CrashLoop => "Handle the error, or set aside a record that cannot be processed.",
             Mistake::Exited => {
                 "Keep the program running, or exit with a code other than 0: only then is it restarted, if it has \
- the key \"restart\"."
+                 the key \"restart\"."
             }
             Mistake::PollInterval => "Process fewer records between polls, or raise max.poll.interval.ms.",
             Mistake::Slow => MORE_TIME,

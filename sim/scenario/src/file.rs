@@ -169,7 +169,9 @@ impl ScenarioFile {
         let parent = self.path.parent().filter(|parent| is_file && !parent.as_os_str().is_empty());
         let dir = parent.unwrap_or(Path::new("."));
         let is_kept_failure = self.root.field(saved_failure::KEY).is_some()
-            && dir.canonicalize().is_ok_and(|dir| dir.ends_with(saved_failure::FOLDER));
+            && dir
+                .canonicalize()
+                .is_ok_and(|dir| dir.to_string_lossy().ends_with(saved_failure::FOLDER_SUFFIX));
         if is_kept_failure { dir.join("..") } else { dir.to_owned() }
     }
 

@@ -58,7 +58,6 @@ pub use format::swarm::Swarm;
 pub use format::value_templates::{ValueFileError, read_value_lines};
 pub use format::verbs::*;
 pub use recovery::MAX_ERRORS;
-pub use syntax::tree as json_tree;
 pub use syntax::{nearest, read, schema, tree};
 pub use topic_requests::{TopicRequest, topic_requests};
 pub use units::{Duration, DurationRange};

@@ -38,7 +38,8 @@ pub fn investigate(
 ) -> Result<(), RunError> {
     investigate_symptoms(scenario, options, outcome, effort)?;
     if outcome.report.unproved != Some(Unproved::Unrepeatable) {
-        crate::stacks::add_to_stalls(scenario, options, outcome)?;
+        // Without stacks, the verdict still stands.
+        let _ = crate::stacks::add_to_stalls(scenario, options, outcome);
     }
 
     let report = &mut outcome.report;

@@ -24,6 +24,8 @@ pub(crate) struct LivenessProbe {
     phase: Phase,
     due: Option<(SimTime, ProbeAction)>,
     has_passed: bool,
+    /// The time from which the next failure counts. Until a check passes, checks are more frequent than the period.
+    counts_from: SimTime,
     last_failure: Option<String>,
     /// The time and the last failure of each restart.
     restarts: Vec<(SimTime, String)>,
@@ -67,6 +69,7 @@ impl LivenessProbes {
                 phase: Phase::Idle,
                 due: None,
                 has_passed: false,
+                counts_from: SimTime::default(),
                 last_failure: None,
                 restarts: Vec::new(),
             }));
@@ -180,9 +183,13 @@ impl LivenessProbe {
         self.last_failure = Some(result.to_owned());
         let failures = match self.phase {
             Phase::Starting { until } if at < until => return,
+            Phase::Checking { failures: 1.. } if at < self.counts_from => return,
             Phase::Checking { failures } => failures + 1,
             _ => 1,
         };
+        // A check that times out has its result later than one that fails at once.
+        self.counts_from =
+            SimTime(at.0.saturating_add(self.config.period.0.saturating_sub(self.config.timeout.0)));
         self.phase = Phase::Checking { failures };
         if failures >= self.config.failures {
             self.due = Some((at, ProbeAction::Terminate));

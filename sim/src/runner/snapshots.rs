@@ -107,7 +107,7 @@ impl ScenarioRunner {
 
     fn add_stacks(&self, snapshot: &mut ProcessSnapshot, dumps: &[StackDump]) {
         for dump in dumps {
-            let text = self.scenario.secrets.hide_known(&dump.text);
+            let text = self.scenario.secrets.hide(&dump.text);
             snapshot.stacks.extend(stack_dumps::parse(dump.language, &text));
         }
         // Linux keeps 15 bytes of a thread's name, and Python does not pass it on at all.
@@ -128,7 +128,7 @@ impl ScenarioRunner {
         let seconds = |nanos: u64| self.observer.seconds(SimTime(nanos));
         let report = |thread: ThreadState| ThreadReport {
             id: thread.id,
-            name: self.scenario.secrets.hide_known(&thread.name).into_owned(),
+            name: self.scenario.secrets.hide(&thread.name).into_owned(),
             wait: thread.wait.map(|wait| WaitReport {
                 object: wait.object,
                 is_lock: wait.is_lock,

@@ -98,14 +98,10 @@ OPTIONS = [
 ]
 
 
-def check(
-    highwater: Highwater, handler: str, *options: str, fault: str = "stub-error"
-) -> tuple[int, str]:
+def check(highwater: Highwater, handler: str, *options: str, fault: str = "stub-error") -> tuple[int, str]:
     """Returns the exit code, and the output without its line breaks."""
     command = ["python3", "-c", SERVICE.replace("HANDLER", handler)]
-    done = highwater(
-        "test", *OPTIONS, "--faults", fault, "--seeds", "1..1", *options, "--", *command
-    )
+    done = highwater("test", *OPTIONS, "--faults", fault, "--seeds", "1..1", *options, "--", *command)
     return done.returncode, " ".join((done.stdout + done.stderr).split())
 
 
@@ -128,23 +124,12 @@ def test_a_wrong_value_fails_with_the_field_and_both_values(
     assert sentence in text, text
 
     code, text = replay(highwater)
-    assert (
-        code == 3
-        and "wrong-result" in text
-        and "0 missing" in text
-        and "all present" not in text
-    ), text
+    assert code == 3 and "wrong-result" in text and "0 missing" in text and "all present" not in text, text
 
 
 def test_an_ignored_field_may_differ(highwater: Highwater) -> None:
-    code, text = check(
-        highwater, FREE_OF_CHARGE, "--ignore-field", "total", "--ignore-field", "sum"
-    )
-    assert (
-        code == 0
-        and "compared with those runs: id." in text
-        and "sum had no effect" in text
-    ), text
+    code, text = check(highwater, FREE_OF_CHARGE, "--ignore-field", "total", "--ignore-field", "sum")
+    assert code == 0 and "compared with those runs: id." in text and "sum had no effect" in text, text
 
 
 def test_times_uuids_offsets_and_attempts_are_not_compared(
@@ -163,9 +148,7 @@ def test_a_breaker_that_never_closes_fails(highwater: Highwater) -> None:
 
 
 def test_the_usual_dead_letters_do_not_excuse_the_others(highwater: Highwater) -> None:
-    code, text = check(
-        highwater, breaker("1e9", 'order["key"] == "k0"'), "--within", "10s"
-    )
+    code, text = check(highwater, breaker("1e9", 'order["key"] == "k0"'), "--within", "10s")
     assert code == 3 and "Without faults, it goes to invoices." in text, text
 
 
@@ -183,8 +166,4 @@ def test_a_filter_with_a_cycle_needs_no_longer_reference(highwater: Highwater) -
 
 def test_an_input_that_the_program_wrote_is_quoted(highwater: Highwater) -> None:
     code, text = check(highwater, OWN_INPUT, "--only", ".", "--within", "5s")
-    assert (
-        code == 3
-        and 'This input was written by python3, with the value "{"note": "see shop-9999"}"'
-        in text
-    ), text
+    assert code == 3 and 'This input was written by python3, with the value "{"note": "see shop-9999"}"' in text, text

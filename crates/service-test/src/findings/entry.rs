@@ -3,7 +3,7 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
-use scenario::{Checker, json_tree};
+use scenario::{Checker, tree};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -11,8 +11,8 @@ use super::pattern::{self, FaultPattern};
 use super::{CANNOT_RUN, Finding, NOT_RECOVERED};
 use crate::faults::episode::Fault;
 
-/// The name of the file, beside the options file.
-pub const FILE: &str = "highwater-accepted.json";
+/// The end of the name of the file, which begins like that of the options file.
+pub const FILE_SUFFIX: &str = "-accepted.json";
 
 /// A known finding. Whatever it leaves out matches anything.
 #[derive(Clone, Debug, Deserialize)]
@@ -103,11 +103,10 @@ pub fn parse(text: &str) -> Result<Vec<Entry>, (usize, String)> {
     let line_at = |offset: usize| {
         1 + text.as_bytes()[..offset.min(text.len())].iter().filter(|it| **it == b'\n').count()
     };
-    let tree = json_tree::parse(text).map_err(|error| (line_at(error.span.start), error.text))?;
-    let entry = |tree: &json_tree::Tree| {
-        Entry::new(tree.to_json()).map_err(|problem| (line_at(tree.span.start), problem))
-    };
-    tree.one_or_many().iter().map(entry).collect()
+    let list = tree::parse(text).map_err(|error| (line_at(error.span.start), error.text))?;
+    let entry =
+        |tree: &tree::Tree| Entry::new(tree.to_json()).map_err(|problem| (line_at(tree.span.start), problem));
+    list.one_or_many().iter().map(entry).collect()
 }
 
 #[cfg(test)]

@@ -50,6 +50,15 @@ enum Family {
     NotRetriable,
 }
 
+/// The order of faults in a run: the more likely a restart, the earlier.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    Leads,
+    Restarts,
+    MayRestart,
+    Other,
+}
+
 impl Check {
     pub fn episode(self) -> Episode {
         Episode::named(self.kind, self.form, (self.seed, 0))
@@ -71,15 +80,16 @@ impl Check {
         self.kind.begins_at_start(setup, self.form) || self.kind == FaultKind::LongOutage
     }
 
-    /// Returns its place in a run: the more likely a restart, the earlier.
-    fn rank(self, setup: &Setup) -> u8 {
+    fn rank(self, setup: &Setup) -> Rank {
         use FaultKind::*;
         match self.kind {
-            _ if self.must_lead(setup) => 0,
-            kind if kind.restarts_program(setup, self.form) => 1,
+            _ if self.must_lead(setup) => Rank::Leads,
+            kind if kind.restarts_program(setup, self.form) => Rank::Restarts,
             // Many programs exit when they lose their database or their group.
-            DependencyKill | DbKillInCommit | LostDbAck | StubError | LostStubResponse | Pause => 2,
-            _ => 3,
+            DependencyKill | DbKillInCommit | LostDbAck | StubError | LostStubResponse | Pause => {
+                Rank::MayRestart
+            }
+            _ => Rank::Other,
         }
     }
 }
@@ -132,9 +142,8 @@ pub fn trial(setup: &Setup, checks: &[Check]) -> Trial {
 pub fn doubts(outcomes: &[EpisodeOutcome], starts: &[f64]) -> Vec<Option<Doubt>> {
     let doubt = |(index, outcome): (usize, &EpisodeOutcome)| {
         let next = outcomes.get(index + 1);
-        if outcomes.len() > 1 && outcome.fired.contains(&false)
-            || next.is_some_and(|next| !next.found_working)
-        {
+        let has_missed = outcomes.len() > 1 && outcome.fired.contains(&false);
+        if has_missed || next.is_some_and(|next| !next.found_working) {
             return Some(Doubt::Disturbed);
         }
 

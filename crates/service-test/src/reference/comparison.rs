@@ -226,7 +226,7 @@ impl Comparison {
             let digits = value.trim_matches(|c: char| !c.is_ascii_digit());
             seen.outcome.partition.is_some_and(|partition| digits == partition.to_string())
         };
-        let names_instance = |value: &&String| value.contains(&setup.options.name);
+        let names_instance = |value: &&String| value.contains(&format!("{}.", setup.options.name));
         if different.len() > 1 && values.iter().all(is_partition)
             || setup.instances > 1 && different.iter().all(names_instance)
         {

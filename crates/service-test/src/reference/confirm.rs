@@ -204,7 +204,8 @@ impl Reference {
     fn extent_for(&self, run: &Run, doubt: &Doubt) -> Extent {
         let mut count = doubt.number + 1;
         if doubt.aspect == Aspect::Route && doubt.differs {
-            count += ((self.setup.options.within + LAST_ROUNDS) * run.setup.input_rate()).ceil() as u32;
+            count += ((run.setup.time_to_catch_up(&run.episodes) + LAST_ROUNDS) * run.setup.input_rate())
+                .ceil() as u32;
         }
         match self.comparison.is_steady(&doubt.producer) {
             true => Extent { count, has_backlog: false },

@@ -136,7 +136,8 @@ impl ValueRule {
 /// Returns the line through the first and the last point, if there is a third one to test it.
 fn linear(points: &[&(u32, Vec<String>)]) -> Option<ValueRule> {
     let [(first, one), _, .., (last, other)] = points else { return None };
-    let ([one], [other]) = (&one[..], &other[..]) else { return None };
+    let [one] = &one[..] else { return None };
+    let [other] = &other[..] else { return None };
     let start: f64 = one.parse().ok()?;
     let slope = (other.parse::<f64>().ok()? - start) / f64::from(last - first);
     Some(ValueRule::Linear { base: start - slope * f64::from(*first), slope })

@@ -7,7 +7,7 @@ use super::SavedFailure;
 use crate::faults::FaultKind;
 use crate::faults::episode::Episode;
 use crate::planner::trace::Trial;
-use crate::runs::Run;
+use crate::runs::{Executor, Run};
 use crate::setup::Setup;
 
 /// A saved failure whose faults the gate aims at today's program, with today's options and reference.
@@ -82,6 +82,14 @@ impl KeptFailure {
             )),
             None => Ok(None),
         }
+    }
+
+    /// Fails if its faults name something that today's options lack, such as a dependency.
+    pub fn check(&self, setup: &Setup, executor: &Executor) -> Result<(), String> {
+        let document = setup.with_setting(self.trial.setting).document(&self.trial.episodes);
+        let refuse =
+            |error| format!("error: {}: its faults do not fit this test: {error}", self.path.display());
+        executor.load(&setup.options.file_name(self.record.seed), &document).map(drop).map_err(refuse)
     }
 
     /// Returns a fault that has fired in the recorded run, and not in this one.

@@ -10,7 +10,7 @@ use xxhash_rust::xxh3::xxh3_64;
 /// A larger file is known by its size alone.
 const MAX_HASHED_BYTES: u64 = 256 << 20;
 
-/// A short hash for each name. It keeps the paths of a machine out of a file that will be committed.
+/// A short hash for each name. It keeps the folder and the values of variables out of a file that will be committed.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Surroundings(BTreeMap<String, String>);
 

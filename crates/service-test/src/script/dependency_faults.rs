@@ -14,7 +14,7 @@ use crate::options::part::{Feed, Source};
 /// Longer than the usual timeouts of drivers and pools, of up to 30 s.
 const OUTAGE: &str = "35s";
 /// Longer than most loops of retries, and than the 5 minutes of `max.poll.interval.ms`.
-const LONG_OUTAGE: &str = "6m";
+pub const LONG_OUTAGE_SECONDS: f64 = 360.0;
 /// A program that has exited this often during an outage has stopped retrying, and each further start would only cost time.
 const LONG_OUTAGE_EXITS: u32 = 2;
 /// The time for which input goes on in a long outage. More would only lengthen the backlog after it.
@@ -93,7 +93,8 @@ impl FaultWriter<'_> {
 
         let starts = self.setup.instances * (1 + LONG_OUTAGE_EXITS);
         let has_exited = json!({ "client": self.setup.options.name, "starts": { "at_least": starts } });
-        self.steps.push(json!({ "expect": has_exited, "within": LONG_OUTAGE, "optional": true }));
+        self.steps
+            .push(json!({ "expect": has_exited, "within": seconds(LONG_OUTAGE_SECONDS), "optional": true }));
         self.steps.extend(feeds.iter().map(|feed| json!({ verbs(feed)[1]: feed.name })));
     }
 

@@ -4,6 +4,7 @@ use reports::FinalState;
 use serde_json::{Value, json};
 use world::rng::derive;
 
+use super::dependency_faults::LONG_OUTAGE_SECONDS;
 use super::writer::{FaultWriter, START_WAIT};
 use crate::faults::FaultKind;
 use crate::faults::episode::Episode;
@@ -70,7 +71,7 @@ impl Setup {
             "topics": topics,
             "clients": clients,
             "steps": steps,
-            "finally": { "restore": true, "within": seconds(self.options.within) },
+            "finally": { "restore": true, "within": seconds(self.time_to_catch_up(episodes)) },
         });
         if !self.options.is_live {
             let shares = (episodes.len() / EPISODES_PER_CPU_LIMIT).max(1);
@@ -96,6 +97,13 @@ impl Setup {
             shift_clocks(&mut draft.document);
         }
         draft.document
+    }
+
+    /// Returns the program's time after the faults, in seconds. One that doubles its pause with each retry can sleep as
+    /// long as an outage has lasted.
+    pub fn time_to_catch_up(&self, episodes: &[Episode]) -> f64 {
+        let has_long_outage = episodes.iter().any(|episode| episode.has(FaultKind::LongOutage));
+        self.options.within + if has_long_outage { LONG_OUTAGE_SECONDS } else { 0.0 }
     }
 
     /// Returns the steps before the first fault.

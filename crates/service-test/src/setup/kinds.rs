@@ -141,7 +141,7 @@ impl FaultKind {
         let count = match self {
             LongOutage => dependencies.all.len() + stubs,
             KillInDbOutage | DependencyDisconnect | DependencyPause => dependencies.all.len(),
-            KillAfterDbCommit | KillBeforeDbCommit | LostDbAck => {
+            KillAfterDbCommit | KillBeforeDbCommit | LostDbAck | DbKillInCommit => {
                 dependencies.commit_routes(&setup.options.name).len()
             }
             StubError | SlowStub | LostStubResponse => stubs,
@@ -156,6 +156,8 @@ impl FaultKind {
         let variants = match self {
             // Whether a retry overtakes a write depends on the moment in the program's batch. These faults are short.
             FaultKind::SlowRetry => 3,
+            FaultKind::Rebalance if setup.instances > 1 => 2,
+            FaultKind::DbKillInCommit => 2,
             FaultKind::LostAck | FaultKind::FailedCommit | FaultKind::StubError | FaultKind::SlowStub => 2,
             _ => 1,
         };

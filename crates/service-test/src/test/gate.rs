@@ -48,7 +48,10 @@ impl<'a, 'b> Gate<'a, 'b> {
                     failure.path.display(),
                     kind.name()
                 )),
-                None => kept.push(failure),
+                None => {
+                    failure.check(&setup, &session.test.executor).map_err(Stop::Error)?;
+                    kept.push(failure);
+                }
             }
         }
 
@@ -72,7 +75,11 @@ impl<'a, 'b> Gate<'a, 'b> {
     /// Aims the faults of a saved failure at today's program: as they were recorded, and then in other timings.
     fn retry(&mut self, kept: &KeptFailure) -> Result<(), Stop> {
         let timing = |(shift_ms, index): (u64, u64)| {
-            let shifted = kept.trial.episodes.iter().map(|episode| Episode { shift_ms, ..episode.clone() });
+            let shifted = kept
+                .trial
+                .episodes
+                .iter()
+                .map(|it| Episode { shift_ms: it.shift_ms + shift_ms, ..it.clone() });
             let seed = self.session.unused_seed(seed_of_timing(kept.record.seed, index), SEED_DETOUR);
             (seed, Trial { episodes: shifted.collect(), setting: kept.trial.setting })
         };
@@ -83,7 +90,8 @@ impl<'a, 'b> Gate<'a, 'b> {
             for run in self.run_until_failure(timings.iter().cloned().collect())? {
                 timings.pop_front();
                 let mut run = self.session.confirm_unshrunk(run)?;
-                if !run.has_passed() {
+                // Another timing may have a new finding.
+                if !run.has_passed() && !self.session.test.accepts(&run) {
                     run.kept_as = Some(kept.path.clone());
                     return self.session.finish(run);
                 }
@@ -193,7 +201,7 @@ impl<'a, 'b> Gate<'a, 'b> {
         Ok(self.batches(groups, true))
     }
 
-    /// Tries each fault of a run that has not passed by itself. Only if all of them pass is the long run shrunk.
+    /// Tries each fault of a run that has not passed by itself. Only if none has a new finding is the long run shrunk.
     fn find_cause(&mut self, batch: &Batch, long_run: Run) -> Result<(), Stop> {
         let mut checks = batch.checks.clone();
         checks.sort_by_key(|check| check.seed);
@@ -201,7 +209,7 @@ impl<'a, 'b> Gate<'a, 'b> {
 
         let failures_before = self.session.failures;
         self.run_batches(singles)?;
-        if self.session.failures > failures_before || long_run.is_unfinished() {
+        if self.session.failures > failures_before || self.session.is_routine(&long_run) {
             return Ok(());
         }
         let run = self.session.confirm(long_run)?;

@@ -11,15 +11,16 @@ use std::sync::Arc;
 use ::search::sweep::plan::{Case, Plan};
 use ::search::sweep::pool::StopReason;
 use ::search::sweep::summary::RunSummary;
-use scenario::format::saved_failure::FOLDER;
+use scenario::format::saved_failure::FOLDER_SUFFIX;
 use scenario::program::ProgramHost;
 use serde_json::Map;
 
+use crate::findings;
 use crate::findings::entry::{self, Entry};
 use crate::options::given::GivenOptions;
 use crate::results::record::RunRecord;
 use crate::results::{MAX_NAMED_KINDS, Results};
-use crate::runs::Executor;
+use crate::runs::{Executor, Run};
 use crate::saved_failure::folder::{self, KeptFailure};
 use crate::setup::Setup;
 pub use session::MAX_SAVED_FAILURES;
@@ -76,16 +77,17 @@ pub struct Test {
     /// True for the gate, and false for a search.
     pub is_gate: bool,
     pub team: TeamFiles,
-    /// The number of runs that the gate has made.
+    /// The number of runs that the gate has made, and one more if it has ended early.
     gate_runs: u64,
 }
 
 impl TeamFiles {
-    /// Returns their paths, and reads nothing.
-    pub fn in_folder(dir: &Path) -> TeamFiles {
+    /// Returns the paths that belong to an options file, and reads nothing. Each options file of a folder has its own.
+    pub fn beside(options: &Path) -> TeamFiles {
+        let stem = options.file_stem().unwrap_or_default().to_string_lossy();
         TeamFiles {
-            failures_folder: dir.join(FOLDER),
-            accepted_file: dir.join(entry::FILE),
+            failures_folder: options.with_file_name(format!("{stem}{FOLDER_SUFFIX}")),
+            accepted_file: options.with_file_name(format!("{stem}{}", entry::FILE_SUFFIX)),
             ..TeamFiles::default()
         }
     }
@@ -148,8 +150,18 @@ impl Test {
         team.accepted = entry::read(&team.accepted_file)?;
         if self.is_gate {
             team.failures = folder::read(&team.failures_folder, &self.setup.options.name)?;
+        } else if team.failures_folder.exists() {
+            let folder = team.failures_folder.display();
+            self.results
+                .notes
+                .push(format!("This test was a search. Only the gate runs the saved failures in {folder}."));
         }
         Ok(())
+    }
+
+    /// Returns true if a run has failed only with accepted findings.
+    fn accepts(&self, run: &Run) -> bool {
+        findings::accepting(&self.team.accepted, run).is_some()
     }
 
     /// Returns the number of parallel runs, or 0 for one on each core.

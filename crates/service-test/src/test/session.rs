@@ -38,7 +38,7 @@ pub struct Session<'a> {
     pub test: &'a mut Test,
     pub listener: &'a mut dyn Listener,
     pub planner: Planner,
-    /// The number of failed runs so far, including the accepted ones.
+    /// The number of failed runs so far that were not accepted.
     pub failures: u64,
     reference: Reference,
     saved_failures: SavedFailures,
@@ -85,19 +85,21 @@ impl<'a> Session<'a> {
             }
         };
 
-        session.release_held_runs()?;
+        session.release_held_runs(ended)?;
         let basis = session.basis();
         session.test.results.set_basis(basis);
         Ok(ended)
     }
 
-    fn release_held_runs(&mut self) -> Result<(), String> {
+    fn release_held_runs(&mut self, ended: StopReason) -> Result<(), String> {
+        let is_cut_short = !matches!(ended, StopReason::Done | StopReason::Stopped);
+        self.test.gate_runs = self.held.len() as u64 + u64::from(is_cut_short);
+
         self.held.sort_by_key(|(line, _)| line.seed);
         let (Some((first, _)), Some((last, _))) = (self.held.first(), self.held.last()) else {
             return Ok(());
         };
         self.test.plan.seeds = (first.seed, last.seed);
-        self.test.gate_runs = self.held.len() as u64;
         self.held.drain(..).try_for_each(|(line, record)| self.test.add(&line, record, self.listener))
     }
 
@@ -142,7 +144,7 @@ impl<'a> Session<'a> {
         let key = Failures::key(&line(run));
         let labels = labels(run);
         self.accepted.iter().any(|(kind, faults)| *kind == key && faults.is_subset(&labels))
-            && findings::accepting(&self.test.team.accepted, run).is_some()
+            && self.test.accepts(run)
     }
 
     /// Returns true if a saved run has failed in the same way, and with faults that this one has too.
@@ -179,8 +181,9 @@ impl<'a> Session<'a> {
 
     /// Records a run with a confirmed verdict. A new failure ends the test, unless the user wants it to go on.
     pub fn finish(&mut self, run: Run) -> Result<(), Stop> {
-        self.failures += u64::from(run.has_failed());
         let accepted = findings::accepting(&self.test.team.accepted, &run);
+        self.failures += u64::from(run.has_failed() && accepted.is_none());
+
         let saved = if accepted.is_some() {
             if !self.is_accepted_again(&run) {
                 self.accepted.push((Failures::key(&line(&run)), labels(&run)));
@@ -278,7 +281,12 @@ fn shrink_failure(test: &Test, saved_failures: &SavedFailures, run: Run) -> Run 
     let is_frequent = saved.is_some_and(|saved| saved.len() >= MAX_SHRUNK_FAILURES);
     // The shrunk run is reported for its group of failures, so it must stay in that group.
     let group = test.schedule.keep_going.then(|| Failures::key(&line(&run)));
+    // A run can have a new finding behind an accepted one. Shrinking must not leave only the accepted one.
+    let is_new = !test.accepts(&run);
     let fails_alike = |smaller: &Run| {
+        if is_new && test.accepts(smaller) {
+            return false;
+        }
         let is_in_group = group.as_ref().is_none_or(|group| *group == Failures::key(&line(smaller)));
         !smaller.has_passed() && goal.is_reproduced_by(&smaller.result) && is_in_group
     };

@@ -55,7 +55,7 @@ impl Summary<'_> {
             match state {
                 EntryState::Occurred { .. } => {}
                 EntryState::Gone => notes.push(format!(
-                    "Entry {number} of {file} ({}) no longer occurred. If it is fixed, remove it.",
+                    "Entry {number} of {file} ({}) no longer occurred. If the search does not find it either, remove it.",
                     entry.finding
                 )),
                 EntryState::Untried => untried.push(number.to_string()),

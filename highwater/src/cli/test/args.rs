@@ -137,7 +137,8 @@ pub struct TestArgs {
     ///
     /// Words are quoted as in a shell, nothing is expanded, and # starts a comment. Paths are relative to the current
     /// directory. An option or a command on the command line replaces the file's; --env adds to it. The folder
-    /// highwater-failures and the file highwater-accepted.json are read from beside it.
+    /// highwater-failures and the file highwater-accepted.json are read from beside it, or for billing.args,
+    /// billing-failures and billing-accepted.json.
     #[arg(long, value_name = "FILE")]
     pub options: Option<PathBuf>,
     /// Run nothing; print the scenario of this seed with named faults, without what earlier runs would add to it

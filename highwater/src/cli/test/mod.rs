@@ -115,8 +115,7 @@ fn run(args: &TestArgs, mut test: Test) -> Result<u8, String> {
 
 /// The team's files belong to the options file. If that was not read, they are those of another test.
 fn read_team_files(args: &TestArgs, test: &mut Test) -> Result<(), String> {
-    let dir = args.options.as_deref().and_then(Path::parent).unwrap_or(Path::new(""));
-    test.team = TeamFiles::in_folder(dir);
+    test.team = TeamFiles::beside(args.options.as_deref().unwrap_or(Path::new(options_file::DEFAULT_PATH)));
     if args.options.is_some() || !Path::new(options_file::DEFAULT_PATH).exists() {
         return test.read_team_files();
     }

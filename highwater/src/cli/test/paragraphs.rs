@@ -1,6 +1,7 @@
 //! The paragraphs before a test's verdict: its warnings, crashes and failures. Each ends with an empty line.
 
 use std::fmt::Write;
+use std::path::{Path, PathBuf};
 
 use reports::plain::counted;
 use scenario::text::shell_quote_path;
@@ -131,10 +132,13 @@ impl Summary<'_> {
     /// Says how a team keeps a failure in its gate, or accepts it.
     fn next_steps(&self, saved: &SavedRun) -> String {
         let mut text = String::new();
-        if !self.is_gate && !saved.entries.is_empty() && self.reproduce(saved.seed).is_some() {
-            let folder = shell_quote_path(&self.team.failures_folder);
-            let file = shell_quote_path(&self.setup.options.file_name(saved.seed));
-            text += &format!("  To keep it in the gate:\n    mkdir -p {folder} && mv {file} {folder}/\n");
+        if saved.kept_as.is_none() && !saved.entries.is_empty() && self.reproduce(saved.seed).is_some() {
+            let folder = &self.team.failures_folder;
+            let file = self.setup.options.file_name(saved.seed);
+            let target = shell_quote_path(&free_path(folder, &file));
+            let command =
+                format!("mkdir -p {} && mv {} {target}", shell_quote_path(folder), shell_quote_path(&file));
+            text += &format!("  To keep it in the gate:\n    {command}\n");
         }
         if !saved.entries.is_empty() {
             let file = self.team.accepted_file.display();
@@ -175,6 +179,16 @@ pub fn circumstances(crash: &CrashRecord) -> &'static str {
     } else {
         " with a signal"
     }
+}
+
+/// Returns the target for moving a file to a folder. Another night's failure may have the same seed, and so the same name.
+fn free_path(folder: &Path, file: &Path) -> PathBuf {
+    if !folder.join(file).exists() {
+        return folder.join("");
+    }
+    let stem = file.file_stem().unwrap_or_default().to_string_lossy();
+    let mut paths = (2..u32::MAX).map(|number| folder.join(format!("{stem}-{number}.json")));
+    paths.find(|path| !path.exists()).expect("a folder has fewer files")
 }
 
 /// Cuts a line to the width of the terminal.

@@ -111,6 +111,7 @@ fn print_progress(bar: ProgressBar, test: &Test) -> Sender<()> {
     let unit = if test.is_gate { "faults" } else { "seeds" };
     let is_open_ended = test.is_open_ended();
     let (sender, receiver) = mpsc::channel();
+    #[expect(clippy::disallowed_methods, reason = "the thread only prints, and no run depends on it")]
     std::thread::spawn(move || {
         while receiver.recv_timeout(PRINT_INTERVAL) == Err(RecvTimeoutError::Timeout) {
             let state = match (bar.position(), bar.length().unwrap_or(0)) {

@@ -8,6 +8,7 @@ use client::WholeRecord;
 use reports::ResultContent;
 use scenario::format::ids::parse_json;
 use scenario::program::Sink;
+use scenario::secrets::Secrets;
 use serde_json::Value;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -42,10 +43,10 @@ impl Contents {
     }
 
     /// Records a message that a program has sent, in its decoded form.
-    pub fn add_message(&mut self, topic: &str, sent: &SentRecord, decoded: &WholeRecord) {
+    pub fn add_message(&mut self, topic: &str, sent: &SentRecord, decoded: &WholeRecord, secrets: &Secrets) {
         self.add(&sent.names, sent.fingerprint, || of_message(decoded));
         if !sent.names.is_empty() && self.input_topics.contains(topic) {
-            self.own_inputs.entry(sent.fingerprint).or_insert_with(|| describe(decoded));
+            self.own_inputs.entry(sent.fingerprint).or_insert_with(|| describe(decoded, secrets));
         }
     }
 
@@ -76,13 +77,16 @@ pub fn lacking_value<'a>(
     expected.iter().find(|value| !found.contains(value.as_str()))
 }
 
-fn describe(message: &WholeRecord) -> String {
-    let mut parts = vec![format!("the value \"{}\"", quotation(&message.value))];
+/// Describes a message. Its secrets are hidden before it is cut, or the start of a long one would show. Headers often
+/// carry tokens, so only their names are given.
+fn describe(message: &WholeRecord, secrets: &Secrets) -> String {
+    let quoted = |bytes: &[u8]| quotation(secrets.hide(&String::from_utf8_lossy(bytes)).as_bytes());
+    let mut parts = vec![format!("the value \"{}\"", quoted(&message.value))];
     if !message.key.is_empty() {
-        parts.push(format!("the key \"{}\"", quotation(&message.key)));
+        parts.push(format!("the key \"{}\"", quoted(&message.key)));
     }
-    for (name, value) in &message.headers {
-        parts.push(format!("the header \"{}: {}\"", quotation(name.as_bytes()), quotation(value)));
+    for (name, _) in &message.headers {
+        parts.push(format!("the header \"{}\"", quoted(name.as_bytes())));
     }
     reports::condense::list(parts.iter(), ", ")
 }

@@ -4,8 +4,8 @@ use crate::syntax::schema::{Field, Object, ObjectId, Schema, opt, req};
 
 /// The name of the key.
 pub const KEY: &str = "saved_failure";
-/// The folder of the failures that a team keeps. Their programs start in the folder that contains it.
-pub const FOLDER: &str = "highwater-failures";
+/// The end of the name of a folder of failures that a team keeps. Their programs start in the folder that contains it.
+pub const FOLDER_SUFFIX: &str = "-failures";
 
 pub(super) const FIELD: Field = opt(
     KEY,

@@ -177,7 +177,6 @@ impl<'a> Case<'a> {
         let Some(content) = self.shared.contents.own_input(self.record(origin).fingerprint) else { return };
 
         let writer = &self.journals[origin.journal].name;
-        let content = self.shared.secrets.hide_known(content);
         let extended = format!("{summary} This input was written by {writer}, with {content}.");
         violation.text = violation.text.replacen(summary.as_str(), &extended, 1);
         *summary = extended;

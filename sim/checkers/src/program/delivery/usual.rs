@@ -49,8 +49,7 @@ impl Case<'_> {
         let expected = field.values_of(self.names.producer(input.message), input.message.number);
         let lacking = lacking_value(&results.delivery.to[field.sink], &field.name, &contents, expected)?;
 
-        let quoted =
-            |text: &str| format!("\"{}\"", quotation(self.shared.secrets.hide_known(text).as_bytes()));
+        let quoted = |text: &str| format!("\"{}\"", quotation(self.shared.secrets.hide(text).as_bytes()));
         let found = ResultContent::values(&contents, &field.name);
         let other = found.iter().find(|value| !expected.iter().any(|it| it == *value)).or(found.first());
         let headline = format!(

@@ -344,7 +344,7 @@ impl Output {
             names: shared.names.in_written(&partition.topic, &decoded).into(),
         };
         if shared.names.ids().is_none() {
-            shared.contents.add_message(&partition.topic, &sent, &decoded);
+            shared.contents.add_message(&partition.topic, &sent, &decoded, &shared.secrets);
         }
         let is_stated = self.stated_topic.as_deref() == Some(&*partition.topic);
         if is_stated || self.is_sink(&partition.topic) {

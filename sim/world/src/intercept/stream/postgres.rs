@@ -25,6 +25,8 @@ pub struct Postgres {
     answered: u64,
     /// Whether the server's next byte accepts or declines encryption.
     negotiates: bool,
+    /// Whether the client has sent a statement that certainly writes.
+    has_plain_writes: bool,
     /// Whether the last statement came with Execute, and not with Query.
     is_extended: bool,
     /// Whether an Execute has come since the last Sync.
@@ -138,7 +140,12 @@ impl Postgres {
         let transaction = &mut self.transaction;
         match statement {
             Statement::Begin => transaction.is_block = true,
-            Statement::Write => transaction.has_written = true,
+            Statement::Write => {
+                transaction.has_written = true;
+                self.has_plain_writes = true;
+            }
+            // Beside plain writes, a function is more likely a read, which must not use up a fault aimed at a commit.
+            Statement::FunctionCall => transaction.has_written |= !self.has_plain_writes,
             Statement::Commit { chains } => {
                 let commits = transaction.commit();
                 transaction.is_block = chains;

@@ -14,6 +14,8 @@ pub enum Statement {
     },
     RollbackToSavepoint,
     Write,
+    /// A query that calls one of the user's functions, which may or may not write.
+    FunctionCall,
     Prepare {
         name: Vec<u8>,
         writes: bool,
@@ -54,8 +56,8 @@ fn classify(tokens: &[&[u8]]) -> Statement {
         // Procedures and blocks of code return no rows, so they are run for their effects.
         [b"call" | b"do", ..] => Statement::Write,
         [b"copy", ..] if words.windows(2).any(|pair| matches!(pair, [b"from", b"stdin"])) => Statement::Write,
-        [b"with", ..] if writes() => Statement::Write,
-        [b"select", ..] if calls_own_function(tokens) => Statement::Write,
+        [b"with", ..] if contains_write(words) => Statement::Write,
+        [b"with" | b"select", ..] if calls_own_function(tokens) => Statement::FunctionCall,
         [b"prepare", name, ..] => Statement::Prepare { name: name.to_vec(), writes: writes() },
         [b"execute", name, ..] => Statement::Execute(name.to_vec()),
         _ => Statement::Other,

@@ -142,9 +142,10 @@ fn a_select_is_a_write_if_it_only_calls_a_function_of_the_user() {
         "select coalesce(add_invoice((select price from prices where id = $1)), 0)",
         "select add_invoice(id, extract(epoch from $2)) from unnest($1::int[]) as item(id)",
         "with added as (select add_invoice(1)) select * from added",
-        "call add_invoice(1)",
-        "do $$ begin insert into t values (1); end $$",
     ] {
+        assert_eq!(statements(text.as_bytes()), [Statement::FunctionCall], "{text}");
+    }
+    for text in ["call add_invoice(1)", "do $$ begin insert into t values (1); end $$"] {
         assert_eq!(statements(text.as_bytes()), [Statement::Write], "{text}");
     }
     for text in [
