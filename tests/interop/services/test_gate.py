@@ -68,7 +68,7 @@ def keep(folder: pathlib.Path, name: str) -> str:
     return f"highwater-failures/{name}"
 
 
-def test_faults_share_a_run_and_a_log_line_changes_no_plan(gate: Gate):
+def test_faults_share_a_run_and_a_log_line_changes_no_plan(gate: Gate) -> None:
     faults = "kill-after-commit,restart,broker-kill"
     plain, logging = (gate(0, faults, end) for end in (CORRECT, f"print('a batch'); {CORRECT}"))
     assert (plain["planned"], plain["done"], plain["test"]["gate"]) == (1, 1, True)
@@ -76,7 +76,7 @@ def test_faults_share_a_run_and_a_log_line_changes_no_plan(gate: Gate):
     assert all(count["fired"] == 1 for count in logging["test"]["faults"].values())
 
 
-def test_a_later_restart_does_not_hide_a_fault_from_which_the_program_never_recovers(gate: Gate):
+def test_a_later_restart_does_not_hide_a_fault_from_which_the_program_never_recovers(gate: Gate) -> None:
     # After a rejected write it neither writes nor commits, until the failed commit of a later fault ends it.
     end = "write(); commit() if not os.environ.get('BROKEN') else consumer.commit(offsets=[OWN], asynchronous=False)"
     end = end.replace("OWN", "__import__('confluent_kafka').TopicPartition('orders', 0, 0)")
@@ -85,7 +85,9 @@ def test_a_later_restart_does_not_hide_a_fault_from_which_the_program_never_reco
     assert saved["faults"] == "rejected-write"
 
 
-def test_a_saved_failure_fails_after_changes_and_passes_after_its_fix(gate: Gate, highwater: Highwater, tmp_path: pathlib.Path):
+def test_a_saved_failure_fails_after_changes_and_passes_after_its_fix(
+    gate: Gate, highwater: Highwater, tmp_path: pathlib.Path
+) -> None:
     path = keep(tmp_path, gate(3, "kill-after-commit", COMMITS_FIRST)["file"])
     [saved] = gate(3, "kill-after-commit", f"time.sleep(0.01); {COMMITS_FIRST}", name="renamed")["test"]["saved"]
     assert saved["repeats"] == path
@@ -97,7 +99,9 @@ def test_a_saved_failure_fails_after_changes_and_passes_after_its_fix(gate: Gate
     assert re.search(r"Changed since then: billing.py\. Its faults fired in 4 timings", done.stdout)
 
 
-def test_a_saved_failure_whose_fault_no_longer_fires_does_not_pass(gate: Gate, highwater: Highwater, tmp_path: pathlib.Path):
+def test_a_saved_failure_whose_fault_no_longer_fires_does_not_pass(
+    gate: Gate, highwater: Highwater, tmp_path: pathlib.Path
+) -> None:
     path = keep(tmp_path, gate(3, "kill-after-commit", COMMITS_FIRST)["file"])
     assert "no longer fires" in gate(1, "kill-after-commit", "write()")["runs"][0]["why"]
     done = highwater("run", path, "--allow-programs", "--json")
@@ -105,7 +109,7 @@ def test_a_saved_failure_whose_fault_no_longer_fires_does_not_pass(gate: Gate, h
     assert "does not show that the failure is fixed" in done.stdout
 
 
-def test_only_new_findings_fail_and_an_entry_that_is_gone_is_named(gate: Gate, tmp_path: pathlib.Path):
+def test_only_new_findings_fail_and_an_entry_that_is_gone_is_named(gate: Gate, tmp_path: pathlib.Path) -> None:
     [entry] = gate(3, "kill-after-commit", COMMITS_FIRST)["test"]["saved"][0]["entries"]
     accepted = tmp_path / "highwater-accepted.json"
     accepted.write_text(f"[\n{entry},\n]")
