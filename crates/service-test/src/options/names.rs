@@ -5,10 +5,10 @@ use std::path::Path;
 pub const BROKERS: [&str; 3] = ["broker-1", "broker-2", "broker-3"];
 pub const STDOUT: &str = "stdout";
 
-/// The producer of the steady input, and that of [`FaultKind::Backlog`].
+/// The producer of the steady input, and that of the fault `backlog`.
 pub const SHOP: &str = "shop";
 pub const BACKLOG: &str = "backlog";
-/// The client that copies the input in transactions, and the topic that it reads, for [`FaultKind::AbortedInput`].
+/// The client that copies the input in transactions, for the fault `aborted-input`.
 pub const UPSTREAM: &str = "upstream";
 
 /// Returns the name of a client or topic that exists once for each source: `shop`, `shop2` and so on.
