@@ -279,7 +279,8 @@ pub fn only_dead_letters(run: &Run) -> Option<String> {
 
 /// Returns the reason why a run's final state must not be required of other runs.
 pub fn unusable_state(run: &Run) -> Option<String> {
-    let (name, outcomes) = (&run.setup.options.name, run.outcomes());
+    let name = &run.setup.options.name;
+    let outcomes = run.outcomes();
     if let Some(InputOutcome { producer, number, source, .. }) =
         outcomes.inputs.iter().find(|input| !input.is_fetched)
     {

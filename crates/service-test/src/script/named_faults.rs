@@ -245,7 +245,8 @@ impl FaultWriter<'_> {
     /// Only a new connection needs a name.
     fn unknown_host(&mut self) {
         self.await_first_write();
-        let (program, broker) = (&self.setup.options.name, self.broker());
+        let program = &self.setup.options.name;
+        let broker = self.broker();
         self.steps.push(json!({ "names": { "fault": "unknown", "of": [broker], "at": [program] } }));
         self.steps.push(json!({ "reset": { "between": [program, broker] } }));
         self.wait("7s");

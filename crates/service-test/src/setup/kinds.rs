@@ -54,8 +54,10 @@ impl Setup {
         if named.is_empty() {
             return Vec::new();
         }
-        let (index, count) = (seed.wrapping_sub(1), named.len() as u64);
-        let (round, first) = (index / count, named[(index % count) as usize]);
+        let index = seed.wrapping_sub(1);
+        let count = named.len() as u64;
+        let round = index / count;
+        let first = named[(index % count) as usize];
         let mut rng = derive(seed, "test/kinds");
         let mut kinds = vec![(first, round)];
         if round > 0 && self.options.has_input() {

@@ -144,7 +144,8 @@ fn save_overview(dir: &Path, summary: &Summary<'_>, pages: &[Page]) -> Result<Pa
 }
 
 fn suite(summary: &Summary<'_>) -> Suite {
-    let (results, name) = (summary.results, &summary.setup.options.name);
+    let results = summary.results;
+    let name = &summary.setup.options.name;
     let file = first_file(summary).unwrap_or_else(|| name.clone());
     let mut suite = show::suites(summary.plan, &results.totals, &summary.info, &file).remove(0);
     suite.name.clone_from(name);
