@@ -19,12 +19,12 @@ use super::stacks::StacksArgs;
 use super::verbosity::VerbosityArgs;
 use super::write::{self, Readers};
 use super::{files, film, load_file, out, record, wait};
-use crate::{Error, source};
+use crate::{Error, ErrorKind, source};
 use render::svg;
-use scenario::Scenario;
 use scenario::text::shell_quote_path;
+use scenario::{Scenario, ScenarioFile};
 use search::Effort;
-use service_test::saved_failure::SavedFailure;
+use service_test::saved_failure::{SavedFailure, Timing};
 use sim::runner::handle::Handle;
 use sim::runner::{self, Outcome, RunError, RunOptions};
 
@@ -106,93 +106,140 @@ pub struct RunArgs {
 
 /// Runs a scenario once.
 pub fn run(args: &RunArgs) -> u8 {
-    run_in_timing(args, None)
+    match run_in_timing(args, None) {
+        Ok(code) => code,
+        Err(Abort::Interrupted) => super::INTERRUPTED,
+        Err(Abort::Refused(error)) => args.ci.report_invalid(&args.scenario, &error, args.json),
+    }
+}
+
+/// The reason why `run` ends without a report.
+enum Abort {
+    Refused(Error),
+    Interrupted,
+}
+
+impl From<Error> for Abort {
+    fn from(error: Error) -> Abort {
+        Abort::Refused(error)
+    }
+}
+
+impl From<String> for Abort {
+    fn from(message: String) -> Abort {
+        Abort::Refused(Error::new(ErrorKind::Invalid, message))
+    }
+}
+
+impl From<(u8, String)> for Abort {
+    fn from((exit_code, message): (u8, String)) -> Abort {
+        if exit_code == super::INTERRUPTED { Abort::Interrupted } else { message.into() }
+    }
+}
+
+/// A scenario and a seed that have passed all checks.
+struct PreparedRun {
+    file: ScenarioFile,
+    scenario: Scenario,
+    overrides: Vec<String>,
+    failure: Option<SavedFailure>,
+    release: Option<Release>,
+    seed: u64,
+    /// Identifies the run in the folder of `--keep-disks`.
+    mark: String,
+    reproduce: String,
 }
 
 /// `retrial` is set if a saved failure is run in another timing than the recorded one.
-fn run_in_timing(args: &RunArgs, retrial: Option<&Retrial>) -> u8 {
-    let timing = retrial.and_then(|retrial| retrial.timing.as_ref());
+fn run_in_timing(args: &RunArgs, retrial: Option<&Retrial>) -> Result<u8, Abort> {
+    let run = prepare(args, retrial.and_then(|retrial| retrial.timing.as_ref()))?;
+    let PreparedRun { file, scenario, overrides, seed, .. } = &run;
+    if !args.json {
+        let drawn = scenario.drawn(*seed).map_err(|problem| format!("error: with seed {seed}: {problem}"))?;
+        announce(&drawn, *seed, args.verbosity.level());
+    }
+
+    let handle = Arc::new(Handle::default());
+    if args.live.live {
+        let mut report = live::run(args, scenario, *seed, run.reproduce.clone(), &handle)
+            .map_err(|error| format!("error: {error}"))?;
+        report.unproved = report.has_symptom().then_some(Unproved::RealNodes);
+        return Ok(publish_report(args, &file.path, &report, None));
+    }
+
+    let mut outcome = simulate(args, &run, &handle)?;
+    let report = &mut outcome.report;
+    match (&run.failure, retrial) {
+        (_, Some(retrial)) => report.warnings.push(retrial.note.clone()),
+        (Some(failure), None) if *seed == failure.seed && is_unchanged(args) => {
+            match saved_failure::retry(failure, file, scenario, report, &handle)? {
+                Some(Retrial { is_interrupted: true, .. }) => return Err(Abort::Interrupted),
+                Some(retrial @ Retrial { timing: Some(_), .. }) => {
+                    return run_in_timing(args, Some(&retrial));
+                }
+                retrial => report.warnings.extend(retrial.map(|retrial| retrial.note)),
+            }
+        }
+        (Some(failure), None) if report.verdict == Verdict::Pass => {
+            report.warnings.push(saved_failure::note_on_other_run(failure));
+        }
+        _ => {}
+    }
+
+    if let Some(dir) = &args.keep_disks {
+        files::mark_disks(dir, &run.mark)?;
+    }
+    film::write(args, scenario, &file.text, overrides, &outcome)?;
+    write_files(args, &run, &outcome)?;
+    let answer =
+        if args.json { None } else { super::answer::of_run(scenario, &outcome, args.verbosity.level()) };
+    Ok(publish_report(args, &file.path, &outcome.report, answer.as_ref()))
+}
+
+/// Loads the scenario, chooses the seed, and refuses what cannot run.
+fn prepare(args: &RunArgs, timing: Option<&Timing>) -> Result<PreparedRun, Abort> {
     let mut changes = args.changes.clone();
     changes.overrides.extend(timing.and_then(|timing| timing.delay.clone()));
+    let file = args.changes.programs.grant(load_file(&args.scenario)?);
+    let (mut scenario, overrides) = changes.apply(&file, args.variant.as_deref(), &changes.overrides)?;
 
-    let refuse = |error: &str| args.ci.report_error(&args.scenario, error, args.json);
-    let refuse_at_line = |error: &Error| args.ci.report_invalid(&args.scenario, error, args.json);
-    let file = match load_file(&args.scenario) {
-        Ok(file) => args.changes.programs.grant(file),
-        Err(error) => return refuse_at_line(&error),
-    };
-    let applied = changes.apply(&file, args.variant.as_deref(), &changes.overrides);
-    let (mut scenario, overrides) = match applied {
-        Ok(applied) => applied,
-        Err(error) => return refuse_at_line(&error),
-    };
-    let failure = match SavedFailure::of(&scenario) {
-        Ok(failure) => failure,
-        Err(problem) => return refuse(&format!("error: {}: {problem}", args.scenario.display())),
-    };
+    let failure = SavedFailure::of(&scenario)
+        .map_err(|problem| format!("error: {}: {problem}", args.scenario.display()))?;
     let seed =
         timing.map(|timing| timing.seed).or(args.seed).or(failure.as_ref().map(|failure| failure.seed));
     let seed = seed.unwrap_or_else(source::random_seed);
-    let mark = files::run_mark(
-        &file.text,
-        &overrides,
-        args.variant.as_deref(),
-        seed,
-        &(record::build() + &args.kafka.arguments() + &args.experiment.arguments()),
-    );
-    if let Err(error) = check_output_paths(args, &mark) {
-        return refuse(&error);
+
+    let build = record::build() + &args.kafka.arguments() + &args.experiment.arguments();
+    let mark = files::run_mark(&file.text, &overrides, args.variant.as_deref(), seed, &build);
+    check_output_paths(args, &mark)?;
+    if let Ok(drawn) = scenario.drawn(seed) {
+        drawn.check_programs_allowed().map_err(|refusal| format!("error: {}", RunError::from(refusal)))?;
+        args.stacks.check(&drawn)?;
     }
-    if let Ok(Err(refusal)) = scenario.drawn(seed).map(|drawn| drawn.check_programs_allowed()) {
-        return refuse(&format!("error: {}", RunError::from(refusal)));
-    }
-    if let Ok(Err(error)) = scenario.drawn(seed).map(|drawn| args.stacks.check(&drawn)) {
-        return refuse(&error);
-    }
-    if args.live.live
-        && let Err(error) = live::check(args, &scenario, &file)
-    {
-        return refuse_at_line(&error);
-    }
-    let release = match args.kafka.source().filter(|_| !args.live.live).as_ref().map(apache::load).transpose()
-    {
-        Ok(release) => release,
-        Err((super::INTERRUPTED, _)) => return super::INTERRUPTED,
-        Err((_, error)) => return refuse(&error),
-    };
-    scenario.observed_nodes = release.as_ref().map(Release::nodes);
-    if let Ok(Err(error)) = scenario.drawn(seed).map(|drawn| apache::check(&drawn, &file)) {
-        return refuse_at_line(&error);
-    }
-    if !args.json {
-        match scenario.drawn(seed) {
-            Ok(scenario) => announce(&scenario, seed, args.verbosity.level()),
-            Err(problem) => return refuse(&format!("error: with seed {seed}: {problem}")),
-        }
-    }
-    let handle = Arc::new(Handle::default());
     if args.live.live {
-        return match live::run(args, &scenario, seed, reproduce(args, &changes, &scenario, seed), &handle) {
-            Ok(mut report) => {
-                report.unproved = report.has_symptom().then_some(Unproved::RealNodes);
-                publish_report(args, &file.path, &report, None)
-            }
-            Err(error) => refuse(&format!("error: {error}")),
-        };
+        live::check(args, &scenario, &file)?;
     }
-    let experiment = match args.experiment.prepare(&scenario, seed, &handle, args.json) {
-        Ok(experiment) => experiment,
-        Err((super::INTERRUPTED, _)) => return super::INTERRUPTED,
-        Err((_, error)) => return refuse(&error),
-    };
-    // The metadata log has the keys that are derived from SCRAM passwords.
-    if let Some(dir) = &args.keep_disks
-        && let Err(error) = write::directory(dir, Readers::of_run(&file.text, &overrides))
-    {
-        return refuse(&format!("error: --keep-disks {}: {error}", dir.display()));
+
+    let release = args.kafka.source().filter(|_| !args.live.live).as_ref().map(apache::load).transpose()?;
+    scenario.observed_nodes = release.as_ref().map(Release::nodes);
+    if let Ok(drawn) = scenario.drawn(seed) {
+        apache::check(&drawn, &file)?;
     }
+
+    let reproduce = reproduce(args, &changes, &scenario, seed);
+    Ok(PreparedRun { file, scenario, overrides, failure, release, seed, mark, reproduce })
+}
+
+fn simulate(args: &RunArgs, run: &PreparedRun, handle: &Arc<Handle>) -> Result<Outcome, Abort> {
+    let experiment = args.experiment.prepare(&run.scenario, run.seed, handle, args.json)?;
+    if let Some(dir) = &args.keep_disks {
+        // The metadata log has the keys that are derived from SCRAM passwords.
+        write::directory(dir, Readers::of_run(&run.file.text, &run.overrides))
+            .map_err(|error| format!("error: --keep-disks {}: {error}", dir.display()))?;
+    }
+
     let options = RunOptions {
-        seed,
+        seed: run.seed,
         experiment,
         keep_disks: args.keep_disks.clone(),
         trace: args.trace.is_some() || args.check_determinism,
@@ -200,45 +247,16 @@ fn run_in_timing(args: &RunArgs, retrial: Option<&Retrial>) -> u8 {
         film: args.film.is_some()
             || args.html.is_some()
             || args.svg.is_some()
-            || release.is_some() && !args.json,
+            || run.release.is_some() && !args.json,
         frame_bytes: args.pcap.is_some(),
-        reproduce: reproduce(args, &changes, &scenario, seed),
+        reproduce: run.reproduce.clone(),
         handle: Some(handle.clone()),
         history: args.edn.is_some(),
         output: args.output.is_some(),
         node_logs: args.kafka_logs.is_some(),
         ..RunOptions::default()
     };
-    let mut outcome = match wait::for_run(&handle, args.json, || run_and_explain(args, &scenario, &options)) {
-        Ok(outcome) => outcome,
-        Err(error) => return refuse(&error),
-    };
-    match (&failure, retrial) {
-        (_, Some(retrial)) => outcome.report.warnings.push(retrial.note.clone()),
-        (Some(failure), None) if seed == failure.seed && is_unchanged(args) => {
-            match saved_failure::retry(failure, &file, &scenario, &outcome.report, &handle) {
-                Ok(Some(Retrial { is_interrupted: true, .. })) => return super::INTERRUPTED,
-                Ok(Some(retrial @ Retrial { timing: Some(_), .. })) => {
-                    return run_in_timing(args, Some(&retrial));
-                }
-                Ok(retrial) => outcome.report.warnings.extend(retrial.map(|retrial| retrial.note)),
-                Err(error) => return refuse(&error),
-            }
-        }
-        (Some(failure), None) if outcome.report.verdict == Verdict::Pass => {
-            outcome.report.warnings.push(saved_failure::note_on_other_run(failure));
-        }
-        _ => {}
-    }
-    let marked = args.keep_disks.as_ref().map_or(Ok(()), |dir| files::mark_disks(dir, &mark));
-    let written = marked.and_then(|()| film::write(args, &scenario, &file.text, &overrides, &outcome));
-    let recorded = || record_of(args, &scenario, &file.text, overrides, release.as_ref(), &outcome);
-    if let Err(error) = written.and_then(|()| write_files(args, recorded, &outcome)) {
-        return refuse(&error);
-    }
-    let answer =
-        if args.json { None } else { super::answer::of_run(&scenario, &outcome, args.verbosity.level()) };
-    publish_report(args, &file.path, &outcome.report, answer.as_ref())
+    Ok(wait::for_run(handle, args.json, || run_and_explain(args, &run.scenario, &options))?)
 }
 
 /// Returns true if the options leave the scenario as its file has it, and allow further runs.
@@ -356,38 +374,27 @@ fn announce(scenario: &Scenario, seed: u64, verbosity: Verbosity) {
     out::plain(&page);
 }
 
-fn record_of(
-    args: &RunArgs,
-    scenario: &Scenario,
-    text: &str,
-    overrides: Vec<String>,
-    release: Option<&Release>,
-    outcome: &Outcome,
-) -> record::Record {
+fn record_of(args: &RunArgs, run: &PreparedRun, outcome: &Outcome) -> record::Record {
     record::Record {
         build: record::build(),
         path: args.scenario.display().to_string(),
-        dir: scenario.program_host.as_ref().map(|host| host.working_dir.display().to_string()),
-        text: text.to_owned(),
+        dir: run.scenario.program_host.as_ref().map(|host| host.working_dir.display().to_string()),
+        text: run.file.text.to_string(),
         variant: args.variant.clone(),
-        overrides,
+        overrides: run.overrides.clone(),
         seed: outcome.report.seed,
-        kafka: release.map(record::RecordedKafka::of),
+        kafka: run.release.as_ref().map(record::RecordedKafka::of),
         trail: outcome.trail.clone(),
     }
 }
 
-fn write_files(
-    args: &RunArgs,
-    record: impl FnOnce() -> record::Record,
-    outcome: &Outcome,
-) -> Result<(), String> {
+fn write_files(args: &RunArgs, run: &PreparedRun, outcome: &Outcome) -> Result<(), String> {
     let fail = |path: &PathBuf| {
         let path = path.display().to_string();
         move |e: std::io::Error| format!("error: {path} cannot be written: {e}")
     };
     if let Some(path) = &args.record {
-        let record = record();
+        let record = record_of(args, run, outcome);
         let readers = Readers::of_run(&record.text, &record.overrides);
         write::file(path, record.to_text().as_bytes(), readers).map_err(fail(path))?;
     }

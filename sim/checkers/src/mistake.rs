@@ -13,6 +13,8 @@ pub enum Mistake {
     DualWrite,
     /// A service ended after it had accepted an HTTP request, and before the result was complete.
     AnsweredBeforeResult,
+    /// A service accepted an HTTP request during a fault of a dependency, and made no result.
+    AcceptedDespiteFault,
     CommitBeyondFetched,
     StartedAtLatest,
     AbortWithoutRewind,
@@ -87,6 +89,9 @@ impl Mistake {
             }
             Mistake::AnsweredBeforeResult => {
                 "Accept a request only once its result is acknowledged, or is in an outbox that keeps it until then."
+            }
+            Mistake::AcceptedDespiteFault => {
+                "If a call to a dependency fails, repeat it, or answer with an error."
             }
             Mistake::CommitBeyondFetched => {
                 "Commit the offset of the last processed record plus one, and no more."

@@ -7,7 +7,6 @@ use client::event::TransactionEnd;
 use client::mirror::MirrorEventKind;
 use client::{ClientEvent, FailureOutcome};
 use scenario::Scenario;
-use scenario::format::templates::is_encode_error;
 use wire::sorted::SortedSet;
 use world::{ProcEvent, SimEventKind, SimTime};
 
@@ -183,11 +182,11 @@ impl Clients {
                     }
                 });
             }
-            ClientEvent::BatchFailed { message, records, .. } if is_encode_error(message) => {
+            ClientEvent::MessageUnencodable { number, problem } => {
                 self.unencodable.get_or_insert_with(|| UnencodableMessage {
                     client: self.clients[index].name.clone(),
-                    number: records[0].number,
-                    problem: message.clone(),
+                    number: *number,
+                    problem: problem.clone(),
                 });
             }
             ClientEvent::BatchFailed { error, fate, records, .. } => {

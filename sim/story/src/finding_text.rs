@@ -100,6 +100,7 @@ pub(crate) fn mistake(mistake: Mistake) -> Option<&'static str> {
         Mistake::CommitDespiteFault => "committed despite a fault of a dependency",
         Mistake::DualWrite => "completed only one of two writes",
         Mistake::AnsweredBeforeResult => "accepted the request before its result was safe",
+        Mistake::AcceptedDespiteFault => "accepted the request despite a fault of a dependency",
         Mistake::StatedBeforeAck => "did not wait for the acknowledgement",
         Mistake::ReadUncommitted => "reads with read_uncommitted",
         Mistake::RetryWithoutIdempotence => "retried a send without idempotence",

@@ -12,9 +12,13 @@ DEFAULT_BINARY = pathlib.Path(__file__).resolve().parents[3] / "target" / "debug
 
 
 @pytest.fixture
-def highwater(tmp_path: pathlib.Path) -> Callable[..., subprocess.CompletedProcess[str]]:
+def binary() -> pathlib.Path:
+    return pathlib.Path(os.environ.get("HIGHWATER", DEFAULT_BINARY)).resolve()
+
+
+@pytest.fixture
+def highwater(binary: pathlib.Path, tmp_path: pathlib.Path) -> Callable[..., subprocess.CompletedProcess[str]]:
     """Runs the binary that HIGHWATER names. Its `python3` is this interpreter, which has the client libraries."""
-    binary = pathlib.Path(os.environ.get("HIGHWATER", DEFAULT_BINARY)).resolve()
     path = os.pathsep.join([str(pathlib.Path(sys.executable).parent), os.environ["PATH"]])
 
     def run(

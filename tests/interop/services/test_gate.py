@@ -5,8 +5,11 @@ import pathlib
 import re
 import shlex
 import subprocess
+import sys
+import time
 from collections.abc import Callable
 from typing import Any
+from xml.etree import ElementTree
 
 import pytest
 
@@ -120,3 +123,33 @@ def test_only_new_findings_fail_and_an_entry_that_is_gone_is_named(gate: Gate, t
     [new] = gate(3, "kill-after-commit,rejected-write", COMMITS_FIRST)["test"]["saved"]
     assert new["faults"] == "rejected-write"
     assert any("no longer occurred" in note for note in gate(0, "kill-after-commit", CORRECT)["test"]["notes"])
+
+
+def test_an_accepted_finding_does_not_hide_a_new_one_in_the_same_run(gate: Gate, tmp_path: pathlib.Path) -> None:
+    # The failed write is ignored, which is known. After it, the program hangs where it would have exited.
+    hangs_later = "os._exit = lambda code: time.sleep(1e6)"
+    entry = {"finding": "missing-result", "mistake": "failure-ignored", "faults": "rejected-write", "reason": "Known."}
+    (tmp_path / "highwater-accepted.json").write_text(json.dumps([entry]))
+
+    document = gate(3, "rejected-write,failed-commit", CORRECT, failed=hangs_later)
+    [saved] = document["test"]["saved"]
+    assert saved["faults"] == "rejected-write, failed-commit"
+    assert any("no-progress" in entry for entry in saved["entries"])
+
+
+def test_an_interrupted_gate_is_no_pass_in_its_reports(binary: pathlib.Path, tmp_path: pathlib.Path) -> None:
+    # The first start is that of the run without faults, so the signal comes while faults are being tried.
+    starts = tmp_path / "starts"
+    service = SERVICE.replace("FAILED", "os._exit(1)").replace("END", CORRECT)
+    (tmp_path / "billing.py").write_text(f"print(file=open({str(starts)!r}, 'a'), flush=True)\n{service}")
+    command = [binary, *shlex.split(f"test {OPTIONS} --junit gate.xml --"), sys.executable, "billing.py"]
+
+    with subprocess.Popen(command, cwd=tmp_path, stdout=subprocess.PIPE, text=True) as process:
+        while process.poll() is None and not (starts.exists() and starts.stat().st_size > 2):
+            time.sleep(0.01)
+        process.terminate()
+        output, _ = process.communicate()
+
+    assert process.returncode == 130 and "PASS" not in output, output
+    [case] = ElementTree.parse(tmp_path / "gate.xml").iter("testcase")
+    assert len(case) > 0 and case[0].tag in ("error", "failure", "skipped")

@@ -1,8 +1,10 @@
-"""What `highwater test` requires because a run without faults had it: the values of fields, and the routes of inputs."""
+"""`highwater test` compares the values of fields and the routes of inputs with those of a run without faults."""
 
 import json
 import subprocess
 from collections.abc import Callable
+
+import pytest
 
 Highwater = Callable[..., subprocess.CompletedProcess[str]]
 
@@ -71,6 +73,14 @@ def handle(order, message):
         "id": order["id"], "total": total, "attempts": attempt, "no": serial, "ref": str(uuid.uuid4()),
         "minute": datetime.datetime.now().strftime("%H:%M"), "p": message.partition(), "o": message.offset(),
     })
+"""
+RETRIES = """
+def handle(order, message):
+    for attempt in range(ATTEMPTS):
+        try:
+            return send("invoices", {"id": order["id"], "price": price()})
+        except OSError:
+            time.sleep(min(2 ** attempt, 300))
 """
 FILTER = """
 def handle(order, message):
@@ -167,3 +177,11 @@ def test_a_filter_with_a_cycle_needs_no_longer_reference(highwater: Highwater) -
 def test_an_input_that_the_program_wrote_is_quoted(highwater: Highwater) -> None:
     code, text = check(highwater, OWN_INPUT, "--only", ".", "--within", "5s")
     assert code == 3 and 'This input was written by python3, with the value "{"note": "see shop-9999"}"' in text, text
+
+
+@pytest.mark.parametrize(("attempts", "expected"), [(7, 3), (1000, 0)])
+def test_a_long_outage_outlasts_limited_retries_and_waits_for_a_long_backoff(
+    highwater: Highwater, attempts: int, expected: int
+) -> None:
+    code, text = check(highwater, RETRIES.replace("ATTEMPTS", str(attempts)), fault="long-outage")
+    assert code == expected, text

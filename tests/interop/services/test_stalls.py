@@ -179,6 +179,8 @@ HEARTBEAT = {"command": ["sh", "-c", 'rm "$HIGHWATER_DIR/beat"'], "period": "1s"
     [
         ({}, [{"wait": "12s"}], 0, []),
         ({}, [{"wait": "10s"}, {"pause": "billing"}, {"wait": "9s"}, {"resume": "billing"}], 1, ["liveness-restart"]),
+        # Checks are frequent until one passes, but only one failure in each period counts.
+        ({"startup": "1s", "period": "6s"}, [{"wait": "12s"}], 0, []),
         ({"startup": "1s"}, [{"wait": "8s"}], 1, ["liveness-restart", "liveness-never-passed"]),
     ],
 )

@@ -241,6 +241,11 @@ pub enum ClientEvent {
         producer_id: i64,
         producer_epoch: i16,
     },
+    /// The key or the value of a message does not fit its schema. The message then fails.
+    MessageUnencodable {
+        number: u64,
+        problem: String,
+    },
     /// Messages failed permanently.
     BatchFailed {
         topic: Arc<str>,

@@ -276,6 +276,10 @@ impl ProducerClient {
             message,
         };
         if let Err(error) = &encoded {
+            out.event(|| ClientEvent::MessageUnencodable {
+                number: message.number,
+                problem: error.to_string(),
+            });
             self.producer.fail_record(topic, &record, ClientError::kafka(error.to_string()), out);
         } else if let Err(SendError::Blocked) = self.producer.send(now, topic, &record, out) {
             self.blocked_since = Some(message.at);

@@ -47,7 +47,7 @@ impl Entry {
     }
 
     fn new(mut value: Value) -> Result<Entry, String> {
-        // As in a scenario, one string stands for a list of one.
+        // As in a scenario, a single string is accepted in place of a list.
         for key in ["faults", "library"] {
             if let Some(one) = value.get_mut(key).filter(|it| it.is_string()) {
                 *one = json!([one.take()]);

@@ -1,4 +1,4 @@
-//! What a failed run has found, and the lists of known findings: a team's accepted ones, and the bugs of libraries.
+//! The findings of a failed run, and the lists of known findings: a team's accepted ones, and the bugs of libraries.
 //!
 //! A finding is known by its checker, its mistake and its faults. Seeds, times and the wording of the report are no part
 //! of it, so an entry survives changes of the program and of Highwater.

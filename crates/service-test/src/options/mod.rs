@@ -1,4 +1,4 @@
-//! What the user has asked for. It stays the same during a test.
+//! The options of a test, checked and parsed. They stay the same during a test.
 
 pub mod connection;
 pub mod dependencies;
@@ -55,7 +55,7 @@ pub struct Options {
     pub partitions: u32,
     /// The inputs per second of the runs without faults.
     pub rate: f64,
-    /// What the user has chosen does not vary with the seed.
+    /// A value that the user has chosen does not vary with the seed.
     pub is_rate_given: bool,
     pub are_partitions_given: bool,
     pub warms_up: bool,

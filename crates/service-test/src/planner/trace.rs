@@ -1,4 +1,4 @@
-//! What the planner sees of a run, and what it gives back.
+//! The planner's input and output: the trace of an earlier run, and the plan of the next.
 
 use std::ops::Range;
 
@@ -27,7 +27,7 @@ pub struct EpisodeOutcome {
     pub found_working: bool,
 }
 
-/// What a program did in a run that has passed. The requests after a failure are its symptoms, and teach nothing.
+/// The activity of a program in a run that has passed. The requests after a failure are its symptoms, and teach nothing.
 #[derive(Clone, Debug, Default)]
 pub struct RunTrace {
     pub trial: Trial,

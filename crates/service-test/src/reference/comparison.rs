@@ -26,7 +26,7 @@ const RECENT_INPUTS: usize = 12;
 /// With fewer different numbers, a field is more likely a code than a counter.
 const MIN_COUNTER_VALUES: usize = 5;
 
-/// What a run is compared in.
+/// A property of the results that is compared with the reference.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Aspect {
     /// The number of results, if it is not the same for all inputs.
@@ -38,7 +38,7 @@ pub enum Aspect {
 
 /// An input for which a run may be wrong.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Doubt {
+pub struct DoubtfulInput {
     pub aspect: Aspect,
     pub producer: String,
     pub number: u32,
@@ -46,7 +46,7 @@ pub struct Doubt {
     pub differs: bool,
 }
 
-/// What became of one input.
+/// The results of one input.
 #[derive(Clone, Debug)]
 struct Seen {
     /// Includes dead letters.
@@ -205,7 +205,7 @@ impl Comparison {
         let placeholders = &self.producers[feed].placeholders;
         let series = series(self.longest(), feed, |seen| seen.values(field));
         Cycle::learn(&series, |points| {
-            // An empty list is met by anything, so it must not stand for inputs that do have the field.
+            // A rule with an empty list accepts any value, so it is useless for inputs that do have the field.
             let is_even = points.iter().all(|(_, values)| values.len() == points[0].1.len());
             ValueRule::fit(points, placeholders).filter(|_| is_even)
         })
@@ -291,13 +291,18 @@ impl Comparison {
 
     /// Returns the doubts about a run that has passed, in the order of its inputs. `stated` is the run's own setup, and
     /// `models` are the latest ones.
-    pub fn doubts(&self, stated: &Setup, outcomes: &Outcomes, models: &[Model]) -> Vec<Doubt> {
+    pub fn doubts(&self, stated: &Setup, outcomes: &Outcomes, models: &[Model]) -> Vec<DoubtfulInput> {
         let run = self.index(outcomes);
         let mut doubts = Vec::new();
         let mut add = |aspect: &Aspect, seen: &Seen, is_right: Option<bool>| {
             if is_right != Some(true) {
                 let InputOutcome { producer, number, .. } = seen.outcome.clone();
-                doubts.push(Doubt { aspect: aspect.clone(), producer, number, differs: is_right.is_some() });
+                doubts.push(DoubtfulInput {
+                    aspect: aspect.clone(),
+                    producer,
+                    number,
+                    differs: is_right.is_some(),
+                });
             }
         };
 

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use scenario::Checker;
 
-use super::comparison::{Aspect, Doubt};
+use super::comparison::{Aspect, DoubtfulInput};
 use super::{INPUT_AFTER_FAULT, Reference, steady_counts};
 use crate::faults::FaultKind;
 use crate::runs::{Executor, Run, Stop};
@@ -30,29 +30,29 @@ const LAST_ROUNDS: f64 = 30.0;
 
 /// The inputs of a run without faults: this many of each steady feed, and perhaps the backlog.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Extent {
+pub struct InputSet {
     count: u32,
     has_backlog: bool,
 }
 
-impl Extent {
-    fn covers(self, other: Extent) -> bool {
+impl InputSet {
+    fn covers(self, other: InputSet) -> bool {
         self.union(other) == self
     }
 
-    fn union(self, other: Extent) -> Extent {
-        Extent { count: self.count.max(other.count), has_backlog: self.has_backlog || other.has_backlog }
+    fn union(self, other: InputSet) -> InputSet {
+        InputSet { count: self.count.max(other.count), has_backlog: self.has_backlog || other.has_backlog }
     }
 
-    fn of(run: &Run) -> Extent {
-        Extent { count: steady_counts(run).max().unwrap_or(0), has_backlog: run.has(FaultKind::Backlog) }
+    fn of(run: &Run) -> InputSet {
+        InputSet { count: steady_counts(run).max().unwrap_or(0), has_backlog: run.has(FaultKind::Backlog) }
     }
 }
 
-/// What must be done next about a run that has passed.
+/// The next step in confirming a run that has passed.
 enum Inquiry {
-    Survey(Extent),
-    Extend(Extent),
+    Survey(InputSet),
+    Extend(InputSet),
     Repeat(BTreeSet<Aspect>),
 }
 
@@ -68,11 +68,11 @@ impl Reference {
 
         loop {
             let surveys = passed().filter_map(|run| match self.inquiry(run) {
-                Some(Inquiry::Survey(extent)) => Some(extent),
+                Some(Inquiry::Survey(inputs)) => Some(inputs),
                 _ => None,
             });
-            let Some(extent) = surveys.reduce(Extent::union) else { return Ok(()) };
-            self.survey(executor, extent)?;
+            let Some(inputs) = surveys.reduce(InputSet::union) else { return Ok(()) };
+            self.survey(executor, inputs)?;
         }
     }
 
@@ -108,7 +108,7 @@ impl Reference {
         // A scenario states only the values that two runs have agreed on.
         let broken = run.result.report.violations.iter().filter(|violation| violation.guaranteed);
         let checkers: BTreeSet<&str> = broken.map(|violation| violation.name.as_str()).collect();
-        checkers == [Checker::WrongResult.name()].into() || self.extent().covers(Extent::of(run))
+        checkers == [Checker::WrongResult.name()].into() || self.inputs().covers(InputSet::of(run))
     }
 
     /// Extends the reference to the inputs of a run in its shrunk form. Returns that, unless the run must be repeated.
@@ -139,14 +139,14 @@ impl Reference {
         loop {
             match self.inquiry(run) {
                 None => return Ok(true),
-                Some(Inquiry::Survey(extent)) => {
+                Some(Inquiry::Survey(inputs)) => {
                     // Later runs may be longer still. Tripling keeps the number of surveys in a search small.
-                    let has_grown = self.surveyed.count > 0 && extent.count > self.surveyed.count;
+                    let has_grown = self.surveyed.count > 0 && inputs.count > self.surveyed.count;
                     let count =
-                        if has_grown { extent.count.max(3 * self.surveyed.count) } else { extent.count };
-                    self.survey(executor, Extent { count, ..extent })?;
+                        if has_grown { inputs.count.max(3 * self.surveyed.count) } else { inputs.count };
+                    self.survey(executor, InputSet { count, ..inputs })?;
                 }
-                Some(Inquiry::Extend(extent)) => self.extend(executor, extent)?,
+                Some(Inquiry::Extend(inputs)) => self.extend(executor, inputs)?,
                 Some(Inquiry::Repeat(aspects)) => {
                     self.suspected.extend(aspects);
                     self.state_usual();
@@ -165,70 +165,70 @@ impl Reference {
 
         // The first difference in an aspect is the cheapest to settle, and often settles the rest.
         let mut differing = BTreeSet::new();
-        let mut chosen: Vec<&Doubt> =
+        let mut chosen: Vec<&DoubtfulInput> =
             doubts.iter().filter(|doubt| doubt.differs && differing.insert(doubt.aspect.clone())).collect();
         chosen.extend(doubts.iter().filter(|doubt| !differing.contains(&doubt.aspect)));
 
-        let needs = |doubt: &&Doubt| self.extent_for(run, doubt);
+        let needs = |doubt: &&DoubtfulInput| self.inputs_for(run, doubt);
         let surveyed = chosen.iter().filter(|doubt| self.needs_survey(run, doubt));
-        if let Some(extent) = surveyed.map(needs).reduce(Extent::union) {
-            return Some(Inquiry::Survey(extent));
+        if let Some(inputs) = surveyed.map(needs).reduce(InputSet::union) {
+            return Some(Inquiry::Survey(inputs));
         }
-        let extent = chosen.iter().map(needs).reduce(Extent::union)?;
-        Some(if self.extent().covers(extent) { Inquiry::Repeat(differing) } else { Inquiry::Extend(extent) })
+        let inputs = chosen.iter().map(needs).reduce(InputSet::union)?;
+        Some(if self.inputs().covers(inputs) { Inquiry::Repeat(differing) } else { Inquiry::Extend(inputs) })
     }
 
     /// Returns false if no further run can tell more about a doubt.
-    fn can_settle(&self, run: &Run, doubt: &Doubt) -> bool {
-        let extent = self.extent_for(run, doubt);
-        let is_surveyed = self.surveyed.covers(extent);
+    fn can_settle(&self, run: &Run, doubt: &DoubtfulInput) -> bool {
+        let inputs = self.inputs_for(run, doubt);
+        let is_surveyed = self.surveyed.covers(inputs);
         match doubt.aspect {
             Aspect::Counts if doubt.differs => true,
             Aspect::Counts => {
                 let is_answered = is_surveyed && !self.comparison.survey_lacks_results;
-                !is_answered && !self.extent().covers(extent)
+                !is_answered && !self.inputs().covers(inputs)
             }
             Aspect::Route | Aspect::Field(_) if is_surveyed => doubt.differs,
             Aspect::Route | Aspect::Field(_) => !self.has_survey_failed,
         }
     }
 
-    fn needs_survey(&self, run: &Run, doubt: &Doubt) -> bool {
+    fn needs_survey(&self, run: &Run, doubt: &DoubtfulInput) -> bool {
         // The first run is followed by a second one of its own where it matters for the numbers of results.
         let is_useless =
             doubt.aspect == Aspect::Counts && (doubt.differs || self.comparison.survey_lacks_results);
-        !is_useless && !self.has_survey_failed && !self.surveyed.covers(self.extent_for(run, doubt))
+        !is_useless && !self.has_survey_failed && !self.surveyed.covers(self.inputs_for(run, doubt))
     }
 
     /// Returns the inputs that must be run without faults to settle a doubt.
-    fn extent_for(&self, run: &Run, doubt: &Doubt) -> Extent {
+    fn inputs_for(&self, run: &Run, doubt: &DoubtfulInput) -> InputSet {
         let mut count = doubt.number + 1;
         if doubt.aspect == Aspect::Route && doubt.differs {
             count += ((run.setup.time_to_catch_up(&run.episodes) + LAST_ROUNDS) * run.setup.input_rate())
                 .ceil() as u32;
         }
         match self.comparison.is_steady(&doubt.producer) {
-            true => Extent { count, has_backlog: false },
-            false => Extent { count: 0, has_backlog: true },
+            true => InputSet { count, has_backlog: false },
+            false => InputSet { count: 0, has_backlog: true },
         }
     }
 
-    fn extent(&self) -> Extent {
-        Extent { count: self.count, has_backlog: self.has_backlog }
+    fn inputs(&self) -> InputSet {
+        InputSet { count: self.count, has_backlog: self.has_backlog }
     }
 
     /// Makes a survey with these inputs, and with all that were run before.
-    fn survey(&mut self, executor: &Executor, needed: Extent) -> Result<(), Stop> {
-        let mut extent = needed.union(self.extent()).union(self.surveyed);
+    fn survey(&mut self, executor: &Executor, needed: InputSet) -> Result<(), Stop> {
+        let mut inputs = needed.union(self.inputs()).union(self.surveyed);
         // The further inputs push out results that would stay in a buffer, and let the first run grow a little.
-        extent.count += extent.count / 4;
+        inputs.count += inputs.count / 4;
         let reference = ReferenceRun {
             has_backlog: self.setup.options.consumes(),
             is_reordered: true,
             awaits: &[],
-            survey: Some(if extent.has_backlog { BACKLOG_COUNT } else { SURVEY_EXTRA_INPUTS }),
+            survey: Some(if inputs.has_backlog { BACKLOG_COUNT } else { SURVEY_EXTRA_INPUTS }),
         };
-        let mut setup = self.setup.without_faults(Some(reference), Some(extent.count));
+        let mut setup = self.setup.without_faults(Some(reference), Some(inputs.count));
         setup.observed.expected = Expected::Any;
 
         self.runs += 1;
@@ -236,7 +236,7 @@ impl Reference {
         // Its clocks were wrong, so a failure says nothing about the program.
         self.has_survey_failed = !run.has_passed();
         if run.has_passed() {
-            self.surveyed = extent;
+            self.surveyed = inputs;
             self.comparison.set_survey(&self.setup, run.outcomes());
             self.state_usual();
         }
@@ -268,10 +268,10 @@ impl Reference {
             self.count = self.count_for_faults(run).max(self.count + self.count / 2);
             return self.learn_state(executor);
         }
-        self.extend(executor, Extent::of(run))
+        self.extend(executor, InputSet::of(run))
     }
 
-    fn extend(&mut self, executor: &Executor, needed: Extent) -> Result<(), Stop> {
+    fn extend(&mut self, executor: &Executor, needed: InputSet) -> Result<(), Stop> {
         if needed.count > self.count {
             // The margin is for shrinking, and doubling keeps the number of extensions in a search small.
             self.count = (needed.count + needed.count / 8).max(2 * self.count);

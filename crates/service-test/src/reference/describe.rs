@@ -7,7 +7,7 @@ use reports::{FinalState, InputOutcome, PlaceRole};
 use scenario::Checker;
 use serde_json::{Value, json};
 
-use super::{Extent, INTERNAL_SUFFIXES, Reference};
+use super::{INTERNAL_SUFFIXES, InputSet, Reference};
 use crate::options::part::Sink;
 use crate::runs::Run;
 use crate::setup::Setup;
@@ -47,7 +47,7 @@ impl Reference {
             return None;
         }
         // Without any survey, a difference could not have been confirmed.
-        let can_confirm = !self.has_survey_failed || self.surveyed != Extent::default();
+        let can_confirm = !self.has_survey_failed || self.surveyed != InputSet::default();
         let fields = self.comparison.stable_fields().filter(|_| can_confirm);
         let names: BTreeSet<&String> = fields.map(|field| &field.name).collect();
         let mut shown: Vec<String> =

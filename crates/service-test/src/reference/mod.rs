@@ -26,7 +26,7 @@ use crate::setup::model::{self, Fate, Model, Sample};
 use crate::setup::observed::Expected;
 use crate::setup::{ReferenceRun, Setup};
 use comparison::{Aspect, Comparison};
-use confirm::Extent;
+use confirm::InputSet;
 pub use describe::advice_on_field;
 
 /// With `--same-state`, the time for which input must go on after a fault has begun, in seconds.
@@ -54,9 +54,9 @@ pub struct Reference {
     is_state_constant: bool,
     comparison: Comparison,
     /// The inputs of the last survey that has passed.
-    surveyed: Extent,
+    surveyed: InputSet,
     has_survey_failed: bool,
-    /// What some run has differed in. Later scenarios state it for each input.
+    /// The aspects in which some run has differed. Later scenarios state them for each input.
     suspected: BTreeSet<Aspect>,
 }
 
@@ -74,7 +74,7 @@ impl Reference {
             models: Arc::default(),
             is_state_constant: false,
             comparison: Comparison::default(),
-            surveyed: Extent::default(),
+            surveyed: InputSet::default(),
             has_survey_failed: false,
             suspected: BTreeSet::new(),
         }

@@ -8,7 +8,7 @@ use client::workload::{Placeholder, RecordTemplate};
 
 /// The longest cycle that is looked for. Twelve keys and ten lines of values repeat within it.
 const MAX_PERIOD: usize = 120;
-/// The first of Unicode's private characters, which stand for the placeholders in a pattern.
+/// The first of Unicode's private characters, which mark the placeholders in a pattern.
 const FIRST_MARK: u32 = 0xE000;
 /// The relative error that arithmetic with floats may leave.
 const TOLERANCE: f64 = 1e-9;

@@ -63,7 +63,7 @@ pub struct Warning {
 /// The runs with one crash.
 #[derive(Debug)]
 pub struct CrashGroup {
-    /// From the first run that had only retriable faults, or else from the first.
+    /// From the first run that shows it best: one with only retriable faults, and one that is saved.
     pub first: CrashRecord,
     pub seed: u64,
     pub runs: u64,
@@ -104,9 +104,9 @@ impl Results {
             .warnings
             .into_iter()
             .for_each(|(name, text)| self.add_warning(Warning { name, text, seed: line.seed }));
-        record.crashes.into_iter().for_each(|crash| self.add_crash(crash, line.seed));
         self.libraries.extend(record.libraries);
         self.saved.extend(record.saved.map(|saved| (line.seed, saved)));
+        record.crashes.into_iter().for_each(|crash| self.add_crash(crash, line.seed));
         if let Some(basis) = record.basis {
             self.set_basis(basis);
         }
@@ -137,8 +137,14 @@ impl Results {
 
     fn add_crash(&mut self, crash: CrashRecord, seed: u64) {
         let has_room = self.crashes.len() < MAX_CRASHES;
+        // The gate adds its runs by seed, and not in the order in which it has made and saved them.
+        let rank = |crash: &CrashRecord, seed: u64| {
+            let is_saved =
+                self.saved.get(&seed).is_some_and(|saved| saved.crashes.contains_key(&crash.signature));
+            (crash.is_retriable, is_saved)
+        };
         match self.crashes.iter_mut().find(|group| group.first.signature == crash.signature) {
-            Some(group) if crash.is_retriable && !group.first.is_retriable => {
+            Some(group) if rank(&crash, seed) > rank(&group.first, group.seed) => {
                 *group = CrashGroup { first: crash, seed, runs: group.runs + 1 };
             }
             Some(group) => group.runs += 1,

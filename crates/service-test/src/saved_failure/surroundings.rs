@@ -1,4 +1,4 @@
-//! What a run depends on besides its scenario and its seed.
+//! Fingerprints of the build, the folder, the variables and the files of a run, to say later which have changed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

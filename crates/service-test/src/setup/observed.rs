@@ -1,4 +1,4 @@
-//! What earlier runs have shown about the program. Later scenarios rely on it.
+//! The facts about the program that earlier runs have shown. Later scenarios rely on them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use crate::faults::FaultKind;
 use crate::options::part::{Sink, Source};
 use crate::options::{Options, without_repeats};
 
-/// What a scenario requires of the results.
+/// The results that a scenario requires.
 #[derive(Clone, Debug)]
 pub enum Expected {
     Any,

@@ -29,6 +29,8 @@ struct Batch {
 pub struct Gate<'a, 'b> {
     session: &'b mut Session<'a>,
     next_long_seed: u64,
+    /// The long runs that have failed, although each of their faults passes by itself.
+    unexplained: Vec<Run>,
     /// The numbers of saved failures and checks: those with a verdict, and all.
     done: u64,
     total: u64,
@@ -56,7 +58,8 @@ impl<'a, 'b> Gate<'a, 'b> {
         }
 
         let total = (kept.len() + checks.len()) as u64;
-        let mut gate = Gate { session, next_long_seed: FIRST_LONG_SEED, done: 0, total };
+        let mut gate =
+            Gate { session, next_long_seed: FIRST_LONG_SEED, unexplained: Vec::new(), done: 0, total };
         gate.advance(0);
         for failure in &kept {
             gate.retry(failure)?;
@@ -64,7 +67,8 @@ impl<'a, 'b> Gate<'a, 'b> {
             gate.advance(1);
         }
         let batches = gate.batches(gate::group(&setup, &checks), false);
-        gate.run_batches(batches)
+        gate.run_batches(batches)?;
+        gate.report_unexplained()
     }
 
     fn advance(&mut self, count: usize) {
@@ -201,7 +205,7 @@ impl<'a, 'b> Gate<'a, 'b> {
         Ok(self.batches(groups, true))
     }
 
-    /// Tries each fault of a run that has not passed by itself. Only if none has a new finding is the long run shrunk.
+    /// Tries each fault of a run that has not passed by itself.
     fn find_cause(&mut self, batch: &Batch, long_run: Run) -> Result<(), Stop> {
         let mut checks = batch.checks.clone();
         checks.sort_by_key(|check| check.seed);
@@ -209,10 +213,21 @@ impl<'a, 'b> Gate<'a, 'b> {
 
         let failures_before = self.session.failures;
         self.run_batches(singles)?;
-        if self.session.failures > failures_before || self.session.is_routine(&long_run) {
-            return Ok(());
+        if self.session.failures == failures_before {
+            self.unexplained.push(long_run);
         }
-        let run = self.session.confirm(long_run)?;
-        self.session.finish(run)
+        Ok(())
+    }
+
+    /// Shrinks and records the long runs that no single fault explains. They come last, because such a failure depends
+    /// on timing and shrinks badly, and a later run may show the same bug with one fault.
+    fn report_unexplained(&mut self) -> Result<(), Stop> {
+        for long_run in std::mem::take(&mut self.unexplained) {
+            if !self.session.is_routine(&long_run) {
+                let run = self.session.confirm(long_run)?;
+                self.session.finish(run)?;
+            }
+        }
+        Ok(())
     }
 }

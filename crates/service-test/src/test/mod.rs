@@ -57,7 +57,7 @@ pub trait Listener {
     fn is_closed(&self) -> bool;
 }
 
-/// What a team has committed beside its options file.
+/// The saved failures and accepted findings beside an options file.
 #[derive(Clone, Debug, Default)]
 pub struct TeamFiles {
     pub failures_folder: PathBuf,

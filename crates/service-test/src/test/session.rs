@@ -1,4 +1,4 @@
-//! What the gate and the search both do with a run: confirm its verdict, shrink and save what has failed, and record it.
+//! Handles a finished run of the gate or the search: confirms its verdict, shrinks and saves a failure, and records it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -182,29 +182,35 @@ impl<'a> Session<'a> {
     /// Records a run with a confirmed verdict. A new failure ends the test, unless the user wants it to go on.
     pub fn finish(&mut self, run: Run) -> Result<(), Stop> {
         let accepted = findings::accepting(&self.test.team.accepted, &run);
-        self.failures += u64::from(run.has_failed() && accepted.is_none());
-
-        let saved = if accepted.is_some() {
-            if !self.is_accepted_again(&run) {
-                self.accepted.push((Failures::key(&line(&run)), labels(&run)));
+        if run.has_failed() && accepted.is_none() {
+            self.failures += 1;
+            if !self.test.schedule.keep_going {
+                return Err(Stop::failed(run));
             }
-            None
-        } else if run.has_passed() {
-            self.save_crash(&run)
-        } else if run.is_unfinished() {
-            self.test.results.unfinished.is_empty().then(|| SavedRun::new(&run, &self.test.executor))
-        } else if !self.test.schedule.keep_going {
-            return Err(Stop::failed(run));
-        } else if self.is_known_failure(&run) && run.kept_as.is_none() {
-            self.save_crash(&run)
-        } else {
-            self.saved_crashes.extend(self.new_crashes(&run).iter().map(|crash| crash_key(&run, crash)));
-            self.saved_failures.entry(Failures::key(&line(&run))).or_default().push(labels(&run));
-            Some(SavedRun::new(&run, &self.test.executor))
-        };
+        }
 
+        if accepted.is_some() && !self.is_accepted_again(&run) {
+            self.accepted.push((Failures::key(&line(&run)), labels(&run)));
+        }
+        let saved = if accepted.is_some() { None } else { self.save(&run) };
         self.record(&run, saved, accepted).map_err(Stop::Error)?;
         if self.listener.is_closed() { Err(Stop::Early(StopReason::OutputClosed)) } else { Ok(()) }
+    }
+
+    /// Saves a run if it shows something that no saved run does.
+    fn save(&mut self, run: &Run) -> Option<SavedRun> {
+        if run.is_unfinished() {
+            return self.test.results.unfinished.is_empty().then(|| SavedRun::new(run, &self.test.executor));
+        }
+        // The report must name each of the team's saved failures that fails again, even if two fail alike.
+        let is_new_failure = run.has_failed() && (run.kept_as.is_some() || !self.is_known_failure(run));
+        if !is_new_failure {
+            return self.save_crash(run);
+        }
+
+        self.saved_crashes.extend(self.new_crashes(run).iter().map(|crash| crash_key(run, crash)));
+        self.saved_failures.entry(Failures::key(&line(run))).or_default().push(labels(run));
+        Some(SavedRun::new(run, &self.test.executor))
     }
 
     /// Returns the serious crashes of a run that no saved run has.

@@ -1,4 +1,4 @@
-//! What a test's report says about the team's accepted findings.
+//! The lines of a test's report about the team's accepted findings.
 
 use serde_json::{Value, json};
 use service_test::findings::entry::Entry;
@@ -7,7 +7,7 @@ use service_test::results::record::AcceptedRun;
 use super::paragraphs::hanging;
 use super::summary::Summary;
 
-/// What a test has shown about an entry.
+/// The state of an entry after a test.
 enum EntryState<'a> {
     Occurred {
         seed: u64,

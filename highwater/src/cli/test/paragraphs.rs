@@ -24,20 +24,15 @@ impl Summary<'_> {
         text + &self.unfinished_runs() + &self.accepted_paragraphs()
     }
 
-    /// Renders one line for each warning or crash, so that the gate's report fits a screen.
+    /// Renders a line or two for each of the first warnings and crashes, so that the gate's report fits a screen.
     fn brief_warnings(&self) -> String {
-        let mut lines = Vec::new();
-        for group in self.results.serious_crashes().filter(|group| !self.is_quoted_by_failure(group)) {
-            let CrashRecord { error, exit_code, .. } = &group.first;
-            let what = if error.is_empty() { format!("exit code {exit_code}") } else { error.clone() };
-            lines.push(format!("CRASH{}: {what}", circumstances(&group.first)));
-        }
-        lines.extend(
-            self.results.warnings.iter().map(|warning| format!("warning: {}", first_line(&warning.text))),
-        );
+        let crashes = self.results.serious_crashes().filter(|group| !self.is_quoted_by_failure(group));
+        let mut entries: Vec<String> = crashes.map(|group| self.brief_crash(group)).collect();
+        let warnings = self.results.warnings.iter();
+        entries.extend(warnings.map(|warning| hanging("warning: ", first_sentence(&warning.text))));
 
-        let further = lines.len().saturating_sub(MAX_LISTED);
-        let mut text: String = lines.iter().take(MAX_LISTED).map(|line| shortened(line) + "\n").collect();
+        let further = entries.len().saturating_sub(MAX_LISTED);
+        let mut text: String = entries.into_iter().take(MAX_LISTED).collect();
         // To exit is a correct reaction to some faults.
         let exits = self.results.crashes.iter().filter(|group| !group.first.is_serious()).count();
         if exits > 0 {
@@ -49,6 +44,14 @@ impl Summary<'_> {
             0 => text + "-v shows the details.\n\n",
             _ => text + &format!("-v shows the details, and {further} more.\n\n"),
         }
+    }
+
+    fn brief_crash(&self, group: &CrashGroup) -> String {
+        let CrashRecord { error, exit_code, .. } = &group.first;
+        let what = if error.is_empty() { format!("exit code {exit_code}") } else { error.clone() };
+        let headline = shortened(&format!("CRASH{}: {what}", circumstances(&group.first)));
+        let replay = self.reproduce(group.seed).map_or(String::new(), |command| format!("  {command}\n"));
+        format!("{headline}\n{replay}")
     }
 
     fn full_warnings(&self, is_verbose: bool) -> String {
@@ -201,6 +204,11 @@ fn shortened(line: &str) -> String {
 
 fn first_line(text: &str) -> &str {
     text.lines().next().unwrap_or_default()
+}
+
+fn first_sentence(text: &str) -> &str {
+    let line = first_line(text);
+    line.find(". ").map_or(line, |end| &line[..=end])
 }
 
 /// Wraps the first line of a text behind a label. Further lines quote the program, and only the last few are kept.

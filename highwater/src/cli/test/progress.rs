@@ -1,4 +1,4 @@
-//! What `highwater test` shows and writes while it runs: its progress, its lines of JSON, and its failures' files.
+//! The output of `highwater test` while it runs: its progress, its lines of JSON, and its failures' files.
 
 use std::path::Path;
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};

@@ -65,7 +65,7 @@ impl Summary<'_> {
         self.results.totals.failures.groups().into_iter().map(|group| (group, saved_of(group))).collect()
     }
 
-    // --- what stands beside the verdict
+    // --- the lines below the verdict
 
     /// The seeds of the gate mean little to a user.
     fn unit(&self) -> &'static str {

@@ -33,18 +33,24 @@ pub struct Contents {
 
 impl Contents {
     /// Records a result that names these inputs.
-    pub fn add(&mut self, names: &[Message], fingerprint: u64, split: impl FnOnce() -> Fields) {
+    pub fn add(
+        &mut self,
+        names: &[Message],
+        fingerprint: u64,
+        secrets: &Secrets,
+        split: impl FnOnce() -> Fields,
+    ) {
         if names.len() == 1 {
             self.results.entry(fingerprint).or_insert_with(|| {
                 let fields = split().into_iter().take(MAX_FIELDS);
-                ResultContent(fields.map(|(name, value)| (name, shortened(value))).collect())
+                ResultContent(fields.map(|(name, value)| (name, shortened(value, secrets))).collect())
             });
         }
     }
 
     /// Records a message that a program has sent, in its decoded form.
     pub fn add_message(&mut self, topic: &str, sent: &SentRecord, decoded: &WholeRecord, secrets: &Secrets) {
-        self.add(&sent.names, sent.fingerprint, || of_message(decoded));
+        self.add(&sent.names, sent.fingerprint, secrets, || of_message(decoded));
         if !sent.names.is_empty() && self.input_topics.contains(topic) {
             self.own_inputs.entry(sent.fingerprint).or_insert_with(|| describe(decoded, secrets));
         }
@@ -91,11 +97,13 @@ fn describe(message: &WholeRecord, secrets: &Secrets) -> String {
     reports::condense::list(parts.iter(), ", ")
 }
 
-fn shortened(value: String) -> String {
-    match value.char_indices().nth(MAX_VALUE_CHARS) {
-        Some((end, _)) => format!("{}… ({:016x})", &value[..end], xxh3_64(value.as_bytes())),
-        None => value,
+/// Cuts a long value. Its secrets are hidden first, because the start of one could not be recognised later.
+fn shortened(value: String, secrets: &Secrets) -> String {
+    if value.chars().nth(MAX_VALUE_CHARS).is_none() {
+        return value;
     }
+    let start: String = secrets.hide(&value).chars().take(MAX_VALUE_CHARS).collect();
+    format!("{start}… ({:016x})", xxh3_64(value.as_bytes()))
 }
 
 fn of_message(message: &WholeRecord) -> Fields {
@@ -214,10 +222,28 @@ mod tests {
         assert_eq!(shown(of_printed_line(line)), "billed # after: shop-1; after # retries: 0");
     }
 
+    #[test]
+    fn no_part_of_a_long_secret_is_kept() {
+        let token = "s3cret".repeat(30);
+        let secrets = Secrets::of(&[&format!(r#"{{"program": {{"env": {{"API_TOKEN": "{token}"}}}}}}"#)]);
+        let value = format!("Bearer {token}");
+        let record = WholeRecord {
+            offset: 0,
+            create_time: None,
+            key: vec![],
+            value: value.clone().into(),
+            headers: vec![],
+        };
+
+        for text in [shortened(value, &secrets), describe(&record, &secrets)] {
+            assert!(text.contains("Bearer") && !text.contains("s3cret"), "{text}");
+        }
+    }
+
     proptest! {
         #[test]
         fn long_values_stay_short_and_different(start in "\\PC{0,200}", one in "[a-c]", other in "[d-f]") {
-            let [one, other] = [one, other].map(|end| shortened(format!("{start}{end}")));
+            let [one, other] = [one, other].map(|end| shortened(format!("{start}{end}"), &Secrets::default()));
             prop_assert!(one != other && one.chars().count() <= MAX_VALUE_CHARS + 20);
         }
 

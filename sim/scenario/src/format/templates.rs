@@ -120,12 +120,6 @@ pub fn check_encoding(
     Ok(())
 }
 
-/// Returns true if a producer's error is an [`EncodeError`], of which its event has only the text.
-pub fn is_encode_error(message: &str) -> bool {
-    (message.starts_with("the key `") || message.starts_with("the value `"))
-        && message.contains("` cannot be encoded: ")
-}
-
 /// Checks that keys do not depend on the time. The checkers derive them from the names of messages.
 pub fn check_key(key: &Template) -> Result<(), String> {
     if key.depends_on_time() {

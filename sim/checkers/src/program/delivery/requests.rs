@@ -133,8 +133,20 @@ impl<'a> Case<'a> {
         if handled.is_partial() && is_symptom && gap.place.traces.relay.is_none() {
             explanation.mistake = Mistake::DualWrite;
         }
+
+        let faults = self.dependency_facts(request.sent.run, request.sent.at, request.last_act().at);
+        // After a kill, or with a relay, the fault need not be the cause.
+        let has_other_suspect = end.is_some() || gap.place.traces.relay.is_some();
+        if explanation.mistake == Mistake::Unknown
+            && request.is_accepted()
+            && !faults.is_empty()
+            && !has_other_suspect
+        {
+            explanation.mistake = Mistake::AcceptedDespiteFault;
+        }
         explanation.facts += &self.refusal(message, &gap).unwrap_or_default();
-        explanation.facts += &self.dependency_facts(request.sent.run, request.sent.at, request.last_act().at);
+        explanation.facts += &faults;
+
         let (name, shortfall) = (self.names.format(message), self.shortfall(results, assessment));
         let headline = format!("{name} {shortfall}. {}.", self.exchange(request));
         let finding = explanation.finding(Checker::MissingResult, self.subject(), &headline);

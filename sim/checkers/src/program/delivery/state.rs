@@ -41,7 +41,10 @@ impl Case<'_> {
             return;
         }
         let headline = format!("The final state of {} is not the expected one.", self.journal.name);
-        let facts = differences.join(" ") + &self.state_facts(inputs, judgement);
+        let mut facts = differences.join(" ") + &self.state_facts(inputs, judgement);
+        if inputs.iter().any(|input| self.fetches(input).len() > 1) {
+            facts += " If an input counts twice, make the handler idempotent, for example with a unique key.";
+        }
         let exemption = (lost_values.into_iter().reduce(Option::and).flatten())
             .or_else(|| self.lost_input(inputs))
             .or_else(|| inputs.iter().find_map(|input| self.lost_commit(input)));

@@ -39,7 +39,7 @@ impl Journal {
             let names = shared.names.in_line(line, id.as_ref());
             let fingerprint = xxh3_64(line.as_bytes());
             external.tally.add(&names, shared.now, None, fingerprint);
-            shared.contents.add(&names, fingerprint, || contents::of_row(line));
+            shared.contents.add(&names, fingerprint, &shared.secrets, || contents::of_row(line));
         }
         let first = lines.iter().find(|line| !line.trim().is_empty());
         external.sample = first.map(|line| quotation(shared.secrets.hide_known(line).as_bytes()));
@@ -61,7 +61,7 @@ impl Journal {
             return;
         }
         external.tally.add(&names, shared.now, None, fingerprint(request));
-        shared.contents.add(&names, fingerprint(request), || contents::of_request(request));
+        shared.contents.add(&names, fingerprint(request), &shared.secrets, || contents::of_request(request));
         external.sample.get_or_insert_with(|| {
             let text = [&request.key[..], &request.value].join(&b' ');
             quotation(shared.secrets.hide(&String::from_utf8_lossy(&text)).as_bytes())

@@ -240,7 +240,7 @@ impl Output {
         let names = shared.names.in_line(line, self.printed_id.as_ref());
         let fingerprint = xxh3_64(line.as_bytes());
         self.printed.add(&names, act.at, Some(act.run), fingerprint);
-        shared.contents.add(&names, fingerprint, || contents::of_printed_line(line));
+        shared.contents.add(&names, fingerprint, &shared.secrets, || contents::of_printed_line(line));
         for message in &names {
             shared.effects.processed += u64::from(self.processed.insert(*message));
         }

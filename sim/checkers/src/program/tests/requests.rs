@@ -41,6 +41,11 @@ fn a_finding_names_only_the_cause_that_the_journal_shows() {
             Mistake::AnsweredBeforeResult,
             "before it had sent the record",
         ),
+        (
+            "db:start; db:kill; answer 1 201; db:start; rows shop-0",
+            Mistake::AcceptedDespiteFault,
+            "db was down",
+        ),
         (later, Mistake::Unknown, "billing never sent the record"),
         ("kill; start; rows shop-0 shop-1", Mistake::DualWrite, "has a row but no record in invoices"),
         ("send 1; answer 1 500; rows shop-0", Mistake::DualWrite, "has a record in invoices but no row"),

@@ -99,6 +99,8 @@ fn only_the_commit_of_a_write_loses_its_response() {
         &[("Qbegin.", "ZT"), ("P.copy t from stdin.|B..|E.|S", "G"), ("d1|c|S", "CCOPY 1.|ZT"), commit],
         &[("Qselect 1.", "ZI"), ("P.select add_invoice($1).|B..|E.|S", "CSELECT 1.|ZI")],
         &[("Qbegin; select add_invoice(1).", "ZT"), commit],
+        // A client that writes with plain statements is taken to read with its functions.
+        &[write, ("Qrollback.", "CROLLBACK.|ZI"), ("Qselect price_of(1).", "CSELECT 1.|ZI"), autocommit],
         &[("Qcopy t from stdin.", "G"), ("d1|c", "CCOPY 1.|ZI")],
         &[("Qprepare p as delete from t.", "ZI"), ("Qexecute p.", "CDELETE 1.|ZI")],
     ] {
