@@ -6,8 +6,8 @@ use std::collections::VecDeque;
 use wire::{ApiKey, ErrorCode, Rope};
 
 use super::effect::Effect;
-use super::error_response::{all_errors, can_fail, error_frame, fail_applied};
-use super::possible::{Impossible, stage_of};
+use super::error_response::{can_fail, error_frame, fail_applied};
+use super::possible::{Impossible, further_errors, stage_of};
 use super::request::{FetchSession, Header, Request};
 use super::rule::{Action, Api, Hit, Receiver, Rule, RuleId, Stage};
 use super::{CallKind, ConnKey, Context, Expiry, MAX_QUEUED_BYTES, Output, Shared};
@@ -278,10 +278,7 @@ impl Connection {
         let api = request.header.api;
         let kind = CallKind { client: self.client, api: Api::Kafka(api), receiver: None };
         let Some(errors) = cx.shared.count_call(cx.now, kind).filter(|_| can_fail(api)) else { return };
-        let is_new = |code: &ErrorCode| {
-            !errors.contains(code) && stage_of(*code, request, &self.classic_member).is_ok()
-        };
-        let new: Vec<ErrorCode> = all_errors().filter(is_new).collect();
+        let new = further_errors(request, &self.classic_member, |code| errors.contains(&code));
         errors.extend(new);
     }
 

@@ -4,12 +4,17 @@
 //! older versions. A row asks only what the request says about its sender. An injected error stands for a state of the
 //! cluster, such as a small ISR, so the real state does not matter.
 
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
 use wire::ApiKey::{self, *};
 use wire::ErrorCode;
 use wire::batch::BatchHeader;
 use wire::codecs::Compression;
 use wire::messages::{AnyRequest, ProduceRequest};
 
+use super::client_apis;
+use super::error_response::all_errors;
 use super::request::Request;
 use super::rule::Stage;
 use Condition::*;
@@ -187,6 +192,28 @@ fn lookup(api: ApiKey, code: ErrorCode) -> Option<(&'static [Condition], Stage)>
 /// Returns true if Kafka can return the error to some request of the API.
 pub fn can_return(api: ApiKey, code: ErrorCode) -> bool {
     lookup(api, code).is_some()
+}
+
+/// Returns the errors that Kafka can return to a request of a client, except those that are `known`.
+pub(super) fn further_errors(
+    request: &Request<'_>,
+    classic_member: &str,
+    known: impl Fn(ErrorCode) -> bool,
+) -> Vec<ErrorCode> {
+    type Errors = Vec<(ErrorCode, &'static [Condition])>;
+    // The census asks this for every request, and a search of the table for each of Kafka's errors would be slow.
+    static BY_API: LazyLock<BTreeMap<ApiKey, Errors>> = LazyLock::new(|| {
+        let errors = |api| all_errors().filter_map(|code| Some((code, lookup(api, code)?.0))).collect();
+        client_apis().iter().map(|api| (*api, errors(*api))).collect()
+    });
+
+    let candidates = BY_API.get(&request.header.api).into_iter().flatten();
+    candidates
+        .filter(|(code, conditions)| {
+            !known(*code) && conditions.iter().all(|it| it.holds(request, classic_member))
+        })
+        .map(|(code, _)| *code)
+        .collect()
 }
 
 /// The reason why a request cannot get an error.

@@ -46,6 +46,7 @@ use std::os::unix::fs::MetadataExt;
 
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
+use wire::sorted::SortedMap;
 
 use super::sys::memory::Memory;
 use super::sys::ptrace::{self, Registers};
@@ -118,8 +119,9 @@ pub struct Kernel {
     schedule: ChaCha8Rng,
     entropy: ChaCha8Rng,
     delays: Option<delays::Delays>,
-    threads: BTreeMap<Id, Thread>,
-    processes: BTreeMap<Id, Process>,
+    /// Each system call walks through both tables, which is much faster in a vector than in a tree.
+    threads: SortedMap<Id, Thread>,
+    processes: SortedMap<Id, Process>,
     zombies: Vec<Zombie>,
     files: Files,
     ipc: ipc::Ipc,
@@ -168,8 +170,8 @@ impl Kernel {
             schedule: stream(0),
             entropy: stream(1),
             delays: launch.thread_delays.map(|range| delays::Delays::new(range, stream(2))),
-            threads: BTreeMap::new(),
-            processes: BTreeMap::new(),
+            threads: SortedMap::default(),
+            processes: SortedMap::default(),
             zombies: Vec::new(),
             files: Files::default(),
             ipc: ipc::Ipc::default(),

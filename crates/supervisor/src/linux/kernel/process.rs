@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use libc::{CLONE_FILES, CLONE_PARENT, CLONE_THREAD, CLONE_VFORK, ECHILD, EINVAL, EPERM, ESRCH, SIGCHLD};
 use rand_core::Rng;
+use wire::sorted::SortedMap;
 
 use super::directories::Listing;
 use super::files::{File, FileId, Kind};
@@ -44,7 +45,7 @@ pub struct Process {
     /// The ids of the attached System V segments, by address.
     pub segments: BTreeMap<u64, i32>,
     /// The descriptors of emulated files. Each has a real placeholder, which reserves its number and answers `fstat`.
-    pub descriptors: BTreeMap<i32, FileId>,
+    pub descriptors: SortedMap<i32, FileId>,
     /// The signals that all threads block.
     pub pending: SignalQueue,
     pub alarm: Timer,
@@ -79,7 +80,7 @@ impl Process {
             parent_thread: parent,
             parent_death_signal: 0,
             segments: BTreeMap::new(),
-            descriptors: BTreeMap::new(),
+            descriptors: SortedMap::default(),
             pending: SignalQueue::default(),
             alarm: Timer::default(),
             timers: BTreeMap::new(),
@@ -313,7 +314,7 @@ impl Kernel {
     }
 
     pub(super) fn kill_all(&mut self) {
-        while let Some(&id) = self.processes.keys().next() {
+        while let Some((&id, _)) = self.processes.first_key_value() {
             self.remove_process(id);
         }
     }
