@@ -142,7 +142,7 @@ def test_an_interrupted_gate_is_no_pass_in_its_reports(binary: pathlib.Path, tmp
     starts = tmp_path / "starts"
     service = SERVICE.replace("FAILED", "os._exit(1)").replace("END", CORRECT)
     (tmp_path / "billing.py").write_text(f"print(file=open({str(starts)!r}, 'a'), flush=True)\n{service}")
-    command = [binary, *shlex.split(f"test {OPTIONS} --junit gate.xml --"), sys.executable, "billing.py"]
+    command = [str(binary), *shlex.split(f"test {OPTIONS} --junit gate.xml --"), sys.executable, "billing.py"]
 
     with subprocess.Popen(command, cwd=tmp_path, stdout=subprocess.PIPE, text=True) as process:
         while process.poll() is None and not (starts.exists() and starts.stat().st_size > 2):
