@@ -147,8 +147,8 @@ impl Mistake {
             }
             Mistake::CrashLoop => "Handle the error, or set aside a record that cannot be processed.",
             Mistake::Exited => {
-                "Keep the program running, or exit with a code other than 0: only then is it restarted, if it has \
-                 the key \"restart\"."
+                "Keep the program running, or exit with a code other than 0: a program that exits with 0 is never \
+                 restarted."
             }
             Mistake::PollInterval => "Process fewer records between polls, or raise max.poll.interval.ms.",
             Mistake::Slow => MORE_TIME,

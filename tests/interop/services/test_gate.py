@@ -153,3 +153,13 @@ def test_an_interrupted_gate_is_no_pass_in_its_reports(binary: pathlib.Path, tmp
     assert process.returncode == 130 and "PASS" not in output, output
     [case] = ElementTree.parse(tmp_path / "gate.xml").iter("testcase")
     assert len(case) > 0 and case[0].tag in ("error", "failure", "skipped")
+
+
+def test_a_slow_program_is_advised_to_lower_the_rate(highwater: Highwater, tmp_path: pathlib.Path) -> None:
+    service = SERVICE.replace("FAILED", "os._exit(1)").replace("END", f"time.sleep(8); {CORRECT}")
+    (tmp_path / "billing.py").write_text(service.replace("consume(100,", "consume(1,"))
+
+    done = highwater(*shlex.split(f"test {OPTIONS} --faults backlog -- python3 billing.py"))
+
+    assert done.returncode == 4, done.stdout + done.stderr
+    assert "billing may be too slow for 2 inputs a second" in done.stdout

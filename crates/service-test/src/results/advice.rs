@@ -7,6 +7,8 @@ use crate::runs::Run;
 use crate::setup::Setup;
 
 pub const MAX_QUOTED_LINES: usize = 5;
+/// The usual time limit. A run reaches it only if its program keeps making progress, since a stall ends it earlier.
+const SLOW_RUN_SECONDS: f64 = 3600.0;
 
 /// Returns what may help with a failed run: the errors that programs printed without faults, and options to try.
 pub fn advice(run: &Run) -> Vec<String> {
@@ -36,6 +38,7 @@ pub fn advice(run: &Run) -> Vec<String> {
         let text = "It fails at this rate even without faults. To keep that of the first seeds, add --rate";
         advice.push(format!("{text} {}.", run.setup.options.rate));
     }
+    advice.extend(advice_on_speed(run));
     if run.is_minimal && run.setup.setting.spreads_results {
         let text = "If it needs as many partitions for results as for inputs, add --partitions";
         advice.push(format!("{text} {}.", run.setup.options.partitions));
@@ -56,6 +59,18 @@ pub fn advice(run: &Run) -> Vec<String> {
         );
     }
     advice
+}
+
+fn advice_on_speed(run: &Run) -> Option<String> {
+    let report = &run.result.report;
+    (report.verdict == Verdict::Liveness && report.virtual_seconds >= SLOW_RUN_SECONDS).then(|| {
+        format!(
+            "{} may be too slow for {} inputs a second. Look for a wait at each input, such as a producer's batch \
+             timeout. If its speed is as intended, pass a --rate that it can handle.",
+            run.setup.options.name,
+            run.setup.input_rate()
+        )
+    })
 }
 
 /// Returns true if a program has fetched input, and nothing but perhaps its log shows what became of it.

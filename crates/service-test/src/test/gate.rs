@@ -31,9 +31,9 @@ pub struct Gate<'a, 'b> {
     next_long_seed: u64,
     /// The long runs that have failed, although each of their faults passes by itself.
     unexplained: Vec<Run>,
-    /// The numbers of saved failures and checks: those with a verdict, and all.
+    /// The number of runs that were made, and of those that are planned so far. Doubts and failures add to the plan.
     done: u64,
-    total: u64,
+    planned: u64,
 }
 
 impl<'a, 'b> Gate<'a, 'b> {
@@ -57,23 +57,18 @@ impl<'a, 'b> Gate<'a, 'b> {
             }
         }
 
-        let total = (kept.len() + checks.len()) as u64;
+        let groups = gate::group(&setup, &checks);
+        let planned = (kept.len() * (1 + SHIFTS_MS.len()) + groups.len()) as u64;
         let mut gate =
-            Gate { session, next_long_seed: FIRST_LONG_SEED, unexplained: Vec::new(), done: 0, total };
-        gate.advance(0);
+            Gate { session, next_long_seed: FIRST_LONG_SEED, unexplained: Vec::new(), done: 0, planned };
+        gate.session.listener.on_progress(0, planned);
         for failure in &kept {
             gate.retry(failure)?;
             gate.session.test.results.saved_failures += 1;
-            gate.advance(1);
         }
-        let batches = gate.batches(gate::group(&setup, &checks), false);
+        let batches = gate.batches(groups, false);
         gate.run_batches(batches)?;
         gate.report_unexplained()
-    }
-
-    fn advance(&mut self, count: usize) {
-        self.done += count as u64;
-        self.session.listener.on_progress(self.done, self.total);
     }
 
     /// Aims the faults of a saved failure at today's program: as they were recorded, and then in other timings.
@@ -117,6 +112,11 @@ impl<'a, 'b> Gate<'a, 'b> {
     }
 
     fn batches(&mut self, groups: Vec<Vec<Check>>, is_repetition: bool) -> VecDeque<Batch> {
+        if is_repetition {
+            self.planned += groups.len() as u64;
+            self.session.listener.on_progress(self.done, self.planned);
+        }
+
         let mut batch = |checks: Vec<Check>| {
             let seed = match checks[..] {
                 [only] => only.seed,
@@ -160,9 +160,8 @@ impl<'a, 'b> Gate<'a, 'b> {
         let collect = |run: Run| {
             if !runs.last().is_some_and(Run::has_failed) {
                 runs.push(run);
-                // Judging the runs takes less time than making them, so they count as done already.
-                let arrived: usize = runs.iter().map(|run| run.episodes.len()).sum();
-                listener.on_progress((self.done + arrived as u64).min(self.total), self.total);
+                self.done += 1;
+                listener.on_progress(self.done, self.planned);
             }
             if runs.last().is_some_and(Run::has_failed) {
                 ControlFlow::Break(())
@@ -179,7 +178,6 @@ impl<'a, 'b> Gate<'a, 'b> {
         if let [_] = batch.checks[..] {
             let run = self.session.confirm(run)?;
             self.session.finish(run)?;
-            self.advance(1);
             return Ok(VecDeque::new());
         }
         let run = if run.has_passed() { self.session.confirm_unshrunk(run)? } else { run };
@@ -192,7 +190,7 @@ impl<'a, 'b> Gate<'a, 'b> {
         let mut alone = Vec::new();
         for (check, doubt) in batch.checks.iter().zip(gate::doubts(&run.episode_outcomes(), run.starts())) {
             match doubt {
-                None => self.advance(1),
+                None => {}
                 Some(Doubt::Repaired) if !batch.is_repetition => together.push(*check),
                 // A run with one fault leaves no doubt, so the repetitions end.
                 Some(_) => alone.push(*check),

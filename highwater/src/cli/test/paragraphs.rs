@@ -24,7 +24,7 @@ impl Summary<'_> {
         text + &self.unfinished_runs() + &self.accepted_paragraphs()
     }
 
-    /// Renders a line or two for each of the first warnings and crashes, so that the gate's report fits a screen.
+    /// Renders a few lines for each of the first warnings and crashes, so that the gate's report fits a screen.
     fn brief_warnings(&self) -> String {
         let crashes = self.results.serious_crashes().filter(|group| !self.is_quoted_by_failure(group));
         let mut entries: Vec<String> = crashes.map(|group| self.brief_crash(group)).collect();
@@ -36,20 +36,23 @@ impl Summary<'_> {
         // To exit is a correct reaction to some faults.
         let exits = self.results.crashes.iter().filter(|group| !group.first.is_serious()).count();
         if exits > 0 {
-            let errors = counted(exits as u64, "error");
-            text += &format!("After harsh faults, the program exited with {errors}, and was restarted.\n");
+            let kinds = counted(exits as u64, "kind");
+            text +=
+                &format!("After harsh faults, the program exited and was restarted ({kinds} of error).\n");
         }
         match further {
             _ if text.is_empty() => text,
             0 => text + "-v shows the details.\n\n",
-            _ => text + &format!("-v shows the details, and {further} more.\n\n"),
+            _ => {
+                text + &format!("-v shows the details, and {}.\n\n", counted(further as u64, "more warning"))
+            }
         }
     }
 
     fn brief_crash(&self, group: &CrashGroup) -> String {
         let CrashRecord { error, exit_code, .. } = &group.first;
         let what = if error.is_empty() { format!("exit code {exit_code}") } else { error.clone() };
-        let headline = shortened(&format!("CRASH{}: {what}", circumstances(&group.first)));
+        let headline = format!("CRASH{}:\n{}", circumstances(&group.first), shortened(&format!("  {what}")));
         let replay = self.reproduce(group.seed).map_or(String::new(), |command| format!("  {command}\n"));
         format!("{headline}\n{replay}")
     }
@@ -194,12 +197,17 @@ fn free_path(folder: &Path, file: &Path) -> PathBuf {
     paths.find(|path| !path.exists()).expect("a folder has fewer files")
 }
 
-/// Cuts a line to the width of the terminal.
+/// Cuts a line to the width of the terminal. Its end stays, because a chain of errors ends with the cause.
 fn shortened(line: &str) -> String {
-    match line.char_indices().nth(out::width() - 1) {
-        Some((end, _)) => format!("{}…", &line[..end]),
-        None => line.to_owned(),
+    let chars: Vec<char> = line.chars().collect();
+    let width = out::width();
+    if chars.len() <= width {
+        return line.to_owned();
     }
+
+    let start = &chars[..width / 3];
+    let end = &chars[chars.len() - (width - start.len() - 1)..];
+    start.iter().chain(&['…']).chain(end).collect()
 }
 
 fn first_line(text: &str) -> &str {

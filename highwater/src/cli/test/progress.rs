@@ -108,7 +108,7 @@ impl Listener for Progress<'_> {
 
 /// Prints the position of a bar now and then, until the sender is dropped.
 fn print_progress(bar: ProgressBar, test: &Test) -> Sender<()> {
-    let unit = if test.is_gate { "faults" } else { "seeds" };
+    let unit = if test.is_gate { "planned runs" } else { "seeds" };
     let is_open_ended = test.is_open_ended();
     let (sender, receiver) = mpsc::channel();
     #[expect(clippy::disallowed_methods, reason = "the thread only prints, and no run depends on it")]
