@@ -51,8 +51,42 @@ jobs:
       - uses: actions/upload-artifact@v7
         with: { name: "packages-${{ matrix.runner }}", path: target/package, if-no-files-found: error }
 
+  windows-build:
+    needs: simulator
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v6
+        with: { persist-credentials: false }
+      - uses: ./.github/actions/setup
+        with: { checks: "false" }
+      - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends gcc-mingw-w64-x86-64 wine wine64
+      - uses: actions/download-artifact@v7
+        with: { name: simulator, path: target/simulator }
+      - run: tools/package/release windows target/package
+        env:
+          HIGHWATER_WASM: target/simulator/highwater.wasm.xz
+      - uses: actions/upload-artifact@v7
+        with: { name: unchecked-windows, path: target/package, if-no-files-found: error }
+
+  windows-check:
+    needs: windows-build
+    runs-on: windows-2025
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v6
+        with: { persist-credentials: false }
+      - uses: actions/setup-python@v6
+        with: { python-version: "3.11" }
+      - uses: actions/download-artifact@v7
+        with: { name: unchecked-windows, path: target/package }
+      - run: tools/package/release check target/package
+        shell: bash
+      - uses: actions/upload-artifact@v7
+        with: { name: packages-windows, path: target/package, if-no-files-found: error }
+
   release:
-    needs: [ci, packages]
+    needs: [ci, packages, windows-check]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:

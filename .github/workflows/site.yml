@@ -21,7 +21,7 @@ jobs:
       - uses: ./.github/actions/setup
       - run: tools/site/build
       - run: tools/site/check
-      - uses: actions/upload-pages-artifact@v4
+      - uses: actions/upload-pages-artifact@v5
         with: { path: target/site }
 
   deploy:
@@ -37,4 +37,4 @@ jobs:
       url: ${{ steps.deploy.outputs.page_url }}
     steps:
       - id: deploy
-        uses: actions/deploy-pages@v4
+        uses: actions/deploy-pages@v5

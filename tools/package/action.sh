@@ -22,6 +22,8 @@ output() { echo "$1=$2" >>"${GITHUB_OUTPUT:-/dev/stdout}"; }
 
 prepare() {
   local sources libc
+  [[ $(platform) != *-windows ]] ||
+    fail "this action does not support Windows runners: use a Linux runner, or install the wheel and run \"highwater sweep\" in a step"
   rm -f "$program" # An earlier step may have installed another wheel.
   sources=$(cd "$here" && find . -type d \( -name 'target*' -o -name .git \) -prune -o -type f -print0 |
     LC_ALL=C sort -z | xargs -0 "${sha256_command[@]}" | sha256 - | cut -c 1-16)

@@ -1,15 +1,30 @@
-"""Tests of tools/package/release in a small repository with a mock of `gh`, and of the platforms of packages."""
+"""Tests of tools/package/release in a small repository with mocks of `gh` and Wine, and of the platforms of packages."""
 
 import os
 import runpy
 import shutil
 import subprocess
+import zipfile
 from pathlib import Path
 
 import pytest
 
 HERE = Path(__file__).resolve().parent
-PLATFORMS = ("aarch64-linux", "aarch64-macos", "x86_64-linux", "x86_64-macos")
+PLATFORMS = ("aarch64-linux", "aarch64-macos", "x86_64-linux", "x86_64-macos", "x86_64-windows")
+# A DOS header that points to a PE signature. The machine follows.
+PE_HEADER = b"MZ".ljust(60, b"\0") + b"\x40\0\0\0PE\0\0"
+WINDOWS_BINARY = PE_HEADER + b"\x64\x86"
+WINDOWS_WHEEL = Path("windows/highwater-1.2.3-py3-none-win_amd64.whl")
+WINDOWS_ZIP = Path("windows/highwater-1.2.3-x86_64-windows.zip")
+MOCK_WINE = """
+grep -q ^MZ "$1" || exit 1
+case $2 in
+  --version) echo highwater 1.2.3 ;;
+  completions) echo "$3" ;;
+  run) echo '{"digest":"b3aa"}' ;;
+  page) echo '<script type="application/x-highwater-module">' >page.html ;;
+esac
+"""
 
 
 @pytest.fixture(autouse=True)
@@ -19,8 +34,7 @@ def checkout(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     shutil.copytree(HERE, "tools/package")
     Path("Cargo.toml").write_text('version = "1.2.3"\n')
     Path("CHANGELOG.md").write_text("## 1.2.3 (2026-01-01)\nSee [faults](docs/faults.md).\n## 1.2.2\nOlder.\n")
-    Path("gh").write_text('#!/bin/sh\nprintf "%s\\n" "$@" >arguments\ncat >notes\n')
-    Path("gh").chmod(0o755)
+    mock("gh", 'printf "%s\\n" "$@" >arguments\ncat >notes')
     subprocess.run(["git", "init", "-q"], check=True)
     subprocess.run(["git", "-c", "user.name=test", "-c", "user.email=", "commit", "--allow-empty", "-qm", "Test"], check=True)
     Path("out").mkdir()
@@ -29,9 +43,35 @@ def checkout(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         Path(f"out/{platform}.checked").write_text(f"highwater-{platform}.tar.gz  12 bytes  b3aa\n")
 
 
+@pytest.fixture
+def windows_packages(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv("WINDOWS_PYTHON", raising=False)
+    shutil.copytree(HERE.parent / "python", "tools/python")
+    Path("highwater").mkdir()
+    for name in ("README.md", "LICENSE-APACHE", "LICENSE-MIT", "NOTICE", "highwater/Cargo.toml"):
+        shutil.copy(HERE.parents[1] / name, name)
+
+    Path("built.exe").write_bytes(WINDOWS_BINARY)
+    mock("tools/package/static", "echo built.exe")
+    mock("tools/package/licences", 'echo "$1"')
+    mock(".ci/wine", MOCK_WINE)
+    assert release("windows", "windows") == ""
+
+
+def mock(name: str, script: str) -> None:
+    path = Path(name)
+    path.parent.mkdir(exist_ok=True)
+    path.write_text(f"#!/bin/sh\n{script}\n")
+    path.chmod(0o755)
+
+
+def run(script: str, *arguments: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run([f"tools/package/{script}", *arguments], capture_output=True, text=True, check=False)
+
+
 def release(*arguments: str) -> str:
     """Returns the error of a step, or nothing if it succeeds."""
-    done = subprocess.run(["tools/package/release", *arguments], capture_output=True, text=True, check=False)
+    done = run("release", *arguments)
     assert (done.returncode != 0) == bool(done.stderr), done
     return done.stderr
 
@@ -73,3 +113,47 @@ def test_a_release_has_packages_checksums_and_its_own_notes() -> None:
 def test_the_header_of_a_binary_decides_the_tag_of_its_wheel(header: str, tag: str) -> None:
     platform_of = runpy.run_path(str(HERE / "build"))["platform_of"]
     assert platform_of(bytes.fromhex(header).ljust(64, b"\0")).wheel_tags[0] == tag
+
+
+@pytest.mark.parametrize("binary", [b"MZ", PE_HEADER + b"\x4c\x01", PE_HEADER + b"\x64\xaa"], ids=["cut", "x86", "arm64"])
+def test_other_windows_binaries_are_refused(binary: bytes) -> None:
+    Path("other.exe").write_bytes(binary)
+    assert "a Windows binary for x86-64" in run("build", "other.exe", "out").stderr
+
+
+@pytest.mark.usefixtures("windows_packages")
+def test_windows_gets_a_zip_file_and_a_wheel() -> None:
+    assert sorted(Path("windows").iterdir()) == [WINDOWS_WHEEL, WINDOWS_ZIP]
+    with zipfile.ZipFile(WINDOWS_WHEEL) as wheel:
+        assert wheel.read("highwater-1.2.3.data/scripts/highwater.exe") == WINDOWS_BINARY
+    with zipfile.ZipFile(WINDOWS_ZIP) as archive:
+        assert archive.read("highwater.exe") == WINDOWS_BINARY
+        assert archive.read("completions/highwater.ps1") == b"powershell\n"
+        assert archive.read("THIRD-PARTY.txt") == b"x86_64-pc-windows-gnu\n"
+
+
+@pytest.mark.usefixtures("windows_packages")
+def test_both_windows_packages_must_give_the_digest() -> None:
+    checked = run("check", "windows", "b3aa")
+    assert (checked.returncode, checked.stdout.count("b3aa")) == (0, 2), checked
+    assert "the digest is not b3bb" in run("check", "windows", "b3bb").stderr
+    WINDOWS_ZIP.unlink()
+    assert "has no *.zip" in run("check", "windows").stderr
+
+
+@pytest.mark.usefixtures("windows_packages")
+def test_a_release_needs_a_check_on_windows_itself() -> None:
+    assert "tests on Windows" in release("check", "windows")
+    Path("out/x86_64-windows.checked").unlink()
+    assert "no tested packages for x86_64-windows" in release("checksums", "out")
+
+
+def test_git_bash_is_recognised_as_windows() -> None:
+    mock("uname", 'if [ "$1" = -m ]; then echo x86_64; else echo MINGW64_NT-10.0-26100; fi')
+    refused = run("action.sh", "prepare")
+    assert refused.returncode == 2
+    assert "does not support Windows runners" in refused.stdout
+
+    mock("tools/package/check", "echo results")
+    assert release("check", "out") == ""
+    assert Path("out/x86_64-windows.checked").read_text() == "results\n"

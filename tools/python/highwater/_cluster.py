@@ -255,7 +255,7 @@ class Cluster:
         }
         reply = self._request("/v1/check", present(options))
         if html is not None:
-            Path(html).write_text(reply.pop("html"), "utf-8")
+            Path(html).write_bytes(reply.pop("html").encode())
         if not reply["ok"]:
             raise CheckFailed(_explanation(reply["report"], reply["text"]), reply)
         return dict(reply["report"])

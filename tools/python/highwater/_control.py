@@ -36,7 +36,7 @@ class Control:
         try:
             with contextlib.closing(self.connection()) as connection:
                 # The response to an oversized request arrives before all of it is sent.
-                with contextlib.suppress(BrokenPipeError, ConnectionResetError):
+                with contextlib.suppress(BrokenPipeError, ConnectionAbortedError, ConnectionResetError):
                     connection.request("GET" if data is None else "POST", path, data, self.headers)
                 response = connection.getresponse()
                 reply: dict[str, Any] = json.loads(response.read())

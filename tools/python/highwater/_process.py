@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
+import contextlib
 import csv
 import json
 import os
-import selectors
+import queue
 import shutil
 import subprocess
-import tempfile
-import time
+import threading
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from . import _system
 from ._errors import ClusterError
 
 # Both take a fraction of a second. The limits only keep a test run from hanging.
@@ -37,10 +38,10 @@ def _installed() -> Iterator[Path]:
     """Yields the places where an installer may have put the binary of this wheel."""
     site = Path(os.path.abspath(__file__)).parents[1]
     # `pip install --target` moves the binary here after it has written RECORD.
-    yield site / "bin" / "highwater"
+    yield site / "bin" / _system.PROGRAM
     for record in site.glob("highwater-*.dist-info/RECORD"):
         rows = csv.reader(record.read_text("utf-8").splitlines())
-        yield from (Path(os.path.normpath(site / row[0])) for row in rows if row and row[0].endswith("/highwater"))
+        yield from (Path(os.path.normpath(site / row[0])) for row in rows if row and Path(row[0]).name == _system.PROGRAM)
 
 
 class Process:
@@ -48,14 +49,12 @@ class Process:
 
     def __init__(self, binary: str, options: list[str]) -> None:
         self._owner = os.getpid()
-        # A file without a name never fills up as a pipe does, and cannot be left behind.
-        self._stderr = tempfile.TemporaryFile()  # noqa: SIM115
+        self._stderr = _system.OutputFile()
         # A forked child keeps the pipe open, so that alone would not end the cluster when this process is killed.
         command = [binary, "up", "--port=0", "--json", "--exit-with-parent", "--exit-on-stdin-close", *options]
         try:
-            # In its own session it survives a SIGKILL for the tests' process group, and can remove its directory.
             self._child = subprocess.Popen(
-                command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self._stderr, start_new_session=True
+                command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self._stderr.writer, **_system.DETACHED
             )
         except OSError as error:
             self._stderr.close()
@@ -68,25 +67,29 @@ class Process:
 
     def _read_ready(self) -> dict[str, Any]:
         assert self._child.stdout
-        line, deadline = b"", time.monotonic() + START_TIMEOUT_S
-        with selectors.DefaultSelector() as selector:
-            selector.register(self._child.stdout, selectors.EVENT_READ)
-            while b"\n" not in line:
-                if not selector.select(deadline - time.monotonic()):
-                    raise ClusterError(f"highwater was not ready after {START_TIMEOUT_S} s\n{self.stderr()}".strip())
-                more = os.read(self._child.stdout.fileno(), 4096)
-                if not more:
-                    raise ClusterError(self.ending() or "highwater closed its output before it was ready")
-                line += more
+        lines: queue.Queue[bytes] = queue.Queue()
+
+        def read_line(descriptor: int) -> None:
+            with open(descriptor, "rb") as output:
+                lines.put(output.readline())
+
+        # Windows cannot `select` a pipe. The thread has its own descriptor, so that `stop` never waits for it.
+        descriptor = os.dup(self._child.stdout.fileno())
+        threading.Thread(target=read_line, args=[descriptor], name="highwater-ready", daemon=True).start()
+        try:
+            line = lines.get(timeout=START_TIMEOUT_S)
+        except queue.Empty:
+            raise ClusterError(f"highwater was not ready after {START_TIMEOUT_S} s\n{self.stderr()}".strip()) from None
+
+        if not line.endswith(b"\n"):
+            raise ClusterError(self.ending() or "highwater closed its output before it was ready")
         try:
             return dict(json.loads(line))
         except (ValueError, TypeError):
             raise ClusterError(f"expected a line of JSON from highwater, found {line[:200]!r}") from None
 
     def stderr(self) -> str:
-        # `pread` leaves the offset alone, which the child shares.
-        descriptor = self._stderr.fileno()
-        return os.pread(descriptor, os.fstat(descriptor).st_size, 0).decode(errors="replace").strip()
+        return self._stderr.read().decode(errors="replace").strip()
 
     def ending(self) -> str | None:
         """Describes how the process has ended, or returns None if it still runs after a moment."""
@@ -104,8 +107,8 @@ class Process:
     def stop(self) -> str | None:
         """Ends the process. Returns a description if it did not end with exit code 0."""
         assert self._child.stdin and self._child.stdout
-        with self._stderr, self._child.stdin, self._child.stdout:
-            self._child.terminate()
+        with contextlib.closing(self._stderr), self._child.stdin, self._child.stdout:
+            _system.request_stop(self._child)
             try:
                 code = self._child.wait(STOP_TIMEOUT_S)
             except subprocess.TimeoutExpired:
