@@ -99,7 +99,7 @@ def test_a_saved_failure_fails_after_changes_and_passes_after_its_fix(
     assert gate(0, "kill-after-commit", CORRECT)["test"]["saved_failures"] == 1
     done = highwater("run", path, "--allow-programs", "--json")
     assert done.returncode == 0
-    assert re.search(r"Changed since then: billing.py\. Its faults fired in 4 timings", done.stdout)
+    assert re.search(r"Changed since then: billing.py\. Its faults fired in 5 timings", done.stdout)
 
 
 def test_a_saved_failure_whose_fault_no_longer_fires_does_not_pass(

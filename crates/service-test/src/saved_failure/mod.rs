@@ -19,15 +19,36 @@ use serde_json::Value;
 
 use crate::findings::Finding;
 use crate::json::seconds;
+use crate::planner::trace::Trial;
 use crate::runs::{Executor, Run};
 use crate::setup::rhythm::MAX_INTERVAL;
 use crate::setup::setting::Setting;
 use episodes::SavedEpisode;
 use surroundings::Surroundings;
 
-/// The delays of the other timings. They divide the 5 s between two automatic commits, and are no multiples of 500 ms,
-/// the usual timeout of a poll.
-pub const SHIFTS_MS: [u64; 3] = [1270, 2590, 3830];
+/// The ways in which a failure's faults are tried again. The delays divide the 5 s between two automatic commits, and
+/// are no multiples of 500 ms, the usual timeout of a poll.
+pub const RETIMINGS: [Retiming; 4] =
+    [Retiming::LaterByMs(1270), Retiming::LaterByMs(2590), Retiming::LaterByMs(3830), Retiming::OtherLatency];
+
+/// A change of the moment at which faults hit a program.
+#[derive(Clone, Copy, Debug)]
+pub enum Retiming {
+    LaterByMs(u64),
+    /// A fault that waits for a request meets the same line of the program, however late it is armed. For example, an
+    /// error arrives while the program still sends its batch, and only on a slower network while it commits.
+    OtherLatency,
+}
+
+impl Retiming {
+    pub fn apply(self, mut trial: Trial) -> Trial {
+        match self {
+            Retiming::LaterByMs(shift_ms) => trial.episodes.iter_mut().for_each(|it| it.shift_ms += shift_ms),
+            Retiming::OtherLatency => trial.setting = trial.setting.with_other_latency(),
+        }
+        trial
+    }
+}
 
 /// The value of the scenario's key `saved_failure`. Users keep it, so its names must stay.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -116,14 +137,28 @@ impl SavedFailure {
 
     /// Returns the other timings of the saved scenario, whose JSON is `document`.
     pub fn timings(&self, document: &Value) -> Vec<Timing> {
-        let delay = |shift_ms: u64| {
-            let step = self.shifted_step?;
-            let wait = scenario::units::duration(document["steps"][step]["wait"].as_str()?)?;
-            Some(format!("/steps/{step}/wait={}ms", (wait.as_secs_f64() * 1000.0).round() as u64 + shift_ms))
+        let timing = |(retiming, index)| Timing {
+            seed: seed_of_timing(self.seed, index),
+            delay: self.override_for(retiming, document),
         };
-        let timing =
-            |(shift_ms, index)| Timing { seed: seed_of_timing(self.seed, index), delay: delay(shift_ms) };
-        SHIFTS_MS.into_iter().zip(1..).map(timing).collect()
+        RETIMINGS.into_iter().zip(1..).map(timing).collect()
+    }
+
+    /// Returns the argument of `--set` that lengthens or replaces the last wait before the faults.
+    fn override_for(&self, retiming: Retiming, document: &Value) -> Option<String> {
+        let step = self.shifted_step?;
+        let wait = scenario::units::duration(document["steps"][step]["wait"].as_str()?)?;
+        match retiming {
+            Retiming::LaterByMs(shift_ms) => Some(format!(
+                "/steps/{step}/wait={}ms",
+                (wait.as_secs_f64() * 1000.0).round() as u64 + shift_ms
+            )),
+            Retiming::OtherLatency => {
+                let mut clients = document["clients"].as_object()?.iter();
+                let (program, _) = clients.find(|(_, client)| !client["program"]["delivery"].is_null())?;
+                Some(format!("/steps/{step}={}", self.setting.with_other_latency().step(program)?))
+            }
+        }
     }
 
     /// Returns a sentence on why a run of `scenario` is not the recorded one.

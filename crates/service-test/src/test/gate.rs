@@ -6,12 +6,11 @@ use std::collections::VecDeque;
 use std::ops::ControlFlow;
 
 use super::session::Session;
-use crate::faults::episode::Episode;
 use crate::planner::gate::{self, Check, Doubt};
 use crate::planner::trace::Trial;
 use crate::runs::{Run, Stop};
 use crate::saved_failure::folder::KeptFailure;
-use crate::saved_failure::{SHIFTS_MS, seed_of_timing};
+use crate::saved_failure::{RETIMINGS, seed_of_timing};
 
 /// The seed of the first run with several faults. Lower ones are those of single faults.
 const FIRST_LONG_SEED: u64 = 1001;
@@ -58,7 +57,7 @@ impl<'a, 'b> Gate<'a, 'b> {
         }
 
         let groups = gate::group(&setup, &checks);
-        let planned = (kept.len() * (1 + SHIFTS_MS.len()) + groups.len()) as u64;
+        let planned = (kept.len() * (1 + RETIMINGS.len()) + groups.len()) as u64;
         let mut gate =
             Gate { session, next_long_seed: FIRST_LONG_SEED, unexplained: Vec::new(), done: 0, planned };
         gate.session.listener.on_progress(0, planned);
@@ -73,16 +72,10 @@ impl<'a, 'b> Gate<'a, 'b> {
 
     /// Aims the faults of a saved failure at today's program: as they were recorded, and then in other timings.
     fn retry(&mut self, kept: &KeptFailure) -> Result<(), Stop> {
-        let timing = |(shift_ms, index): (u64, u64)| {
-            let shifted = kept
-                .trial
-                .episodes
-                .iter()
-                .map(|it| Episode { shift_ms: it.shift_ms + shift_ms, ..it.clone() });
-            let seed = self.session.unused_seed(seed_of_timing(kept.record.seed, index), SEED_DETOUR);
-            (seed, Trial { episodes: shifted.collect(), setting: kept.trial.setting })
-        };
-        let mut timings: VecDeque<_> = [0].into_iter().chain(SHIFTS_MS).zip(0..).map(timing).collect();
+        let seeds =
+            (0..).map(|index| self.session.unused_seed(seed_of_timing(kept.record.seed, index), SEED_DETOUR));
+        let others = RETIMINGS.map(|retiming| retiming.apply(kept.trial.clone()));
+        let mut timings: VecDeque<_> = seeds.zip([kept.trial.clone()].into_iter().chain(others)).collect();
 
         let mut passed: Vec<Run> = Vec::new();
         while !timings.is_empty() {
@@ -91,6 +84,7 @@ impl<'a, 'b> Gate<'a, 'b> {
                 let mut run = self.session.confirm_unshrunk(run)?;
                 // Another timing may have a new finding.
                 if !run.has_passed() && !self.session.test.accepts(&run) {
+                    self.planned -= timings.len() as u64;
                     run.kept_as = Some(kept.path.clone());
                     return self.session.finish(run);
                 }
