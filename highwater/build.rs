@@ -43,7 +43,19 @@ fn main() -> io::Result<()> {
         }
     }
     println!("cargo::rustc-env=HIGHWATER_BUILD={hash:016x}");
+
+    set_stack_size();
     Ok(())
+}
+
+/// Gives the main thread on Windows the 8 MiB that it has on Unix, for which the parsers' limits on nesting are made.
+fn set_stack_size() {
+    const STACK_BYTES: usize = 8 << 20;
+    if env::var_os("CARGO_CFG_WINDOWS").is_some() {
+        let is_msvc = env::var_os("CARGO_CFG_TARGET_ENV").is_some_and(|name| name == "msvc");
+        let option = if is_msvc { "/STACK:" } else { "-Wl,--stack," };
+        println!("cargo::rustc-link-arg={option}{STACK_BYTES}");
+    }
 }
 
 /// Returns the folders of the program's crates, from `members` in the workspace's manifest.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use scenario::ScenarioFile;
 use scenario::program::ProgramHost;
-use scenario::text::{shell_quote, shell_quote_path};
+use scenario::text::{quote_argument, quote_path};
 use serde_json::Value;
 use sim::runner::{self, Outcome, RunOptions};
 use world::program::function::Function;
@@ -43,7 +43,7 @@ impl Scenario {
     /// Loads a scenario file. In `cargo test`, a relative path starts at the directory of the package.
     pub fn from_file(path: impl AsRef<Path>) -> Result<Scenario, Error> {
         let path = path.as_ref();
-        Ok(Scenario::new(scenario::load(path).map_err(Error::from_load)?, Some(shell_quote_path(path))))
+        Ok(Scenario::new(scenario::load(path).map_err(Error::from_load)?, Some(quote_path(path))))
     }
 
     /// Parses the text of a scenario file.
@@ -60,7 +60,7 @@ impl Scenario {
             Error::new(ErrorKind::Unreadable, message)
         })?;
         let file = scenario::parse(Path::new(&path), text).map_err(Error::from_load)?;
-        Ok(Scenario::new(file, Some(shell_quote(name).into_owned())))
+        Ok(Scenario::new(file, Some(quote_argument(name).into_owned())))
     }
 
     /// Starts building a scenario in code.
@@ -184,13 +184,7 @@ impl Scenario {
         } else {
             // The command carries the scenario itself, so that it works when copied from a CI log.
             let document = self.file.document(variant, &overrides).map_err(Error::from_options)?.to_string();
-            (
-                format!(
-                    "printf %s {} | highwater run /dev/stdin",
-                    shell_quote(&scenario.secrets.hide(&document))
-                ),
-                String::new(),
-            )
+            (source::command_with_document(&scenario.secrets.hide(&document)), String::new())
         };
         scenario.check_programs_allowed().map_err(|refusal| {
             let help = refusal.help("if you trust them, call `Scenario::allow_programs`");

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use scenario::mutants::{self, Mutant};
 use scenario::nearest::nearest;
-use scenario::text::shell_quote;
+use scenario::text::quote_argument;
 use scenario::{Scenario, ScenarioFile};
 
 use crate::{Error, ErrorKind, builtin};
@@ -62,11 +62,11 @@ pub fn arguments(
 ) -> String {
     let mut line = String::new();
     if let Some(variant) = variant {
-        let _ = write!(line, " --variant {}", shell_quote(variant));
+        let _ = write!(line, " --variant {}", quote_argument(variant));
     }
     line += &scenario.secrets.set_options(overrides);
     for mutant in mutants {
-        let _ = write!(line, " --mutant {}", shell_quote(mutant));
+        let _ = write!(line, " --mutant {}", quote_argument(mutant));
     }
     line
 }
@@ -76,4 +76,14 @@ pub fn arguments(
 pub fn random_seed() -> u64 {
     // 32 bits keep it short enough to read out to a class.
     u64::from(std::hash::BuildHasher::hash_one(&std::hash::RandomState::new(), 0u8) as u32)
+}
+
+/// Returns a `highwater run` that carries its scenario.
+pub(crate) fn command_with_document(document: &str) -> String {
+    let document = quote_argument(document);
+    if cfg!(windows) {
+        format!("$file = New-TemporaryFile; {document} > $file; highwater run $file.FullName")
+    } else {
+        format!("printf %s {document} | highwater run /dev/stdin")
+    }
 }

@@ -276,6 +276,7 @@ fn a_sweep_stops_at_the_first_run_that_does_not_pass() {
     assert!(page.contains("::error file=scenarios/labs/stop-broker-1.json,line="), "{page}");
 }
 
+#[cfg(unix)]
 #[test]
 fn an_interrupted_sweep_prints_partial_results() {
     let scenario = small("interrupted", r#"{ "wait": "10s" }"#);
@@ -300,6 +301,7 @@ fn an_interrupted_sweep_prints_partial_results() {
     assert!(stdout(&output).lines().last().unwrap().starts_with("INTERRUPTED  "));
 }
 
+#[cfg(unix)]
 #[test]
 fn a_failed_run_proves_its_cause_and_keeps_its_verdict_if_the_trials_are_interrupted() {
     let steps = r#"{ "kill": "broker-2" }, { "wait": "10m" }, { "expect": { "topic": "t", "isr_size": 2 } }"#;

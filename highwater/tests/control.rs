@@ -2,7 +2,9 @@
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
+#[cfg(unix)]
 use std::os::unix::fs::PermissionsExt;
+#[cfg(unix)]
 use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::mpsc::{Receiver, channel};
@@ -19,6 +21,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 struct Process(Child);
 
 impl Process {
+    #[cfg(unix)]
     fn signal(&self, name: &str) {
         let kill = format!("kill -s {name} {}", self.0.id());
         assert!(Command::new("sh").args(["-c", &kill]).status().unwrap().success());
@@ -61,19 +64,35 @@ pub(super) struct Up {
     process: Process,
     pub ready: Value,
     stdout: Receiver<String>,
+    #[cfg_attr(windows, expect(dead_code))]
     stderr: Receiver<String>,
     home: TempDir,
 }
 
 impl Up {
+    pub fn start(options: &str) -> Up {
+        Up::spawn(&mut Up::command(options))
+    }
+
+    pub fn command(options: &str) -> Command {
+        let mut command = Command::new(HIGHWATER);
+        command.args(["up", "--port", "0", "--json"]).args(options.split_whitespace());
+        command
+    }
+
     /// Runs a shell script, in which `"$@"` is the command.
-    pub fn start(script: &str) -> Up {
+    #[cfg(unix)]
+    fn in_shell(script: &str) -> Up {
+        Up::spawn(Command::new("sh").args(["-c", script, "sh", HIGHWATER]).args(Up::command("").get_args()))
+    }
+
+    pub fn spawn(command: &mut Command) -> Up {
         let home = tempfile::tempdir().unwrap();
-        let mut shell = Command::new("sh");
-        shell.args(["-c", script, "sh", HIGHWATER, "up", "--port", "0", "--json"]);
-        shell.env("TMPDIR", home.path()).env("XDG_RUNTIME_DIR", home.path()).current_dir(home.path());
+        command
+            .envs(["TMPDIR", "TMP", "XDG_RUNTIME_DIR"].map(|name| (name, home.path())))
+            .current_dir(home.path());
         let mut child =
-            shell.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+            command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         let (stdout, stderr) = (lines(child.stdout.take().unwrap()), lines(child.stderr.take().unwrap()));
         let process = Process(child);
         let ready =
@@ -87,9 +106,18 @@ impl Up {
 
     /// Runs `ctl` in another environment than the cluster's.
     pub fn ctl(&self, words: &[&str], input: &str) -> (i32, String) {
+        // Every process on Windows has these.
+        let kept = ["SYSTEMROOT", "LOCALAPPDATA"]
+            .into_iter()
+            .filter_map(|name| Some((name, std::env::var_os(name)?)));
         let mut command = Command::new(HIGHWATER);
         run(
-            command.env_clear().arg("ctl").args(words).args(["--port", &self.ready["port"].to_string()]),
+            command
+                .env_clear()
+                .envs(kept)
+                .arg("ctl")
+                .args(words)
+                .args(["--port", &self.ready["port"].to_string()]),
             input,
         )
     }
@@ -136,8 +164,9 @@ fn response(mut stream: TcpStream) -> (u16, String) {
 
 #[test]
 fn ctl_runs_steps_and_checks_an_outside_client() {
-    let mut up = Up::start(r#"exec "$@" --fast --topic orders:1:3 --topic invoices --exit-on-stdin-close"#);
+    let mut up = Up::start("--fast --topic orders:1:3 --topic invoices --exit-on-stdin-close");
     assert_eq!(up.ready["pid"], up.process.0.id());
+    #[cfg(unix)]
     assert_eq!(Path::new(up.text("dir")).metadata().unwrap().permissions().mode() & 0o777, 0o700);
     let events = lines(up.send("GET /v1/events", None, ""));
     line_with(&events, "200 OK");
@@ -188,7 +217,7 @@ fn ctl_runs_steps_and_checks_an_outside_client() {
 
 #[test]
 fn only_the_metrics_port_works_without_the_token() {
-    let up = Up::start(r#"exec "$@" --brokers 1 --metrics 0 --history-limit 0 --exit-on-stdin-close"#);
+    let up = Up::start("--brokers 1 --metrics 0 --history-limit 0 --exit-on-stdin-close");
     let kill = r#"{ "kill": "broker-1" }"#;
     let token = format!("Authorization: Bearer {}", up.text("token"));
     let (foreign_host, foreign_origin) =
@@ -224,10 +253,9 @@ fn only_the_metrics_port_works_without_the_token() {
 
 #[test]
 fn secured_cluster_shows_neither_its_topics_nor_its_passwords_to_other_users() {
-    let up = Up::start(
-        r#"exec "$@" --brokers 1 --topic payroll --user a:hunter2 --metrics 0 --exit-on-stdin-close"#,
-    );
+    let up = Up::start("--brokers 1 --topic payroll --user a:hunter2 --metrics 0 --exit-on-stdin-close");
     let path = up.text("metrics_token_file");
+    #[cfg(unix)]
     assert_eq!(Path::new(path).metadata().unwrap().permissions().mode() & 0o777, 0o600);
     let token = std::fs::read_to_string(path).unwrap();
     let get = |url: &str, line: &str, host: &str, token: &str| {
@@ -254,20 +282,22 @@ fn secured_cluster_shows_neither_its_topics_nor_its_passwords_to_other_users() {
     assert!(properties.contains("hunter2"));
 }
 
+#[cfg(unix)]
 #[test]
 fn cluster_of_a_scenario_ends_when_its_parent_is_killed() {
     let scenario =
         json!({ "title": "t", "cluster": { "brokers": 2 }, "topics": [{ "name": "orders" }], "steps": [] });
-    let up = Up::start(&format!(r#"echo '{scenario}' | "$@" /dev/stdin --exit-with-parent & wait"#));
+    let up = Up::in_shell(&format!(r#"echo '{scenario}' | "$@" /dev/stdin --exit-with-parent & wait"#));
     assert_eq!(up.text("bootstrap").split(',').count(), 2);
     assert!(up.ctl(&["state"], "").1.contains(r#""name": "orders""#));
     up.process.signal("KILL");
     up.assert_gone();
 }
 
+#[cfg(unix)]
 #[test]
 fn ignored_hangup_stays_ignored_and_a_failed_node_is_reported() {
-    let mut up = Up::start(r#"trap '' HUP; exec "$@" --brokers 1 --set create.topic.policy.class.name=x"#);
+    let mut up = Up::in_shell(r#"trap '' HUP; exec "$@" --brokers 1 --set create.topic.policy.class.name=x"#);
     line_with(&up.stderr, "create.topic.policy.class.name=x has no effect");
     up.process.signal("HUP");
     let dir = Path::new(up.text("dir"));
@@ -281,6 +311,7 @@ fn ignored_hangup_stays_ignored_and_a_failed_node_is_reported() {
     up.assert_gone();
 }
 
+#[cfg(unix)]
 #[test]
 fn broken_cluster_ends_although_its_output_is_not_read() {
     let home = tempfile::tempdir().unwrap();
@@ -311,7 +342,7 @@ fn post(up: &Up, path: &str, body: Value) -> (u16, Value) {
 
 #[test]
 fn page_needs_no_token_but_all_its_routes_do() {
-    let up = Up::start(r#"exec "$@" --ui --brokers 1 --topic t --exit-on-stdin-close"#);
+    let up = Up::start("--ui --brokers 1 --topic t --exit-on-stdin-close");
     assert_eq!(up.text("ui"), format!("{}/#token={}", up.text("control"), up.text("token")));
     let (status, page) = response(up.send("GET /", Some("Host: localhost"), ""));
     assert!(status == 200 && page.contains(r#"content="live""#) && !page.contains(up.text("token")));
@@ -341,8 +372,9 @@ fn page_needs_no_token_but_all_its_routes_do() {
 
 #[test]
 fn messages_are_sent_with_a_login_and_read_from_a_paused_broker() {
-    let up = Up::start(
-        r#"HIGHWATER_PASSWORDS=a:b exec "$@" --brokers 1 --topic t:1 --user a --tls --exit-on-stdin-close"#,
+    let up = Up::spawn(
+        Up::command("--brokers 1 --topic t:1 --user a --tls --exit-on-stdin-close")
+            .env("HIGHWATER_PASSWORDS", "a:b"),
     );
     let send = |acks: &str, messages: Value| {
         post(&up, "produce", json!({ "topic": "t", "acks": acks, "messages": messages })).1["deliveries"]

@@ -34,7 +34,7 @@ fn assert_verdict_in_both(name: &str, verdict: &str) -> Vec<Value> {
 fn assert_verdict_in_all(name: &str, verdict: &str) {
     let expected = assert_verdict_in_both(name, verdict);
     let scenario: Value = serde_json::from_slice(&std::fs::read(file(name)).unwrap()).unwrap();
-    let up = Up::start(&format!(r#"exec "$@" '{}' --exit-on-stdin-close"#, file(name)));
+    let up = Up::spawn(Up::command("--exit-on-stdin-close").arg(file(name)));
     for (step, held) in scenario["steps"].as_array().unwrap().iter().zip(expected) {
         let (code, text) = up.ctl(&["step", "-"], &step.to_string());
         assert_eq!(held, code == 0, "{step}: {text}");

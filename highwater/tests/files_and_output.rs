@@ -1,7 +1,7 @@
 //! End-to-end tests of input encodings, output paths and sanitized output.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
+use std::process::{Command, Output};
 
 const QUICK: &str = r#"{ "title": "TITLE", "cluster": { "brokers": 1 }, "steps": [{ "wait": "1s" }] }"#;
 
@@ -128,6 +128,7 @@ fn lines_of_another_sweep_are_not_merged() {
     refused(&folder, &[&set, &merge[..]].concat(), "other --set");
 }
 
+#[cfg(unix)]
 #[test]
 fn scenario_text_is_sanitized_and_the_reproduce_line_can_be_pasted() {
     let folder = folder("pasted");
@@ -163,8 +164,10 @@ fn no_output_has_a_command_for_the_runner_from_a_scenario() {
     for args in [
         "run a.json --seed 1 --github",
         "run a.json --seed 1 --github --json",
+        #[cfg(unix)]
         "run a.json --seed 1 --junit /dev/stdout --sarif /dev/stderr",
         "sweep a.json --seeds 1..1 --github --jsonl -",
+        #[cfg(unix)]
         "sweep a.json --seeds 1..1 --jsonl /dev/stdout",
         "run invalid.json --github",
         "run a.json --seed ##[error]b",
@@ -196,7 +199,11 @@ fn a_failed_write_to_stdout_is_an_error() {
         assert_eq!(code, Some(2), "{args:?}: {text}");
         assert!(text.contains("standard output cannot be written: No space left"), "{args:?}: {text}");
         // A closed pipe.
-        let mut child = command(&folder, args).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+        let mut child = command(&folder, args)
+            .stdout(std::process::Stdio::piped())
+            .stderr(std::process::Stdio::null())
+            .spawn()
+            .unwrap();
         drop(child.stdout.take());
         assert_eq!(child.wait().unwrap().code(), Some(0), "{args:?}");
     }

@@ -54,6 +54,7 @@ fn the_reference_is_up_to_date() {
     assert!(page == stdout("man --markdown"), "the help has changed: highwater man --markdown > docs/cli.md");
 }
 
+#[cfg(unix)]
 #[test]
 fn other_spellings_have_the_same_effect() {
     for (canonical, other) in [

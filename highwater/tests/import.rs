@@ -68,7 +68,7 @@ fn a_compose_file_becomes_a_scenario_that_runs() {
 /// Starts the cluster of a scenario, and reads a message back after its broker was killed and started.
 fn assert_cluster_works(scenario: &Path, options: &str) {
     let common = "--fast --set broker.session.timeout.ms=3000 --topic probe:1:1 --exit-on-stdin-close";
-    let up = Up::start(&format!(r#"exec "$@" '{}' {common} {options}"#, scenario.display()));
+    let up = Up::spawn(Up::command(&format!("{common} {options}")).arg(scenario));
     let kafka = |line: &str, input: &str| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_highwater"));
         run(

@@ -1,10 +1,10 @@
 //! Tests the library API against the command line. The doc tests cover its plain use.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::Path;
-use std::process::Command;
 
-use highwater::{ErrorKind, Report, Scenario, Value, Verdict, json};
+use highwater::{ErrorKind, Scenario, Verdict, json};
+#[cfg(unix)]
+use highwater::{Report, Value};
 
 const WITH_VARIANT: &str = r#"{
   // Quotes and a variant must survive the trip through a shell.
@@ -20,9 +20,10 @@ fn panic_message(test: impl FnOnce()) -> String {
 }
 
 /// Runs the report's command in a shell, and checks that it repeats the run.
+#[cfg(unix)]
 fn assert_command_repeats(report: &Report) {
-    let bin = Path::new(env!("CARGO_BIN_EXE_highwater")).parent().unwrap();
-    let output = Command::new("sh")
+    let bin = std::path::Path::new(env!("CARGO_BIN_EXE_highwater")).parent().unwrap();
+    let output = std::process::Command::new("sh")
         .args(["-c", &format!("PATH=\"$0:$PATH\"; {} --json", report.command())])
         .arg(bin)
         .output()
@@ -39,6 +40,7 @@ fn failed_run_panics_with_timeline_and_command() {
     let message = panic_message(|| report.assert_passed());
     assert!(message.contains("what happened") && message.contains(report.command()), "{message}");
     assert!(!message.contains('\u{1b}'), "{message}");
+    #[cfg(unix)]
     assert_command_repeats(&report);
 }
 
@@ -52,6 +54,7 @@ fn command_repeats_a_file_with_overrides_and_a_random_seed() {
     let shop = report.client("shop").unwrap();
     assert!(shop.acked >= 19 && shop.lost == 0, "{shop:?}");
     assert!(report.client("billing").is_none() && report.virtual_time().as_secs() >= 2);
+    #[cfg(unix)]
     assert_command_repeats(&report);
 }
 

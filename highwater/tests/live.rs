@@ -80,6 +80,7 @@ fn failed_expectations_fail_and_unsupported_steps_are_rejected() {
     let output = run(dir.path(), &wrong, &["--kafka-home", dir.path().to_str().unwrap()]);
     let printed = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(2), "{printed}");
+    #[cfg(unix)]
     assert!(printed.contains("is not Apache Kafka's directory"), "{printed}");
 }
 

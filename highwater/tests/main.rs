@@ -4,12 +4,14 @@
 
 mod audit;
 mod audit_files;
+#[cfg(unix)]
 mod broker;
 mod causes;
 mod clusters;
 mod command_line;
 mod control;
 mod course;
+#[cfg(unix)]
 mod descriptors;
 mod docs;
 mod environments;
@@ -30,6 +32,7 @@ mod layers;
 mod lessons;
 mod library;
 mod live;
+#[cfg(unix)]
 mod live_programs;
 mod manual_pages;
 mod matrix;
@@ -53,5 +56,8 @@ mod test_command;
 mod ui;
 mod up;
 mod verdicts;
+#[cfg(unix)]
 mod whole_files;
+#[cfg(windows)]
+mod windows;
 mod wrong_turns;

@@ -5,7 +5,10 @@ use std::process::{Command, Output};
 use serde_json::json;
 use tempfile::TempDir;
 
-/// Creates a scenario that passes. Its name is markup.
+/// The name is markup, where the system allows that.
+const FILE: &str = if cfg!(windows) { "b.json" } else { "<b>.json" };
+
+/// Creates a scenario that passes.
 fn project() -> TempDir {
     let scenario = json!({
         "title": "t",
@@ -14,7 +17,7 @@ fn project() -> TempDir {
         "steps": [{ "kill": "broker-2" }, { "expect": { "partition": "a-0", "leader": 1 } }],
     });
     let dir = TempDir::new().unwrap();
-    std::fs::write(dir.path().join("<b>.json"), scenario.to_string()).unwrap();
+    std::fs::write(dir.path().join(FILE), scenario.to_string()).unwrap();
     dir
 }
 
@@ -39,7 +42,9 @@ fn linked_pages(dir: &TempDir) -> Vec<usize> {
 #[test]
 fn each_kind_of_failure_gets_a_page_also_from_merged_shards() {
     let dir = project();
-    let sweep = r#"sweep <b>.json --seeds 1..4 --matrix /steps/1/expect/leader=2,"none",1 --set /finally={"violations":["duplicate"]}"#;
+    let sweep = format!(
+        r#"sweep {FILE} --seeds 1..4 --matrix /steps/1/expect/leader=2,"none",1 --set /finally={{"violations":["duplicate"]}}"#
+    );
     let output = highwater(&dir, &format!("{sweep} --html out --html-runs 2 --jsonl runs"));
     assert_eq!(output.status.code(), Some(3), "{output:?}");
     let page = read(&dir, "index.html");
@@ -64,11 +69,11 @@ fn each_kind_of_failure_gets_a_page_also_from_merged_shards() {
 fn only_an_earlier_overview_is_replaced() {
     let dir = project();
     for last in [2, 3] {
-        assert!(highwater(&dir, &format!("sweep <b>.json --seeds 1..{last} --html out")).status.success());
+        assert!(highwater(&dir, &format!("sweep {FILE} --seeds 1..{last} --html out")).status.success());
         assert!(read(&dir, "index.html").contains(&format!("PASS</span> {last} runs")));
     }
     std::fs::write(dir.path().join("out/index.html"), "mine").unwrap();
-    let output = highwater(&dir, "sweep <b>.json --seeds 1..1 --html out");
+    let output = highwater(&dir, &format!("sweep {FILE} --seeds 1..1 --html out"));
     assert!(output.status.success() && output.stderr.starts_with(b"warning: out/index.html"), "{output:?}");
     assert_eq!(read(&dir, "index.html"), "mine");
     assert!(read(&dir, "highwater-index.html").contains("PASS</span> 1 run"));
@@ -77,7 +82,7 @@ fn only_an_earlier_overview_is_replaced() {
 #[test]
 fn an_audit_groups_topics_by_cause_and_names_skipped_faults() {
     let dir = project();
-    std::fs::rename(dir.path().join("<b>.json"), dir.path().join("shop.json")).unwrap();
+    std::fs::rename(dir.path().join(FILE), dir.path().join("shop.json")).unwrap();
     let output = highwater(&dir, "audit shop.json --max-outage 2s --skip wipe-controller-101 --html out -q");
     assert!(output.stdout.starts_with(b"Not tested (--skip): wipe-controller-101\nFAIL"), "{output:?}");
     let page = read(&dir, "index.html");

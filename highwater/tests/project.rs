@@ -1,5 +1,6 @@
 //! A temporary folder with scenarios, in which tests run the command line.
 
+use std::path::PathBuf;
 use std::process::Command;
 
 use serde_json::{Value, json};
@@ -22,12 +23,17 @@ impl Project {
         project
     }
 
+    pub fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
     pub fn write(&self, name: &str, text: &str) {
-        let path = self.0.path().join(name);
+        let path = self.path(name);
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         std::fs::write(path, text).unwrap();
     }
 
+    #[cfg(unix)]
     pub fn link(&self, name: &str, target: &str) {
         std::os::unix::fs::symlink(target, self.0.path().join(name)).unwrap();
     }
@@ -43,6 +49,10 @@ impl Project {
     /// Runs a line whose words have no spaces. It may be a command as Highwater prints it.
     pub fn highwater(&self, line: &str) -> Printed {
         let words = line.trim_start_matches("highwater ").split(' ').map(|word| word.trim_matches('\''));
+        self.run(words)
+    }
+
+    pub fn run<'a>(&self, words: impl IntoIterator<Item = &'a str>) -> Printed {
         let mut command = Command::new(env!("CARGO_BIN_EXE_highwater"));
         let output = command.args(words).current_dir(self.0.path()).env("NO_COLOR", "1").output().unwrap();
         Printed {

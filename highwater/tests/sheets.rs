@@ -59,6 +59,7 @@ fn the_files_beside_the_sheet_and_beside_the_compose_file_are_both_visible() {
     assert!(code == Some(0) && printed.ends_with("\n3 commands\n"), "{printed}");
 }
 
+#[cfg(unix)]
 #[test]
 fn the_folder_is_never_written_and_nothing_outside_it_is_visible() {
     let folder = folder("sheet-folder");

@@ -139,6 +139,7 @@ fn a_broken_scenario_is_not_taken_for_another_kind_of_file() {
     project.highwater("run all/conflict.json").assert(2, &["not JSON"]);
 }
 
+#[cfg(unix)]
 #[test]
 fn a_link_to_a_folder_is_reported_as_skipped() {
     let project = Project::with(&[("own/a.json", expects_leader(1)), ("shared/b.json", expects_leader(2))]);

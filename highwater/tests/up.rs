@@ -97,7 +97,7 @@ fn partitions_of_internal_topics_are_printed_only_if_verbose() {
 
 #[test]
 fn ctl_injects_and_heals_faults() {
-    let mut up = up();
+    let up = up();
     assert_eq!(up.after("status", "broker-1"), "running");
     assert_eq!(up.after("kill broker-1", "broker-1"), "down");
     assert_eq!(up.after("start broker-1", "broker-1"), "running");
@@ -116,8 +116,12 @@ fn ctl_injects_and_heals_faults() {
     assert!(up.refused("start broker-1").contains("broker-1 is already running"));
     assert!(up.refused("resume broker-1").contains("broker-1 is not paused"));
     assert!(up.refused("slow broker-1 broker-2").contains("is not a valid delay"));
+}
 
-    // SIGTERM ends the cluster.
+#[cfg(unix)]
+#[test]
+fn sigterm_ends_the_cluster() {
+    let mut up = up();
     let stop = format!("kill -TERM {}", up.process.id());
     assert!(Command::new("sh").args(["-c", &stop]).status().unwrap().success());
     assert_eq!(up.process.wait().unwrap().code(), Some(0));
@@ -135,6 +139,7 @@ fn malformed_and_endless_properties_files_are_handled() {
         assert_eq!(printed.status.code(), Some(1), "{text}");
         assert!(text.starts_with(&format!("error: {file}: ")) && text.contains(why), "{text}");
     };
+    #[cfg(unix)]
     refused("/dev/zero", "more than 1048576 bytes");
     let file = home.path().join("server.properties");
     // Each input ends inside a character or inside the byte order mark.
@@ -144,6 +149,7 @@ fn malformed_and_endless_properties_files_are_handled() {
     }
 }
 
+#[cfg(unix)]
 #[test]
 fn two_names_or_one_id_of_log_directories_are_refused() {
     let home = tempfile::tempdir().unwrap();

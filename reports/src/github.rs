@@ -12,7 +12,8 @@ pub fn annotations(suite: &Suite) -> String {
     for case in &suite.cases {
         let (level, failures) = case.outcome.remarks();
         for failure in failures {
-            let (file, title) = (escape_property(failure.file_in(suite)), escape_property(&failure.message));
+            let file = escape_property(&failure.file_in(suite).replace(std::path::MAIN_SEPARATOR, "/"));
+            let title = escape_property(&failure.message);
             let text = failure.text();
             let text = escape_data(if text.is_empty() { &failure.message } else { &text });
             let _ = writeln!(lines, "::{level} file={file},line={},title={title}::{text}", failure.line);

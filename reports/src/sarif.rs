@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use std::path::{Component, Path, Prefix};
+
 use serde_json::{Value, json};
 
 use crate::Verdict;
@@ -131,11 +133,21 @@ fn result(suite: &Suite, level: &str, failure: &Failure) -> Value {
 /// Returns a `file:` URI for an absolute path, and otherwise a relative reference (RFC 3986).
 fn uri(path: &str) -> String {
     // Code scanning compares the reference with the repository's paths, which have no `.` and no empty segment.
-    let segments: Vec<&str> = path.split('/').filter(|segment| !matches!(*segment, "" | ".")).collect();
+    let segments: Vec<&str> =
+        path.split(std::path::is_separator).filter(|segment| !matches!(*segment, "" | ".")).collect();
     let plain = |b: u8| b.is_ascii_alphanumeric() || b"/-._~".contains(&b);
     let encode = |b: u8| if plain(b) { char::from(b).to_string() } else { format!("%{b:02X}") };
     let encoded: String = segments.join("/").bytes().map(encode).collect();
-    if path.starts_with('/') { format!("file:///{encoded}") } else { encoded }
+
+    match Path::new(path).components().next() {
+        Some(Component::RootDir) => format!("file:///{encoded}"),
+        Some(Component::Prefix(prefix)) if matches!(prefix.kind(), Prefix::UNC(..)) => {
+            format!("file://{encoded}")
+        }
+        // A drive keeps its colon.
+        Some(Component::Prefix(_)) => format!("file:///{}", encoded.replacen("%3A", ":", 1)),
+        _ => encoded,
+    }
 }
 
 #[cfg(test)]

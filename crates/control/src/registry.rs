@@ -1,19 +1,16 @@
 //! The running clusters of a user, for `highwater ctl --port`.
 //!
-//! Each cluster has a file `PORT-RANDOM.json` with its URL and token, in a directory that only the user can access. The
-//! directory is in `/tmp` whatever the environment says, because cron, `su` and `docker exec` have another environment
-//! than the shell that started the cluster. Only if that is unusable do `$XDG_RUNTIME_DIR` and `$TMPDIR` count.
+//! Each cluster has a file `PORT-RANDOM.json` with its URL and token, in a directory that only the user can access.
 //!
 //! A cluster holds a lock on its file. A file without one was left by a killed process, and its URL may belong to
 //! another process by now, so it is never used.
 
-use std::fs::{self, DirBuilder, File};
+use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
-use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{FlockOperation, flock};
-use rustix::io::Errno;
+use os::lock::{is_locked, try_lock};
+use os::permissions::{is_private_dir, private_dir};
 use serde::{Deserialize, Serialize};
 
 use crate::Token;
@@ -58,16 +55,13 @@ pub struct Registry(Vec<PathBuf>);
 #[derive(Debug)]
 pub struct Registration {
     path: PathBuf,
-    _locked: File,
+    locked: Option<File>,
 }
 
 impl Registry {
     pub fn of_this_user() -> Registry {
-        let name = format!("highwater-ctl-{}", rustix::process::geteuid().as_raw());
-        let runtime = std::env::var_os("XDG_RUNTIME_DIR").map(PathBuf::from);
         let mut dirs = Vec::new();
-        for base in [Some("/tmp".into()), runtime, Some(std::env::temp_dir())].into_iter().flatten() {
-            let dir = base.join(&name);
+        for dir in os::user::runtime_dirs("highwater-ctl") {
             if dir.is_absolute() && !dirs.contains(&dir) {
                 dirs.push(dir);
             }
@@ -130,13 +124,15 @@ impl Registry {
 impl Drop for Registration {
     fn drop(&mut self) {
         fs::remove_file(&self.path).ok();
+        // On Windows, the name may stay until the file is closed.
+        drop(self.locked.take());
         // This fails while other clusters run.
         self.path.parent().map(fs::remove_dir);
     }
 }
 
 fn write(dir: &Path, port: u16, entry: &Entry) -> io::Result<Registration> {
-    match DirBuilder::new().mode(0o700).create(dir) {
+    match private_dir().create(dir) {
         Err(error) if error.kind() != ErrorKind::AlreadyExists => return Err(error),
         _ => check_private(dir)?,
     }
@@ -144,23 +140,17 @@ fn write(dir: &Path, port: u16, entry: &Entry) -> io::Result<Registration> {
     let mut file = tempfile::Builder::new().prefix(&format!("{port}-")).rand_bytes(12).tempfile_in(dir)?;
     // If the directory was removed after the first check, another user could have created it again.
     check_private(dir)?;
-    flock(&file, FlockOperation::NonBlockingLockExclusive)?;
+    try_lock(file.as_file())?;
     file.write_all(&serde_json::to_vec(entry)?)?;
     let path = file.path().with_extension("json");
-    Ok(Registration { _locked: file.persist(&path)?, path })
+    Ok(Registration { locked: Some(file.persist(&path)?), path })
 }
 
 fn check_private(dir: &Path) -> io::Result<()> {
-    let meta = fs::symlink_metadata(dir)?;
-    if meta.is_dir() && meta.uid() == rustix::process::geteuid().as_raw() && meta.mode() & 0o077 == 0 {
+    if is_private_dir(dir)? {
         return Ok(());
     }
     Err(io::Error::new(ErrorKind::PermissionDenied, "other users have access to it: remove it"))
-}
-
-/// A shared lock is used for the test, so that two tests do not mistake each other for a cluster.
-fn is_locked(file: &File) -> bool {
-    flock(file, FlockOperation::NonBlockingLockShared) == Err(Errno::WOULDBLOCK)
 }
 
 fn read(file: &File) -> Option<Entry> {
@@ -169,6 +159,7 @@ fn read(file: &File) -> Option<Entry> {
 
 #[cfg(test)]
 mod tests {
+    #[cfg(unix)]
     use std::os::unix::fs::PermissionsExt;
 
     use super::*;
@@ -177,8 +168,9 @@ mod tests {
         Entry { control: control.to_owned(), token: Token::random(), temporary_dir }
     }
 
+    #[cfg(unix)]
     fn mode(path: &Path) -> u32 {
-        fs::metadata(path).unwrap().mode() & 0o777
+        fs::metadata(path).unwrap().permissions().mode() & 0o777
     }
 
     #[test]
@@ -188,6 +180,7 @@ mod tests {
         let registry = Registry(vec![dir.clone()]);
         let first = registry.register(909, &entry("first", None)).unwrap();
         let second = registry.register(9092, &entry("second", None)).unwrap();
+        #[cfg(unix)]
         assert_eq!((mode(&dir), mode(&first.path)), (0o700, 0o600));
         registry.remove_leftovers();
         assert_eq!(registry.find(909).unwrap().control, "first");
@@ -204,7 +197,7 @@ mod tests {
     fn files_of_a_killed_cluster_are_ignored_and_then_removed() {
         let home = tempfile::tempdir().unwrap();
         let [dir, abandoned, reused] = ["registry", "abandoned", "reused"].map(|name| {
-            DirBuilder::new().mode(0o700).create(home.path().join(name)).unwrap();
+            private_dir().create(home.path().join(name)).unwrap();
             home.path().join(name)
         });
         for (name, data) in [("1-a.json", &abandoned), ("1-b.json", &reused)] {
@@ -212,7 +205,7 @@ mod tests {
                 .unwrap();
         }
         let lock = File::create(reused.join(".lock")).unwrap();
-        flock(&lock, FlockOperation::LockExclusive).unwrap();
+        try_lock(&lock).unwrap();
         let registry = Registry(vec![dir.clone()]);
         assert!(matches!(registry.find(1), Err(RegistryError::NoCluster { .. })));
         registry.remove_leftovers();
@@ -220,6 +213,7 @@ mod tests {
         assert_eq!(fs::read_dir(dir).unwrap().count(), 0);
     }
 
+    #[cfg(unix)]
     #[test]
     fn directory_that_others_can_access_is_not_used() {
         let home = tempfile::tempdir().unwrap();

@@ -1,11 +1,6 @@
 //! A container's script has the same effect as in bash, or the import says that it does not know.
 
-use std::cell::Cell;
-use std::process::Command;
-
 use import::{Options, Source, import};
-use proptest::prelude::*;
-use proptest::test_runner::TestRunner;
 use serde_json::json;
 
 use crate::changes::compose;
@@ -195,60 +190,72 @@ fn a_variable_that_is_not_exported_is_no_setting() {
     }
 }
 
-/// Draws commands that change `V`, directly or through `R`, and that may start the server.
-fn commands() -> impl Strategy<Value = String> {
-    let simple = "export V=[2-5]|V=[2-5]|R=[6-9]|V=\\$R|unset V|V=[2-5] true|exec RUN|V=[2-5] exec RUN|\
+#[cfg(unix)]
+mod against_bash {
+    use std::cell::Cell;
+    use std::process::Command;
+
+    use proptest::prelude::*;
+    use proptest::test_runner::TestRunner;
+
+    use super::*;
+
+    /// Draws commands that change `V`, directly or through `R`, and that may start the server.
+    fn commands() -> impl Strategy<Value = String> {
+        let simple = "export V=[2-5]|V=[2-5]|R=[6-9]|V=\\$R|unset V|V=[2-5] true|exec RUN|V=[2-5] exec RUN|\
                   : \"\\$\\{V:=6\\}\"|true|X=\\$\\(V=7\\)";
-    let test = "\\[ -d /(none)? \\]|\\[\\[ a =~ \\((a|b)\\) \\]\\]|\\(\\( [01] \\)\\)|echo a \\| grep -q (a|b) 2>&1|\
+        let test = "\\[ -d /(none)? \\]|\\[\\[ a =~ \\((a|b)\\) \\]\\]|\\(\\( [01] \\)\\)|echo a \\| grep -q (a|b) 2>&1|\
                 \\[ -[zn] \"\\$R\" \\]|true";
-    let forms = [
-        "A; B",
-        "A\nB",
-        "T && { A; }",
-        "T || { A; }",
-        "T && { A; } || { B; }",
-        "T || U && { A; }",
-        "if T; then A; fi",
-        "if T && U; then A; else B; fi",
-        "if T; then A; elif U; then B; fi",
-        "T && if U; then A; fi",
-        "for i in 1 2; do T && { A; }; done",
-        "case a in b) A;; *) B;; esac",
-        "f() { A; }; B; f",
-        "function g { local R=8; A; }; g",
-        "h() { T && return; A; }; h; B",
-        "k() { V=$1; A; }; T && k 4",
-    ];
-    let forms = prop::sample::select(forms.to_vec());
-    let leaves = prop::string::string_regex(simple).unwrap();
-    leaves.prop_recursive(3, 12, 2, move |inner| {
-        (forms.clone(), [inner.clone(), inner], [test, test]).prop_map(|(form, [a, b], [t, u])| {
-            let part =
-                |c: char| "ABTU".find(c).map_or(c.to_string(), |index| [&a, &b, &t, &u][index].clone());
-            form.chars().map(part).collect()
+        let forms = [
+            "A; B",
+            "A\nB",
+            "T && { A; }",
+            "T || { A; }",
+            "T && { A; } || { B; }",
+            "T || U && { A; }",
+            "if T; then A; fi",
+            "if T && U; then A; else B; fi",
+            "if T; then A; elif U; then B; fi",
+            "T && if U; then A; fi",
+            "for i in 1 2; do T && { A; }; done",
+            "case a in b) A;; *) B;; esac",
+            "f() { A; }; B; f",
+            "function g { local R=8; A; }; g",
+            "h() { T && return; A; }; h; B",
+            "k() { V=$1; A; }; T && k 4",
+        ];
+        let forms = prop::sample::select(forms.to_vec());
+        let leaves = prop::string::string_regex(simple).unwrap();
+        leaves.prop_recursive(3, 12, 2, move |inner| {
+            (forms.clone(), [inner.clone(), inner], [test, test]).prop_map(|(form, [a, b], [t, u])| {
+                let part =
+                    |c: char| "ABTU".find(c).map_or(c.to_string(), |index| [&a, &b, &t, &u][index].clone());
+                form.chars().map(part).collect()
+            })
         })
-    })
-}
+    }
 
-#[test]
-fn a_value_without_a_caveat_is_the_one_of_bash() {
-    let config = ProptestConfig { failure_persistence: None, ..ProptestConfig::default() };
-    let drawn = config.cases;
-    let compared = Cell::new(0);
+    #[test]
+    fn a_value_without_a_caveat_is_the_one_of_bash() {
+        let config = ProptestConfig { failure_persistence: None, ..ProptestConfig::default() };
+        let drawn = config.cases;
+        let compared = Cell::new(0);
 
-    let result = TestRunner::new(config).run(&(commands(), commands()), |(first, second)| {
-        let script = format!("R=6; {first}\n( {} )\n{second}\nexec RUN", first.replace("exec RUN", "true"));
-        let Some(found) = imported_value(&script, "") else { return Ok(()) };
-        compared.set(compared.get() + 1);
+        let result = TestRunner::new(config).run(&(commands(), commands()), |(first, second)| {
+            let script =
+                format!("R=6; {first}\n( {} )\n{second}\nexec RUN", first.replace("exec RUN", "true"));
+            let Some(found) = imported_value(&script, "") else { return Ok(()) };
+            compared.set(compared.get() + 1);
 
-        let script = in_full(&script, "printenv KAFKA_NUM_PARTITIONS", "");
-        let bash =
-            Command::new("bash").args(["-c", &script]).env("KAFKA_NUM_PARTITIONS", "1").output().unwrap();
-        prop_assert_eq!(found, String::from_utf8_lossy(&bash.stdout).trim().to_owned(), "{}", script);
-        Ok(())
-    });
+            let script = in_full(&script, "printenv KAFKA_NUM_PARTITIONS", "");
+            let bash =
+                Command::new("bash").args(["-c", &script]).env("KAFKA_NUM_PARTITIONS", "1").output().unwrap();
+            prop_assert_eq!(found, String::from_utf8_lossy(&bash.stdout).trim().to_owned(), "{}", script);
+            Ok(())
+        });
 
-    result.unwrap_or_else(|error| panic!("{error}"));
-    // An import that had a caveat for every script would never be wrong. About one script in seven has none.
-    assert!(compared.get() >= drawn / 16, "only {} of {drawn} scripts were compared", compared.get());
+        result.unwrap_or_else(|error| panic!("{error}"));
+        // An import that had a caveat for every script would never be wrong. About one script in seven has none.
+        assert!(compared.get() >= drawn / 16, "only {} of {drawn} scripts were compared", compared.get());
+    }
 }

@@ -15,6 +15,7 @@ impl Capabilities for NodeKind {
     fn supports(&self, capability: Capability) -> Result<(), Unsupported> {
         use Capability::*;
         let reason = match capability {
+            Programs if !os::process_group::SUPPORTED => "on Windows, Highwater runs programs only in WSL",
             Cut | FixedLatency | Programs | Intercepts | InnerCheckers => return Ok(()),
             Mutants | DynamicQuorum | LinksBetweenNodes | PowerLoss | NodeEvents | InnerNodeEvents
             | DeletionCauses | Security | LogEndOffsets | RebalanceCounts
@@ -76,10 +77,14 @@ impl Capabilities for NodeKind {
 /// Checks that real nodes support a scenario. The diagnostic points into `text`, the content of the scenario's file.
 pub fn check(scenario: &Scenario, nodes: NodeKind, text: &str) -> Result<(), Diagnostic> {
     let result = capabilities::check(scenario, &nodes);
-    result.map_err(|feature| feature.diagnostic(text).help("the simulator supports it: leave out --live"))
+    let needs_unix = !os::process_group::SUPPORTED && scenario.programs().next().is_some();
+    let help =
+        if needs_unix { "run Highwater in WSL" } else { "the simulator supports it: leave out --live" };
+    result.map_err(|feature| feature.diagnostic(text).help(help))
 }
 
-#[cfg(test)]
+// Their scenario has programs.
+#[cfg(all(test, unix))]
 mod tests {
     use std::path::Path;
 

@@ -38,6 +38,8 @@ pub enum StartError {
 /// A failure to set up or control Apache Kafka's nodes.
 #[derive(Debug, thiserror::Error)]
 pub enum KafkaError {
+    #[error("--kafka-home: Highwater cannot run Apache Kafka on Windows; use WSL")]
+    Platform,
     #[error("{} is not Apache Kafka's directory: there is no libs/kafka_2.13-VERSION.jar in it", .0.display())]
     NotKafkaHome(PathBuf),
     #[error("Apache Kafka needs Java: install it, or set JAVA_HOME")]

@@ -6,13 +6,13 @@
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use rustix::process::Signal;
+use os::GroupSignal;
+use os::process_group::ProcessGroup;
 use scenario::{NodeDef, Scenario, node_config};
 use server::network::Network;
 use server::single::random_id;
@@ -24,7 +24,6 @@ use wire::sans_io::Endpoint;
 use wire::sorted::{SortedMap, SortedSet};
 
 use crate::nodes::{NodeState, Nodes};
-use crate::process_group::ProcessGroup;
 use crate::snapshot::Snapshot;
 use crate::{KafkaError, NodeKind, polling};
 
@@ -75,14 +74,13 @@ impl KafkaNodes {
         scenario: &Arc<Scenario>,
         clock: Clock,
     ) -> Result<KafkaNodes, KafkaError> {
+        if !os::process_group::SUPPORTED {
+            return Err(KafkaError::Platform);
+        }
+
         let version = installed_version(home).ok_or_else(|| KafkaError::NotKafkaHome(home.to_owned()))?;
         // The nodes' properties have their passwords.
-        let private = fs::Permissions::from_mode(0o700);
-        let dir = tempfile::Builder::new()
-            .prefix("highwater-kafka-")
-            .permissions(private)
-            .tempdir()
-            .map_err(KafkaError::TempDir)?;
+        let dir = os::permissions::private_temp_dir("highwater-kafka-").map_err(KafkaError::TempDir)?;
         let addresses = free_addresses(scenario).ok_or(KafkaError::NoLoopbackAddresses)?;
         let (mut nodes, mut routes) = (Vec::new(), Vec::new());
         for (node, &address) in scenario.cluster.nodes.iter().zip(&addresses) {
@@ -118,7 +116,7 @@ impl KafkaNodes {
 
     /// Writes the hosts file, the logging configuration and each node's properties.
     fn write_config(&self, scenario: &Scenario, addresses: &[Ipv4Addr]) -> io::Result<()> {
-        let hostname = rustix::system::uname().nodename().to_string_lossy().into_owned();
+        let hostname = os::process::host_name();
         let mut hosts = format!("127.0.0.1 localhost {hostname}\n");
         for (node, address) in scenario.cluster.nodes.iter().zip(addresses) {
             hosts += &format!("{address} {}\n", node.name);
@@ -253,12 +251,12 @@ impl Nodes for KafkaNodes {
     }
 
     fn pause(&self, name: &str) -> Result<(), EnvironmentError> {
-        self.signal(name, |child| child.signal(Signal::STOP))?.paused = true;
+        self.signal(name, |child| child.signal(GroupSignal::Stop))?.paused = true;
         Ok(())
     }
 
     fn resume(&self, name: &str) -> Result<(), EnvironmentError> {
-        self.signal(name, |child| child.signal(Signal::CONT))?.paused = false;
+        self.signal(name, |child| child.signal(GroupSignal::Continue))?.paused = false;
         Ok(())
     }
 

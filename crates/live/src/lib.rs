@@ -30,7 +30,6 @@ mod nodes;
 mod outside;
 mod polling;
 mod probe;
-mod process_group;
 mod processes;
 mod program;
 mod segments;
@@ -59,7 +58,6 @@ use inbox::Inbox;
 use kafka::KafkaNodes;
 pub use kafka::{installed_version, java_executable, kafka_properties};
 use nodes::Nodes;
-pub use process_group::ProcessGroup;
 pub use program::{DefaultPorts, PortWarning};
 use traffic::Traffic;
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use history::film::document::FilmMetadata;
 use reports::Verdict;
-use scenario::text::shell_quote;
+use scenario::text::quote_argument;
 use scenario::{Scenario, ScenarioFile};
 use serde::Deserialize;
 use serde_json::Value;
@@ -99,12 +99,12 @@ impl Simulator {
     /// Returns the command that repeats the run.
     fn reproduce(&self, request: &RunRequest, seed: u64) -> String {
         let scenario = self.catalog.argument_for(request.name(), &request.text);
-        let mut line = format!("highwater run {} --seed {seed}", shell_quote(&scenario));
+        let mut line = format!("highwater run {} --seed {seed}", quote_argument(&scenario));
         if let Some(variant) = &request.variant {
-            let _ = write!(line, " --variant {}", shell_quote(variant));
+            let _ = write!(line, " --variant {}", quote_argument(variant));
         }
         for change in &request.set {
-            let _ = write!(line, " --set {}", shell_quote(&scenario::secrets::hide(change)));
+            let _ = write!(line, " --set {}", quote_argument(&scenario::secrets::hide(change)));
         }
         line
     }

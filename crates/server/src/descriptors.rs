@@ -5,16 +5,13 @@
 //! number, so a descriptor's number shows that only the reserve is left, whatever else runs in this process.
 
 use std::io;
-use std::os::fd::AsRawFd;
 use std::time::Duration;
 
-use rustix::io::Errno;
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use os::descriptors::Descriptor;
+pub(crate) use os::descriptors::{are_exhausted, raise_limit};
 
 use crate::UpError;
 
-/// The highest limit that every version of macOS accepts (`OPEN_MAX`), although its hard limit is infinite.
-const MACOS_OPEN_MAX: u64 = 10_240;
 const MIN_FOR_PROCESS: usize = 48;
 const MIN_PER_NODE: usize = 24;
 /// An operation that finds no free descriptor is repeated this often, at this interval.
@@ -32,8 +29,7 @@ pub(crate) struct Budget {
 impl Budget {
     /// Returns the budget of one among this many nodes.
     pub(crate) fn share(nodes: usize) -> Budget {
-        let limit = getrlimit(Resource::Nofile).current.and_then(|limit| usize::try_from(limit).ok());
-        let limit = limit.unwrap_or(usize::MAX);
+        let limit = os::descriptors::limit();
         Budget { limit, files: (limit / 3 / nodes.max(1)).max(1) }
     }
 
@@ -43,8 +39,8 @@ impl Budget {
     }
 
     /// Returns true if a new descriptor was taken from the reserve, and should be closed soon.
-    pub(crate) fn is_from_reserve(&self, descriptor: &impl AsRawFd) -> bool {
-        descriptor.as_raw_fd() as usize >= self.limit - (self.limit / 8).min(512)
+    pub(crate) fn is_from_reserve(&self, descriptor: &impl Descriptor) -> bool {
+        descriptor.number() >= self.limit - (self.limit / 8).min(512)
     }
 }
 
@@ -55,26 +51,12 @@ pub(crate) fn prepare_for(nodes: usize) -> Result<(), UpError> {
     if limit < needed { Err(UpError::TooFewDescriptors { limit, nodes, needed }) } else { Ok(()) }
 }
 
-/// Raises the process's limit as far as it is allowed.
-pub(crate) fn raise_limit() {
-    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    let set = |current| setrlimit(Resource::Nofile, Rlimit { current, maximum });
-    if set(maximum).is_err() && current.is_some_and(|current| current < MACOS_OPEN_MAX) {
-        // If this fails too, the nodes share the present limit.
-        set(Some(MACOS_OPEN_MAX)).ok();
-    }
-}
-
-pub(crate) fn are_exhausted(error: &io::Error) -> bool {
-    matches!(Errno::from_io_error(error), Some(Errno::MFILE | Errno::NFILE))
-}
-
-/// Repeats an operation for a few seconds while it finds no free descriptor. Other threads hold the reserve only
+/// Repeats an operation for a few seconds while it finds no free descriptor, or its file is busy. Both last only
 /// briefly, and a failure would take a log directory offline.
 pub(crate) fn retry<T>(mut operation: impl FnMut() -> io::Result<T>) -> io::Result<T> {
     for _ in 0..RETRIES.0 {
         match operation() {
-            Err(error) if are_exhausted(&error) => std::thread::sleep(RETRIES.1),
+            Err(error) if are_exhausted(&error) || os::file::is_busy(&error) => std::thread::sleep(RETRIES.1),
             result => return result,
         }
     }

@@ -175,7 +175,7 @@ impl Layout {
             return Ok(());
         }
         write_file(&path, &text, true)?;
-        fs::File::open(dir)?.sync_all()
+        os::file::sync_dir(dir)
     }
 
     fn to_text(&self, controller_ports: &SortedMap<i32, u16>) -> String {

@@ -121,7 +121,9 @@ pub enum UpError {
     )]
     OtherNodes { dir: PathBuf, difference: String },
     /// A path of this setting could lead out of its node's folder.
-    #[error("{0} has a path with \"..\", but the files of a node must stay in its folder: remove it")]
+    #[error(
+        "{0} has a path with \"..\" or a drive, but the files of a node must stay in its folder: remove it"
+    )]
     ParentPath(&'static str),
     /// Another process is running the cluster.
     #[error("the cluster in {} is already running in another process", .0.display())]

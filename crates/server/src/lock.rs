@@ -4,9 +4,9 @@ use std::fs::{self, File, OpenOptions};
 use std::path::{Component, Path, PathBuf};
 
 use broker_core::config::NodeConfig;
-use rustix::fs::{FlockOperation, fcntl_lock, flock};
 
 use crate::DirectoryError;
+use crate::disk::resolve_path;
 
 /// Name of the lock file, as in Kafka.
 pub(crate) const LOCK_FILE: &str = ".lock";
@@ -51,7 +51,7 @@ fn canonical(path: &Path, links_left: &mut u32) -> PathBuf {
 
 fn directories(root: &Path, config: &NodeConfig) -> impl Iterator<Item = PathBuf> {
     let metadata = Some(&config.metadata.dir).filter(|dir| !config.log_dirs.contains(dir));
-    config.log_dirs.iter().chain(metadata).map(move |dir| root.join(dir))
+    config.log_dirs.iter().chain(metadata).map(move |dir| resolve_path(root, dir))
 }
 
 /// Locks a node's log directories as Apache Kafka does, which keeps out both Kafka and other Highwater
@@ -61,7 +61,7 @@ pub(crate) fn log_dirs(root: &Path, config: &NodeConfig) -> Result<Vec<File>, Di
     for dir in directories(root, config) {
         // An unwritable directory is offline, which the node detects itself.
         let Ok(file) = open(&dir) else { continue };
-        if fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive).is_err() {
+        if os::lock::try_lock_like_java(&file).is_err() {
             return Err(DirectoryError::Locked(dir));
         }
         locks.push(file);
@@ -72,7 +72,7 @@ pub(crate) fn log_dirs(root: &Path, config: &NodeConfig) -> Result<Vec<File>, Di
 /// Locks the directory of a whole cluster. Returns `None` if it is already locked.
 pub(crate) fn cluster_dir(dir: &Path) -> std::io::Result<Option<File>> {
     let file = open(dir)?;
-    Ok(flock(&file, FlockOperation::NonBlockingLockExclusive).is_ok().then_some(file))
+    Ok(os::lock::try_lock(&file).is_ok().then_some(file))
 }
 
 fn open(dir: &Path) -> std::io::Result<File> {

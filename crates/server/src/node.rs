@@ -176,7 +176,8 @@ fn run_node(
     config.always_offers_moves = true;
     if root == Path::new("/") {
         for dir in config.log_dirs.iter_mut().chain([&mut config.metadata.dir]) {
-            dir.insert(0, '/');
+            // On Windows, it begins with its drive, and stays as it is.
+            *dir = root.join(&*dir).display().to_string();
         }
     }
     let tls = match NodeTls::load(&config) {

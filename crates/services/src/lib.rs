@@ -3,6 +3,7 @@
 //! Each is the `highwater` executable with a hidden argument, under a supervisor like any other program. So its clock
 //! and its sockets are simulated, and every fault applies to it. It reads a [`Builtin`] from its directory, runs on one
 //! thread, and prints a [`Report`] for each event that the verdict needs. Start reading at [`main`].
+#![cfg(unix)]
 
 mod http_client;
 mod liveness;

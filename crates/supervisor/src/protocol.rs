@@ -321,7 +321,8 @@ pub enum Notice {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Error {
     #[error(
-        "programs run in the simulator only on Linux on x86-64; add --live to run them on real nodes in real time"
+        "programs run in the simulator only on Linux on x86-64; on Windows, use WSL, and elsewhere add --live to run them \
+         on real nodes in real time"
     )]
     UnsupportedPlatform,
     #[error("cannot run \"{command}\": {reason}")]

@@ -1,4 +1,5 @@
 //! A service that turns orders into invoices, once with a common mistake and once without.
+#![cfg(unix)]
 
 use std::error::Error;
 use std::time::Duration;

@@ -1,4 +1,5 @@
 //! Tests the service in a simulated cluster. `billing.json` has the cluster, the faults and the guarantee.
+#![cfg(unix)]
 
 use async_service::{billing, billing_with_early_commit};
 use highwater::{Error, Scenario};

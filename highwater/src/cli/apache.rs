@@ -7,7 +7,7 @@ use std::sync::Arc;
 use apache::release::{Context, Release, ReleaseError, Source};
 use scenario::diagnostic::Diagnostic;
 use scenario::fragment::Place;
-use scenario::text::shell_quote_path;
+use scenario::text::quote_path;
 use scenario::{Scenario, ScenarioFile};
 use sim::runner::handle::Handle;
 
@@ -39,7 +39,7 @@ impl KafkaArgs {
 /// Returns the option that selects a release, with a leading space.
 pub fn argument(source: &Source) -> String {
     match source {
-        Source::Home(home) => format!(" --kafka-home {}", shell_quote_path(home)),
+        Source::Home(home) => format!(" --kafka-home {}", quote_path(home)),
         Source::Maven(version) => format!(" --kafka {version}"),
     }
 }

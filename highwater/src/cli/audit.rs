@@ -7,7 +7,7 @@ use std::sync::Arc;
 use clap::Args;
 use reports::Verdict;
 use scenario::origin::{Item, ScenarioOrigins};
-use scenario::text::{shell_quote, shell_quote_path};
+use scenario::text::{quote_argument, quote_path};
 use scenario::{Duration, Scenario, ScenarioFile, units};
 use search::audit::show::{Summary, headline};
 use search::audit::{Audit, Diagnosis, Fault, Measurement, Origins, Probe, Results};
@@ -154,8 +154,8 @@ fn find_fault<'a>(audit: &'a Audit, name: &str) -> Result<&'a Fault, String> {
 /// Returns the command line with the options that change a run.
 fn command(args: &AuditArgs) -> String {
     let mut words = vec!["highwater audit".to_owned()];
-    words.extend(args.files.iter().map(|path| shell_quote_path(path)));
-    words.extend(args.overrides.iter().map(|set| format!("--set {}", shell_quote(set))));
+    words.extend(args.files.iter().map(|path| quote_path(path)));
+    words.extend(args.overrides.iter().map(|set| format!("--set {}", quote_argument(set))));
     words.extend(skipped_probes(args).iter().map(|probe| format!("--skip {}", probe.name())));
     if Some(args.max_outage) != units::duration(DEFAULT_MAX_OUTAGE) {
         words.push(format!("--max-outage {}", args.max_outage));
@@ -176,7 +176,7 @@ fn replay(args: &AuditArgs, audit: &Audit, fault: &Fault) -> Result<u8, String> 
     let reproduce = format!(
         "{} --seeds {seed}..{seed} --replay {}{}",
         command(args),
-        shell_quote(&fault.name()),
+        quote_argument(&fault.name()),
         args.kafka.arguments()
     );
     let (_, measured, outcome) =

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use scenario::text::{self, shell_quote_path};
+use scenario::text::{self, quote_path};
 
 /// Returns true for the name of a compose, Kubernetes or properties file.
 pub fn has_extension(path: &Path) -> bool {
@@ -17,7 +17,7 @@ pub fn error(path: &Path) -> Option<String> {
     let is_json = text.trim_start().starts_with(['{', '/']);
     let is_for_import =
         has_extension(path) && !is_json || super::import::import_for_shell(&[path.to_owned()]).is_ok();
-    let file = shell_quote_path(path);
+    let file = quote_path(path);
     is_for_import.then(|| {
         format!(
             "error: {}: expected a scenario in JSON, not a compose, Kubernetes or properties file\n  \

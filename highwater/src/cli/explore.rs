@@ -15,7 +15,7 @@ use super::shrink::shrink_generated;
 use super::sweep::{DEFAULT_SEEDS, Seeds, parse_budget, parse_seeds};
 use super::verbosity::VerbosityArgs;
 use super::{INTERRUPTED, json};
-use scenario::text::shell_quote_path;
+use scenario::text::quote_path;
 use search::explore::findings::{self, Finding, Findings, Run};
 use search::explore::name;
 use search::explore::size::LARGE;
@@ -144,7 +144,7 @@ fn shrink_finding(args: &ExploreArgs, found: &Finding, findings: usize) -> Strin
     match shrink_generated(seed, &found.text, &path, limits) {
         Ok(Progress { steps, nodes, clients, .. }) => format!(
             "  shrunk (steps: {steps}, nodes: {nodes}, clients: {clients}):\n  highwater run {} --seed {seed}\n",
-            shell_quote_path(&path)
+            quote_path(&path)
         ),
         Err(error) => format!(
             "  not shrunk: {}\n",

@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use scenario::text::{self, shell_quote_path};
+use scenario::text::{self, quote_path};
 use scenario::tree;
 
 use crate::source;
@@ -94,7 +94,7 @@ impl FileKind {
 
     /// Returns the error for a file of this kind where `expected` is, or `None` if no other command takes such a file.
     pub fn refusal(self, path: &Path, expected: &str) -> Option<String> {
-        let file = shell_quote_path(path);
+        let file = quote_path(path);
         let repeat = "to repeat a run, use the command in its key \"reproduce\"";
         let (kind, help) = match self {
             FileKind::Scenario => ("a scenario", format!("run it: highwater run {file} --seed N")),

@@ -19,6 +19,12 @@ pub fn check(reads: &[&Path], writes: &[(&str, Option<&PathBuf>)]) -> Result<(),
         let refuse = |problem: &str, help: &str| {
             Err(format!("error: {option} {}: {problem}\n  = help: {help}", path.display()))
         };
+        if os::file::is_device_name(path) {
+            continue;
+        }
+        if let Some(problem) = os::file::name_problem(path) {
+            return refuse(&problem, "choose another name");
+        }
         if path.is_dir() {
             return refuse("this is a directory, expected a file", "choose a file inside it");
         }
@@ -52,6 +58,16 @@ fn resolve(path: &Path) -> Option<PathBuf> {
             Some(dir.join(path.file_name()?))
         }
     }
+}
+
+/// Returns a path with `/` between its folders, as the import and stored files have it on every system.
+pub fn portable_name(path: &Path) -> String {
+    os::file::with_slashes(path).unwrap_or_else(|| path.display().to_string())
+}
+
+/// Like [`portable_name`], for a path that is still to be opened.
+pub fn portable_path(path: PathBuf) -> PathBuf {
+    os::file::with_slashes(&path).map_or(path, PathBuf::from)
 }
 
 /// Returns a hash that identifies a run by its scenario, options, seed and build.

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::path::Path;
 
 use scenario::nearest::nearest;
-use scenario::text::shell_quote;
+use scenario::text::quote_argument;
 
 use super::file_kind::FileKind;
 
@@ -37,7 +37,7 @@ pub fn error(cli: &clap::Command, words: &[OsString]) -> Option<String> {
 
     let meaning = |word: &str| GUESSES.iter().find(|(guesses, _)| guesses.contains(&word)).map(|(_, it)| *it);
     let is_of_ctl = cli.find_subcommand("ctl").is_some_and(|ctl| ctl.find_subcommand(first).is_some());
-    let quoted = shell_quote(first);
+    let quoted = quote_argument(first);
     let command = match (meaning(first), FileKind::of_path(Path::new(first))) {
         // `start` alone starts a cluster, and `start broker-1` a node.
         (Some(command), _) if !is_of_ctl || rest.first().is_none_or(|next| next.starts_with('-')) => {

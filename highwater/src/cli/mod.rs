@@ -21,7 +21,6 @@ mod files;
 mod film;
 mod grade;
 mod guesses;
-mod hangup;
 mod help;
 mod import;
 mod json;
@@ -77,7 +76,7 @@ pub const INTERRUPTED: u8 = 130;
 
 /// A Kafka cluster that you can break on purpose, and get the very same break back from a seed.
 #[derive(Parser, Debug)]
-#[command(name = "highwater", version = record::VERSION)]
+#[command(name = "highwater", bin_name = "highwater", version = record::VERSION)]
 struct Cli {
     #[command(subcommand)]
     command: Option<Command>,
@@ -254,17 +253,19 @@ fn describe(error: &clap::Error, arguments: &[OsString]) -> String {
 
 /// Runs the command line of this process.
 pub fn main() -> ExitCode {
-    let mut arguments = kafka::arguments();
+    let arguments = kafka::arguments();
     if matches!(&arguments[..], [_, only] if only == world::program::SUPERVISE_ARGUMENT) {
         return supervisor::serve();
     }
+    #[cfg(unix)]
     if matches!(&arguments[..], [_, only] if only == scenario::builtin::ARGUMENT) {
         return services::main();
     }
-    hangup::keep_ignored();
+    os::signal::keep_hangup_ignored();
     if let Some(words) = kafka::cluster_command(&arguments) {
         return ExitCode::from(out::finish(kafka::run(words)));
     }
+    let mut arguments = os::process::expand_wildcards(arguments);
     if arguments.get(1).is_some_and(|command| command == "test") {
         match test::options_file::expand(&arguments.split_off(2)) {
             Ok(words) => arguments.extend(words),

@@ -1,9 +1,7 @@
 //! The option `--metrics` of `highwater up` and `highwater broker`.
 
-use std::fs::File;
 use std::io::{self, ErrorKind, Write};
 use std::net::TcpListener;
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -51,7 +49,7 @@ fn stored_token(path: &Path) -> io::Result<Token> {
         return Ok(stored.trim().to_owned().into());
     }
     let token = Token::random();
-    let mut file = File::options().write(true).create(true).truncate(true).mode(0o600).open(path)?;
+    let mut file = os::permissions::private_file().write(true).create(true).truncate(true).open(path)?;
     file.write_all(token.as_str().as_bytes())?;
     Ok(token)
 }

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 
 use super::out;
-use scenario::text::shell_quote_path;
+use scenario::text::quote_path;
 
 /// Options of `highwater new`.
 #[derive(Args, Debug)]
@@ -57,7 +57,7 @@ pub fn new(args: &NewArgs) -> Result<u8, String> {
     let text = scenario(brokers, controllers, fault);
     match super::write::new_scenario(&args.file, &text) {
         Ok(()) => {
-            let file = shell_quote_path(&args.file);
+            let file = quote_path(&args.file);
             out::plain(&format!(
                 "Wrote {}. Run it, edit it and run it again:\n\n  highwater run {file} --seed 1\n",
                 args.file.display()

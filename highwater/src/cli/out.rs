@@ -56,6 +56,7 @@ pub fn json(text: &str) {
 pub fn styled(text: &str) {
     let mut stream = anstream::stdout();
     let text = defused(text, stream.current_choice());
+    let text = if stream.is_terminal() { os::user::for_terminal(text) } else { text };
     write(&mut stream, text.as_bytes());
 }
 

@@ -7,7 +7,7 @@ use clap::Args;
 use super::{files, film, load, out};
 use reports::Verdict;
 use scenario::ScenarioFile;
-use scenario::text::{shell_quote, shell_quote_path};
+use scenario::text::{quote_argument, quote_path};
 use sim::runner::{self, RunOptions};
 use wire::{Codecs, Compression};
 
@@ -128,9 +128,9 @@ fn record_film(
     seed: u64,
 ) -> Result<Recording, String> {
     let scenario = file.variant(variant).map_err(|error| error.to_string())?;
-    let variant = variant.map_or(String::new(), |name| format!(" --variant {}", shell_quote(name)));
+    let variant = variant.map_or(String::new(), |name| format!(" --variant {}", quote_argument(name)));
     let reproduce =
-        format!("highwater run {} --seed {seed}{variant}{}", shell_quote_path(path), scenario.allow_flag());
+        format!("highwater run {} --seed {seed}{variant}{}", quote_path(path), scenario.allow_flag());
 
     let options = RunOptions { film: true, reproduce, ..RunOptions::of_seed(seed) };
     let run_error = |error: runner::RunError| format!("error: {}: {error}", path.display());

@@ -67,7 +67,7 @@ pub fn write(
                 search::investigate(&scenario, &options, &mut outcome, search::Effort::Causes)
                     .map_err(run_error)?;
                 cause = describe_cause(&outcome.report, outcome.mismatch.as_ref());
-                let path = dir.join(name);
+                let path = super::files::portable_path(dir.join(name));
                 film::save(
                     &path,
                     render_page(&scenario, &scenario_file.text, &set, &mut outcome)?.as_bytes(),

@@ -98,7 +98,7 @@ pub fn replay(args: &ReplayArgs) -> Result<u8, String> {
         film: scenario.distribution().is_some() && !args.json,
         reproduce: format!(
             "highwater replay {}{}{}",
-            text::shell_quote_path(&args.record),
+            text::quote_path(&args.record),
             scenario.allow_flag(),
             args.kafka.arguments()
         ),

@@ -21,7 +21,7 @@ use super::write::{self, Readers};
 use super::{files, film, load_file, out, record, wait};
 use crate::{Error, ErrorKind, source};
 use render::svg;
-use scenario::text::shell_quote_path;
+use scenario::text::quote_path;
 use scenario::{Scenario, ScenarioFile};
 use search::Effort;
 use service_test::saved_failure::{SavedFailure, Timing};
@@ -345,7 +345,7 @@ fn check_output_paths(args: &RunArgs, mark: &str) -> Result<(), String> {
 
 /// Returns the command that reproduces a run.
 fn reproduce(args: &RunArgs, changes: &Changes, scenario: &Scenario, seed: u64) -> String {
-    let mut line = format!("highwater run {} --seed {seed}", shell_quote_path(&args.scenario));
+    let mut line = format!("highwater run {} --seed {seed}", quote_path(&args.scenario));
     line += &changes.arguments(scenario, args.variant.as_deref());
     if args.check_determinism {
         line.push_str(" --check-determinism");
@@ -377,7 +377,7 @@ fn announce(scenario: &Scenario, seed: u64, verbosity: Verbosity) {
 fn record_of(args: &RunArgs, run: &PreparedRun, outcome: &Outcome) -> record::Record {
     record::Record {
         build: record::build(),
-        path: args.scenario.display().to_string(),
+        path: super::files::portable_name(&args.scenario),
         dir: run.scenario.program_host.as_ref().map(|host| host.working_dir.display().to_string()),
         text: run.file.text.to_string(),
         variant: args.variant.clone(),

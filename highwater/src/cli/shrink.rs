@@ -16,7 +16,7 @@ use super::record::Record;
 use super::sweep::parse_budget;
 use super::{INTERRUPTED, files, json, load, out, programs, replay};
 use scenario::program::ProgramHost;
-use scenario::text::shell_quote_path;
+use scenario::text::quote_path;
 use search::explore;
 use search::shrink::{self, Goal, Limits, Progress, Shrunk, Target, reduce};
 use search::sweep::pool;
@@ -145,7 +145,7 @@ fn origin(args: &ShrinkArgs) -> Result<Origin, String> {
         let overrides = args.changes.with_loss_rule(&record.overrides);
         let document = file.document(record.variant.as_deref(), &overrides).map_err(|e| e.to_string())?;
         let reproduce =
-            format!("highwater replay {}{}", shell_quote_path(&args.what), programs::flag_for(&document));
+            format!("highwater replay {}{}", quote_path(&args.what), programs::flag_for(&document));
         return Ok(Origin {
             name: file.name,
             document,
@@ -167,7 +167,7 @@ fn origin(args: &ShrinkArgs) -> Result<Origin, String> {
         name: file.name,
         document,
         seed,
-        reproduce: format!("highwater run {} --seed {seed}{options}", shell_quote_path(&args.what)),
+        reproduce: format!("highwater run {} --seed {seed}{options}", quote_path(&args.what)),
         program_host: file.program_host,
     })
 }
@@ -309,7 +309,7 @@ fn write(args: &ShrinkArgs, origin: &Origin, goal: &Goal, shrunk: Shrunk) -> Res
     let path = out_file(args, origin);
     let flag = programs::flag_for(&shrunk.document);
     let (report, shows) = save(&path, shrunk.document, origin, goal)?;
-    let reproduce = format!("highwater run {} --seed {}{flag}", shell_quote_path(&path), origin.seed);
+    let reproduce = format!("highwater run {} --seed {}{flag}", quote_path(&path), origin.seed);
     let (before, after) = (&shrunk.before, &shrunk.after);
     if args.json {
         let document = json::Shrink {

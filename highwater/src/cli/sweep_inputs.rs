@@ -7,11 +7,12 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use scenario::ScenarioFile;
-use scenario::text::shell_quote;
+use scenario::text::quote_argument;
 use search::sweep::plan::{self, Case, Member, Plan, Skipped};
 use sim::runner::RunError;
 
 use super::file_kind::FileKind;
+use super::files::portable_path;
 use super::sweep::SweepArgs;
 use super::{load_file, out};
 use crate::{Error, ErrorKind};
@@ -75,7 +76,7 @@ fn scenarios_in(folder: &Path, skipped: &mut Vec<Skipped>) -> std::io::Result<Ve
 
     let mut found = Vec::new();
     for entry in entries {
-        let path = entry.path();
+        let path = portable_path(entry.path());
         if entry.file_type()?.is_dir() {
             found.extend(scenarios_in(&path, skipped)?);
         } else if path.is_dir() {
@@ -139,7 +140,7 @@ fn fingerprint(args: &SweepArgs, file: &ScenarioFile) -> String {
 fn cases_of(args: &SweepArgs, file: &ScenarioFile) -> Result<Vec<Case>, Error> {
     let changes = &args.changes;
     let mutants: String =
-        changes.mutants.iter().map(|name| format!(" --mutant {}", shell_quote(name))).collect();
+        changes.mutants.iter().map(|name| format!(" --mutant {}", quote_argument(name))).collect();
     let apply = |variant: Option<&str>, set: &[String]| {
         changes.apply(file, variant, set).map(|(scenario, _)| scenario)
     };

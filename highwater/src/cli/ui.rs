@@ -1,5 +1,6 @@
 //! `highwater ui`: serves the page on loopback, with this process as its simulator.
 
+use std::io::IsTerminal;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -42,7 +43,12 @@ pub(super) fn serve(files: Vec<ScenarioFile>, port: u16) -> Result<(), String> {
         .map_err(|error| {
             format!("error: --port {port}: {error}\n  = help: choose another port, or 0 for any free one")
         })?;
-    out::print(&format!("Open {}\n", control::site::url(server.port(), &token)));
+
+    let url = control::site::url(server.port(), &token);
+    out::print(&format!("Open {url}\n"));
+    if std::io::stdout().is_terminal() {
+        os::user::open_private_url(&url);
+    }
     out::eprintln("^C ends the server.");
     signalled.recv().ok();
     Ok(())

@@ -6,9 +6,8 @@
 //! What cannot be replaced is written in place: a pipe, a device, `/dev/stdout`, a file that is mounted into a
 //! container, one in a read-only directory, and one that belongs to another user.
 
-use std::fs::{self, DirBuilder, File, Metadata, Permissions};
+use std::fs::{self, File, Metadata, OpenOptions, Permissions};
 use std::io::{self, ErrorKind, Write};
-use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 
 use reports::plain::escape_workflow_commands;
@@ -16,8 +15,6 @@ use scenario::secrets;
 
 /// The number of symbolic links that Linux follows in a path.
 const MAX_LINKS: usize = 40;
-/// The permission bits of a file's owner.
-const OWNER_BITS: u32 = 0o700;
 
 /// Who may read a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,11 +33,11 @@ impl Readers {
         if has_secrets { Readers::Owner } else { Readers::Usual }
     }
 
-    /// Returns the mode of a new file, before the umask is applied.
-    fn initial_mode(self) -> u32 {
+    /// Returns the options that create a file for these readers.
+    fn options(self) -> OpenOptions {
         match self {
-            Readers::Usual => 0o666,
-            Readers::Owner => 0o600,
+            Readers::Usual => File::options(),
+            Readers::Owner => os::permissions::private_file(),
         }
     }
 
@@ -48,7 +45,7 @@ impl Readers {
     fn permissions_after(self, old: &Metadata) -> Permissions {
         match self {
             Readers::Usual => old.permissions(),
-            Readers::Owner => Permissions::from_mode(old.mode() & OWNER_BITS),
+            Readers::Owner => os::permissions::owner_only(old),
         }
     }
 }
@@ -65,6 +62,7 @@ pub fn scenario(path: &Path, text: &str) -> io::Result<()> {
 
 /// Like [`scenario()`], but fails with [`ErrorKind::AlreadyExists`] if the path is taken.
 pub fn new_scenario(path: &Path, text: &str) -> io::Result<()> {
+    check_name(path)?;
     // An empty file reserves the name. A hard link to the finished file would too, but some file systems have none.
     File::create_new(path)?;
     scenario(path, text).inspect_err(|_| remove(path))
@@ -83,7 +81,7 @@ pub fn directory(path: &Path, readers: Readers) -> io::Result<()> {
     match (readers, path.parent()) {
         (Readers::Owner, Some(parent)) if !path.exists() => {
             fs::create_dir_all(parent)?;
-            DirBuilder::new().mode(OWNER_BITS).create(path)
+            os::permissions::private_dir().create(path)
         }
         _ => fs::create_dir_all(path),
     }
@@ -91,6 +89,11 @@ pub fn directory(path: &Path, readers: Readers) -> io::Result<()> {
 
 /// Creates or replaces a file.
 pub fn file(path: &Path, content: &[u8], readers: Readers) -> io::Result<()> {
+    if os::file::is_device_name(path) {
+        return File::options().write(true).open(path)?.write_all(content);
+    }
+    check_name(path)?;
+
     let Destination::Named(target) = follow_links(path)? else { return in_place(path, content, readers) };
     let old = match fs::metadata(&target) {
         Ok(old) if old.is_file() => old,
@@ -107,6 +110,10 @@ pub fn file(path: &Path, content: &[u8], readers: Readers) -> io::Result<()> {
     }
 }
 
+fn check_name(path: &Path) -> io::Result<()> {
+    os::file::name_problem(path).map_or(Ok(()), |problem| Err(io::Error::other(problem)))
+}
+
 /// What a path leads to.
 enum Destination {
     /// A name in a directory, which is not a symbolic link and need not exist.
@@ -119,7 +126,8 @@ fn follow_links(path: &Path) -> io::Result<Destination> {
     let mut path = std::path::absolute(path)?;
     for _ in 0..MAX_LINKS {
         let Some(dir) = path.parent() else { break };
-        let dir = fs::canonicalize(dir)?;
+        // Some virtual drives on Windows have no canonical path. A missing directory fails when the file is created.
+        let dir = fs::canonicalize(dir).unwrap_or_else(|_| dir.to_owned());
         if dir.starts_with("/proc") || dir == Path::new("/dev/fd") {
             return Ok(Destination::Descriptor);
         }
@@ -134,6 +142,7 @@ fn follow_links(path: &Path) -> io::Result<Destination> {
 fn forbids_replacing(error: &io::Error) -> bool {
     use ErrorKind::{CrossesDevices, PermissionDenied, ReadOnlyFilesystem, ResourceBusy};
     matches!(error.kind(), PermissionDenied | ReadOnlyFilesystem | ResourceBusy | CrossesDevices)
+        || os::file::is_busy(error)
 }
 
 /// Writes a new file beside `target`, with the owner and permissions of the `old` one, and renames it.
@@ -144,10 +153,7 @@ fn replace(target: &Path, content: &[u8], readers: Readers, old: Option<&Metadat
 
     let mut finish = || {
         if let Some(old) = old {
-            let new = file.metadata()?;
-            if (new.uid(), new.gid()) != (old.uid(), old.gid()) {
-                fchown(&file, Some(old.uid()), Some(old.gid()))?;
-            }
+            os::permissions::copy_owner(old, &file)?;
             file.set_permissions(readers.permissions_after(old))?;
         }
         file.write_all(content)?;
@@ -163,7 +169,7 @@ fn create_beside(target: &Path, readers: Readers) -> io::Result<(PathBuf, File)>
     let mut number = 0_u64;
     loop {
         let path = target.with_file_name(format!(".highwater-{number}.tmp"));
-        match File::options().write(true).create_new(true).mode(readers.initial_mode()).open(&path) {
+        match readers.options().write(true).create_new(true).open(&path) {
             Err(error) if error.kind() == ErrorKind::AlreadyExists => number += 1,
             created => return Ok((path, created?)),
         }

@@ -76,14 +76,35 @@ pub fn shell_quote(text: &str) -> Cow<'_, str> {
     Cow::Owned(format!("'{}'", text.replace('\'', r"'\''")))
 }
 
+/// Quotes a word for PowerShell, if it contains special characters.
+fn powershell_quote(text: &str) -> Cow<'_, str> {
+    // PowerShell takes typographic quotes for plain ones.
+    const QUOTES: [char; 5] = ['\'', '‘', '’', '‚', '‛'];
+
+    let plain = |c: char| c.is_ascii_alphanumeric() || r"\/._-+:".contains(c);
+    // It would split `-a.b` at the dot.
+    if !text.is_empty() && !text.starts_with('-') && text.chars().all(plain) {
+        return Cow::Borrowed(text);
+    }
+
+    let doubled = text.chars().flat_map(|c| std::iter::repeat_n(c, 1 + usize::from(QUOTES.contains(&c))));
+    Cow::Owned(format!("'{}'", String::from_iter(doubled)))
+}
+
+/// Quotes a word of a command that is printed for the user's own shell, which is PowerShell on Windows. The result
+/// differs between systems, so it must not enter a run.
+pub fn quote_argument(text: &str) -> Cow<'_, str> {
+    if cfg!(windows) { powershell_quote(text) } else { shell_quote(text) }
+}
+
 /// Quotes a path for use as a command's argument. A leading dash gets the prefix `./`, so that it is not
 /// taken for an option.
-pub fn shell_quote_path(path: &Path) -> String {
+pub fn quote_path(path: &Path) -> String {
     let path = path.display().to_string();
     if path.starts_with('-') {
-        shell_quote(&format!("./{path}")).into_owned()
+        quote_argument(&format!("./{path}")).into_owned()
     } else {
-        shell_quote(&path).into_owned()
+        quote_argument(&path).into_owned()
     }
 }
 
@@ -94,6 +115,20 @@ mod tests {
 
     fn utf16(text: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
         text.encode_utf16().flat_map(bytes).collect()
+    }
+
+    #[test]
+    fn words_are_quoted_for_powershell() {
+        for (word, quoted) in [
+            (r"C:\labs\a-1.json", r"C:\labs\a-1.json"),
+            (r"C:\my labs\$a.json", r"'C:\my labs\$a.json'"),
+            ("it's Ann’s", "'it''s Ann’’s'"),
+            ("1,2", "'1,2'"),
+            ("@a", "'@a'"),
+            ("-a.b", "'-a.b'"),
+        ] {
+            assert_eq!(powershell_quote(word), quoted);
+        }
     }
 
     #[test]
@@ -116,7 +151,7 @@ mod tests {
         assert_eq!(shell_quote("scenarios/a-b_1.json"), "scenarios/a-b_1.json");
         assert_eq!(shell_quote("/a=1"), "'/a=1'");
         assert_eq!(shell_quote(""), "''");
-        assert_eq!(shell_quote_path(Path::new("-a b.json")), "'./-a b.json'");
+        assert_eq!(quote_path(Path::new("-a b.json")), "'./-a b.json'");
     }
 
     proptest! {

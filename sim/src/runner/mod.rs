@@ -163,7 +163,7 @@ pub enum RunError {
     #[error("{0}\n  = help: {help}", help = .0.help("if you trust them, add --allow-programs"))]
     NotAllowed(#[from] ProgramsNotAllowed),
     #[error(
-        "a function runs on madsim, which needs `--cfg madsim`\n  = help: put `rustflags = [\"--cfg\", \"madsim\"]` \
+        "a function runs on madsim, which needs `--cfg madsim`, and WSL on Windows\n  = help: put `rustflags = [\"--cfg\", \"madsim\"]` \
          under `[build]` in .cargo/config.toml. If the variable RUSTFLAGS is set, it replaces that line and needs the \
          flag too"
     )]

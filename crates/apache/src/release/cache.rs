@@ -4,8 +4,6 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{FlockOperation, flock};
-
 use super::error::{ReleaseError, at};
 
 /// The start of the name of an unfinished entry. The process that fills it holds a lock on it.
@@ -39,7 +37,7 @@ fn entry_in(
         return Ok(dir);
     }
     let unfinished = tempfile::Builder::new().prefix(UNFINISHED).tempdir_in(&root).map_err(at(&root))?;
-    let _lock = lock(unfinished.path(), FlockOperation::LockExclusive).map_err(at(unfinished.path()))?;
+    let _lock = lock(unfinished.path()).map_err(at(unfinished.path()))?;
     fill(unfinished.path())?;
     match fs::rename(unfinished.path(), &dir) {
         // Another process has filled the same entry meanwhile.
@@ -49,9 +47,9 @@ fn entry_in(
 }
 
 /// The lock ends with the file, and so also with its process.
-fn lock(dir: &Path, operation: FlockOperation) -> io::Result<File> {
+fn lock(dir: &Path) -> io::Result<File> {
     let file = File::open(dir)?;
-    flock(&file, operation)?;
+    os::lock::try_lock(&file)?;
     Ok(file)
 }
 
@@ -63,13 +61,13 @@ fn remove_abandoned(root: &Path) {
     {
         // An empty one may be about to be locked.
         let has_content = fs::read_dir(&dir).is_ok_and(|mut entries| entries.next().is_some());
-        if has_content && lock(&dir, FlockOperation::NonBlockingLockExclusive).is_ok() {
+        if has_content && lock(&dir).is_ok() {
             let _ = fs::remove_dir_all(&dir);
         }
     }
 }
 
-#[cfg(test)]
+#[cfg(all(test, unix))]
 mod tests {
     use super::*;
 

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 /// The reason why a release of Apache Kafka cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum ReleaseError {
-    #[error("Apache Kafka runs in the simulator only on Linux on x86-64")]
+    #[error("Apache Kafka runs in the simulator only on Linux on x86-64; on Windows, use WSL")]
     Platform,
     /// No Java, or no installation.
     #[error(transparent)]

@@ -17,7 +17,6 @@ use std::time::Duration;
 
 use hyper::Method;
 use hyper::http::request::Parts;
-use rustix::process::{Resource, getrlimit};
 use tokio::sync::{Semaphore, oneshot};
 
 use connection::{Connection, Stage};
@@ -55,11 +54,8 @@ pub(crate) struct Limits {
 impl Limits {
     /// Returns limits that leave most of this process's descriptors to the nodes.
     pub(crate) fn of_this_process() -> Limits {
-        let descriptors = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
-        Limits {
-            connections: (descriptors / 16).clamp(8, 128) as usize,
-            request_timeout: Duration::from_secs(5),
-        }
+        let descriptors = os::descriptors::limit();
+        Limits { connections: (descriptors / 16).clamp(8, 128), request_timeout: Duration::from_secs(5) }
     }
 
     /// Returns the maximum number of handlers and streams. The remaining connections can always be closed.

@@ -10,12 +10,12 @@ use std::thread::JoinHandle;
 
 use mio::net::{TcpListener, TcpStream};
 use mio::{Events, Interest, Poll, Token, Waker};
+use os::process_group::ProcessGroup;
 use scenario::{BROKER_PORT, Scenario};
 use server::proxy::ProxyClient;
 
 use super::socket_owner::{self, Ports};
 use crate::lock;
-use crate::process_group::ProcessGroup;
 
 const STOP: Token = Token(usize::MAX);
 

@@ -5,12 +5,12 @@ mod output;
 mod socket_owner;
 
 use std::io;
-use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 
-use rustix::process::Signal;
+use os::GroupSignal;
+use os::process_group::{ExitWaiter, ProcessGroup, fatal_signal};
 use server::proxy::ProxyClient;
 use sim::runner::environment::ProcessAction;
 use world::program::DIR_VARIABLE;
@@ -20,7 +20,6 @@ pub use default_ports::{DefaultPorts, PortWarning};
 pub(crate) use output::Capture;
 
 use crate::inbox::EventSender;
-use crate::process_group::{ExitWaiter, ProcessGroup};
 
 /// The variables that keep a program from writing escape sequences to its terminal, unless its `env` sets them.
 const PLAIN_TERMINAL: [(&str, &str); 2] = [("TERM", "dumb"), ("NO_COLOR", "1")];
@@ -79,16 +78,16 @@ impl RunningProgram {
             ProcessAction::Start => unreachable!("a running program is not started"),
             ProcessAction::Stop => self.group.terminate(),
             ProcessAction::Resume => {
-                self.group.signal(Signal::CONT);
+                self.group.signal(GroupSignal::Continue);
                 self.proxy.set_paused(false);
             }
             ProcessAction::Pause => {
                 self.proxy.set_paused(true);
-                self.group.signal(Signal::STOP);
+                self.group.signal(GroupSignal::Stop);
             }
             ProcessAction::Kill | ProcessAction::PowerOff(_) => {
                 self.proxy.set_paused(true);
-                self.group.signal(Signal::KILL);
+                self.group.signal(GroupSignal::Kill);
                 self.was_killed = true;
             }
         }
@@ -101,7 +100,7 @@ impl RunningProgram {
         let status = self.group.end();
         self.proxy.disconnect();
         self.output.finish();
-        match status.map(|status| (status.code(), status.signal())) {
+        match status.map(|status| (status.code(), fatal_signal(status))) {
             Ok((Some(code), _)) => ProcEvent::Exited { code },
             Ok(_) if self.was_killed => ProcEvent::Killed,
             // As a shell reports it.

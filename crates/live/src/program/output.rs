@@ -4,17 +4,12 @@
 //! the program has printed.
 
 use std::io;
-use std::os::fd::{AsRawFd, OwnedFd};
 use std::process::Command;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
-use mio::unix::SourceFd;
-use mio::{Events, Interest, Poll, Token};
-use rustix::fs::{Mode, OFlags};
-use rustix::io::Errno;
-use rustix::pty::{grantpt, ptsname, unlockpt};
-use rustix::termios::{OptionalActions, tcgetattr, tcsetattr};
+use mio::{Events, Poll, Token};
+use os::pty::Pty;
 use sim::observer::program_health::{MAX_OUTPUT_BYTES, MAX_OUTPUT_LINES};
 use world::program::LineBuffer;
 use world::{ProcId, SimEventKind};
@@ -36,9 +31,7 @@ pub(crate) struct Capture {
 }
 
 struct Stream {
-    master: OwnedFd,
-    /// Kept open, because some systems discard unread output when its last descriptor is closed.
-    slave: OwnedFd,
+    pty: Pty,
     event: fn(String) -> SimEventKind,
     buffer: LineBuffer,
     lines: u64,
@@ -53,14 +46,10 @@ impl Capture {
         events: EventSender,
     ) -> io::Result<Arc<Capture>> {
         let streams = [Stream::open(SimEventKind::Stdout)?, Stream::open(SimEventKind::Stderr)?];
-        command.stdout(streams[0].slave.try_clone()?).stderr(streams[1].slave.try_clone()?);
+        command.stdout(streams[0].pty.writer()?).stderr(streams[1].pty.writer()?);
         let poll = Poll::new()?;
         for stream in &streams {
-            poll.registry().register(
-                &mut SourceFd(&stream.master.as_raw_fd()),
-                Token(0),
-                Interest::READABLE,
-            )?;
+            stream.pty.register(poll.registry(), Token(0))?;
         }
         let capture = Arc::new(Capture { proc, events, streams: Mutex::new(Some(streams)) });
         let weak = Arc::downgrade(&capture);
@@ -101,9 +90,9 @@ fn read_output(mut poll: Poll, capture: &Weak<Capture>) {
 
 impl Stream {
     fn open(event: fn(String) -> SimEventKind) -> io::Result<Stream> {
-        let (master, slave) = open_terminal()
-            .map_err(|errno| io::Error::other(format!("cannot open a terminal for its output: {errno}")))?;
-        Ok(Stream { master, slave, event, buffer: LineBuffer::default(), lines: 0, bytes: 0 })
+        let pty = Pty::open()
+            .map_err(|error| io::Error::other(format!("cannot open a terminal for its output: {error}")))?;
+        Ok(Stream { pty, event, buffer: LineBuffer::default(), lines: 0, bytes: 0 })
     }
 
     /// Returns true if it stopped at [`MAX_DRAIN_BYTES`].
@@ -114,8 +103,8 @@ impl Stream {
             if total >= MAX_DRAIN_BYTES {
                 return true;
             }
-            let length = match rustix::io::read(&self.master, &mut chunk) {
-                Err(Errno::INTR) => continue,
+            let length = match self.pty.read(&mut chunk) {
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
                 Ok(0) | Err(_) => break,
                 Ok(length) => length,
             };
@@ -127,19 +116,4 @@ impl Stream {
         }
         false
     }
-}
-
-/// Returns the non-blocking master and the slave of a pseudo-terminal that passes bytes unchanged.
-fn open_terminal() -> Result<(OwnedFd, OwnedFd), Errno> {
-    // Unlike `posix_openpt`, this can set `CLOEXEC` on macOS.
-    let flags = OFlags::RDWR | OFlags::NOCTTY | OFlags::CLOEXEC;
-    let master = rustix::fs::open("/dev/ptmx", flags, Mode::empty())?;
-    grantpt(&master)?;
-    unlockpt(&master)?;
-    let slave = rustix::fs::open(ptsname(&master, Vec::new())?, flags, Mode::empty())?;
-    let mut settings = tcgetattr(&slave)?;
-    settings.make_raw();
-    tcsetattr(&slave, OptionalActions::Now, &settings)?;
-    rustix::io::ioctl_fionbio(&master, true)?;
-    Ok((master, slave))
 }

@@ -73,7 +73,7 @@ fn find_with_lsof(ports: Ports, groups: &[u32]) -> io::Result<Option<u32>> {
     Ok(None)
 }
 
-#[cfg(test)]
+#[cfg(all(test, unix))]
 mod tests {
     use std::net::{TcpListener, TcpStream};
 

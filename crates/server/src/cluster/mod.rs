@@ -80,7 +80,7 @@ pub struct Cluster {
     security: Security,
     is_new: bool,
     /// Keeps other processes out of the directory.
-    _lock: File,
+    dir_lock: Mutex<Option<File>>,
     sync_mode: SyncMode,
     /// Set by [`Cluster::close`].
     is_closed: AtomicBool,
@@ -293,7 +293,12 @@ impl Cluster {
         let nodes = (0..self.members.len()).filter_map(|index| self.running(index).take());
         let killed: Vec<NodeHandle> = nodes.inspect(|node| node.send(Command::Kill)).collect();
         killed.into_iter().for_each(NodeHandle::join);
-        temporary.take().into_iter().for_each(cleanup::remove);
+
+        if let Some(dir) = temporary.take() {
+            // On Windows, an open file can keep its directory from being removed.
+            *self.dir_lock.lock().unwrap_or_else(PoisonError::into_inner) = None;
+            cleanup::remove(dir);
+        }
     }
 
     /// Stops nodes concurrently, and kills those that exceed the timeout. It is a short one once `is_futile`

@@ -1,9 +1,7 @@
 //! Starts a cluster: plans its nodes, reserves their ports, configures them and formats their folders.
 
-use std::fs::Permissions;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 
@@ -96,7 +94,7 @@ impl Cluster {
             dir,
             security,
             is_new: layout.cluster_id.is_none(),
-            _lock: lock,
+            dir_lock: Mutex::new(Some(lock)),
             sync_mode,
             is_closed: AtomicBool::new(false),
             temporary: Mutex::new(temporary),
@@ -162,12 +160,17 @@ fn directory(dir: Option<&Path>) -> Result<(PathBuf, Option<TempDir>), UpError> 
             Ok((full, None))
         }
         None => {
-            let private = Permissions::from_mode(0o700);
-            let created = tempfile::Builder::new().prefix("highwater-").permissions(private).tempdir();
+            let created = os::permissions::private_temp_dir("highwater-");
             let created = created.map_err(|error| UpError::Dir { dir: std::env::temp_dir(), error })?;
             Ok((created.path().to_owned(), Some(created)))
         }
     }
+}
+
+/// Returns true if a log directory has `..`, or on Windows a drive or a root.
+fn leaves_node_folder(dir: &str) -> bool {
+    let relative = Path::new(dir.trim().trim_start_matches('/'));
+    relative.components().any(|part| !matches!(part, Component::Normal(_) | Component::CurDir))
 }
 
 /// Returns the advertised endpoint, node name and real address of each listener.
@@ -205,9 +208,7 @@ impl Plan<'_> {
             config.mutants = self.spec.mutants;
             config.release = self.spec.release.unwrap_or(config.release);
             NodeTls::load(&config).map_err(UpError::Tls)?;
-            if let Some((name, _)) =
-                node.paths().find(|(_, dirs)| dirs.split([',', '/']).any(|it| it.trim() == ".."))
-            {
+            if let Some((name, _)) = node.paths().find(|(_, dirs)| dirs.split(',').any(leaves_node_folder)) {
                 return Err(UpError::ParentPath(name));
             }
             Ok(Member {
@@ -239,8 +240,8 @@ impl Plan<'_> {
             self.quorum_setting(),
         ];
         if node.paths().next().is_none() {
-            let folder = self.dir.join(node.name()).into_os_string().into_string();
-            own.push(("log.dirs", folder.map_err(|_| UpError::NonUtf8Path(self.dir.to_owned()))?));
+            let folder = os::file::with_slashes(&self.dir.join(node.name()));
+            own.push(("log.dirs", folder.ok_or_else(|| UpError::NonUtf8Path(self.dir.to_owned()))?));
         }
         // Kafka's defaults (3 replicas, 2 in sync) need three brokers.
         let brokers = self.layout.nodes.iter().filter(|node| node.broker).count();

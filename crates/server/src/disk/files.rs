@@ -8,8 +8,8 @@
 //! closed only when the budget leaves no choice, and is synced first.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{File, OpenOptions};
-use std::io;
+use std::fs::File;
+use std::io::{self, Seek};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -148,10 +148,11 @@ impl Files {
         operation: impl Fn() -> io::Result<T>,
     ) -> io::Result<T> {
         operation().or_else(|error| {
-            if !descriptors::are_exhausted(&error) {
+            if descriptors::are_exhausted(&error) {
+                self.evict(0, Eviction::Any);
+            } else if !os::file::is_busy(&error) {
                 return Err(error);
             }
-            self.evict(0, Eviction::Any);
             descriptors::retry(operation)
         })
     }
@@ -159,9 +160,7 @@ impl Files {
     /// Opens and counts a descriptor, which the caller must store.
     fn open_descriptor(&mut self, path: &str, create: bool) -> io::Result<Arc<File>> {
         let path = resolve_path(&self.root, path);
-        let file = self.with_free_descriptors(|| {
-            OpenOptions::new().read(true).append(true).create(create).open(&path)
-        })?;
+        let file = self.with_free_descriptors(|| os::file::open_to_append(&path, create))?;
         self.descriptors += 1;
         let usual = (self.all.len() / 2).clamp(USUAL_DESCRIPTORS.0, USUAL_DESCRIPTORS.1);
         // Evict several at once, since each pass scans all files.
@@ -191,6 +190,24 @@ impl Files {
                 }
             }
         }
+        self.sync_and_close(unsynced);
+        self.kept = self.descriptors;
+    }
+
+    /// Closes the descriptors of the files at or below a path. They are reopened on demand.
+    pub(super) fn close_descriptors(&mut self, path: &str) {
+        let mut unsynced = Vec::new();
+        for id in self.below(path).into_iter().map(FileId) {
+            let file = self.known(id);
+            if let Some(descriptor) = file.descriptor.take_if(|_| !file.pinned) {
+                unsynced.extend(std::mem::take(&mut file.dirty).then_some((id, descriptor)));
+                self.descriptors -= 1;
+            }
+        }
+        self.sync_and_close(unsynced);
+    }
+
+    fn sync_and_close(&mut self, unsynced: Vec<(FileId, Arc<File>)>) {
         let mut results = vec![Ok(()); unsynced.len()];
         let files = unsynced.iter().enumerate().map(|(index, (_, descriptor))| (index, index, &**descriptor));
         sync_each(files, MAX_THREADS, File::sync_data, &mut results);
@@ -199,7 +216,6 @@ impl Files {
                 self.known(file).sync_error = Some(io::Error::new(error.kind(), error));
             }
         }
-        self.kept = self.descriptors;
     }
 
     /// Returns the open files at or below a path.
@@ -223,18 +239,38 @@ impl Files {
     /// Pins the open files at or below a path that is about to be removed or replaced, so that they stay
     /// usable.
     pub(super) fn pin(&mut self, path: &str) {
-        for id in self.below(path) {
+        for id in self.below(path).into_iter().map(FileId) {
+            if self.known(id).pinned {
+                continue;
+            }
+
             // A file that cannot be opened is already gone.
-            let is_open = self.get(FileId(id)).is_ok();
-            self.all.get_mut(&id).expect("every id in the path index is an open file").pinned = is_open;
+            if let Ok(descriptor) = self.get(id).and_then(independent_of_name) {
+                let file = self.known(id);
+                file.descriptor = Some(descriptor);
+                file.pinned = true;
+            }
         }
     }
+}
+
+/// Returns a descriptor with a file's content that does not keep the file from being removed. On Windows, it is that
+/// of a temporary copy.
+fn independent_of_name(file: Arc<File>) -> io::Result<Arc<File>> {
+    if os::file::CAN_MOVE_WHILE_OPEN {
+        return Ok(file);
+    }
+
+    let mut original = &*file;
+    let mut copy = tempfile::tempfile()?;
+    original.rewind()?;
+    io::copy(&mut original, &mut copy)?;
+    Ok(Arc::new(copy))
 }
 
 #[cfg(test)]
 mod tests {
     use std::io::Write;
-    use std::os::unix::fs::FileExt;
 
     use super::*;
 
@@ -244,7 +280,7 @@ mod tests {
 
     fn read(files: &mut Files, file: FileId) -> u8 {
         let mut byte = [0];
-        files.get(file).unwrap().read_exact_at(&mut byte, 0).unwrap();
+        os::file::read_exact_at(&files.get(file).unwrap(), &mut byte, 0).unwrap();
         byte[0]
     }
 
@@ -258,6 +294,7 @@ mod tests {
             files.get_to_write(*file).unwrap().write_all(&[n]).unwrap();
             assert!(files.descriptors <= 3);
         }
+        files.close_descriptors("a");
         std::fs::rename(home.path().join("a"), home.path().join("b")).unwrap();
         files.on_renamed("a", "b");
         files.pin("b/4");

@@ -122,6 +122,8 @@ fn work(
             std::iter::once(first).chain(waiting.try_iter().take(max_batch - 1)).collect();
         let results = flush(&batch, sync_mode, synced_lengths);
         for (request, result) in batch.into_iter().zip(results) {
+            // On Windows, the node may wait for this completion so that the file is closed.
+            drop(request.job);
             let completion = FlushResult { ticket: request.ticket, key: request.key, result };
             if done.send(completion).is_err() {
                 return;
@@ -153,19 +155,19 @@ fn flush(batch: &[Request], sync_mode: SyncMode, synced_lengths: &SyncedLengths)
         }
     }
     // Record the lengths first, since data written during the sync may not be covered by it.
-    let before: Vec<_> = files.iter().map(|(index, file)| (*index, file.metadata())).collect();
+    let before: Vec<_> = files.iter().map(|(index, file)| (*index, os::file::stat(file))).collect();
     if sync_mode == SyncMode::Fsync {
         let files = files.iter().map(|(index, file)| (*index, Arc::as_ptr(file).addr(), &**file));
         sync_each(files, MAX_THREADS, File::sync_all, &mut results);
     }
     drop(files);
-    for (_, meta) in before.iter().filter(|(index, _)| results[*index].is_ok()) {
+    for (_, stat) in before.iter().filter(|(index, _)| results[*index].is_ok()) {
         // If the length is unknown, the previous durable length stays.
-        meta.iter().for_each(|meta| synced_lengths.on_synced(meta));
+        stat.iter().for_each(|stat| synced_lengths.on_synced(stat));
     }
     for (index, path, _) in replaced(batch) {
         if is_last(index, path) && results[index].is_ok() {
-            results[index] = fs::rename(temporary(path), path).map_err(Arc::new);
+            results[index] = retry(|| fs::rename(temporary(path), path)).map_err(Arc::new);
         }
     }
     let mut dirs = Vec::new();
@@ -180,7 +182,7 @@ fn flush(batch: &[Request], sync_mode: SyncMode, synced_lengths: &SyncedLengths)
         );
     }
     if sync_mode == SyncMode::Fsync {
-        let sync_dir = |dir: &Path| retry(|| File::open(dir))?.sync_all();
+        let sync_dir = |dir: &Path| retry(|| os::file::sync_dir(dir));
         let dirs = dirs.into_iter().map(|(index, dir)| (index, dir, dir));
         sync_each(dirs, MAX_THREADS.min(batch.len()), sync_dir, &mut results);
     }

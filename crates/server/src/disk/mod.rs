@@ -21,18 +21,15 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, IoSlice, Write};
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
 
 use broker_core::disk::{Disk, DiskError, FileId, Ticket};
 use bytes::Bytes;
-use rustix::buffer::spare_capacity;
-use rustix::io::Errno;
 use wire::Rope;
 
-use crate::descriptors::{Budget, are_exhausted};
+use crate::descriptors::{Budget, are_exhausted, retry};
 use delayed::Delayed;
 use files::Files;
 pub(crate) use files::resolve_path;
@@ -54,8 +51,8 @@ pub struct FileDisk {
     placeholders: Placeholders,
     uses_placeholders: bool,
     next_ticket: u64,
-    /// Syncs of files in progress, each of which holds a descriptor.
-    file_syncs: BTreeSet<Ticket>,
+    /// Syncs of files in progress, each of which holds a descriptor, with the paths of their files.
+    file_syncs: BTreeMap<Ticket, String>,
     /// Directories whose own entries may not be durable yet.
     new_dirs: BTreeSet<String>,
     /// File replacements and directory syncs in progress, by path.
@@ -104,7 +101,7 @@ impl FileDisk {
             recent: RecentAppends::default(),
             placeholders: Placeholders::default(),
             uses_placeholders: false,
-            file_syncs: BTreeSet::new(),
+            file_syncs: BTreeMap::new(),
             next_ticket: 0,
             new_dirs: BTreeSet::new(),
             replacing: BTreeMap::new(),
@@ -162,7 +159,8 @@ impl FileDisk {
     }
 
     fn read_bytes(&mut self, file: FileId, offset: u64, len: usize) -> Result<Bytes, DiskError> {
-        let bytes = read(&*self.file(file)?, offset, len).map_err(|e| self.convert_error("read", &e))?;
+        let bytes = os::file::read_vec_at(&*self.file(file)?, offset, len)
+            .map_err(|e| self.convert_error("read", &e))?;
         Ok(bytes.into())
     }
 
@@ -230,6 +228,25 @@ impl FileDisk {
         }
     }
 
+    /// Closes the descriptors at or below `path`, if they would keep it from being renamed, replaced or removed.
+    fn release(&mut self, path: &str) {
+        if os::file::CAN_MOVE_WHILE_OPEN {
+            return;
+        }
+
+        // A sync in progress holds a descriptor too, even of a file that the node has closed.
+        while self.file_syncs.values().any(|file| Path::new(file).starts_with(path)) {
+            self.wait();
+        }
+        self.files.close_descriptors(path);
+    }
+
+    /// Keeps the open files at or below `path` usable, although it is about to be replaced or removed.
+    fn pin(&mut self, path: &str) {
+        self.files.pin(path);
+        self.release(path);
+    }
+
     /// Returns the parents of the new directories along `path`, including `path` itself. These no longer
     /// count as new, since requests are executed in order.
     fn new_parents(&mut self, path: &str) -> Vec<PathBuf> {
@@ -268,7 +285,8 @@ fn error_kind(error: &io::Error) -> DiskError {
 }
 
 /// Appends all pieces to a file.
-fn append(mut file: &File, pieces: &[Bytes]) -> io::Result<()> {
+fn append(file: &File, pieces: &[Bytes]) -> io::Result<()> {
+    let mut file = os::file::at_end(file)?;
     for pieces in pieces.chunks(MAX_IO_SLICES) {
         let mut slices: Vec<IoSlice<'_>> = pieces.iter().map(|piece| IoSlice::new(piece)).collect();
         let mut remaining = &mut slices[..];
@@ -283,22 +301,6 @@ fn append(mut file: &File, pieces: &[Bytes]) -> io::Result<()> {
         }
     }
     Ok(())
-}
-
-/// Reads exactly `len` bytes into a buffer without zeroing it first.
-fn read(file: &File, offset: u64, len: usize) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::with_capacity(len);
-    while bytes.len() < len {
-        let at = offset + bytes.len() as u64;
-        match rustix::io::pread(file, spare_capacity(&mut bytes), at) {
-            Ok(0) => return Err(ErrorKind::UnexpectedEof.into()),
-            Ok(_) | Err(Errno::INTR) => {}
-            Err(error) => return Err(error.into()),
-        }
-    }
-    // The buffer's capacity may exceed `len`.
-    bytes.truncate(len);
-    Ok(bytes)
 }
 
 fn names(dir: &Path) -> io::Result<Vec<String>> {
@@ -371,20 +373,20 @@ impl Disk for FileDisk {
         if self.path(to).is_dir() {
             return Err(DiskError::Exists);
         }
-        // Keep an open file at the destination usable.
-        self.files.pin(to);
-        fs::rename(self.path(from), self.path(to)).map_err(|e| self.convert_error(from, &e))?;
+        self.pin(to);
+        self.release(from);
+        retry(|| fs::rename(self.path(from), self.path(to))).map_err(|e| self.convert_error(from, &e))?;
         self.files.on_renamed(from, to);
         Ok(())
     }
 
     fn remove(&mut self, path: &str) -> Result<(), DiskError> {
         self.wait_for_subtree(path);
-        self.files.pin(path);
+        self.pin(path);
         let full = self.path(path);
         let removed = fs::symlink_metadata(&full).and_then(|meta| match meta.is_dir() {
             true => self.files.with_free_descriptors(|| fs::remove_dir_all(&full)),
-            false => fs::remove_file(&full),
+            false => retry(|| fs::remove_file(&full)),
         });
         removed.map_err(|e| self.convert_error(path, &e))
     }
@@ -430,7 +432,7 @@ impl Disk for FileDisk {
 
     fn read_at(&mut self, file: FileId, offset: u64, out: &mut [u8]) -> Result<(), DiskError> {
         self.write_delayed(file)?;
-        let read = self.file(file)?.read_exact_at(out, offset);
+        let read = os::file::read_exact_at(&*self.file(file)?, out, offset);
         read.map_err(|e| self.convert_error("read", &e))
     }
 
@@ -459,7 +461,7 @@ impl Disk for FileDisk {
     }
 
     fn replace(&mut self, path: &str, content: Bytes) -> Ticket {
-        self.files.pin(path);
+        self.pin(path);
         let ticket = self.ticket();
         let new_parents = path.rsplit_once('/').map_or(Vec::new(), |(dir, _)| self.new_parents(dir));
         self.replacing.insert(path.to_owned(), ticket);
@@ -476,9 +478,9 @@ impl Disk for FileDisk {
         let written = self.write_delayed(file);
         match written.and_then(|()| self.files.get_to_sync(file).map_err(|e| self.convert_error("sync", &e)))
         {
-            Ok(file) => {
-                self.file_syncs.insert(ticket);
-                self.contents.request(Request { ticket, key: None, job: Job::File(file) });
+            Ok(descriptor) => {
+                self.file_syncs.insert(ticket, self.files.path(file).to_owned());
+                self.contents.request(Request { ticket, key: None, job: Job::File(descriptor) });
             }
             Err(error) => {
                 self.completed.push_back((ticket, Err(error)));

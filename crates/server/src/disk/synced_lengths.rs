@@ -4,34 +4,28 @@
 //! truncate the files. Their names are kept, as on most file systems.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File, Metadata, OpenOptions};
-use std::io;
-use std::os::unix::fs::{FileExt, MetadataExt};
+use std::fs::{self, File};
+use std::io::{self, Write};
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
-use crate::descriptors::retry;
+use os::{FileStat, Inode};
 
-/// Device and inode, which identify a file regardless of its name.
-type Inode = (u64, u64);
+use crate::descriptors::retry;
 
 /// Durable length of each file. A file that no node has opened counts as fully durable.
 #[derive(Debug, Default)]
 pub struct SyncedLengths(Mutex<BTreeMap<Inode, u64>>);
 
-fn inode(meta: &Metadata) -> Inode {
-    (meta.dev(), meta.ino())
-}
-
 /// Truncates a file without changing its pages in the cache, which a client's socket may still share after `sendfile`.
 /// A truncation within a page would fill the rest of it with zeros.
 fn truncate(path: &Path, len: u64) -> io::Result<()> {
     const LARGEST_PAGE: u64 = 2 << 20;
-    let file = retry(|| OpenOptions::new().read(true).write(true).open(path))?;
-    let (boundary, mut kept) = (len - len % LARGEST_PAGE, vec![0; (len % LARGEST_PAGE) as usize]);
-    file.read_exact_at(&mut kept, boundary)?;
+    let file = retry(|| os::file::open_to_append(path, false))?;
+    let boundary = len - len % LARGEST_PAGE;
+    let kept = os::file::read_vec_at(&file, boundary, (len - boundary) as usize)?;
     file.set_len(boundary)?;
-    file.write_all_at(&kept, boundary)
+    os::file::at_end(&file)?.write_all(&kept)
 }
 
 impl SyncedLengths {
@@ -43,24 +37,24 @@ impl SyncedLengths {
     /// Records the contents found on first open as durable. An empty file may have reused the inode of a
     /// deleted one.
     pub(super) fn on_opened(&self, file: &File) -> io::Result<()> {
-        let meta = file.metadata()?;
-        self.with(|durable| match meta.len() {
-            0 => drop(durable.insert(inode(&meta), 0)),
-            len => drop(durable.entry(inode(&meta)).or_insert(len)),
+        let stat = os::file::stat(file)?;
+        self.with(|durable| match stat.len {
+            0 => drop(durable.insert(stat.inode, 0)),
+            len => drop(durable.entry(stat.inode).or_insert(len)),
         });
         Ok(())
     }
 
-    /// Records a completed sync. `meta` must be from before the sync started.
-    pub(super) fn on_synced(&self, meta: &Metadata) {
-        self.with(|durable| durable.insert(inode(meta), meta.len()));
+    /// Records a completed sync. `stat` must be from before the sync started.
+    pub(super) fn on_synced(&self, stat: &FileStat) {
+        self.with(|durable| durable.insert(stat.inode, stat.len));
     }
 
     /// Lowers the durable length after a truncation, so that data written afterwards counts as unsynced.
     pub(super) fn on_truncated(&self, file: &File) -> io::Result<()> {
-        let meta = file.metadata()?;
+        let stat = os::file::stat(file)?;
         self.with(|durable| {
-            durable.entry(inode(&meta)).and_modify(|len| *len = meta.len().min(*len));
+            durable.entry(stat.inode).and_modify(|len| *len = stat.len.min(*len));
         });
         Ok(())
     }
@@ -69,11 +63,14 @@ impl SyncedLengths {
     pub(crate) fn lose_power(&self, dir: &Path) -> io::Result<()> {
         for entry in retry(|| fs::read_dir(dir))? {
             let entry = entry?;
-            let meta = entry.metadata()?;
-            if meta.is_dir() {
+            if entry.file_type()?.is_dir() {
                 self.lose_power(&entry.path())?;
-            } else if let Some(durable) = self.with(|durable| durable.get(&inode(&meta)).copied())
-                && durable < meta.len()
+                continue;
+            }
+
+            let stat = os::file::stat_path(&entry.path())?;
+            if let Some(durable) = self.with(|durable| durable.get(&stat.inode).copied())
+                && durable < stat.len
             {
                 truncate(&entry.path(), durable)?;
             }

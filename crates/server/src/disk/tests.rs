@@ -141,6 +141,28 @@ fn list_does_not_wait_for_replacements() {
     assert_eq!(disk.list("data/t-0").unwrap(), ["leader-epoch-checkpoint"]);
 }
 
+/// Deleting a topic does this, which makes Apache Kafka fail on Windows.
+#[test]
+fn open_file_outlasts_the_rename_and_the_removal_of_its_directory() {
+    let root = tempfile::tempdir().unwrap();
+    let mut disk = disk(root.path());
+    disk.mkdir("t-0").unwrap();
+    let file = disk.open("t-0/0.log", true).unwrap();
+    disk.append(file, &[Bytes::from_static(b"a")]).unwrap();
+    let ticket = disk.sync(file);
+
+    disk.rename("t-0", "t-0-delete").unwrap();
+    disk.append(file, &[Bytes::from_static(b"b")]).unwrap();
+    assert_eq!(fs::read(root.path().join("t-0-delete/0.log")).unwrap(), b"ab");
+
+    disk.remove("t-0-delete").unwrap();
+    let mut content = [0; 2];
+    disk.read_at(file, 0, &mut content).unwrap();
+    assert_eq!(&content, b"ab");
+    assert_eq!(root.path().read_dir().unwrap().count(), 0);
+    assert_eq!(disk.wait_for(&[ticket]), Ok(()));
+}
+
 #[test]
 fn failures_keep_the_os_error_message() {
     let root = tempfile::tempdir().unwrap();
@@ -156,7 +178,8 @@ fn failures_keep_the_os_error_message() {
     assert!(started.elapsed() < Duration::from_secs(1));
     let long = "x".repeat(300);
     assert_eq!(disk.open(&long, true), Err(DiskError::Io));
-    assert!(disk.take_error_messages()[0].contains("File name too long"));
+    let os_message = File::create(root.path().join(&long)).unwrap_err().to_string();
+    assert!(disk.take_error_messages()[0].contains(&os_message));
     let ticket = disk.replace(&long, Bytes::new());
     assert_eq!(disk.wait_for(&[ticket]), Err(DiskError::Io));
 }

@@ -7,6 +7,7 @@ use std::net::{IpAddr, SocketAddr};
 use broker_core::io::Listener;
 use bytes::{Buf, Bytes, BytesMut};
 use mio::net::TcpStream;
+use os::net::SHORT_READ_RENEWS_READINESS;
 use socket2::SockRef;
 use wire::Rope;
 use wire::sans_io::{ConnError, ConnId, Instant};
@@ -122,7 +123,7 @@ impl Conn {
                 Ok(n) => {
                     self.last_active = now;
                     // A short read has drained the socket; later data triggers a new readiness event.
-                    self.readable = n == scratch.len() || self.ending;
+                    self.readable = n == scratch.len() || self.ending || !SHORT_READ_RENEWS_READINESS;
                     self.receive(&scratch[..n])
                 }
                 Err(e) if e.kind() == ErrorKind::Interrupted => continue,
@@ -145,6 +146,11 @@ impl Conn {
             self.received.extend_from_slice(bytes);
         }
         ReadResult::Bytes
+    }
+
+    pub(super) fn has_peer_closed(&self) -> bool {
+        // Where a read does not renew readiness, no event may have reported the end yet.
+        self.ending || !SHORT_READ_RENEWS_READINESS && matches!(self.stream.peek(&mut [0]), Ok(0))
     }
 
     /// Ends the TLS of a connection whose handshake has failed, and drops what it has buffered.
@@ -190,7 +196,7 @@ impl Conn {
             let slices: Vec<IoSlice<'_>> =
                 self.unsent.iter().take(MAX_IO_SLICES).map(|p| IoSlice::new(p)).collect();
             // `sendmsg` skips the checks of the file system layer that `writev` passes.
-            match SockRef::from(&self.stream).send_vectored(&slices) {
+            match self.stream.try_io(|| SockRef::from(&self.stream).send_vectored(&slices)) {
                 Ok(0) => return Err(ErrorKind::WriteZero.into()),
                 Ok(written) => {
                     self.advance_unsent(written);

@@ -354,7 +354,7 @@ impl Sockets {
 
     /// Returns true if the peer has closed its socket, even if its last requests have not been read yet.
     pub fn has_peer_closed(&self, id: ConnId) -> bool {
-        self.conns.get(&id).is_none_or(|conn| conn.ending)
+        self.conns.get(&id).is_none_or(Conn::has_peer_closed)
     }
 
     /// Changes the largest frame that an inbound connection may send.

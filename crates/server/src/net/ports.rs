@@ -42,7 +42,7 @@ fn bind_once(endpoint: &Endpoint) -> io::Result<BoundPort> {
         Some(address) => address,
         None => return Err(io::Error::new(ErrorKind::InvalidInput, "not an address of this machine")),
     };
-    let first = TcpListener::bind(address)?;
+    let first = os::net::listen(address)?;
     let port = first.local_addr()?.port();
     let mut sockets = vec![first];
     if &*endpoint.host == "localhost" {

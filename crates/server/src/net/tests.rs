@@ -232,6 +232,7 @@ fn limits_come_from_static_and_dynamic_settings() {
     assert!(matches!(server.event(), SocketEvent::Warning(text) if text.contains("max.connections.per.ip")));
 }
 
+#[cfg(unix)]
 #[test]
 fn last_descriptors_are_not_given_to_clients() {
     let mut server = Server::new(Limits::default());

@@ -55,7 +55,7 @@ pub fn format(properties: &Properties, options: &FormatOptions) -> Result<String
         NewCluster { id: options.cluster_id.clone(), voters: initial_voters(config, &options.voters)? };
     crate::lock::check_distinct(Path::new("/"), config)?;
     let metadata = Some(&config.metadata.dir).filter(|dir| !config.log_dirs.contains(dir));
-    let dirs = config.log_dirs.iter().chain(metadata).map(|dir| format!("/{dir}"));
+    let dirs = config.log_dirs.iter().chain(metadata).map(|dir| super::absolute_dir(dir));
     let (formatted, new): (Vec<_>, Vec<_>) =
         dirs.partition(|dir| Path::new(dir).join("meta.properties").exists());
     for dir in formatted {
@@ -159,7 +159,8 @@ mod tests {
     const DIRECTORY: &str = "JEXY6aqzQY-32P5TStzaFg";
 
     fn controller(home: &Path, dirs: &[&str], quorum: &str) -> Properties {
-        let dirs: Vec<String> = dirs.iter().map(|dir| home.join(dir).display().to_string()).collect();
+        let dirs: Vec<String> =
+            dirs.iter().map(|dir| os::file::with_slashes(&home.join(dir)).unwrap()).collect();
         let text = format!(
             "node.id=1\nprocess.roles=controller\nlisteners=CONTROLLER://0.0.0.0:9093\n\
              controller.listener.names=CONTROLLER\ncontroller.quorum.{quorum}\nlog.dirs={}",
@@ -192,7 +193,10 @@ mod tests {
             run(&["a", "b"], &other),
             Err(FormatError::OtherIdentity { key: "cluster.id", .. })
         ));
-        assert_eq!(run(&["a", "b"], &options).unwrap(), format!("Formatted {}/b\n", home.path().display()));
+        assert_eq!(
+            run(&["a", "b"], &options).unwrap(),
+            format!("Formatted {}/b\n", os::file::with_slashes(home.path()).unwrap())
+        );
         assert!(run(&["a", "b"], &options).unwrap().starts_with("All of the log directories"));
         assert_eq!(contents(), before);
     }

@@ -16,7 +16,7 @@ const REQUIRED_KEYS: [&str; 2] = ["cluster.id", "node.id"];
 pub fn info(properties: &Properties) -> (String, bool) {
     let config = &properties.config;
     let dirs: SortedSet<String> =
-        config.log_dirs.iter().chain([&config.metadata.dir]).map(|dir| format!("/{dir}")).collect();
+        config.log_dirs.iter().chain([&config.metadata.dir]).map(|dir| super::absolute_dir(dir)).collect();
     let (mut found, mut problems) = (Vec::new(), Vec::new());
     let mut first: Option<SortedMap<String, String>> = None;
     for dir in dirs {
@@ -88,7 +88,7 @@ mod tests {
     #[test]
     fn output_matches_kafka_storage_info() {
         let home = tempfile::tempdir().unwrap();
-        let home = home.path().to_str().unwrap();
+        let home = os::file::with_slashes(home.path()).unwrap();
         let given = [
             ("process.roles", "broker,controller".to_owned()),
             ("node.id", "1".to_owned()),

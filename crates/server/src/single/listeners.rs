@@ -100,7 +100,7 @@ impl Hosts {
                 continue;
             }
             let advertised = &mut config.advertised[index];
-            let name = rustix::system::uname().nodename().to_string_lossy().into_owned();
+            let name = os::process::host_name();
             advertised.endpoint = Endpoint::new(name, advertised.endpoint.port);
             if let Err(error) = look_up(&advertised.endpoint.host) {
                 return Err(StartError::UnknownMachineName { endpoint: advertised.endpoint.clone(), error });

@@ -59,7 +59,7 @@ impl Properties {
             let absolute = |dir: &str| {
                 let path = std::path::absolute(dir.trim())
                     .map_err(|error| PropertiesError::Directory { setting: name.clone(), error })?;
-                path.into_os_string().into_string().map_err(|_| PropertiesError::DirectoryNotUtf8 {
+                os::file::with_slashes(&path).ok_or_else(|| PropertiesError::DirectoryNotUtf8 {
                     setting: name.clone(),
                     dir: dir.to_owned(),
                 })
@@ -97,6 +97,11 @@ pub fn setting_warnings(settings: &SortedMap<String, String>) -> Vec<String> {
         Some(format!("{shown} has no effect: {reason}"))
     };
     settings.iter().filter_map(warning).collect()
+}
+
+/// Returns the path of a directory in a node's configuration, which has no leading slash.
+fn absolute_dir(dir: &str) -> String {
+    Path::new("/").join(dir).display().to_string()
 }
 
 /// The entries of a properties file.
@@ -228,7 +233,7 @@ mod tests {
         );
         assert!(read.warnings.is_empty(), "{:?}", read.warnings);
         let here = std::env::current_dir().unwrap();
-        assert_eq!(format!("/{}", read.config.log_dirs[1]), here.join("data/b").to_str().unwrap());
+        assert_eq!(Path::new(&absolute_dir(&read.config.log_dirs[1])), here.join("data/b"));
     }
 
     #[test]

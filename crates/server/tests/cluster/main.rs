@@ -287,6 +287,7 @@ fn partitioned_broker_leaves_the_isr_and_metrics_show_it() {
     assert!(sent.iter().all(|number| found.contains_key(number)));
 }
 
+#[cfg(unix)]
 #[test]
 fn temporary_cluster_is_private_and_closes_while_a_node_is_being_stopped() {
     use std::os::unix::fs::PermissionsExt;
@@ -355,8 +356,10 @@ fn directory_of_another_node_is_rejected_and_unchanged() {
     assert!(before.contains(".kafka_cleanshutdown"), "{before:?}");
     let cluster = Cluster::up(ClusterSpec { dir: Some(dir.path().into()), ..Default::default() }).unwrap();
     let reason = cluster.wait_ready().unwrap_err().to_string();
-    let expected =
-        format!("Stored node id 7 doesn't match previous node id 1 in {}/meta.properties", own.display());
+    let expected = format!(
+        "Stored node id 7 doesn't match previous node id 1 in {}",
+        os::file::with_slashes(&meta).unwrap()
+    );
     assert!(reason.contains(&expected), "{reason}");
     drop(cluster);
     assert_eq!(names(), before);

@@ -2,6 +2,7 @@
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
+#[cfg(unix)]
 use std::os::unix::fs::PermissionsExt;
 
 use server::SecuritySpec;
@@ -48,6 +49,7 @@ fn large_messages_replicate_over_tls_and_security_survives_a_restart() {
     let dir = tempfile::tempdir().unwrap();
     let cluster = secured(dir.path(), &[("alice", " s\"e\\cré:t")], true, &[]);
     let file = cluster.security().client_file(None);
+    #[cfg(unix)]
     for entry in std::fs::read_dir(file.parent().unwrap()).unwrap() {
         assert_eq!(entry.unwrap().metadata().unwrap().permissions().mode() & 0o077, 0);
     }

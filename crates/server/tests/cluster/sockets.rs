@@ -96,13 +96,14 @@ fn messages_name_a_log_directory_by_its_real_path() {
     let home = tempfile::tempdir().unwrap();
     let cluster = one_broker(ClusterSpec { dir: Some(home.path().to_owned()), ..ClusterSpec::default() });
     let dir = home.path().join("broker-1");
+    let name = os::file::with_slashes(&dir).unwrap();
     let described = kafka(&cluster, "kafka-log-dirs --describe");
-    assert!(described.contains(&format!("\"logDir\":\"{}\"", dir.display())), "{described}");
+    assert!(described.contains(&format!("\"logDir\":\"/{}\"", name.trim_start_matches('/'))), "{described}");
 
     cluster.kill("broker-1").unwrap();
     // A segment cannot be a directory.
     std::fs::create_dir_all(dir.join("__cluster_metadata-0/00000000000000099999.log")).unwrap();
     cluster.start("broker-1").unwrap_err();
     let Phase::Failed(failure) = cluster.status().remove(0).phase else { panic!("the broker has failed") };
-    assert!(failure.to_string().contains(&format!("{}/", dir.display())), "{failure}");
+    assert!(failure.to_string().contains(&format!("{name}/")), "{failure}");
 }

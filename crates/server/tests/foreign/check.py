@@ -42,7 +42,7 @@ class Cluster:
         subprocess.run([HIGHWATER, "ctl", "--port", self.ports["broker-1"], *words], check=True, stdout=subprocess.DEVNULL)
 
     def stop(self) -> None:
-        self.process.send_signal(signal.SIGTERM)
+        self.process.send_signal(signal.SIGINT)
         assert self.process.wait(60) == 0, "the cluster did not shut down cleanly"
 
 

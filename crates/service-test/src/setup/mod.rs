@@ -208,6 +208,7 @@ pub(super) mod tests {
                 scenario::parse(Path::new("t.json"), text).unwrap_or_else(|e| panic!("{options}: {e}"));
             let scenario = file.variant(None).unwrap();
             assert_eq!(scenario.warnings, Vec::<String>::new(), "{options}");
+            #[cfg(unix)]
             if setup.options.is_live {
                 live::check(&scenario, live::NodeKind::Highwater, &file.text)
                     .unwrap_or_else(|e| panic!("{e:?}"));

@@ -7,7 +7,7 @@ use std::path::{Component, Path, PathBuf};
 
 use ::import::{Files, Imported, MAX_FILE_SIZE, Options, RemarkKind, Source};
 use clap::Args;
-use scenario::text::{self, shell_quote_path};
+use scenario::text::{self, quote_path};
 
 use super::{files, out};
 
@@ -49,7 +49,7 @@ pub fn import(args: &ImportArgs) -> Result<u8, String> {
     out::eprintln(&format!("Imported: {}.{remarks}", nodes.join(", ")));
     imported.caveats.iter().for_each(|line| out::eprintln(line));
     if let Some(file) = &args.out {
-        out::eprintln(&format!("Run it:\n\n  highwater run {}", shell_quote_path(file)));
+        out::eprintln(&format!("Run it:\n\n  highwater run {}", quote_path(file)));
     }
     Ok(0)
 }
@@ -73,10 +73,10 @@ pub fn import_files(
     let mut texts = Vec::new();
     for path in paths {
         let name =
-            if path == Path::new("-") { "standard input".to_owned() } else { path.display().to_string() };
+            if path == Path::new("-") { "standard input".to_owned() } else { files::portable_name(path) };
         texts.push((name, read(path)?));
     }
-    let named = |path: PathBuf| Ok((path.display().to_string(), read(&path)?));
+    let named = |path: PathBuf| Ok((files::portable_name(&path), read(&path)?));
     if let Some(first) = paths.iter().position(|path| path.extension().is_some_and(|it| it == "tf")) {
         // Later files take precedence, and those of the command line must.
         let implied =
@@ -151,13 +151,10 @@ impl Files for ProjectFolder {
     }
 
     fn display_name(&self, path: &str) -> String {
-        self.path
-            .join(path)
-            .components()
-            .filter(|part| *part != Component::CurDir)
-            .collect::<PathBuf>()
-            .display()
-            .to_string()
+        let file = self.path.join(path);
+        files::portable_name(
+            &file.components().filter(|part| *part != Component::CurDir).collect::<PathBuf>(),
+        )
     }
 
     fn read_mounted(&self, path: &str) -> Result<String, String> {

@@ -88,6 +88,7 @@ pub fn read_text(path: &Path) -> Result<String, FileError> {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Err(FileError::Missing),
         Err(error) => Err(FileError::Io(error.to_string())),
         Ok(length) if length > MAX_FILE_BYTES => Err(FileError::TooLarge),
-        Ok(_) => shell::decode_text(&bytes).ok_or(FileError::Binary),
+        // A checkout on Windows must give the same session.
+        Ok(_) => shell::decode_text(&bytes).map(|text| text.replace("\r\n", "\n")).ok_or(FileError::Binary),
     }
 }

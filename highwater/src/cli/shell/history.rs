@@ -1,8 +1,6 @@
-//! The commands of earlier interactive sessions, in `$XDG_STATE_HOME/highwater/history`.
+//! The commands of earlier interactive sessions, in `highwater/history` below the user's folder for state.
 
-use std::fs::{DirBuilder, OpenOptions};
 use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::PathBuf;
 
 use crate::cli::write::{self, Readers};
@@ -30,9 +28,7 @@ pub struct HistoryFile(PathBuf);
 impl HistoryFile {
     /// Returns `None` for a user without a home directory.
     pub fn of_this_user() -> Option<HistoryFile> {
-        let dir = |name| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
-        let state = dir("XDG_STATE_HOME").or_else(|| Some(dir("HOME")?.join(".local/state")))?;
-        Some(HistoryFile(state.join("highwater/history")))
+        Some(HistoryFile(os::user::state_dir()?.join("highwater/history")))
     }
 
     /// Returns the last lines, oldest first. A file that cannot be read has none.
@@ -57,8 +53,8 @@ impl HistoryFile {
     }
 
     fn write(&self, line: &str) -> io::Result<()> {
-        DirBuilder::new().recursive(true).mode(0o700).create(self.0.with_file_name(""))?;
-        let mut file = OpenOptions::new().append(true).create(true).mode(0o600).open(&self.0)?;
+        os::permissions::private_dir().recursive(true).create(self.0.with_file_name(""))?;
+        let mut file = os::permissions::private_file().append(true).create(true).open(&self.0)?;
         file.write_all(format!("{line}\n").as_bytes())
     }
 }
@@ -76,6 +72,7 @@ fn is_kept(line: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    #[cfg(unix)]
     use std::os::unix::fs::PermissionsExt;
 
     use super::*;
@@ -95,6 +92,7 @@ mod tests {
             file.append(line).unwrap();
         }
         assert_eq!(file.load(), ["status"]);
+        #[cfg(unix)]
         assert_eq!(file.0.metadata().unwrap().permissions().mode() & 0o077, 0);
 
         std::fs::write(&file.0, "old\n".repeat(MAX_LINES) + &"new\n".repeat(MAX_LINES)).unwrap();

@@ -1,13 +1,12 @@
 //! `highwater shell`: connects a terminal or a pipe to the lab host.
 
 use std::io::{IsTerminal, Write};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use clap::Args;
-use nix::sys::signal::{SigSet, Signal};
+use os::user::DEFAULT_EDITOR;
 use rustyline::completion::Completer;
 use rustyline::error::ReadlineError;
 use rustyline::highlight::Highlighter;
@@ -97,7 +96,7 @@ fn from_cluster_files(files: &[PathBuf], seed: u64) -> Result<Shell, String> {
         return Err(format!(
             "error: {}: a scenario cannot be combined with other files\n  = help: highwater shell {}",
             other.display(),
-            scenario::text::shell_quote_path(other)
+            scenario::text::quote_path(other)
         ));
     }
     let (imported, texts) = import::import_for_shell(files)?;
@@ -107,25 +106,13 @@ fn from_cluster_files(files: &[PathBuf], seed: u64) -> Result<Shell, String> {
 }
 
 /// Lets ^C end a running command instead of the session. If the command does not react, a second ^C ends the
-/// program. At the prompt the editor reads ^C as a key. `ctrlc` is not used, because it would take SIGTERM too.
-#[expect(
-    clippy::disallowed_methods,
-    reason = "the thread only waits for a signal; what has run until then is recorded"
-)]
+/// program. At the prompt the editor reads ^C as a key.
 fn catch_interrupts(flag: Arc<AtomicBool>) {
-    let signals = SigSet::from(Signal::SIGINT);
-    if signals.thread_block().is_ok() {
-        std::thread::spawn(move || {
-            let mut on_signal = search::sweep::pool::once_per_burst(|| {
-                if flag.swap(true, Ordering::Relaxed) {
-                    std::process::exit(130);
-                }
-            });
-            while signals.wait().is_ok() {
-                on_signal();
-            }
-        });
-    }
+    os::signal::on_interrupt(search::sweep::pool::once_per_burst(move || {
+        if flag.swap(true, Ordering::Relaxed) {
+            std::process::exit(super::INTERRUPTED.into());
+        }
+    }));
 }
 
 /// Runs an interactive session.
@@ -256,20 +243,26 @@ fn write(path: &Path, text: &str) -> Result<(), String> {
     reason = "the user's editor and the path of the temporary copy do not affect the run"
 )]
 fn run_editor(path: &str, text: &str) -> Result<String, String> {
-    let editor =
-        ["VISUAL", "EDITOR"].iter().find_map(|name| std::env::var(name).ok()).unwrap_or("vi".to_owned());
-    let name = path.rsplit('/').next().unwrap_or("file");
+    let editor = ["VISUAL", "EDITOR"]
+        .iter()
+        .find_map(|name| std::env::var(name).ok())
+        .unwrap_or(DEFAULT_EDITOR.to_owned());
+    let name = path.rsplit(['/', '\\', ':']).next().unwrap_or("file");
     let temp_path = std::env::temp_dir().join(format!("highwater-{}-{name}", std::process::id()));
     let failed = |error: std::io::Error| {
         format!("error: {editor} {}: {error}\n  = help: set EDITOR", temp_path.display())
     };
     // `create_new` prevents overwriting another user's file or following a link. The text may have passwords.
-    let created = std::fs::File::options().write(true).create_new(true).mode(0o600).open(&temp_path);
-    let mut copy = created.map_err(failed)?;
-    copy.write_all(text.as_bytes()).map_err(failed)?;
+    let created = os::permissions::private_file().write(true).create_new(true).open(&temp_path);
+    created.and_then(|mut copy| copy.write_all(text.as_bytes())).map_err(failed)?;
     let mut words = editor.split_whitespace();
-    let ended = std::process::Command::new(words.next().unwrap_or("vi")).args(words).arg(&temp_path).status();
-    let text = ended.and_then(|_| std::fs::read_to_string(&temp_path));
+    let ended = std::process::Command::new(words.next().unwrap_or(DEFAULT_EDITOR))
+        .args(words)
+        .arg(&temp_path)
+        .status();
+    let text = ended.and_then(|_| {
+        folder::read_text(&temp_path).map_err(|error| std::io::Error::other(error.to_string()))
+    });
     // Remove the copy even if the editor failed.
     let _ = std::fs::remove_file(&temp_path);
     text.map_err(failed)

@@ -28,9 +28,10 @@ pub fn read(path: &Path) -> Result<Sheet, String> {
     let text = read_text(path).map_err(|error| format!("error: {}: {error}", path.display()))?;
     let sheet = if is_markdown(path) { Sheet::new(&text) } else { Sheet::plain(&text) };
     if !sheet.has_code() {
-        let path = scenario::text::shell_quote_path(path);
+        let path = scenario::text::quote_path(path);
         return Err(format!(
-            "error: {path} has no code blocks\n  = help: highwater shell < {path} runs all its lines"
+            "error: {path} has no code blocks\n  = help: highwater shell < {path} runs all its lines; in PowerShell, use \
+             cat {path} | highwater shell"
         ));
     }
     Ok(sheet)

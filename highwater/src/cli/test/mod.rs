@@ -28,6 +28,12 @@ use summary::Summary;
 
 /// Tests a program over many seeds. On ^C, reports the results so far.
 pub fn test(args: &TestArgs) -> u8 {
+    if !os::process_group::SUPPORTED {
+        let message = "error: `highwater test` cannot run programs on Windows\n  \
+                       = help: run it in WSL, or start `highwater up` and use `highwater ctl check`";
+        return args.ci.report_error(Path::new("test"), message, args.json_on_stdout());
+    }
+
     match &args.options {
         _ if args.verbosity.quiet => {}
         Some(path) => out::eprintln(&format!("Options were read from {}.", path.display())),

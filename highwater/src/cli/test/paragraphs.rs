@@ -4,7 +4,7 @@ use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
 use reports::plain::counted;
-use scenario::text::shell_quote_path;
+use scenario::text::quote_path;
 use search::sweep::failures::FailureGroup;
 use search::sweep::show::MAX_SEED_RANGES;
 use service_test::results::CrashGroup;
@@ -141,9 +141,8 @@ impl Summary<'_> {
         if saved.kept_as.is_none() && !saved.entries.is_empty() && self.reproduce(saved.seed).is_some() {
             let folder = &self.team.failures_folder;
             let file = self.setup.options.file_name(saved.seed);
-            let target = shell_quote_path(&free_path(folder, &file));
-            let command =
-                format!("mkdir -p {} && mv {} {target}", shell_quote_path(folder), shell_quote_path(&file));
+            let target = quote_path(&free_path(folder, &file));
+            let command = format!("mkdir -p {} && mv {} {target}", quote_path(folder), quote_path(&file));
             text += &format!("  To keep it in the gate:\n    {command}\n");
         }
         if !saved.entries.is_empty() {

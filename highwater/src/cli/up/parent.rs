@@ -1,20 +1,15 @@
 //! Detects the end of whoever started this process.
 
 use std::io;
-use std::os::unix::process::parent_id;
 use std::time::Duration;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Calls `ended` when the parent process has ended. `PR_SET_PDEATHSIG` would not do: it follows the parent's thread,
-/// and test runners start processes from threads that end early.
-#[expect(clippy::disallowed_methods, reason = "a real cluster is not simulated")]
+/// Calls `ended` when the parent process has ended.
 pub fn on_exit(ended: impl FnOnce() + Send + 'static) -> io::Result<()> {
-    let parent = parent_id();
+    let parent = os::process::Parent::find()?;
     spawn("parent", move || {
-        while parent_id() == parent {
-            std::thread::sleep(POLL_INTERVAL);
-        }
+        parent.wait();
         ended();
     })
 }

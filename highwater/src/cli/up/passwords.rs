@@ -3,7 +3,6 @@
 
 use std::ffi::OsString;
 use std::io;
-use std::os::unix::process::CommandExt;
 use std::process::Command;
 
 use wire::security::Secret;
@@ -35,11 +34,11 @@ pub(super) fn hide(users: &[String]) -> io::Result<()> {
     if exposed.is_empty() || exposed.iter().any(|user| user.contains(char::is_control)) {
         return Ok(());
     }
-    let mut arguments = std::env::args_os();
+
     let mut command = Command::new(std::env::current_exe()?);
-    command.arg0(arguments.next().unwrap_or_default());
-    command.args(without_passwords(arguments));
-    Err(command.env(VARIABLE, format!("{}\n{}", variable(), exposed.join("\n"))).exec())
+    command.args(without_passwords(std::env::args_os().skip(1)));
+    command.env(VARIABLE, format!("{}\n{}", variable(), exposed.join("\n")));
+    os::process::hide_arguments(&mut command)
 }
 
 fn without_passwords(arguments: impl Iterator<Item = OsString>) -> Vec<OsString> {

@@ -9,7 +9,7 @@ use reports::condense;
 use super::overrides::{SettingOwner, parse_value, pointer_segment};
 use crate::syntax::read;
 use crate::syntax::tree::{Kind, Tree};
-use crate::text::shell_quote;
+use crate::text::quote_argument;
 use crate::{ClientKind, Cluster, Scenario};
 
 /// The endings of the node settings that give one time in several units. The first that is set wins.
@@ -71,7 +71,7 @@ fn describe(assignment: &Assignment, winners: &[Winner]) -> Option<String> {
     let Winner { name, pointer, wanted, .. } = winners.first()?;
     let setting = assignment.key.rsplit('/').next().unwrap_or_default();
     let owners = condense::list(winners.iter().map(|winner| &winner.owner), ", ");
-    let option = format!("--set {}", shell_quote(&format!("{pointer}={wanted}")));
+    let option = format!("--set {}", quote_argument(&format!("{pointer}={wanted}")));
     Some(match winners.len() {
         1 => format!(
             "--set {setting} has no effect on {owners}, whose own {name} wins. To change that value, add {option}"

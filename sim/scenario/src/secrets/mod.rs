@@ -21,7 +21,7 @@ use regex::Regex;
 use reports::RunReport;
 use wire::security::{HIDDEN, secret_ranges};
 
-use crate::text::shell_quote;
+use crate::text::quote_argument;
 use spellings::Password;
 
 /// The ending of an option or a variable whose value is a password.
@@ -166,7 +166,7 @@ impl Secrets {
 
     /// Returns the `--set` options of a command that repeats a run, each with a leading space.
     pub fn set_options(&self, overrides: &[String]) -> String {
-        overrides.iter().map(|change| format!(" --set {}", shell_quote(&self.hide(change)))).collect()
+        overrides.iter().map(|change| format!(" --set {}", quote_argument(&self.hide(change)))).collect()
     }
 
     /// Returns the byte ranges that [`Secrets::hide`] replaces, in ascending order and without overlaps.

@@ -169,7 +169,9 @@ impl Audit {
         for key in ["differences", "defects"] {
             self.base.get(key).into_iter().for_each(|caveats| document[key] = caveats.clone());
         }
-        let name = format!("{}-{}.json", self.scenario.name, fault.name().replace('/', "-"));
+        // A rack's name may have any character, and Windows allows none of these in a file's.
+        let fault_name = fault.name().replace(['/', '\\', '<', '>', ':', '"', '|', '?', '*'], "-");
+        let name = format!("{}-{fault_name}.json", self.scenario.name);
         scenario::parse(Path::new(&name), crate::shrink::write::text(&document))
     }
 

@@ -80,7 +80,7 @@ impl Summary<'_> {
     /// Returns the command that replays a run.
     pub fn replay(&self, Run { fault, seed, .. }: &Run) -> String {
         let name = self.audit.faults[*fault].name();
-        format!("{} --seeds {seed}..{seed} --replay {}", self.command, scenario::text::shell_quote(&name))
+        format!("{} --seeds {seed}..{seed} --replay {}", self.command, scenario::text::quote_argument(&name))
     }
 
     pub fn headline(&self, run: &Run) -> String {

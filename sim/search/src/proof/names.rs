@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use reports::condense;
 use scenario::Verb;
-use scenario::text::shell_quote;
+use scenario::text::quote_argument;
 use sim::runner::experiment::{Experiment, StepLog, Timing};
 
 use super::suspects::is_fault;
@@ -67,10 +67,10 @@ impl ExperimentRequest {
     pub fn arguments(&self) -> String {
         let mut line = String::new();
         if !self.without.is_empty() {
-            line += &format!(" --without {}", shell_quote(&self.without.join(",")));
+            line += &format!(" --without {}", quote_argument(&self.without.join(",")));
         }
         if let Some(latencies) = &self.other_latencies {
-            line += &format!(" --other-latencies {}", shell_quote(&latencies.to_string()));
+            line += &format!(" --other-latencies {}", quote_argument(&latencies.to_string()));
         }
         line
     }

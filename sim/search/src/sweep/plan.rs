@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use reports::Verdict;
-use scenario::text::{shell_quote, shell_quote_path};
+use scenario::text::{quote_argument, quote_path};
 use scenario::{Scenario, ScenarioFile};
 use serde_json::{Map, Value};
 use sim::runner::{self, RunError, RunOptions};
@@ -185,7 +185,7 @@ pub fn cases<E>(
             let all = [overrides, &set].concat();
             let scenario = apply(variant.as_deref(), &all)?;
             let mut arguments =
-                variant.as_ref().map_or(String::new(), |v| format!(" --variant {}", shell_quote(v)));
+                variant.as_ref().map_or(String::new(), |v| format!(" --variant {}", quote_argument(v)));
             arguments.push_str(&scenario.secrets.set_options(&all));
             arguments.push_str(extra_arguments);
             arguments.push_str(scenario.allow_flag());
@@ -275,7 +275,7 @@ impl Plan {
 
     /// Returns the command line that reproduces a run.
     pub fn reproduce(&self, seed: u64, case: usize) -> String {
-        let file = shell_quote_path(self.cases[case].member_name().unwrap_or(&self.scenario).as_ref());
+        let file = quote_path(self.cases[case].member_name().unwrap_or(&self.scenario).as_ref());
         format!("highwater run {file} --seed {seed}{}", self.cases[case].arguments)
     }
 

@@ -24,7 +24,7 @@ mod tests;
 use broker_core::disk::DiskError;
 use bytes::Bytes;
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Component, Path};
 use wire::sans_io::Nanos;
 use wire::sorted::DueSet;
 use wire::sorted::SortedMap;
@@ -546,7 +546,12 @@ impl SimDisk {
             if result.is_err() {
                 return;
             }
+            // A scenario chooses `log.dirs`, which may have `..` or the name of a drive.
+            let stays_below = |part| matches!(part, Component::Normal(_) | Component::CurDir);
             result = match body {
+                _ if !Path::new(path).components().all(stays_below) => Err(std::io::Error::other(format!(
+                    "the log directory {path} would be outside it; change log.dirs"
+                ))),
                 Body::Dir(_) => std::fs::create_dir_all(below.join(path)),
                 Body::File(file) => std::fs::write(below.join(path), content_of(file, chunks)),
                 Body::Free => unreachable!("a directory entry never refers to a freed inode"),

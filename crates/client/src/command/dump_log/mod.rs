@@ -109,7 +109,7 @@ impl Dumper<'_> {
 
     fn dump_file(&mut self, path: &str) -> Result<(), Fatal> {
         self.println(&format!("Dumping {path}"));
-        let name = path.rsplit('/').next().expect("rsplit yields at least one part");
+        let name = path.rsplit(['/', '\\']).next().expect("rsplit yields at least one part");
         match name.rfind('.').map_or("", |dot| &name[dot..]) {
             ".log" | ".checkpoint" => self.dump_log(path, name),
             ".index" => self.dump_index(path, name),

@@ -7,9 +7,8 @@
 //! | `node.pem`, `client.pem` | a key and its certificate |
 //! | `client.properties`, `user-NAME.properties` | settings of Java's clients: for the first user, and for each |
 
-use std::fs::{self, DirBuilder, File, Permissions};
+use std::fs;
 use std::io::{self, ErrorKind, Write};
-use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use wire::security::scram::Hash;
@@ -111,10 +110,10 @@ impl Security {
     }
 
     fn write_files(&self, sync: bool) -> io::Result<()> {
-        DirBuilder::new().recursive(true).mode(0o700).create(&self.dir)?;
-        fs::set_permissions(&self.dir, Permissions::from_mode(0o700))?;
+        os::permissions::private_dir().recursive(true).create(&self.dir)?;
+        fs::set_permissions(&self.dir, os::permissions::owner_only(&self.dir.metadata()?))?;
         self.files().iter().try_for_each(|(path, text)| write_file(path, text, sync))?;
-        self.dir.ancestors().take(if sync { 2 } else { 0 }).try_for_each(|dir| File::open(dir)?.sync_all())
+        self.dir.ancestors().take(if sync { 2 } else { 0 }).try_for_each(os::file::sync_dir)
     }
 
     /// Returns all files. The state comes last, because it refers to the others.

@@ -1,11 +1,16 @@
 //! Child processes that do not outlive this one.
 
 use std::io::{self, Write};
-use std::os::unix::process::CommandExt;
+use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Child, Command, ExitStatus, Stdio};
 
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, kill_process_group, waitid};
+
+use crate::GroupSignal;
+
+/// Whether [`ProcessGroup::spawn`] can succeed on this system.
+pub const SUPPORTED: bool = true;
 
 /// Reads the child's id, and at the end of its input kills the child's group and its own. The kernel closes the pipe
 /// however this process ends, which makes it a portable `PR_SET_PDEATHSIG`.
@@ -27,11 +32,11 @@ pub struct ProcessGroup {
 
 /// Waits for the end of a child, without a borrow of its group.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ExitWaiter(Pid);
+pub struct ExitWaiter(Pid);
 
 impl ExitWaiter {
     /// Blocks until the child has ended. It stays a zombie, which reserves its id until [`ProcessGroup::end`].
-    pub(crate) fn wait(self) {
+    pub fn wait(self) {
         let options = WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
         while matches!(waitid(WaitId::Pid(self.0), options), Err(Errno::INTR)) {}
     }
@@ -62,11 +67,11 @@ impl ProcessGroup {
     }
 
     /// Returns the id of the group, and that of the group which the child may start.
-    pub(crate) fn ids(&self) -> [u32; 2] {
+    pub fn ids(&self) -> [u32; 2] {
         [self.watcher.id(), self.child.id()]
     }
 
-    pub(crate) fn exit_waiter(&self) -> ExitWaiter {
+    pub fn exit_waiter(&self) -> ExitWaiter {
         ExitWaiter(Pid::from_child(&self.child))
     }
 
@@ -78,7 +83,7 @@ impl ProcessGroup {
     }
 
     /// Sends SIGTERM to the child alone, as a container runtime does.
-    pub(crate) fn terminate(&self) {
+    pub fn terminate(&self) {
         if self.status.is_none() {
             // This fails only if the child has just ended.
             kill_process(Pid::from_child(&self.child), Signal::TERM).ok();
@@ -86,10 +91,16 @@ impl ProcessGroup {
     }
 
     /// Sends SIGKILL, SIGSTOP or SIGCONT to the child and its descendants.
-    pub(crate) fn signal(&self, signal: Signal) {
+    pub fn signal(&self, signal: GroupSignal) {
         if self.status.is_some() {
             return;
         }
+
+        let signal = match signal {
+            GroupSignal::Kill => Signal::KILL,
+            GroupSignal::Stop => Signal::STOP,
+            GroupSignal::Continue => Signal::CONT,
+        };
         let (child, watcher) = (Pid::from_child(&self.child), Pid::from_child(&self.watcher));
         // Each call fails if it reaches no process, which is usual for the first.
         kill_process_group(child, signal).ok();
@@ -105,7 +116,7 @@ impl ProcessGroup {
         if let Some(status) = self.status {
             return Ok(status);
         }
-        self.signal(Signal::KILL);
+        self.signal(GroupSignal::Kill);
         self.watcher.wait()?;
         Ok(*self.status.insert(self.child.wait()?))
     }
@@ -116,4 +127,9 @@ impl Drop for ProcessGroup {
         // Waiting for an own child fails only if it was already reaped.
         self.end().ok();
     }
+}
+
+/// Returns the number of the signal that has ended a process.
+pub fn fatal_signal(status: ExitStatus) -> Option<i32> {
+    status.signal()
 }

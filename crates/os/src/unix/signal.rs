@@ -1,10 +1,24 @@
-//! Keeps `nohup` working for the commands that handle signals.
+//! The handling of signals that `ctrlc` does not cover.
 
 use nix::sys::signal::{SigSet, Signal};
 
+/// Calls `handler` for each Ctrl+C. Unlike `ctrlc`, this leaves SIGTERM its default effect.
+pub fn on_interrupt(mut handler: impl FnMut() + Send + 'static) {
+    let signals = SigSet::from(Signal::SIGINT);
+    if signals.thread_block().is_ok() {
+        std::thread::spawn(move || {
+            while signals.wait().is_ok() {
+                handler();
+            }
+        });
+    }
+}
+
+/// Keeps `nohup` working.
+///
 /// Blocks SIGHUP if this process was started with it ignored, because `ctrlc` installs its handler regardless. It must
 /// be called before there are other threads, which then inherit the mask.
-pub fn keep_ignored() {
+pub fn keep_hangup_ignored() {
     if is_ignored() {
         // This fails only for an invalid signal.
         SigSet::from(Signal::SIGHUP).thread_block().ok();

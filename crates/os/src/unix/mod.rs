@@ -1,0 +1,12 @@
+//! Linux and macOS.
+
+pub mod descriptors;
+pub mod file;
+pub mod lock;
+pub mod net;
+pub mod permissions;
+pub mod process;
+pub mod process_group;
+pub mod pty;
+pub mod signal;
+pub mod user;

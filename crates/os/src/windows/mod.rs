@@ -1,0 +1,13 @@
+//! Windows 10 and later.
+
+pub mod descriptors;
+pub mod file;
+pub mod lock;
+pub mod net;
+pub mod permissions;
+pub mod process;
+pub mod process_group;
+pub mod pty;
+pub mod signal;
+pub mod user;
+mod win32;
