@@ -191,7 +191,8 @@ mod tests {
             ("./a//b.json", "a/b.json"),
             ("../c:d.json", "../c%3Ad.json"),
             ("/home/a b/c.json", "file:///home/a%20b/c.json"),
-            ("//host/c.json", "file:///host/c.json"),
+            // On Windows, this is a share of another machine.
+            ("//host/c.json", if cfg!(windows) { "file://host/c.json" } else { "file:///host/c.json" }),
         ] {
             assert_eq!(super::uri(path), uri);
         }

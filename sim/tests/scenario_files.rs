@@ -58,7 +58,7 @@ fn broken_files_are_refused_with_their_messages() {
     files.sort();
     assert!(files.len() >= 12);
     for path in files {
-        let shown = Path::new("tests/broken").join(path.file_name().unwrap());
+        let shown = PathBuf::from(format!("tests/broken/{}", path.file_name().unwrap().display()));
         let result = match std::fs::read_to_string(&path) {
             Ok(text) => scenario::parse(&shown, text),
             Err(_) => scenario::load(&shown),
