@@ -53,6 +53,7 @@ fn each_kind_of_failure_gets_a_page_also_from_merged_shards() {
         "8 runs failed: step 1",
         "4 runs failed: no duplicate",
         ">kill</th>",
+        #[cfg(unix)]
         "&lt;b&gt;.json",
     ] {
         assert!(page.contains(part), "{part} is not in\n{page}");
@@ -74,7 +75,8 @@ fn only_an_earlier_overview_is_replaced() {
     }
     std::fs::write(dir.path().join("out/index.html"), "mine").unwrap();
     let output = highwater(&dir, &format!("sweep {FILE} --seeds 1..1 --html out"));
-    assert!(output.status.success() && output.stderr.starts_with(b"warning: out/index.html"), "{output:?}");
+    let warning = format!("warning: out{}index.html", std::path::MAIN_SEPARATOR);
+    assert!(output.status.success() && output.stderr.starts_with(warning.as_bytes()), "{output:?}");
     assert_eq!(read(&dir, "index.html"), "mine");
     assert!(read(&dir, "highwater-index.html").contains("PASS</span> 1 run"));
 }

@@ -305,7 +305,10 @@ fn append(file: &File, pieces: &[Bytes]) -> io::Result<()> {
 
 fn names(dir: &Path) -> io::Result<Vec<String>> {
     let mut names = Vec::new();
-    for entry in fs::read_dir(dir)? {
+    // Systems differ in their error for a file.
+    let entries =
+        fs::read_dir(dir).map_err(|e| if dir.is_file() { ErrorKind::NotADirectory.into() } else { e });
+    for entry in entries? {
         // Kafka's file names are always UTF-8, so others are skipped.
         names.extend(entry?.file_name().into_string());
     }

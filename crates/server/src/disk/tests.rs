@@ -176,7 +176,8 @@ fn failures_keep_the_os_error_message() {
     // A length from a corrupt file causes no allocation.
     assert_eq!(disk.read(file, 0, usize::MAX / 2, &mut Rope::new()), Err(DiskError::Eof));
     assert!(started.elapsed() < Duration::from_secs(1));
-    let long = "x".repeat(300);
+    // Too long for Unix, and with a character that Windows forbids.
+    let long = "?".repeat(300);
     assert_eq!(disk.open(&long, true), Err(DiskError::Io));
     let os_message = File::create(root.path().join(&long)).unwrap_err().to_string();
     assert!(disk.take_error_messages()[0].contains(&os_message));
