@@ -151,8 +151,8 @@ def test_an_interrupted_gate_is_no_pass_in_its_reports(binary: pathlib.Path, tmp
         output, _ = process.communicate()
 
     assert process.returncode == 130 and "PASS" not in output, output
-    [case] = ElementTree.parse(tmp_path / "gate.xml").iter("testcase")
-    assert len(case) > 0 and case[0].tag in ("error", "failure", "skipped")
+    report = ElementTree.parse(tmp_path / "gate.xml")
+    assert [failure.get("type") for failure in report.iter("failure")] == ["unfinished"]
 
 
 def test_a_slow_program_is_advised_to_lower_the_rate(highwater: Highwater, tmp_path: pathlib.Path) -> None:

@@ -19,6 +19,8 @@ pub const LONG_OUTAGE_SECONDS: f64 = 360.0;
 const LONG_OUTAGE_EXITS: u32 = 2;
 /// The time for which input goes on in a long outage. More would only lengthen the backlog after it.
 const LONG_OUTAGE_INPUT_SECONDS: f64 = 3.0;
+/// Longer than a program usually waits for its batch to fill.
+const BATCH_GAP: &str = "2s";
 /// Later transactions overtake the commit, and a relay polls meanwhile.
 const COMMIT_DELAY: &str = "2s";
 
@@ -60,6 +62,8 @@ impl FaultWriter<'_> {
 
     /// The form selects a dependency or a stub. This must be the first fault of its run that can restart the program.
     pub fn long_outage(&mut self) {
+        self.hold_input();
+
         let options = &*self.setup.options;
         let dependencies = &options.dependencies.all;
         let target = (self.form % (dependencies.len() + options.http.stubs.len()) as u64) as usize;
@@ -80,22 +84,42 @@ impl FaultWriter<'_> {
         }
     }
 
+    /// The first input of the outage comes alone. A program that retries each input of a batch for minutes would
+    /// exceed `max.poll.interval.ms`, and so could not commit the inputs that it has dropped.
     fn await_giving_up(&mut self) {
-        self.wait(&seconds(LONG_OUTAGE_INPUT_SECONDS.max(2.0 / self.setup.input_rate())));
-        // A test of the final state has a fixed number of inputs.
-        let feeds = if self.setup.options.same_state { Vec::new() } else { self.setup.feeds(false) };
-        // After a start, an HTTP client would send its first requests again.
-        let verbs = |feed: &Feed| match feed.source {
-            Source::Topic(_) => ["stop", "start"],
-            Source::Requests(_) => ["pause", "resume"],
-        };
-        self.steps.extend(feeds.iter().map(|feed| json!({ verbs(feed)[0]: feed.name })));
+        let interval = 1.0 / self.setup.input_rate();
+        for input_seconds in [interval, LONG_OUTAGE_INPUT_SECONDS.max(2.0 * interval)] {
+            self.resume_input();
+            self.wait(&seconds(input_seconds));
+            self.hold_input();
+        }
 
         let starts = self.setup.instances * (1 + LONG_OUTAGE_EXITS);
         let has_exited = json!({ "client": self.setup.options.name, "starts": { "at_least": starts } });
         self.steps
             .push(json!({ "expect": has_exited, "within": seconds(LONG_OUTAGE_SECONDS), "optional": true }));
-        self.steps.extend(feeds.iter().map(|feed| json!({ verbs(feed)[1]: feed.name })));
+        self.resume_input();
+    }
+
+    /// Stops the input, and lets the program take what was sent.
+    fn hold_input(&mut self) {
+        self.signal_feeds("stop", "pause");
+        self.wait(BATCH_GAP);
+    }
+
+    /// After a start, an HTTP client would send its first requests again.
+    fn resume_input(&mut self) {
+        self.signal_feeds("start", "resume");
+    }
+
+    fn signal_feeds(&mut self, for_producer: &str, for_http_client: &str) {
+        // A test of the final state has a fixed number of inputs.
+        let feeds = if self.setup.options.same_state { Vec::new() } else { self.setup.feeds(false) };
+        let step = |feed: &Feed| match feed.source {
+            Source::Topic(_) => json!({ for_producer: feed.name }),
+            Source::Requests(_) => json!({ for_http_client: feed.name }),
+        };
+        self.steps.extend(feeds.iter().map(step));
     }
 
     /// Only PostgreSQL's commits are recognised, and it is the first dependency.
