@@ -13,8 +13,8 @@ const MAX_PARTITIONS: u32 = 12;
 /// The latencies of brokers in the same region, and in another.
 const NEAR_MS: (u32, u32) = (1, 10);
 const FAR_MS: (u32, u32) = (10, 60);
-/// The slow end of that range, for a single run in which every response must be late.
-const ALWAYS_FAR_MS: (u32, u32) = (50, 60);
+/// That of another continent. It is longer than most programs work on a batch, even on the backlog of their start.
+const OVERSEAS_MS: (u32, u32) = (150, 160);
 
 /// The default is the setting of the run without faults. Saved failures have these fields, so their names must stay.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -88,7 +88,7 @@ impl Setting {
 
     /// Returns this setting with a slow network, or with a faster one if it has that already.
     pub fn with_other_latency(self) -> Setting {
-        let latency = if self.latency_ms == Some(ALWAYS_FAR_MS) { NEAR_MS } else { ALWAYS_FAR_MS };
+        let latency = if self.latency_ms == Some(OVERSEAS_MS) { NEAR_MS } else { OVERSEAS_MS };
         Setting { latency_ms: Some(latency), ..self }
     }
 
