@@ -1,4 +1,4 @@
-//! What users meet only on Windows.
+//! Tests of paths, wildcards and refusals on Windows.
 
 use serde_json::json;
 

@@ -82,7 +82,7 @@ fn powershell_quote(text: &str) -> Cow<'_, str> {
     const QUOTES: [char; 5] = ['\'', '‘', '’', '‚', '‛'];
 
     let plain = |c: char| c.is_ascii_alphanumeric() || r"\/._-+:".contains(c);
-    // It would split `-a.b` at the dot.
+    // PowerShell would split `-a.b` at the dot.
     if !text.is_empty() && !text.starts_with('-') && text.chars().all(plain) {
         return Cow::Borrowed(text);
     }
