@@ -35,6 +35,7 @@ mod running;
 mod script;
 mod settings;
 mod terraform;
+mod unread;
 mod variables;
 mod version;
 mod yaml;

@@ -3,6 +3,7 @@
 //! The parser is `saphyr-parser`. Anchored parts are shared, not copied, and depth and size are bounded: a file of a few
 //! lines cannot grow into gigabytes.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
@@ -15,7 +16,7 @@ use super::{ImportError, Location, Source, files};
 
 /// Maximum nesting of lists and maps.
 const MAX_DEPTH: usize = 64;
-/// Maximum number of entries in a file, counting merged ones each time.
+/// Maximum number of entries in a file, counting those of an alias each time.
 const MAX_ENTRIES: usize = 100_000;
 
 const HELP: &str = "correct the YAML; for a compose file, `docker compose config` shows how Docker reads it";
@@ -27,6 +28,8 @@ pub struct Node {
     pub line: usize,
     pub tag: Option<MergeTag>,
     pub value: Value,
+    /// True once a reader has taken the text, or has found the key of an empty value.
+    pub is_read: Cell<bool>,
 }
 
 /// The file of a node. Merging mixes nodes of several files, and each keeps the meaning that it has in its own.
@@ -100,14 +103,53 @@ impl Node {
 
     /// Returns the value of a key.
     pub fn field(&self, key: &str) -> Option<&Rc<Node>> {
-        self.entries().iter().find(|entry| entry.key == key).map(|entry| &entry.node)
+        let found = &self.entries().iter().find(|entry| entry.key == key)?.node;
+        if !matches!(found.value, Value::Text(_)) && found.children().next().is_none() {
+            found.is_read.set(true);
+        }
+        Some(found)
     }
 
+    /// Returns the text of a scalar, which thereby counts as read.
     pub fn text(&self) -> Option<&str> {
-        match &self.value {
-            Value::Text(text) => Some(text),
-            _ => None,
-        }
+        let Value::Text(text) = &self.value else { return None };
+        self.is_read.set(true);
+        Some(text)
+    }
+
+    fn children(&self) -> impl Iterator<Item = &Rc<Node>> {
+        let items = if let Value::List(items) = &self.value { &items[..] } else { &[] };
+        items.iter().chain(self.entries().iter().map(|entry| &entry.node))
+    }
+
+    /// Returns true if this node or one below it was read.
+    pub fn has_read_value(&self) -> bool {
+        self.is_read.get() || self.children().any(|child| child.has_read_value())
+    }
+
+    /// Counts the whole tree as read, for a reader that has made its own remark on it.
+    pub fn mark_read(&self) {
+        self.is_read.set(true);
+        self.children().for_each(|child| child.mark_read());
+    }
+
+    /// Returns a copy in which nothing was read, and in which aliases no longer share their nodes.
+    pub fn unread_copy(&self) -> Rc<Node> {
+        let copy_entry = |entry: &Entry| Entry { node: entry.node.unread_copy(), ..entry.clone() };
+        let value = match &self.value {
+            Value::List(items) => Value::List(items.iter().map(|item| item.unread_copy()).collect()),
+            Value::Map(entries) => Value::Map(entries.iter().map(copy_entry).collect()),
+            scalar => scalar.clone(),
+        };
+        Rc::new(Node { origin: self.origin.clone(), value, is_read: Cell::new(false), ..*self })
+    }
+
+    fn descendants(&self) -> usize {
+        self.children().map(|child| 1 + child.descendants()).sum()
+    }
+
+    fn depth(&self) -> usize {
+        self.children().map(|child| 1 + child.depth()).max().unwrap_or_default()
     }
 
     pub fn location(&self) -> Location {
@@ -232,11 +274,15 @@ impl Builder<'_> {
             line: marker.line(),
             tag: MergeTag::of(tag),
             value,
+            is_read: Cell::new(false),
         };
         match event {
             Event::Alias(anchor) => {
                 let known = self.anchors.get(&anchor).cloned();
                 let node = known.ok_or_else(|| self.error_at(marker, "recursive YAML alias"))?;
+                // The limits apply to the tree that `unread_copy` makes.
+                self.count_entries(node.descendants(), marker)?;
+                self.check_depth(node.depth(), marker)?;
                 self.attach(node, marker)
             }
             Event::Scalar(text, style, anchor, tag) => {
@@ -266,13 +312,18 @@ impl Builder<'_> {
         node: Node,
         marker: Marker,
     ) -> Result<Option<Rc<Node>>, ImportError> {
-        if self.open.len() >= MAX_DEPTH {
+        self.check_depth(1, marker)?;
+        self.open.push(OpenCollection { anchor, node, key: None });
+        Ok(None)
+    }
+
+    fn check_depth(&self, more: usize, marker: Marker) -> Result<(), ImportError> {
+        if self.open.len() + more > MAX_DEPTH {
             return Err(
                 self.error_at(marker, format!("lists and maps are nested more than {MAX_DEPTH} levels deep"))
             );
         }
-        self.open.push(OpenCollection { anchor, node, key: None });
-        Ok(None)
+        Ok(())
     }
 
     fn finish_node(

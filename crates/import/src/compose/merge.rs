@@ -71,5 +71,5 @@ fn entries(
 }
 
 fn with_value(node: &Node, value: Value) -> Rc<Node> {
-    Rc::new(Node { origin: node.origin.clone(), line: node.line, tag: None, value })
+    Rc::new(Node { origin: node.origin.clone(), line: node.line, tag: None, value, is_read: false.into() })
 }
