@@ -73,6 +73,8 @@ pub struct Options<'a> {
     pub files: &'a dyn Files,
     /// The profiles to start, as with `docker compose --profile`.
     pub profiles: &'a [String],
+    /// The cluster to import if the files have several: the name of its resource, or its address in Terraform.
+    pub cluster: Option<&'a str>,
 }
 
 /// Result of an import.

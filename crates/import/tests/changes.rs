@@ -177,7 +177,8 @@ fn a_hook_whose_mounted_script_may_create_topics_is_a_difference() {
         let text = compose("apache/kafka:4.1.0", "") + &hook;
         let files = [("a.yml", &*text), (file, "kafka-topics --create --topic a")];
         let files = files.map(|(name, text)| Source { name, text });
-        let result = import(&files[..1], &Options { files: &files.to_vec(), profiles: &[] }).unwrap();
+        let result =
+            import(&files[..1], &Options { files: &files.to_vec(), profiles: &[], cluster: None }).unwrap();
         assert_caveats(&result, &[("Difference: a.yml:12", "was not followed")]);
     }
 }

@@ -8,7 +8,8 @@ use serde_json::Value;
 
 pub fn imported(files: &[(&str, &str)]) -> Result<Imported, String> {
     let files: Vec<Source<'_>> = files.iter().map(|(name, text)| Source { name, text }).collect();
-    import(&files, &Options { files: &files, profiles: &[] }).map_err(|error| error.to_string())
+    import(&files, &Options { files: &files, profiles: &[], cluster: None })
+        .map_err(|error| error.to_string())
 }
 
 pub fn document(imported: &Imported) -> Value {

@@ -8,7 +8,7 @@ use reports::Verdict;
 use sim::runner::{self, RunOptions};
 
 fn import(sources: &[Source<'_>], others: &[Source<'_>]) -> Result<Imported, import::ImportError> {
-    import::import(sources, &Options { files: &others.to_vec(), profiles: &[] })
+    import::import(sources, &Options { files: &others.to_vec(), profiles: &[], cluster: None })
 }
 
 fn read(names: &[&str]) -> (String, Result<Imported, import::ImportError>) {

@@ -119,7 +119,7 @@ proptest! {
         let text = String::from_iter(text);
         let others: Vec<_> = FILES.iter().map(|(name, text)| Source { name, text }).collect();
         let source = Source { name, text: &text };
-        match import(&[source], &Options { files: &others, profiles: &[] }) {
+        match import(&[source], &Options { files: &others, profiles: &[], cluster: None }) {
             Ok(imported) => {
                 let loaded = scenario::parse(Path::new("imported.json"), imported.scenario.clone());
                 prop_assert!(loaded.is_ok(), "{text}\n{}\n{:?}", imported.scenario, loaded.err());

@@ -8,7 +8,8 @@ use serde_json::{Value, json};
 /// Imports the first `count` files. They may refer to the others.
 fn imported(count: usize, files: &[(&str, &str)], profiles: &[String]) -> Imported {
     let files: Vec<Source<'_>> = files.iter().map(|(name, text)| Source { name, text }).collect();
-    import(&files[..count], &Options { files: &files, profiles }).unwrap_or_else(|e| panic!("{e}"))
+    import(&files[..count], &Options { files: &files, profiles, cluster: None })
+        .unwrap_or_else(|e| panic!("{e}"))
 }
 
 fn document(imported: &Imported) -> Value {
@@ -71,7 +72,7 @@ fn paths_start_at_the_folder_of_their_own_file() {
 #[test]
 fn files_that_include_each_other_are_refused() {
     let files = vec![Source { name: "a.yml", text: "include: [a.yml, a.yml]" }];
-    let error = import(&files, &Options { files: &files, profiles: &[] }).unwrap_err();
+    let error = import(&files, &Options { files: &files, profiles: &[], cluster: None }).unwrap_err();
     assert!(error.to_string().contains("a.yml:1: files include each other"), "{error}");
 }
 

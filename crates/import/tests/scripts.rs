@@ -128,7 +128,8 @@ fn imported_value(entry_point: &str, child: &str) -> Option<String> {
         [entry_point, child].map(|it| in_full(it, "/etc/kafka/docker/run", "/opt/start"));
     let files = [("a.yml", &*text), ("e.sh", &*entry_point), ("child.sh", &*child)];
     let files = files.map(|(name, text)| Source { name, text });
-    let result = import(&files[..1], &Options { files: &files.to_vec(), profiles: &[] }).ok()?;
+    let result =
+        import(&files[..1], &Options { files: &files.to_vec(), profiles: &[], cluster: None }).ok()?;
     let value = document(&result)["cluster"]["config"].get("num.partitions").map(ToString::to_string);
     result.caveats.is_empty().then(|| value.unwrap_or_default())
 }

@@ -145,7 +145,7 @@ fn paths_begin_at_the_root_module_in_any_order_of_the_files() {
             ("server.properties", "min.insync.replicas=1"),
         ];
         let files = files.map(|(name, text)| Source { name, text }).to_vec();
-        let result = import(&files[..2], &Options { files: &files, profiles: &[] }).unwrap();
+        let result = import(&files[..2], &Options { files: &files, profiles: &[], cluster: None }).unwrap();
         assert_eq!(document(&result)["cluster"]["config"]["min.insync.replicas"], expected, "{path}");
     }
 }
@@ -161,6 +161,6 @@ fn a_file_of_values_is_not_the_root_module() {
         ("server.properties", "min.insync.replicas=2"),
     ];
     let files = files.map(|(name, text)| Source { name, text }).to_vec();
-    let result = import(&files[..2], &Options { files: &files, profiles: &[] }).unwrap();
+    let result = import(&files[..2], &Options { files: &files, profiles: &[], cluster: None }).unwrap();
     assert_eq!(document(&result)["cluster"]["config"]["min.insync.replicas"], 1);
 }

@@ -16,7 +16,7 @@ fuzz_target!(|data: &[u8]| {
     let text = String::from_utf8_lossy(data);
     let files = NAMES.iter().zip(text.split('\0'));
     let sources: Vec<Source<'_>> = files.map(|(name, text)| Source { name, text }).collect();
-    match import(&sources, &Options { files: &sources, profiles: &[] }) {
+    match import(&sources, &Options { files: &sources, profiles: &[], cluster: None }) {
         Ok(imported) => {
             let loaded = scenario::parse(Path::new("imported.json"), imported.scenario);
             loaded.expect("an imported scenario loads");

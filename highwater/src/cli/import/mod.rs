@@ -89,8 +89,8 @@ pub fn import_files(
     }
     let sources: Vec<Source<'_>> = texts.iter().map(|(name, text)| Source { name, text }).collect();
     let files = ProjectFolder { path: paths[0].with_file_name("."), confines_mounts };
-    let imported =
-        ::import::import(&sources, &Options { files: &files, profiles }).map_err(|e| e.to_string())?;
+    let imported = ::import::import(&sources, &Options { files: &files, profiles, cluster: None })
+        .map_err(|e| e.to_string())?;
     if imported.project.is_none() && !confines_mounts && !profiles.is_empty() {
         return Err(
             "error: --profile: only compose files have profiles\n  = help: remove the option".to_owned()

@@ -184,7 +184,7 @@ pub(super) fn import(
         .iter()
         .map(|(path, text)| Source { name: path.strip_prefix(&prefix).unwrap_or(path), text })
         .collect();
-    let options = import::Options { files: &files, profiles: &["*".to_owned()] };
+    let options = import::Options { files: &files, profiles: &["*".to_owned()], cluster: None };
     import::import(&sources, &options).map_err(|error| error.to_string())
 }
 
