@@ -12,6 +12,11 @@ pub trait Files {
         self.read(path)
     }
 
+    /// Returns the names of the files directly in a folder, without the folder. The empty path is the first file's folder.
+    fn list(&self, _folder: &str) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Returns the name of a file for messages, in which paths begin at the working directory.
     fn display_name(&self, path: &str) -> String {
         path.to_owned()
@@ -23,6 +28,11 @@ impl Files for Vec<Source<'_>> {
     fn read(&self, path: &str) -> Result<String, String> {
         let found = self.iter().find(|source| source.name == path);
         found.map(|source| source.text.to_owned()).ok_or_else(|| "no such file".to_owned())
+    }
+
+    fn list(&self, folder: &str) -> Vec<String> {
+        let inside = self.iter().filter(|source| parent(source.name) == folder);
+        inside.filter_map(|source| source.name.rsplit('/').next()).map(str::to_owned).collect()
     }
 }
 
