@@ -8,8 +8,11 @@ mod evaluate;
 mod functions;
 mod module;
 mod msk;
+mod outline;
 mod topics;
 mod value;
+
+pub use outline::{Outline, outline};
 
 use crate::model::Inventory;
 use crate::{Files, ImportError, Source};
