@@ -133,6 +133,12 @@ impl Node {
         self.children().for_each(|child| child.mark_read());
     }
 
+    /// Counts the whole tree as unread, for a value that was looked at but is not in the scenario.
+    pub fn mark_unread(&self) {
+        self.is_read.set(false);
+        self.children().for_each(|child| child.mark_unread());
+    }
+
     /// Returns a copy in which nothing was read, and in which aliases no longer share their nodes.
     pub fn unread_copy(&self) -> Rc<Node> {
         let copy_entry = |entry: &Entry| Entry { node: entry.node.unread_copy(), ..entry.clone() };
@@ -442,7 +448,7 @@ mod tests {
             let before = vec![format!("*a{}", n - 1); 10].join(", ");
             text.push_str(&format!("a{n}: &a{n} [{before}]\n"));
         }
-        assert_eq!(read(&text).unwrap().unwrap().entries().len(), 60);
+        assert!(read(&text).unwrap_err().message.contains("more than 100000 entries"));
         assert!(read(&("- ".repeat(100) + "x")).unwrap_err().message.contains("nested more than"));
         assert!(read(&"[".repeat(5_000)).is_err());
     }

@@ -8,4 +8,5 @@ mod operators;
 mod rules;
 mod scripts;
 mod terraform;
+mod unknown;
 mod workloads;
