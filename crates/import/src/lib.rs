@@ -25,6 +25,7 @@ mod files;
 mod image;
 mod inputs;
 mod kubernetes;
+mod listeners;
 mod location;
 mod model;
 mod origins;

@@ -1,10 +1,12 @@
 //! The contents of the imported files, before they are mapped to a scenario.
 
 use std::collections::BTreeSet;
+use std::rc::Rc;
 
 use scenario::origin::Item;
 
 use crate::Location;
+use crate::listeners::{ListenerRules, Network};
 use crate::remark::Remarks;
 
 /// Kafka's default for `log.dir`.
@@ -146,9 +148,21 @@ pub struct Server {
     pub spelling: Spelling,
     /// The place for further settings, if it is not the start of its definition.
     pub settings_location: Option<Location>,
+    /// `None` if the listeners need no check, because an operator or a service generates them, or the server is running.
+    pub listener_rules: Option<ListenerRules>,
 }
 
 impl Server {
+    /// Returns its compose service, its pod or its properties file.
+    pub fn host(&self) -> &str {
+        self.service.as_ref().unwrap_or(&self.names[0])
+    }
+
+    /// Returns its version, if the files fix that.
+    pub fn exact_version(&self) -> Option<(u32, u32)> {
+        self.version.as_ref().filter(|version| version.is_exact).map(|version| version.number)
+    }
+
     /// Returns the last occurrence of a setting.
     pub fn setting(&self, name: &str) -> Option<&Setting> {
         self.settings.iter().rev().find(|s| s.name == name)
@@ -297,6 +311,8 @@ pub struct Inventory {
     pub has_ephemeral_zookeeper: bool,
     /// The keys that decide the number of nodes, their zones and their storage. An empty value is one that is not written.
     pub keys: Vec<(Item, Setting)>,
+    /// The network of the containers, if the servers run in any.
+    pub network: Option<Rc<dyn Network>>,
     /// Remarks collected so far.
     pub remarks: Remarks,
 }

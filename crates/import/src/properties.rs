@@ -78,6 +78,7 @@ pub fn servers(source: &Source<'_>, inventory: &mut Inventory) -> Result<(), Imp
         location: Location::file(source.name),
         settings,
         settings_location: last_line,
+        listener_rules: Some(Default::default()),
         ..Server::default()
     });
     Ok(())

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::listeners::{MACHINE, Network, is_loopback};
 use super::model::{Inventory, Server, Topic};
 
 /// The servers of one cluster, with its topics.
@@ -18,7 +19,8 @@ pub struct Members {
 pub fn divide(inventory: &mut Inventory) -> Vec<Members> {
     let servers = std::mem::take(&mut inventory.servers);
     let mut labels: Vec<usize> = (0..servers.len()).collect();
-    let quorums: Vec<BTreeSet<String>> = servers.iter().map(quorum).collect();
+    let quorums: Vec<BTreeSet<String>> =
+        servers.iter().map(|server| quorum(server, inventory.network.as_deref())).collect();
     let first_with_quorum = quorums.iter().position(|quorum| !quorum.is_empty()).unwrap_or(0);
     for index in 0..servers.len() {
         for other in 0..servers.len() {
@@ -46,7 +48,7 @@ pub fn divide(inventory: &mut Inventory) -> Vec<Members> {
 }
 
 /// Returns the hosts of a server's ZooKeeper or controllers, in a form that is equal for all servers of a cluster.
-fn quorum(server: &Server) -> BTreeSet<String> {
+fn quorum(server: &Server, network: Option<&dyn Network>) -> BTreeSet<String> {
     let (list, chroot) = match server.value("zookeeper.connect") {
         Some(list) => list.split_once('/').unwrap_or((list, "")),
         None => {
@@ -54,14 +56,15 @@ fn quorum(server: &Server) -> BTreeSet<String> {
             (controllers.iter().find_map(|name| server.value(name)).unwrap_or_default(), "")
         }
     };
+    // In a container, `localhost` is usually the container itself.
+    let localhost = match network {
+        Some(network) => network.namespace(server.host()),
+        None => server.service.as_deref().unwrap_or(MACHINE).to_owned(),
+    };
     let member = |entry: &str| {
         let address = entry.trim().rsplit('@').next().unwrap_or_default();
         let (host, port) = address.rsplit_once(':').unwrap_or((address, "2181"));
-        let host = match host {
-            // In a container, `localhost` is the container itself.
-            "localhost" | "127.0.0.1" => server.service.as_deref().unwrap_or("localhost"),
-            host => host,
-        };
+        let host = if is_loopback(host) { &localhost } else { host };
         format!("{host}:{port}/{chroot}")
     };
     list.split(',').filter(|entry| !entry.trim().is_empty()).map(member).collect()

@@ -5,8 +5,8 @@ use broker_core::config::{Kind, STANDARD_AUTHORIZER, node_key, topic_key};
 use super::model::{ANONYMOUS, SECURITY_REASON, Server, Setting, ZOOKEEPER_REASON};
 use super::remark::{RemarkKind, Remarks};
 
-const ADDRESS_REASON: &str = "each node has a single address, listed above";
-const DERIVED_REASON: &str = "derived from the scenario's cluster";
+const ADDRESS_REASON: &str =
+    "each simulated node has one address; any problem with the real addresses is a defect or a difference";
 
 /// Settings that are dropped because the scenario determines them, with the reason shown to the user.
 const DROPPED: &[(&str, &str)] = &[
@@ -16,10 +16,10 @@ const DROPPED: &[(&str, &str)] = &[
     ("host.name", ADDRESS_REASON),
     ("listeners", ADDRESS_REASON),
     ("port", ADDRESS_REASON),
-    ("controller.listener.names", DERIVED_REASON),
-    ("controller.quorum.bootstrap.servers", DERIVED_REASON),
-    ("controller.quorum.voters", DERIVED_REASON),
-    ("inter.broker.listener.name", DERIVED_REASON),
+    ("controller.listener.names", ADDRESS_REASON),
+    ("controller.quorum.bootstrap.servers", ADDRESS_REASON),
+    ("controller.quorum.voters", ADDRESS_REASON),
+    ("inter.broker.listener.name", ADDRESS_REASON),
     ("zookeeper.connect", ZOOKEEPER_REASON),
     ("listener.security.protocol.map", ADDRESS_REASON),
     ("security.inter.broker.protocol", SECURITY_REASON),

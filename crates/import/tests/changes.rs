@@ -10,6 +10,9 @@ use crate::common::{assert_caveats, document, imported, places, setting};
 pub fn compose(image: &str, more: &str) -> String {
     let node = |id: u32| {
         let voters = "KAFKA_CONTROLLER_QUORUM_VOTERS: '1@k1:9093,2@k2:9093,3@k3:9093'";
+        let listeners = "LISTENERS: 'PLAINTEXT://:9092,CONTROLLER://:9093'";
+        let prefix = if image.starts_with("bitnami") { "KAFKA_CFG_" } else { "KAFKA_" };
+        let voters = format!("{voters}, {prefix}{listeners}, {prefix}CONTROLLER_LISTENER_NAMES: CONTROLLER");
         let more = more.replace('#', &id.to_string());
         format!(
             "  k{id}:\n    image: {image}\n    environment: {{ KAFKA_NODE_ID: {id}, KAFKA_PROCESS_ROLES: 'broker,controller', {voters}, {more} }}\n"
@@ -66,8 +69,8 @@ fn zookeeper_is_a_difference_and_keeps_its_authorizer() {
 
 #[test]
 fn an_unknown_version_is_a_difference_only_if_it_matters() {
-    let voters = "controller.quorum.voters=2@c:9093\n";
-    let controller = format!("node.id=2\nprocess.roles=controller\n{voters}");
+    let voters = "controller.quorum.voters=2@c:9093\ncontroller.listener.names=C\n";
+    let controller = format!("node.id=2\nprocess.roles=controller\nlisteners=C://:9093\n{voters}");
     let with = |more: &str| {
         let broker = format!("node.id=1\nprocess.roles=broker\n{voters}{more}");
         imported(&[("b.properties", &broker), ("c.properties", &controller)]).unwrap()

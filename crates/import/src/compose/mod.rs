@@ -6,6 +6,7 @@
 mod container;
 mod load;
 mod merge;
+mod network;
 mod service;
 
 pub use service::{Mount, MountSource, Role, Service};
@@ -56,7 +57,9 @@ pub fn read(
         }
         inventory.remarks.difference(&error.location, service, error.message);
     }
-    Ok(Project { name: name.or(loaded.name), services, fixed_names: loaded.fixed_names })
+    let project = Project { name: name.or(loaded.name), services, fixed_names: loaded.fixed_names };
+    network::read(&loaded.definitions, &project, inventory);
+    Ok(project)
 }
 
 fn active_profiles(options: &Options<'_>, variables: &Variables) -> Vec<String> {

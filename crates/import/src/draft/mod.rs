@@ -10,7 +10,7 @@ use scenario::{Diagnostic, LoadError, ScenarioFile};
 use super::cluster::{Cluster, Node};
 use super::model::{Group, Inventory, Setting};
 use super::remark::{RemarkKind, Remarks};
-use super::{ImportError, Imported, Location, Origins, Project, quorums, settings};
+use super::{ImportError, Imported, Location, Origins, Project, listeners, quorums, settings};
 use render::Item;
 
 /// A scenario before it is rendered.
@@ -32,13 +32,14 @@ impl Draft {
         let all = quorums::divide(&mut inventory);
         let (count, mut remarks) = (all.len(), inventory.remarks);
         let mut clusters = Vec::new();
-        for (index, members) in all.into_iter().enumerate() {
+        for (index, mut members) in all.into_iter().enumerate() {
             let name = (count > 1).then(|| format!("dc{}", index + 1));
             if index > 0 {
                 let reason =
                     "belongs to another cluster, because it names another ZooKeeper or other controllers";
                 remarks.harmless(&members.servers[0].location, members.servers[0].names[0].clone(), reason);
             }
+            listeners::check(&mut members.servers, inventory.network.as_deref(), &mut remarks);
             clusters.push(Cluster::new(name, members, &mut remarks)?);
         }
         Ok(Draft { files, clusters, groups: inventory.groups, remarks, origins })

@@ -89,7 +89,11 @@ impl Container<'_> {
             variables.extend((!value.is_empty()).then_some(Variable { name, value, location }));
         }
         let command = self.command.start.clone();
+        let earlier_caveats = inventory.remarks.caveats;
         Startup { vendor, variables: &variables, script, command, read_mounted: self.read_mounted }
-            .configure(server, inventory)
+            .configure(server, inventory)?;
+        let is_doubtful = script.has_unread_script || inventory.remarks.caveats > earlier_caveats;
+        server.listener_rules = Some(vendor.listener_rules(server, &variables, is_doubtful));
+        Ok(())
     }
 }

@@ -1,6 +1,7 @@
 //! Kafka's container images. Each has its own way from variables and mounted files to a server's settings.
 
 mod container;
+mod listeners;
 mod startup;
 mod tag;
 mod variables;

@@ -3,6 +3,7 @@
 mod environment;
 pub mod helm;
 mod identity;
+mod network;
 mod placement;
 mod strimzi;
 mod workload;

@@ -37,6 +37,7 @@ pub fn read(resources: &[Rc<Node>], inventory: &mut Inventory) -> Result<(), Imp
             );
         }
     }
+    super::network::read(resources, inventory);
     let Some(first) = inventory.servers.first() else { return Err(no_cluster(resources)) };
     // One address is usually a Service in front of the whole ensemble.
     if let Some(connect) =

@@ -14,6 +14,7 @@ kind: StatefulSet
 metadata: { name: kafka }
 spec:
   replicas: 3
+  serviceName: kafka
   template:
     spec:
       nodeSelector: { topology.kubernetes.io/zone: east }
@@ -21,8 +22,7 @@ spec:
         - name: kafka
           image: apache/kafka:3.9.1
           env:
-            - name: REPLICAS
-              valueFrom: { configMapKeyRef: { name: settings, key: replicas } }
+            - { name: REPLICAS, valueFrom: { configMapKeyRef: { name: settings, key: replicas } } }
           command: [sh, -c]
           args:
             - |
@@ -31,7 +31,7 @@ spec:
               node.id=${HOSTNAME##*-}
               default.replication.factor=$REPLICAS
               EOF
-              exec kafka-server-start.sh /tmp/server.properties --override num.partitions=$(REPLICAS)
+              exec kafka-server-start.sh /tmp/server.properties --override num.partitions=$(REPLICAS) --override listeners=PLAINTEXT://:9092,CONTROLLER://:9093 --override controller.listener.names=CONTROLLER
           volumeMounts:
             - { name: config, mountPath: /config }
             - { name: data, mountPath: /data }
