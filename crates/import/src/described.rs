@@ -1,13 +1,27 @@
 //! The output of `kafka-topics --describe`, with tabs or with the spaces that a terminal makes of them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::model::{Inventory, Topic};
-use super::{ImportError, Location, PartitionState, Source};
+use super::unread::{Harmless, report_key};
+use super::{ImportError, Location, PartitionState, RemarkKind, Source};
 
 const HELP: &str = "save the whole output of: kafka-topics --bootstrap-server HOST --describe";
 /// The only field that can follow a topic's settings.
 const DELETED: &str = "MarkedForDeletion";
+/// The fields that are imported. `Replicas` is also the end of `Adding Replicas` and `Removing Replicas`.
+const IMPORTED: [&str; 6] = ["Topic", "PartitionCount", "Partition", "Replicas", "Isr", DELETED];
+const HARMLESS: &[Harmless] = &[
+    Harmless { paths: &["TopicId"], reason: "each topic gets a generated id" },
+    Harmless { paths: &["ReplicationFactor"], reason: "the replicas of each partition count" },
+    Harmless { paths: &["Leader"], reason: "each partition starts with its first replica as the leader" },
+    Harmless {
+        paths: &["Elr", "LastKnownElr", "Offline"],
+        reason: "replicas that are out of sync are found from Isr",
+    },
+];
+/// Signs that a line is an error of the tool, or a piece of a description that was wrapped or prefixed.
+const DAMAGE_SIGNS: [&str; 6] = ["ERROR", "Error", "Exception", "Topic:", "Replicas:", "Isr:"];
 
 /// Returns true if a text has the first line of a topic's description.
 pub fn is_description(text: &str) -> bool {
@@ -23,15 +37,14 @@ struct Open {
 
 /// Adds the topics of a file to the inventory.
 pub fn read(source: &Source<'_>, inventory: &mut Inventory) -> Result<(), ImportError> {
+    report_unread(source, inventory);
+
     let mut all: Vec<Open> = Vec::new();
-    for (index, text) in source.text.lines().enumerate().filter(|(_, text)| !text.trim().is_empty()) {
-        let line = Line { text, location: Location::line(source.name, index + 1) };
-        if !text.trim_start().starts_with("Topic:") {
-            inventory.remarks.harmless(&line.location, "other lines", "not part of a topic's description");
-        } else if line.field("PartitionCount").is_some() {
+    for line in lines(source).filter(Line::is_description) {
+        if line.field("PartitionCount").is_some() {
             if line.field(DELETED) == Some("true") {
                 let subject = format!("topic {}", line.required("Topic")?);
-                inventory.remarks.harmless(
+                inventory.remarks.difference(
                     &line.location,
                     subject,
                     "marked for deletion, but kept in the scenario",
@@ -45,7 +58,10 @@ pub fn read(source: &Source<'_>, inventory: &mut Inventory) -> Result<(), Import
                 return Err(line.error(format!("found a partition of {name} without the topic's first line")));
             };
             let partition = line.number("Partition")?;
-            open.replicas.insert(partition, line.final_replicas(inventory)?);
+            if open.replicas.insert(partition, line.final_replicas(inventory)?).is_some() {
+                let reason = "listed more than once, and only the last line counts";
+                inventory.remarks.difference(&line.location, format!("{name}-{partition}"), reason);
+            }
             let min_isr = open.topic.value("min.insync.replicas");
             line.state()?.check(
                 format!("{name}-{partition}"),
@@ -55,14 +71,48 @@ pub fn read(source: &Source<'_>, inventory: &mut Inventory) -> Result<(), Import
             );
         }
     }
+
+    let mut names: BTreeSet<String> = inventory.topics.iter().map(|topic| topic.name.clone()).collect();
     for Open { topic, count, replicas } in all {
         if !replicas.keys().copied().eq(0..count) {
             let message = format!("{} has {count} partitions, but {} are listed", topic.name, replicas.len());
             return Err(ImportError::new(topic.location, message, HELP));
         }
+        if !names.insert(topic.name.clone()) {
+            let reason = "described more than once, and only the first description counts";
+            inventory.remarks.difference(&topic.location, format!("topic {}", topic.name), reason);
+        }
         inventory.topics.push(topic.with_assignment(replicas.into_values().collect()));
     }
     Ok(())
+}
+
+/// Reports the lines that are not imported, and the first value of each field that is not.
+fn report_unread(source: &Source<'_>, inventory: &mut Inventory) {
+    let mut known = BTreeSet::from(IMPORTED);
+    let mut follows_settings = false;
+    for line in lines(source) {
+        if line.is_description() {
+            for name in line.filled_fields().filter(|name| known.insert(name)) {
+                report_key("", &[name], &line.location, HARMLESS, &mut inventory.remarks);
+            }
+        } else {
+            let is_damage = follows_settings || DAMAGE_SIGNS.iter().any(|sign| line.text.contains(sign));
+            let reason = "not read as part of a topic's description".to_owned();
+            inventory.remarks.add(
+                RemarkKind::difference_if(is_damage),
+                &line.location,
+                "other lines".to_owned(),
+                reason,
+            );
+        }
+        follows_settings = line.text.contains("PartitionCount:");
+    }
+}
+
+fn lines<'a>(source: &Source<'a>) -> impl Iterator<Item = Line<'a>> {
+    let filled = source.text.lines().zip(1..).filter(|(text, _)| !text.trim().is_empty());
+    filled.map(|(text, number)| Line { text, location: Location::line(source.name, number) })
 }
 
 struct Line<'a> {
@@ -70,7 +120,22 @@ struct Line<'a> {
     location: Location,
 }
 
-impl Line<'_> {
+impl<'a> Line<'a> {
+    fn is_description(&self) -> bool {
+        self.text.trim_start().starts_with("Topic:")
+    }
+
+    /// Returns the names of the fields that have a value, except the settings.
+    fn filled_fields(&self) -> impl Iterator<Item = &'a str> {
+        let (before, settings) = self.text.split_once("Configs:").unwrap_or((self.text, ""));
+        let after = settings.trim_start().split_once('\t').map_or("", |(_, after)| after);
+        let words = before.split_whitespace().chain(after.split_whitespace());
+        words.clone().zip(words.skip(1).map(Some).chain([None])).filter_map(|(word, next)| {
+            let (name, value) = word.split_once(':')?;
+            (!value.is_empty() || next.is_some_and(|next| !next.ends_with(':'))).then_some(name)
+        })
+    }
+
     fn error(&self, message: String) -> ImportError {
         ImportError::new(self.location.clone(), message, HELP)
     }
@@ -132,7 +197,9 @@ impl Line<'_> {
             match (part.split_once('=').filter(|(name, _)| is_name(name)), all.last_mut()) {
                 (Some((name, value)), _) => all.push((name.to_owned(), value.to_owned())),
                 (None, Some((_, value))) => value.extend([",", part]),
-                (None, None) => {}
+                (None, None) if part.is_empty() => {}
+                // This is then reported as an unknown setting.
+                (None, None) => all.push((part.to_owned(), String::new())),
             }
         }
         all

@@ -54,12 +54,18 @@ pub fn settings_at(passage: &Passage, text: &str) -> Result<Vec<Setting>, Import
     Ok(all)
 }
 
+/// Returns true if a text has a key that no program but a Kafka server uses.
+pub fn identifies_server(text: &str) -> bool {
+    let keys = ["process.roles", "broker.id", "controller.quorum.voters", "log.dirs"];
+    parse(text).is_ok_and(|all| all.iter().any(|property| keys.contains(&property.key.as_str())))
+}
+
 /// Adds the server that a file configures.
 pub fn servers(source: &Source<'_>, inventory: &mut Inventory) -> Result<(), ImportError> {
     let settings = settings(source.name, source.text)?;
     let last_line = settings.last().map(|setting| setting.location.clone());
     let has = |key: &str| settings.iter().any(|setting| setting.name == key);
-    if has("clientPort") || has("dataDir") {
+    if (has("clientPort") || has("dataDir")) && !SERVER_KEYS.into_iter().any(has) {
         inventory.zookeepers += 1;
         inventory.remarks.harmless(&Location::file(source.name), "zookeeper.properties", ZOOKEEPER_REASON);
         return Ok(());

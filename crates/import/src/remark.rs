@@ -1,5 +1,6 @@
 //! Remarks on the changes that an import makes, and on the defects that it finds.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use crate::Location;
@@ -13,6 +14,12 @@ pub enum RemarkKind {
     Difference,
     /// The real cluster is damaged or misconfigured in a way that a scenario cannot express.
     Defect,
+}
+
+impl RemarkKind {
+    pub(crate) fn difference_if(can_alter_verdict: bool) -> RemarkKind {
+        if can_alter_verdict { RemarkKind::Difference } else { RemarkKind::Harmless }
+    }
 }
 
 /// An item that the scenario drops, or treats differently than a user might expect.
@@ -40,6 +47,8 @@ impl fmt::Display for Remark {
 #[derive(Clone, Debug, Default)]
 pub struct Remarks {
     pub list: Vec<Remark>,
+    /// Saves a search of the list for a new subject, since each partition may have a remark.
+    subjects: BTreeSet<String>,
     /// The number of remarks that were added, including duplicates.
     pub additions: usize,
     /// The number of those that were not harmless.
@@ -68,14 +77,28 @@ impl Remarks {
             (known.kind, &known.file, &known.subject, &known.reason)
                 == (kind, &location.file, &subject, &reason)
         };
-        match self.list.iter_mut().find(is_same) {
+        let is_new = self.subjects.insert(subject.clone());
+        let known = if is_new { None } else { self.list.iter_mut().find(is_same) };
+        match known {
             Some(remark) => {
-                remark.lines.extend(line.filter(|line| !remark.lines.contains(line)));
-                remark.lines.sort_unstable();
+                if let Some(line) = line
+                    && let Err(index) = remark.lines.binary_search(&line)
+                {
+                    remark.lines.insert(index, line);
+                }
             }
             None => {
                 let (file, lines) = (location.file.clone(), line.into_iter().collect());
                 self.list.push(Remark { kind, file, lines, subject, reason });
+            }
+        }
+    }
+
+    pub fn append(&mut self, other: Remarks) {
+        for Remark { kind, file, lines, subject, reason } in other.list {
+            // Line 0 is the whole file, and adds a remark that has no lines.
+            for line in lines.into_iter().chain([0]) {
+                self.add(kind, &Location::line(&file, line), subject.clone(), reason.clone());
             }
         }
     }

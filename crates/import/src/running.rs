@@ -11,6 +11,7 @@ use super::{Location, PartitionState};
 const INTERNAL: [(&str, &str); 2] =
     [("__consumer_offsets", "offsets.topic"), ("__transaction_state", "transaction.state.log")];
 const MIN_ISR: &str = "min.insync.replicas";
+const UNCLEAN: &str = "unclean.leader.election.enable";
 /// Settings of one server that say nothing about the others.
 const OWN_SETTINGS: [&str; 7] =
     ["advertised.listeners", "broker.id", "broker.rack", "listeners", "log.dirs", "node.id", "process.roles"];
@@ -207,6 +208,14 @@ fn account_for_rest(topic: &Topic, inventory: &mut Inventory) {
             );
             inventory.remarks.defect(&topic.location, &topic.name, reason);
         }
+    }
+    if let Some(own) = topic.value(UNCLEAN)
+        && inventory.servers.iter().any(|server| server.value(UNCLEAN).unwrap_or("false") != own)
+        // Kafka itself creates the transaction log without unclean elections.
+        && (topic.name.as_str(), own) != (INTERNAL[1].0, "false")
+    {
+        let reason = "an internal topic cannot have its own value in a scenario";
+        inventory.remarks.difference(&topic.location, format!("{UNCLEAN} of {}", topic.name), reason);
     }
     if inventory.servers.iter().any(|server| server.zone.is_some() || server.value("broker.rack").is_some()) {
         let reason = "gets a new assignment, which may be spread over the racks better than the real one";

@@ -1,6 +1,11 @@
 //! Decides which of a server's settings its node keeps, and applies Kafka's defaults where a scenario's differ.
 
-use broker_core::config::{Kind, STANDARD_AUTHORIZER, node_key, topic_key};
+use std::collections::BTreeMap;
+
+use broker_core::config::{
+    ConfigKey, Kind, NODE_KEYS, STANDARD_AUTHORIZER, node_key, removed_setting_hint, topic_key,
+};
+use wire::nearest::nearest;
 
 use super::model::{ANONYMOUS, SECURITY_REASON, Server, Setting, ZOOKEEPER_REASON};
 use super::remark::{RemarkKind, Remarks};
@@ -41,30 +46,70 @@ const KAFKA_DEFAULTS: [(&str, &str, usize); 4] = [
     ("transaction.state.log.min.isr", "2", 2),
 ];
 /// Prefixes of settings that the simulator may reject, but that have no bearing on what survives a fault.
-const WITHOUT_BEARING: [&str; 14] = [
+const WITHOUT_BEARING: [&str; 11] = [
     "alter.config.policy.",
     "authorizer.",
     "client.quota.",
     "config.providers",
-    "create.topic.policy.",
     "early.start.",
     "group.coordinator.append.",
     "kafka.metrics.",
     "listener.",
-    "max.connection",
     "metric.",
     "principal.",
-    "replica.selector.",
     "security.",
 ];
 /// Settings of older releases that decide durability, unless they have their defaults of false and -1.
-const REMOVED_WITH_BEARING: [&str; 2] = ["eligible.leader.replicas.enable", "offsets.commit.required.acks"];
+const REMOVED_WITH_BEARING: [&str; 3] = [
+    "eligible.leader.replicas.enable",
+    "offsets.commit.required.acks",
+    "zookeeper.metadata.migration.enable",
+];
+/// A limit on connections from which the nodes of a cluster and a few clients are sure to fit.
+const AMPLE_CONNECTIONS: u64 = 100;
+/// Words in the settings for Confluent's licence, monitoring, security and tools, and for the topics of these.
+/// Its other settings, such as those for placement, self-balancing and tiers, can move replicas.
+const CONFLUENT_WITHOUT_BEARING: [&str; 16] = [
+    "authorizer",
+    "command",
+    "emitter",
+    "http",
+    "license",
+    "metrics",
+    "monitoring",
+    "schema",
+    "security",
+    "support",
+    "telemetry",
+    "subject",
+    "metadata.server",
+    "topic.replication",
+    "topic.min.isr",
+    "metadata.replication",
+];
+/// The settings whose author must learn of a misspelling, although Kafka ignores it.
+const DURABILITY_SETTINGS: [&str; 8] = [
+    "auto.create.topics.enable",
+    "broker.rack",
+    "default.replication.factor",
+    "min.insync.replicas",
+    "offsets.topic.replication.factor",
+    "transaction.state.log.min.isr",
+    "transaction.state.log.replication.factor",
+    "unclean.leader.election.enable",
+];
 
 /// Returns the settings of a server that go into a scenario with this many `brokers`; the others become remarks.
 pub fn of_node(server: &Server, is_broker: bool, brokers: usize, remarks: &mut Remarks) -> Vec<Setting> {
+    report_overridden(server, remarks);
+
     let mut kept = Vec::new();
     for setting in server.effective_settings() {
         let Setting { name, value, written, location } = setting;
+        if let Some(reason) = unchecked_reason(setting, server) {
+            remarks.difference(location, written, reason);
+            continue;
+        }
         match drop_reason(setting, server) {
             Some(reason) => remarks.harmless(location, written, reason),
             None if value.trim().is_empty() => {
@@ -106,18 +151,96 @@ pub fn is_needed(setting: &Setting, server: &Server) -> bool {
     setting.name == "process.roles" || !is_attribute && has_bearing && drop_reason(setting, server).is_none()
 }
 
-/// Returns what it means for a verdict that the scenario lacks a setting of a node or a topic.
-pub fn kind_of_rejection(Setting { name, value, .. }: &Setting) -> RemarkKind {
-    let Some(key) = node_key(name).or_else(|| topic_key(name)) else {
-        // Kafka ignores what it does not know.
-        return if REMOVED_WITH_BEARING.contains(&name.as_str()) && !["-1", "false"].contains(&value.trim()) {
-            RemarkKind::Difference
-        } else {
-            RemarkKind::Harmless
-        };
+/// Reports each setting of the files that a later one replaces with another value.
+fn report_overridden(server: &Server, remarks: &mut Remarks) {
+    let mut last = BTreeMap::new();
+    for setting in server.settings.iter().rev() {
+        if *last.entry(&setting.name).or_insert(&setting.value) != &setting.value && !setting.is_from_image()
+        {
+            remarks.harmless(
+                &setting.location,
+                &setting.written,
+                "another value of this setting takes precedence",
+            );
+        }
+    }
+}
+
+/// Returns why a setting is a difference, although Apache Kafka ignores it or the scenario drops others of its kind.
+fn unchecked_reason(setting: &Setting, server: &Server) -> Option<String> {
+    let reason = match setting.name.as_str() {
+        name if name.starts_with("confluent.") => confluent_has_bearing(setting)
+            .then_some("specific to Confluent Server, so its effect was not checked"),
+        "log.dirs" | "log.dir" | "metadata.log.dir" if setting.value.contains("/dev/shm") => {
+            Some("this directory is in memory, but the node has a simulated disk")
+        }
+        "authorizer.class.name" if !setting.value.trim().is_empty() && may_deny_nodes(server) => Some(
+            "was left out, but may refuse the nodes' own requests, since they are anonymous and no super users",
+        ),
+        name => {
+            let meant = misspelt_setting(name)
+                .filter(|meant| server.setting(meant).is_none_or(Setting::is_from_image))?;
+            return Some(format!("Kafka ignores this unknown setting; did you mean \"{meant}\"?"));
+        }
     };
+    reason.map(str::to_owned)
+}
+
+fn confluent_has_bearing(Setting { name, value, .. }: &Setting) -> bool {
+    let is_off = ["", "false"].contains(&value.trim());
+    !is_off && !CONFLUENT_WITHOUT_BEARING.iter().any(|word| name.contains(word))
+}
+
+/// Returns the durability setting that an unknown name resembles more than any other setting.
+fn misspelt_setting(name: &str) -> Option<&'static str> {
+    if node_key(name).is_some() || removed_setting_hint(name).is_some() {
+        return None;
+    }
+    let meant = nearest(name, DURABILITY_SETTINGS)?;
+    nearest(name, NODE_KEYS.iter().map(|key| key.name)).filter(|best| *best == meant)
+}
+
+/// Returns true if a server's listeners are known to be plain, and only an ACL could admit anonymous users.
+fn may_deny_nodes(server: &Server) -> bool {
+    let is_secured = |setting: &Setting| ["SASL", "SSL"].iter().any(|word| setting.value.contains(word));
+    server.value("listeners").or(server.value("advertised.listeners")).is_some()
+        && !server.settings.iter().any(is_secured)
+        && !uses_security(server)
+        && !allows_anonymous(server)
+}
+
+/// Returns what it means for a verdict that the scenario lacks a setting of a node.
+pub fn kind_of_rejection(Setting { name, value, .. }: &Setting) -> RemarkKind {
+    let value = value.trim();
+    match node_key(name) {
+        Some(key) if has_wrong_type(key, value) => RemarkKind::Defect,
+        Some(_) if name.starts_with("max.connection") => {
+            RemarkKind::difference_if(value.parse().is_ok_and(|limit: u64| limit < AMPLE_CONNECTIONS))
+        }
+        Some(_) => RemarkKind::difference_if(!WITHOUT_BEARING.iter().any(|prefix| name.starts_with(prefix))),
+        // A server ignores what it does not know.
+        None => RemarkKind::difference_if(
+            REMOVED_WITH_BEARING.contains(&name.as_str()) && !["-1", "false"].contains(&value),
+        ),
+    }
+}
+
+/// Returns what it means for a verdict that the scenario lacks a setting of a topic.
+pub fn kind_of_topic_rejection(setting: &Setting) -> RemarkKind {
+    match topic_key(&setting.name) {
+        Some(key) if has_wrong_type(key, &setting.value) => RemarkKind::Defect,
+        Some(_) => RemarkKind::Difference,
+        None if setting.name.starts_with("confluent.") => {
+            RemarkKind::difference_if(confluent_has_bearing(setting))
+        }
+        // Apache Kafka refuses a topic with an unknown setting, and in another server the setting has an effect.
+        None => RemarkKind::difference_if(removed_setting_hint(&setting.name).is_none()),
+    }
+}
+
+fn has_wrong_type(key: &ConfigKey, value: &str) -> bool {
     // Older releases accept wider ranges, so only a value of the wrong type is certain to stop a server.
-    let has_wrong_type = match key.kind {
+    let is_unparsable = match key.kind {
         Kind::Int | Kind::Long | Kind::Short => value.trim().parse::<i64>().is_err(),
         Kind::Bool => !["true", "false"].contains(&value.trim().to_lowercase().as_str()),
         _ => false,
@@ -125,14 +248,7 @@ pub fn kind_of_rejection(Setting { name, value, .. }: &Setting) -> RemarkKind {
     let is_placeholder = value.trim().is_empty() || value.contains(['$', '{', '%', '<', '_', '`']);
     // YAML takes this for a number, which an operator may write out in full.
     let has_exponent = value.contains('e') && value.trim().parse::<f64>().is_ok();
-    if WITHOUT_BEARING.iter().any(|prefix| name.starts_with(prefix)) {
-        return RemarkKind::Harmless;
-    }
-    if has_wrong_type && !is_placeholder && !has_exponent {
-        RemarkKind::Defect
-    } else {
-        RemarkKind::Difference
-    }
+    is_unparsable && !is_placeholder && !has_exponent
 }
 
 fn drop_reason(setting: &Setting, server: &Server) -> Option<&'static str> {

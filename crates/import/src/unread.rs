@@ -63,7 +63,7 @@ impl<'a> Walk<'a> {
         }
         for entry in node.entries() {
             self.path.push(&entry.key);
-            self.visit(&entry.node, &Location::line(&entry.node.origin.file, entry.line));
+            self.visit(&entry.node, &entry.location());
             self.path.pop();
         }
     }

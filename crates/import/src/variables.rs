@@ -10,6 +10,8 @@ const MAX_LENGTH: usize = 4_096;
 /// Maximum length of a result, in bytes. A variable that doubles the previous one would grow without bound.
 const MAX_RESULT: usize = 1 << 16;
 
+pub const UNSET_REASON: &str = "not set, so it was replaced with an empty string; set it in a .env file";
+
 /// Values by name.
 #[derive(Clone, Debug, Default)]
 pub struct Variables(pub BTreeMap<String, String>);
@@ -20,12 +22,19 @@ pub struct Interpolated {
     pub text: String,
     /// Variables with neither a value nor a default; they expand to nothing.
     pub missing: Vec<String>,
+    /// True if a limit was reached, so that a variable was not filled in.
+    pub is_incomplete: bool,
 }
 
 impl Variables {
     /// Reads an `.env` file: `NAME=VALUE` or `NAME: VALUE`, quotes, comments and `export`. Values that are not in single
     /// quotes may use the variables of `outer` and of earlier lines.
     pub fn read(&mut self, text: &str, outer: &Variables) {
+        self.read_with(text, outer, |_, _| {});
+    }
+
+    /// Like [`Variables::read`], and calls `on_unset` with a variable's name and each unset one that its value uses.
+    pub fn read_with(&mut self, text: &str, outer: &Variables, mut on_unset: impl FnMut(&str, String)) {
         let mut visible = Variables(self.0.clone().into_iter().chain(outer.0.clone()).collect());
         let mut rest = text;
         while !rest.is_empty() {
@@ -39,8 +48,10 @@ impl Variables {
                 rest = after;
                 continue;
             };
-            let value;
-            (value, rest) = visible.env_value(rest[separator + 1..].trim_start_matches([' ', '\t']));
+            let (Interpolated { text: value, missing, .. }, after) =
+                visible.env_value(rest[separator + 1..].trim_start_matches([' ', '\t']));
+            rest = after;
+            missing.into_iter().for_each(|unset| on_unset(name, unset));
             if !outer.0.contains_key(name) {
                 visible.0.insert(name.to_owned(), value.clone());
             }
@@ -56,17 +67,16 @@ impl Variables {
     }
 
     /// Returns the value at the start of `text`, and the lines after it. A quoted value may span lines.
-    fn env_value<'a>(&self, text: &'a str) -> (String, &'a str) {
+    fn env_value<'a>(&self, text: &'a str) -> (Interpolated, &'a str) {
         let next_line = |text: &'a str| text.split_once('\n').map_or("", |(_, after)| after);
         match unquote(text) {
-            Some((value, after)) if text.starts_with('\'') => (value, next_line(after)),
-            Some((value, after)) => (self.interpolate(&value).text, next_line(after)),
+            Some((value, after)) if text.starts_with('\'') => {
+                (Interpolated { text: value, ..Interpolated::default() }, next_line(after))
+            }
+            Some((value, after)) => (self.interpolate(&value), next_line(after)),
             None => {
                 let line = text.lines().next().unwrap_or_default();
-                (
-                    self.interpolate(line.split(" #").next().unwrap_or_default().trim_end()).text,
-                    next_line(text),
-                )
+                (self.interpolate(line.split(" #").next().unwrap_or_default().trim_end()), next_line(text))
             }
         }
     }
@@ -82,7 +92,7 @@ impl Variables {
     pub fn expand_known(&self, text: &str) -> String {
         let mut expanded = String::new();
         for line in text.split_inclusive('\n') {
-            let Interpolated { text, missing } = self.interpolate(line);
+            let Interpolated { text, missing, .. } = self.interpolate(line);
             expanded += if missing.is_empty() && expanded.len() < MAX_RESULT { &text } else { line };
         }
         expanded
@@ -102,6 +112,7 @@ impl Variables {
                 self.expand_braced(inner, result, depth);
                 rest = after;
             } else {
+                result.is_incomplete |= rest.starts_with('{') && rest.len() > MAX_LENGTH;
                 let end = rest.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(rest.len());
                 // `$1` is a variable only in a script.
                 let is_name = rest[..end].starts_with(|c: char| c.is_ascii_alphabetic() || c == '_');
@@ -112,6 +123,7 @@ impl Variables {
                 rest = &rest[end..];
             }
         }
+        result.is_incomplete |= rest.contains('$');
         result.text.push_str(rest);
     }
 
@@ -136,6 +148,7 @@ impl Variables {
             (Some('+'), Some(_)) | (Some('-' | '='), None) if depth < MAX_DEPTH => {
                 self.interpolate_into(&rest[1..], result, depth + 1);
             }
+            (Some('+'), Some(_)) | (Some('-' | '='), None) => result.is_incomplete = true,
             // `${HOSTNAME##*-}` is how a pod of a StatefulSet finds its ordinal.
             (Some('#'), Some(value)) if rest.starts_with("##*") => {
                 result.text.push_str(value.rsplit(&rest[3..]).next().unwrap_or(value));
@@ -209,7 +222,7 @@ mod tests {
         ] {
             assert_eq!(
                 all.interpolate(text),
-                Interpolated { text: expected.into(), missing: vec![] },
+                Interpolated { text: expected.into(), ..Interpolated::default() },
                 "{text}"
             );
         }

@@ -11,7 +11,7 @@ use saphyr_parser::{Event, Marker, Parser, ScalarStyle, ScanError, Tag};
 
 use super::location::Passage;
 use super::remark::Remarks;
-use super::variables::Variables;
+use super::variables::{Interpolated, UNSET_REASON, Variables};
 use super::{ImportError, Location, Source, files};
 
 /// Maximum nesting of lists and maps.
@@ -92,6 +92,13 @@ pub struct Entry {
     pub node: Rc<Node>,
 }
 
+impl Entry {
+    /// Returns the place of the key.
+    pub fn location(&self) -> Location {
+        Location::line(&self.node.origin.file, self.line)
+    }
+}
+
 impl Node {
     /// Returns the entries of a map; empty for any other value.
     pub fn entries(&self) -> &[Entry] {
@@ -169,12 +176,24 @@ impl Node {
 
     /// Returns the text with its variables filled in, and adds a remark for each unset one.
     pub fn interpolated(&self, remarks: &mut Remarks) -> String {
-        let interpolated = self.origin.variables.interpolate(self.text().unwrap_or_default());
+        let interpolated = self.interpolation(remarks);
         for name in interpolated.missing {
-            let reason = "not set, so it was replaced with an empty string; set it in a .env file";
-            remarks.harmless(&self.location(), format!("${{{name}}}"), reason);
+            remarks.harmless(&self.location(), format!("${{{name}}}"), UNSET_REASON);
         }
         interpolated.text
+    }
+
+    /// Like [`Node::interpolated`], but leaves the remarks on unset variables to the caller.
+    pub fn interpolation(&self, remarks: &mut Remarks) -> Interpolated {
+        let interpolated = self.origin.variables.interpolate(self.text().unwrap_or_default());
+        if interpolated.is_incomplete {
+            remarks.difference(
+                &self.location(),
+                "variables",
+                "too long or nested too deeply to be filled in",
+            );
+        }
+        interpolated
     }
 
     /// Returns the text as a path from the folder of the first compose file.

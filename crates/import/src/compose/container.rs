@@ -3,18 +3,24 @@
 use scenario::origin::Item;
 
 use super::load::Definition;
-use super::service::{Details, Mount, MountSource, Role, Service};
+use super::mounts::ServerMounts;
+use super::service::{Details, MountSource, Role, Service, Unset};
+use super::{harmless, others};
 use crate::files::{self, Files};
-use crate::image::{self, Image, Vendor};
+use crate::image::{self, Image, Meaning, Vendor};
 use crate::location::Passage;
 use crate::model::{Inventory, Server, Setting, ZOOKEEPER_COUNT, ZOOKEEPER_REASON};
-use crate::script::check_hook;
+use crate::remark::Remarks;
+use crate::script::{ReadMounted, Script, check_hook, may_change_topics};
+use crate::variables::UNSET_REASON;
 use crate::yaml::Node;
-use crate::{ImportError, Location};
+use crate::{ImportError, RemarkKind, settings};
 
 pub struct Container<'a> {
     pub definition: &'a Definition,
     pub details: Details,
+    /// The remarks on what could not be read of the details. They count only if something of the service is imported.
+    pub gaps: Remarks,
     pub files: &'a dyn Files,
     pub inventory: &'a mut Inventory,
 }
@@ -37,63 +43,165 @@ impl Container<'_> {
                 .passage(),
             read_mounted: &read_mounted,
         };
-        let remarks = &mut self.inventory.remarks;
-        let hooks = node.field("post_start").map_or(Vec::new(), Node::items);
-        let commands = hooks.iter().filter_map(|hook| hook.field("command"));
-        for command in commands.chain(node.field("healthcheck").and_then(|check| check.field("test"))) {
-            check_hook(&command.items(), &service.name, &read_mounted, remarks);
-        }
+        self.check_hooks(&read_mounted);
+
         let role = match container.kind() {
-            Image::ZooKeeper => {
-                self.inventory.zookeepers += self.details.replicas;
-                self.inventory
-                    .keys
-                    .push((Item::Controllers, Setting::new(ZOOKEEPER_COUNT, "", &node.location())));
-                remarks.harmless(&node.location(), &service.name, ZOOKEEPER_REASON);
-                Role::ZooKeeper
-            }
+            Image::ZooKeeper => self.zookeeper(),
+            Image::Kafka(Vendor::Unknown) | Image::Other => self.unknown_image(&container)?,
             Image::Kafka(vendor) => self.kafka(&container, vendor)?,
-            Image::Other => {
-                let subject =
-                    format!("{} ({})", service.name, service.image.as_deref().unwrap_or("a service"));
-                remarks.harmless(&node.location(), subject, "not part of Kafka itself, so it was omitted");
-                if container.changes_topics() {
-                    container.run(&service.name, Default::default(), self.inventory);
-                }
-                Role::Other
-            }
         };
+
+        let changes_topics = container.changes_topics();
+        if role != Role::Other || changes_topics {
+            harmless::report_service(node, role, &mut self.inventory.remarks);
+        }
+        if matches!(role, Role::Kafka | Role::Tools) || changes_topics {
+            self.report_unset(|unset| changes_topics && is_in_command(unset, &words));
+            self.inventory.remarks.append(self.gaps);
+        }
         Ok(Service { role, ..self.details.service })
+    }
+
+    /// Reports a service that starts only with a profile that is not active.
+    pub fn skip(self, profile: &str) {
+        let Details { service, words, .. } = &self.details;
+        let read_mounted = |path: &str| read_mounted(service, self.files, &Passage::default(), path);
+        // A service that creates topics is often run once by hand, and its topics stay.
+        let kind = RemarkKind::difference_if(may_change_topics(&words.join(" "), &read_mounted));
+        let reason = format!("starts only with a profile; import it with --profile {profile}");
+        self.inventory.remarks.add(kind, &self.definition.node.location(), service.name.clone(), reason);
+    }
+
+    fn check_hooks(&mut self, read_mounted: ReadMounted<'_>) {
+        let node = &self.definition.node;
+        let hooks = ["post_start", "pre_stop"].iter().filter_map(|key| node.field(key)).flat_map(Node::items);
+        let commands = hooks.filter_map(|hook| hook.field("command").cloned());
+        for command in
+            commands.chain(node.field("healthcheck").and_then(|check| check.field("test").cloned()))
+        {
+            check_hook(
+                &command.items(),
+                &self.details.service.name,
+                read_mounted,
+                &mut self.inventory.remarks,
+            );
+        }
+    }
+
+    fn zookeeper(&mut self) -> Role {
+        let location = self.definition.node.location();
+        self.inventory.zookeepers += self.details.replicas;
+        self.inventory.keys.push((Item::Controllers, Setting::new(ZOOKEEPER_COUNT, "", &location)));
+        self.inventory.remarks.harmless(&location, &self.details.service.name, ZOOKEEPER_REASON);
+        Role::ZooKeeper
+    }
+
+    /// Reads a container whose start script is not known. It may be a server with a mounted file at any path.
+    fn unknown_image(&mut self, container: &image::Container<'_>) -> Result<Role, ImportError> {
+        let Some(path) = others::server_file(&self.details.service, container.read_mounted) else {
+            return match container.kind() {
+                Image::Kafka(vendor) => self.kafka(container, vendor),
+                _ => Ok(self.omit(container)),
+            };
+        };
+        let script = self.run(container);
+        let may_start = script.has_unread_script || container.words.first() == Some(&path);
+        if container.only_runs_commands(&script) && !may_start {
+            return Ok(self.tools(&script));
+        }
+
+        let usual = Vendor::Unknown.config_file();
+        let read_mounted =
+            |wanted: &str| (container.read_mounted)(if wanted == usual { &path } else { wanted });
+        let redirected = image::Container { read_mounted: &read_mounted, ..container.clone() };
+        let mut server = self.server(&redirected, Vendor::Unknown, &script)?;
+        if path != usual && server.mounted_files == [usual] {
+            let reason = "the server was assumed to start with this mounted file";
+            self.inventory.remarks.difference(&server.location, &path, reason);
+            server.config_file = Some(path.clone());
+            server.mounted_files = vec![path];
+        }
+        self.add_server(server, Vendor::Unknown);
+        Ok(Role::Kafka)
+    }
+
+    /// Leaves out a service, apart from the topics that its command creates.
+    fn omit(&mut self, container: &image::Container<'_>) -> Role {
+        let service = &self.details.service;
+        let subject = format!("{} ({})", service.name, service.image.as_deref().unwrap_or("a service"));
+        let location = self.definition.node.location();
+        let changes_topics = container.changes_topics();
+        match others::doubt(service, &container.words.join(" ")).filter(|_| !changes_topics) {
+            Some(reason) => self.inventory.remarks.difference(&location, subject, reason),
+            None => self.inventory.remarks.harmless(
+                &location,
+                subject,
+                "not part of Kafka itself, so it was omitted",
+            ),
+        }
+
+        if changes_topics {
+            self.run(container);
+        }
+        Role::Other
     }
 
     /// Reads a container with a Kafka image: a server, unless it only runs Kafka's tools.
     fn kafka(&mut self, container: &image::Container<'_>, vendor: Vendor) -> Result<Role, ImportError> {
-        let (location, service) = (self.definition.node.location(), self.details.service.clone());
-        let script = container.run(
-            service.hostname.as_ref().unwrap_or(&service.name),
-            Default::default(),
-            self.inventory,
-        );
+        let script = self.run(container);
         if container.only_runs_commands(&script) {
-            let reason = match script.has_unread_script {
-                true => "only runs commands",
-                false => "only runs commands; the topics that it creates exist from the start",
-            };
-            self.inventory.remarks.harmless(&location, service.name, reason);
-            return Ok(Role::Tools);
+            return Ok(self.tools(&script));
         }
+        let server = self.server(container, vendor, &script)?;
+        self.add_server(server, vendor);
+        Ok(Role::Kafka)
+    }
+
+    fn run(&mut self, container: &image::Container<'_>) -> Script {
+        let service = &self.details.service;
+        if self.details.replicas == 0 && container.changes_topics() {
+            let reason = "has no container, but its topics were imported as if it were run by hand";
+            self.inventory.remarks.difference(&self.definition.node.location(), &service.name, reason);
+        }
+        container.run(service.hostname.as_ref().unwrap_or(&service.name), Default::default(), self.inventory)
+    }
+
+    fn tools(&mut self, script: &Script) -> Role {
+        let reason = match script.has_unread_script {
+            true => "only runs commands",
+            false => "only runs commands; the topics that it creates exist from the start",
+        };
+        self.inventory.remarks.harmless(&self.definition.node.location(), &self.details.service.name, reason);
+        Role::Tools
+    }
+
+    /// Returns the server of a container, with its names and settings.
+    fn server(
+        &mut self,
+        container: &image::Container<'_>,
+        vendor: Vendor,
+        script: &Script,
+    ) -> Result<Server, ImportError> {
+        let location = self.definition.node.location();
+        let service = self.details.service.clone();
         let mut server = Server { location, service: Some(service.name.clone()), ..Server::default() };
         server.names.push(service.name.clone());
         for name in [&service.container_name, &service.hostname].into_iter().flatten() {
             server.names.extend((!server.names.contains(name)).then(|| name.clone()));
         }
         server.ports = service.ports.clone();
-        container.configure(vendor, &script, &mut server, self.inventory)?;
+        container.configure(vendor, script, &mut server, self.inventory)?;
         self.drop_unresolved(&mut server);
-        self.place_logs(vendor, &mut server);
-        self.remark_on_keys(&server);
-        self.add_replicas(server);
-        Ok(Role::Kafka)
+
+        if let Some(folder) = self.definition.node.field("working_dir")
+            && let Some(file) = &script.config_file
+            && server.config_file != Some(files::join(&folder.interpolated(&mut self.gaps), file))
+        {
+            let reason =
+                "the server's properties file was not looked for in this folder; give its absolute path";
+            self.inventory.remarks.difference(&folder.location(), "working_dir", reason);
+        }
+        Ok(server)
     }
 
     /// Removes the attributes of a node that a script computes. The scenario's parser rejects such values of settings.
@@ -107,68 +215,27 @@ impl Container<'_> {
         }
     }
 
-    /// Finds out whether a server's first log directory is in memory, and which volume has it.
-    fn place_logs(&mut self, vendor: Vendor, server: &mut Server) {
-        let (node, dir) = (&self.definition.node, files::join("/", &server.log_dirs()[0]));
-        let items = |key: &str| node.field(key).map_or(Vec::new(), Node::items);
-        let long = items("volumes")
-            .into_iter()
-            .filter(|item| item.field("type").is_some_and(|it| it.text() == Some("tmpfs")));
-        let mut in_memory =
-            items("tmpfs").into_iter().chain(long.filter_map(|item| item.field("target").cloned()));
-        let has_dir = |target: &str| files::relative_to(&dir, &files::join("/", target)).is_some();
-        if let Some(mount) =
-            in_memory.find(|it| it.text().and_then(|text| text.split(':').next()).is_some_and(has_dir))
-        {
-            server.is_ephemeral = true;
-            self.inventory
-                .keys
-                .push((Item::Storage, Setting::new(&format!("the volume for {dir}"), "", &mount.location())));
+    fn add_server(&mut self, mut server: Server, vendor: Vendor) {
+        let mounts = ServerMounts { definition: self.definition, service: &self.details.service, vendor };
+        mounts.place_logs(&mut server, self.inventory);
+        mounts.report_unread_files(&server, &mut self.inventory.remarks);
+
+        if let Some(build) = self.definition.node.entries().iter().find(|entry| entry.key == "build") {
+            build.node.mark_read();
+            self.inventory.remarks.difference(&build.location(), "build", "the Dockerfile is not read");
         }
-        let mounts = self.details.service.mounts.iter().filter(|mount| has_dir(&mount.target));
-        let mount = mounts.max_by_key(|mount| mount.target.len());
-        // Wurstmeister's image gives each container a directory of its own.
-        if let Some(Mount { source: MountSource::Volume(source) | MountSource::Path(source), target }) = mount
-            && (vendor != Vendor::Wurstmeister || server.value("log.dirs").is_some())
-            && !dir.contains('$')
-        {
-            server.log_volume =
-                Some(files::join(source, files::relative_to(&dir, target).unwrap_or_default()));
-        }
+
+        let words = self.details.words.clone();
+        self.report_unset(|unset| is_in_command(unset, &words) || is_in_scenario(unset, &server, vendor));
+        self.add_replicas(server);
     }
 
-    fn remark_on_keys(&mut self, server: &Server) {
-        let remarks = &mut self.inventory.remarks;
-        for entry in self.definition.node.entries() {
-            let location = Location::line(&entry.node.origin.file, entry.line);
-            match drop_reason(&entry.key) {
-                Some(reason) if entry.key == "build" => remarks.difference(&location, "build", reason),
-                Some(reason) => remarks.harmless(&location, entry.key.clone(), reason),
-                None => {}
-            }
-            for part in
-                entry.node.entries().iter().filter(|part| entry.key == "deploy" && part.key != "replicas")
-            {
-                let location = Location::line(&part.node.origin.file, part.line);
-                remarks.harmless(&location, format!("deploy.{}", part.key), "applies only to Docker");
-            }
-        }
-        let location =
-            self.definition.node.field("volumes").map_or(server.location.clone(), |node| node.location());
-        for mount in &self.details.service.mounts {
-            let is_read = |path: &String| files::relative_to(path, &mount.target).is_some();
-            if server.mounted_files.iter().any(is_read) {
-                continue;
-            }
-            let is_config = mount.target.ends_with(".properties") || mount.target.ends_with("/config");
-            match is_config {
-                true => remarks.harmless(
-                    &location,
-                    mount.target.clone(),
-                    "the server does not read its settings from here",
-                ),
-                false => remarks.harmless(&location, "volumes", "each node has its own simulated disk"),
-            }
+    /// Reports the unset variables that have no remark yet. The real ones may come from the user's environment.
+    fn report_unset(&mut self, has_bearing: impl Fn(&Unset) -> bool) {
+        for unset in self.details.unset.drain(..) {
+            let kind = RemarkKind::difference_if(has_bearing(&unset));
+            let subject = format!("${{{}}}", unset.name);
+            self.inventory.remarks.add(kind, &unset.location, subject, UNSET_REASON.to_owned());
         }
     }
 
@@ -208,18 +275,18 @@ fn read_mounted(
     }
 }
 
-/// Returns the reason why a key of a service is dropped; `None` if it is imported.
-fn drop_reason(key: &str) -> Option<&'static str> {
-    Some(match key {
-        "image" | "environment" | "command" | "entrypoint" | "ports" | "container_name" | "hostname"
-        | "extends" | "scale" | "deploy" | "env_file" | "volumes" | "configs" | "profiles" => return None,
-        "volumes_from" | "tmpfs" => "each node has its own simulated disk",
-        "networks" | "network_mode" | "links" | "expose" | "dns" | "extra_hosts" | "external_links" => {
-            "all nodes share one network; steps such as \"cut\" and \"link\" change it"
-        }
-        "depends_on" => "the whole cluster starts before any client or step",
-        "restart" | "healthcheck" => "nodes do not restart automatically; use a step to start them",
-        "build" => "the Dockerfile is not read",
-        _ => "applies only to Docker",
-    })
+/// Returns true if the command, or a script that it runs, may use the value.
+fn is_in_command(unset: &Unset, words: &[String]) -> bool {
+    let runs_script = words.iter().any(|word| word.ends_with(".sh"));
+    unset.used_by.as_ref().is_none_or(|name| runs_script || words.iter().any(|word| word.contains(name)))
+}
+
+/// Returns true if the value is a part of a list of topics, or of a setting that the node keeps.
+fn is_in_scenario(unset: &Unset, server: &Server, vendor: Vendor) -> bool {
+    let Some(variable) = &unset.used_by else { return false };
+    // A setting that ends up empty gets a remark of its own.
+    let mut partial =
+        server.settings.iter().filter(|it| it.written == *variable && !it.value.trim().is_empty());
+    vendor.meaning(variable) == Meaning::Topics
+        || partial.any(|setting| setting.name == "broker.rack" || settings::is_needed(setting, server))
 }

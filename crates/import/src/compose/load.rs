@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use super::merge;
+use super::{harmless, merge};
 use crate::files::{self, Files};
 use crate::remark::Remarks;
 use crate::variables::Variables;
@@ -24,6 +24,8 @@ pub struct Definition {
     pub node: Rc<Node>,
     /// The top-level `configs` of the service's project.
     pub configs: Rc<Vec<Entry>>,
+    /// Its top-level `volumes`.
+    pub volumes: Rc<Vec<Entry>>,
 }
 
 /// The contents of a project's files.
@@ -54,21 +56,22 @@ impl<'a> Loader<'a> {
         let variables = Rc::new(variables);
         let roots: Result<Vec<_>, _> =
             sources.iter().map(|source| self.parse(source, "", &variables)).collect();
-        self.merge_files(&roots?, 0)
+        self.merge_files(&roots?.concat(), 0)
     }
 
+    /// Returns at least one document. Compose merges the documents of a file like several files.
     fn parse(
-        &mut self,
+        &self,
         source: &Source<'_>,
         folder: &str,
         variables: &Rc<Variables>,
-    ) -> Result<Rc<Node>, ImportError> {
+    ) -> Result<Vec<Rc<Node>>, ImportError> {
         let origin = Origin { folder: folder.to_owned(), variables: variables.clone(), ..Origin::of(source) };
         let documents = yaml::documents(&Rc::new(origin))?;
-        if let Some(second) = documents.get(1) {
-            self.remarks.harmless(&second.location(), "a second document", "only the first one is read");
+        if documents.is_empty() {
+            return Err(no_services(source.name));
         }
-        documents.into_iter().next().ok_or_else(|| no_services(source.name))
+        Ok(documents.iter().map(|root| root.unread_copy()).collect())
     }
 
     /// Reads the file at `path`, which `reference` names.
@@ -83,8 +86,14 @@ impl<'a> Loader<'a> {
     }
 
     fn merge_files(&mut self, roots: &[Rc<Node>], depth: usize) -> Result<Loaded, ImportError> {
-        let configs = roots.iter().filter_map(|root| root.field("configs"));
-        let configs = Rc::new(configs.flat_map(|all| all.entries().to_vec()).collect::<Vec<_>>());
+        let section = |key: &str| {
+            let entries = roots.iter().filter_map(|root| root.field(key)).flat_map(|all| all.entries());
+            // A later file that only names a volume leaves its definition as it is.
+            Rc::new(entries.filter(|entry| !entry.node.entries().is_empty()).cloned().collect::<Vec<_>>())
+        };
+        let configs = section("configs");
+        let volumes = section("volumes");
+
         let mut loaded = Loaded::default();
         for root in roots {
             for item in root.field("include").map_or(Vec::new(), Node::items) {
@@ -94,10 +103,15 @@ impl<'a> Loader<'a> {
                 included.definitions.into_iter().for_each(|definition| loaded.add(definition));
             }
             for entry in service_entries(root)? {
+                // The keys of a service are reported once all files are merged.
+                entry.node.mark_read();
                 match self.resolve_extends(root, entry, 0) {
-                    Ok(node) => {
-                        loaded.add(Definition { name: entry.key.clone(), node, configs: configs.clone() })
-                    }
+                    Ok(node) => loaded.add(Definition {
+                        name: entry.key.clone(),
+                        node,
+                        configs: configs.clone(),
+                        volumes: volumes.clone(),
+                    }),
                     Err(error) if extended_file(entry).is_some() => {
                         loaded.incomplete.push((entry.key.clone(), error))
                     }
@@ -110,6 +124,7 @@ impl<'a> Loader<'a> {
                 .extend(sections.flat_map(|all| all.entries()).filter_map(|entry| self.fixed_name(entry)));
             let name = root.field("name").filter(|name| name.text().is_some());
             loaded.name = name.map(|name| name.interpolated(self.remarks)).or(loaded.name);
+            harmless::report_file(root, self.remarks);
         }
         Ok(loaded)
     }
@@ -151,7 +166,7 @@ impl<'a> Loader<'a> {
         let mut roots = Vec::new();
         for (path, reference) in paths.iter().zip(&references) {
             let text = self.text(path, reference)?;
-            roots.push(self.parse(
+            roots.extend(self.parse(
                 &Source { name: &self.files.display_name(path), text: &text },
                 &folder,
                 &variables,
@@ -196,11 +211,19 @@ impl<'a> Loader<'a> {
             return Ok(root.clone());
         }
         let text = self.text(&path, reference)?;
-        let root = self.parse(
+        let documents = self.parse(
             &Source { name: &self.files.display_name(&path), text: &text },
             files::parent(&path),
             variables,
         )?;
+        if let Some(second) = documents.get(1) {
+            self.remarks.difference(
+                &second.location(),
+                "a second document",
+                "`extends` reads only the first one",
+            );
+        }
+        let root = documents[0].clone();
         self.bases.insert(path, root.clone());
         Ok(root)
     }

@@ -25,13 +25,15 @@ pub fn named_values(node: &Rc<Node>) -> Vec<Entry> {
         return entries.clone();
     }
     let entry = |item: Rc<Node>| {
-        let (key, value) = match item.text()?.split_once('=') {
-            Some((name, value)) => (name, Value::Text(value.to_owned())),
-            None => (item.text()?, Value::Null),
+        let (key, value) = match item.text().map(|text| text.split_once('=').ok_or(text)) {
+            Some(Ok((name, value))) => (name, Value::Text(value.to_owned())),
+            Some(Err(name)) => (name, Value::Null),
+            // `- NAME: VALUE` is invalid. It is kept, so that it is reported as unread even after a merge.
+            None => ("-", item.value.clone()),
         };
-        Some(Entry { key: key.to_owned(), line: item.line, node: with_value(&item, value) })
+        Entry { key: key.to_owned(), line: item.line, node: with_value(&item, value) }
     };
-    node.items().into_iter().filter_map(entry).collect()
+    node.items().into_iter().map(entry).collect()
 }
 
 fn attribute(key: &str, base: &Rc<Node>, top: &Rc<Node>) -> Rc<Node> {

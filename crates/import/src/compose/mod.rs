@@ -1,19 +1,25 @@
 //! Compose files, read by the rules of the Compose specification.
 //!
 //! `load` and `merge` combine the files into one definition for each service, `service` reads a definition, and
-//! `container` decides what its containers are to Kafka.
+//! `container` decides what its containers are to Kafka. `harmless` lists the keys that a scenario may lack.
 
 mod container;
+mod harmless;
 mod load;
 mod merge;
+mod mounts;
 mod network;
+mod others;
 mod service;
 
 pub use service::{Mount, MountSource, Role, Service};
 
+use std::collections::BTreeSet;
+
 use super::model::Inventory;
+use super::remark::Remarks;
 use super::variables::Variables;
-use super::{ImportError, Options, RemarkKind, Source};
+use super::{ImportError, Options, Source};
 use container::Container;
 use load::{Definition, Loader};
 use service::ServiceReader;
@@ -47,9 +53,17 @@ pub fn read(
         services = read_services(&loaded.definitions, &["*"].map(str::to_owned), options, inventory)?;
         if let Some(server) = inventory.servers.first() {
             let reason = "no Kafka server starts without a profile, so all profiles were imported; choose with --profile";
-            inventory.remarks.harmless(&server.location, "profiles", reason);
+            let needed: BTreeSet<&[String]> =
+                services.iter().filter(|it| it.role == Role::Kafka).map(|it| &it.profiles[..]).collect();
+            // Servers with different profiles may be alternatives that never run together.
+            match needed.len() {
+                1 => inventory.remarks.harmless(&server.location, "profiles", reason),
+                _ => inventory.remarks.difference(&server.location, "profiles", reason),
+            }
         }
     }
+    mounts::report_generated_settings(&services, inventory);
+
     for (service, error) in loaded.incomplete {
         // Other services may define the cluster.
         if inventory.servers.is_empty() {
@@ -79,22 +93,19 @@ fn read_services(
 ) -> Result<Vec<Service>, ImportError> {
     let mut services = Vec::new();
     for definition in definitions {
-        let earlier_remarks = inventory.remarks.list.len();
-        let mut reader = ServiceReader { definition, files: options.files, remarks: &mut inventory.remarks };
+        let definition = &Definition { node: definition.node.unread_copy(), ..definition.clone() };
+        let mut gaps = Remarks::default();
+        let mut reader =
+            ServiceReader { definition, files: options.files, remarks: &mut gaps, unset: Vec::new() };
         let needed = reader.profiles();
-        if !needed.is_empty() && !profiles.iter().any(|name| name == "*" || needed.contains(name)) {
-            let reason = format!("starts only with a profile; import it with --profile {}", needed[0]);
-            inventory.remarks.harmless(&definition.node.location(), definition.name.clone(), reason);
-            continue;
+        let starts = needed.is_empty() || profiles.iter().any(|name| name == "*" || needed.contains(name));
+        let details = reader.read(starts)?;
+
+        let container = Container { definition, details, gaps, files: options.files, inventory };
+        match starts {
+            true => services.push(container.read()?),
+            false => container.skip(&needed[0]),
         }
-        let details = reader.read()?;
-        let of_keys = earlier_remarks..inventory.remarks.list.len();
-        let service = Container { definition, details, files: options.files, inventory }.read()?;
-        if matches!(service.role, Role::Other | Role::ZooKeeper) {
-            // Nothing of such a service is imported, so nothing can be missing.
-            inventory.remarks.list[of_keys].iter_mut().for_each(|remark| remark.kind = RemarkKind::Harmless);
-        }
-        services.push(service);
     }
     Ok(services)
 }

@@ -14,6 +14,8 @@ use crate::{ImportError, Location};
 
 /// Maximum `scale` or `replicas` of a service; more would not fit on one machine.
 const MAX_REPLICAS: usize = 100;
+/// Maximum number of ports that are read of one range.
+const MAX_PORT_RANGE: usize = 100;
 
 /// A service of a compose file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -81,16 +83,28 @@ pub struct Details {
     pub words: Vec<String>,
     /// The number of containers.
     pub replicas: usize,
+    pub unset: Vec<Unset>,
+}
+
+/// A `${NAME}` without a value, in the command or in a variable of a container.
+#[derive(Clone)]
+pub struct Unset {
+    pub name: String,
+    /// The container's variable that refers to it; `None` for the command.
+    pub used_by: Option<String>,
+    pub location: Location,
 }
 
 pub struct ServiceReader<'a> {
     pub definition: &'a Definition,
     pub files: &'a dyn Files,
     pub remarks: &'a mut Remarks,
+    pub unset: Vec<Unset>,
 }
 
 impl ServiceReader<'_> {
-    pub fn read(&mut self) -> Result<Details, ImportError> {
+    /// Reads all keys. Unless the service `starts`, it has no containers.
+    pub fn read(mut self, starts: bool) -> Result<Details, ImportError> {
         let variables = self.variables();
         let mut networks = self.names("networks");
         if networks.is_empty() {
@@ -112,7 +126,32 @@ impl ServiceReader<'_> {
             profiles: self.profiles(),
             has_health_check: self.field("healthcheck").is_some(),
         };
-        Ok(Details { service, variables, words: self.words(), replicas: self.replicas()? })
+        let words = self.words();
+        let replicas = if starts { self.replicas()? } else { 0 };
+        self.mark_applied_keys();
+        Ok(Details { service, variables, words, replicas, unset: self.unset })
+    }
+
+    /// Marks the keys that the loader has applied, and those that only state a default.
+    fn mark_applied_keys(&self) {
+        if let Some(extends) = self.field("extends") {
+            extends.field("service").unwrap_or(&extends).mark_read();
+            extends.field("file").iter().for_each(|file| file.mark_read());
+        }
+        if let Some(deploy) = self.field("deploy")
+            && let Some(mode) = deploy.field("mode")
+            && matches!(&mode.value, Value::Text(mode) if mode == "replicated")
+        {
+            mode.mark_read();
+        }
+    }
+
+    /// Fills in the variables of a text, and records the unset ones. Their effect depends on the service's role.
+    fn fill_in(&mut self, node: &Node, used_by: Option<&String>) -> String {
+        let interpolated = node.interpolation(self.remarks);
+        let unset = |name| Unset { name, used_by: used_by.cloned(), location: node.location() };
+        self.unset.extend(interpolated.missing.into_iter().map(unset));
+        interpolated.text
     }
 
     pub fn profiles(&mut self) -> Vec<String> {
@@ -145,10 +184,14 @@ impl ServiceReader<'_> {
             all.extend(from_file);
         }
         for entry in self.field("environment").iter().flat_map(named_values) {
-            let location = Location::line(&entry.node.origin.file, entry.line);
+            let location = entry.location();
+            self.unset.retain(|unset| unset.used_by.as_ref() != Some(&entry.key));
             let value = match entry.node.value {
-                Value::Null => entry.node.origin.variables.0.get(&entry.key).cloned(),
-                _ => Some(entry.node.interpolated(self.remarks)),
+                Value::Null => {
+                    entry.node.mark_read();
+                    entry.node.origin.variables.0.get(&entry.key).cloned()
+                }
+                _ => Some(self.fill_in(&entry.node, Some(&entry.key))),
             };
             all.retain(|known| known.name != entry.key);
             match value {
@@ -165,17 +208,30 @@ impl ServiceReader<'_> {
     fn env_file(&mut self, item: &Rc<Node>, earlier: &[Variable]) -> Vec<Variable> {
         let path = item.field("path").unwrap_or(item).path(self.remarks);
         let has = |key: &str, value: &str| item.field(key).is_some_and(|node| node.text() == Some(value));
+        let is_raw = has("format", "raw");
+        let is_optional = has("required", "false");
+
         let mut variables = Variables::default();
         let text = self.files.read(&path);
         let file = Passage::whole_file(&self.files.display_name(&path), text.as_deref().unwrap_or_default());
         match text {
-            Ok(text) if has("format", "raw") => variables.read_raw(&text),
+            Ok(text) if is_raw => variables.read_raw(&text),
             Ok(text) => {
                 let earlier = earlier.iter().map(|known| (known.name.clone(), known.value.clone()));
                 let outer = Variables(earlier.chain(item.origin.variables.0.clone()).collect());
-                variables.read(&text, &outer);
+                variables.read_with(&text, &outer, |used_by, name| {
+                    self.unset.push(Unset {
+                        name,
+                        used_by: Some(used_by.to_owned()),
+                        location: file.start.clone(),
+                    });
+                });
             }
-            Err(_) if has("required", "false") => {}
+            Err(reason) if is_optional => self.remarks.harmless(
+                &item.location(),
+                path,
+                format!("this optional file was not read: {reason}"),
+            ),
             Err(reason) => {
                 self.remarks.difference(&item.location(), path, format!("this file was not read: {reason}"))
             }
@@ -188,8 +244,7 @@ impl ServiceReader<'_> {
     fn words(&mut self) -> Vec<String> {
         let mut words = Vec::new();
         for node in [self.field("entrypoint"), self.field("command")].into_iter().flatten() {
-            let mut items: Vec<String> =
-                node.items().iter().map(|item| item.interpolated(self.remarks)).collect();
+            let mut items: Vec<String> = node.items().iter().map(|item| self.fill_in(item, None)).collect();
             if node.text().is_some() {
                 items = shlex::split(&items[0]).unwrap_or(items);
             }
@@ -220,6 +275,9 @@ impl ServiceReader<'_> {
             // Docker is usually started in the project's folder, so `$PWD` is that folder.
             let text = item.text().unwrap_or_default().replace("${PWD}", ".").replace("$PWD/", "./");
             let text = Node { value: Value::Text(text), ..item.clone() }.interpolated(self.remarks);
+            // The colon of `C:\data:/data` belongs to a drive of Windows.
+            let has_drive = matches!(text.get(1..3), Some(":\\" | ":/")) && text[3..].contains(":/");
+            let text = if has_drive { format!("/{}", text.replacen(':', "", 1)) } else { text };
             let (first, rest) = text.split_once(':').unwrap_or(("", &text));
             (source, target) = (first.to_owned(), rest.split(':').next().unwrap_or_default().to_owned());
         }
@@ -259,7 +317,13 @@ impl ServiceReader<'_> {
             Some(first.parse::<u16>().ok()?..=last.parse().ok()?)
         };
         match (range(), range()) {
-            (Some(container), Some(host)) => host.zip(container).take(MAX_REPLICAS).collect(),
+            (Some(container), Some(host)) => {
+                if container.len() > MAX_PORT_RANGE {
+                    let reason = format!("only the first {MAX_PORT_RANGE} ports of this range were read");
+                    self.remarks.difference(&item.location(), "ports", reason);
+                }
+                host.zip(container).take(MAX_PORT_RANGE).collect()
+            }
             _ => Vec::new(),
         }
     }

@@ -119,7 +119,7 @@ impl Draft {
                 let topic = &mut cluster.topics[topic];
                 let setting = topic.config.remove(index);
                 let subject = format!("{} of topic {}", setting.name, topic.name);
-                (settings::kind_of_rejection(&setting), setting.location, subject)
+                (settings::kind_of_topic_rejection(&setting), setting.location, subject)
             }
         };
         self.remarks.add(kind, &location, subject, reason);

@@ -10,6 +10,7 @@ use crate::script::{ReadMounted, Reader, Script, WrittenFile, may_change_topics}
 use crate::variables::Variables;
 use crate::{ImportError, Location};
 
+#[derive(Clone)]
 pub struct Container<'a> {
     /// The image's reference and its place; `None` if it is only built.
     pub image: Option<(&'a str, Location)>,

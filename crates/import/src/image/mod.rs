@@ -10,6 +10,8 @@ pub use container::Container;
 pub use tag::version;
 pub use variables::{Meaning, Variable};
 
+use crate::files;
+
 /// Kind of a container, judging by its image.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Image {
@@ -62,7 +64,7 @@ impl Image {
 
 impl Vendor {
     /// Returns the path of the file with which the image's script starts the server.
-    fn config_file(self) -> &'static str {
+    pub fn config_file(self) -> &'static str {
         match self {
             Vendor::Confluent | Vendor::ConfluentLocal => "/etc/kafka/kafka.properties",
             Vendor::Bitnami => "/opt/bitnami/kafka/config/server.properties",
@@ -71,6 +73,35 @@ impl Vendor {
                 "/opt/kafka/config/server.properties"
             }
         }
+    }
+
+    /// Returns true if a path is a file from which the image's script takes settings, or the folder of such a file.
+    pub fn reads_settings_at(self, path: &str) -> bool {
+        let read: &[&str] = match self {
+            Vendor::Apache => &["/mnt/shared/config/server.properties"],
+            Vendor::Bitnami => &["/bitnami/kafka/config/server.properties", self.config_file()],
+            Vendor::Confluent | Vendor::ConfluentLocal => &[],
+            Vendor::Wurstmeister | Vendor::Debezium | Vendor::Strimzi | Vendor::Unknown => {
+                &[self.config_file()]
+            }
+        };
+        read.iter().any(|file| path == *file || path == files::parent(file))
+    }
+
+    /// Returns true if a mount at a path replaces or extends the scripts with which the image starts.
+    pub fn runs_scripts_at(self, path: &str) -> bool {
+        let scripts: &[&str] = match self {
+            Vendor::Apache => &["/etc/kafka/docker", "/__cacert_entrypoint.sh"],
+            Vendor::Confluent | Vendor::ConfluentLocal => &["/etc/confluent/docker"],
+            Vendor::Bitnami => &["/opt/bitnami/scripts", "/docker-entrypoint-initdb.d"],
+            Vendor::Wurstmeister => &["/usr/bin/start-kafka.sh", "/usr/bin/create-topics.sh"],
+            Vendor::Debezium => &["/docker-entrypoint.sh"],
+            Vendor::Strimzi | Vendor::Unknown => &[],
+        };
+        let overlaps =
+            |script: &&str| files::relative_to(path, script).or(files::relative_to(script, path)).is_some();
+        let is_data = path.contains("log4j") || path.ends_with(".properties");
+        path.contains("/bin/kafka-server-start") || scripts.iter().any(overlaps) && !is_data
     }
 
     /// Returns the log directory that the image uses if its user names none.

@@ -1,6 +1,6 @@
 //! Computes the settings with which a container's server starts: a file, then variables, then `--override`.
 
-use super::variables::{COMMAND_REASON, Meaning};
+use super::variables::Meaning;
 use super::{Variable, Vendor};
 use crate::model::{Inventory, Server, Setting, Spelling};
 use crate::script::{self, ReadMounted, Script, WrittenFile};
@@ -22,8 +22,7 @@ const NO_SCRIPT: &str =
 const MOUNTED_WINS: &str = "Bitnami's image ignores variables once a server.properties is mounted";
 const NEEDS_ROLES: &str = "with any KAFKA_ variable this image drops its default settings, so Kafka does not start \
                            without KAFKA_PROCESS_ROLES; the scenario's server has both roles";
-const UNKNOWN_RULES: &str =
-    "the rules of this image are not known; its KAFKA_ variables were taken as settings";
+const UNKNOWN_RULES: &str = "the rules of this image are not known; its KAFKA_ variables and its server.properties were taken as settings";
 
 /// How a container starts.
 pub struct Startup<'a> {
@@ -52,7 +51,9 @@ impl Startup<'_> {
         server.spelling = match (ignored, self.vendor) {
             (Some(NO_SCRIPT), _) => Spelling::Override,
             (Some(_), _) => Spelling::Property,
-            (None, Vendor::Bitnami) if !server.mounted_files.is_empty() => Spelling::Property,
+            (None, Vendor::Bitnami | Vendor::Unknown) if !server.mounted_files.is_empty() => {
+                Spelling::Property
+            }
             (None, Vendor::Bitnami) => Spelling::Variable("KAFKA_CFG_"),
             (None, _) => Spelling::Variable("KAFKA_"),
         };
@@ -209,6 +210,12 @@ impl Startup<'_> {
         let mut aliases = Vec::new();
         for variable in self.variables {
             let Variable { name: written, value, location } = variable.clone();
+            if ignored != Some(NO_SCRIPT)
+                && let Some(reason) = self.vendor.unchecked_reason(variable, self.variables)
+            {
+                inventory.remarks.difference(&location, written, reason);
+                continue;
+            }
             // Debezium's word for both roles.
             let value = if written == "NODE_ROLE" && value == "combined" {
                 "broker,controller".to_owned()
@@ -216,9 +223,8 @@ impl Startup<'_> {
                 value
             };
             match (self.vendor.meaning(&written), ignored) {
-                (_, Some(NO_SCRIPT)) if self.script.used_variables.contains(&written) => {}
-                (Meaning::Dropped(COMMAND_REASON), None) if written.contains("RACK") => {
-                    inventory.remarks.difference(&location, written, COMMAND_REASON)
+                (_, Some(NO_SCRIPT)) if self.script.used_variables.contains(&written) => {
+                    inventory.remarks.harmless(&location, written, "counts only where the command uses it")
                 }
                 (Meaning::Dropped(reason), _) | (_, Some(reason)) => {
                     inventory.remarks.harmless(&location, written, reason)

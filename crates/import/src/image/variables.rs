@@ -1,8 +1,10 @@
 //! What each image makes of an environment variable.
 
+use broker_core::config::node_key;
+
 use super::Vendor;
 use crate::Location;
-use crate::model::SECURITY_REASON;
+use crate::model::{SECURITY_REASON, Setting};
 
 /// An environment variable of a container.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,9 +28,10 @@ pub enum Meaning {
 }
 
 const JVM_REASON: &str = "configures the JVM, which Highwater does not have";
-const IMAGE_REASON: &str = "configures the image, not Kafka";
+const IMAGE_REASON: &str = "the image makes no setting of this variable";
+const START_REASON: &str = "changes how the image starts Kafka, and its effect was not checked";
 const CLUSTER_ID_REASON: &str = "each cluster gets a generated id";
-pub const COMMAND_REASON: &str = "the command is not run, so the setting that it computes is missing";
+const COMMAND_REASON: &str = "the command is not run, so the setting that it computes is missing";
 const NEEDS_CFG: &str = "Bitnami's image does not read this variable; its settings begin with KAFKA_CFG_";
 const HAS_NO_CFG: &str = "this image does not read variables with KAFKA_CFG_, which are Bitnami's";
 const CREATES_NO_TOPICS: &str =
@@ -48,6 +51,7 @@ const DROPPED_PREFIXES: &[(&str, &str)] = &[
     ("KAFKA_CLUSTER_ID", CLUSTER_ID_REASON),
     ("KAFKA_KRAFT_CLUSTER_ID", CLUSTER_ID_REASON),
     ("KAFKA_ENABLE_KRAFT", "KRaft is always enabled"),
+    ("KAFKA_INITIAL_CONTROLLERS", "all controllers are voters from the start"),
     ("KAFKA_VERSION", IMAGE_REASON),
     ("KAFKA_CLIENT_USER", SECURITY_REASON),
     ("KAFKA_CLIENT_PASSWORD", SECURITY_REASON),
@@ -112,7 +116,48 @@ const IRREGULAR: [(Vendor, &str, &str); 8] = [
     (Vendor::Debezium, "ADVERTISED_HOST_NAME", "advertised.host.name"),
 ];
 
+/// Variables that make any image run other code.
+const CODE_VARIABLES: [&str; 3] = ["BASH_ENV", "CUSTOM_INIT_SCRIPT", "LD_PRELOAD"];
+/// Variables by which Bitnami's image takes other files or arguments, or formats its storage differently.
+const BITNAMI_START_VARIABLES: [&str; 5] = [
+    "KAFKA_CONF_FILE",
+    "KAFKA_EXTRA_FLAGS",
+    "KAFKA_KRAFT_VERSION",
+    "KAFKA_MOUNTED_CONF_DIR",
+    "KAFKA_SKIP_KRAFT_STORAGE_INIT",
+];
+
 impl Vendor {
+    /// Returns why one of `all` variables can alter a verdict, if the image's script does more with it than the import.
+    pub fn unchecked_reason(self, variable: &Variable, all: &[Variable]) -> Option<&'static str> {
+        let Variable { name, value, .. } = variable;
+        match (self, name.as_str()) {
+            _ if value.is_empty() => None,
+            (_, name) if name.contains("RACK") && name.ends_with("_COMMAND") => Some(COMMAND_REASON),
+            (_, name) if CODE_VARIABLES.contains(&name) => Some(START_REASON),
+            (Vendor::Bitnami, name) if BITNAMI_START_VARIABLES.contains(&name) => Some(START_REASON),
+            (Vendor::Bitnami, "KAFKA_INITIAL_CONTROLLERS") => {
+                let servers =
+                    all.iter().find(|it| it.name == "KAFKA_CFG_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS")?;
+                (value.split(',').count() < servers.value.split(',').count())
+                    .then_some("names only some of the controllers, but in the scenario all are voters")
+            }
+            (Vendor::Bitnami, name) => {
+                let Meaning::Setting(setting) = self.meaning(name.strip_suffix("_FILE")?) else {
+                    return None;
+                };
+                let is_secret = Setting::new(&setting, "", &variable.location).is_for_security();
+                (node_key(&setting).is_some() && !is_secret)
+                    .then_some("the file with this setting's value was not read")
+            }
+            (Vendor::Wurstmeister | Vendor::Unknown, "KAFKA_CREATE_TOPICS_SEPARATOR") => {
+                (![",", ";", "\n", "$'\n'"].contains(&value.as_str()))
+                    .then_some("the list of topics was split only at commas, semicolons and line ends")
+            }
+            _ => None,
+        }
+    }
+
     /// Returns what the image's start script makes of a variable.
     pub fn meaning(self, name: &str) -> Meaning {
         if let Some((.., setting)) =

@@ -93,7 +93,7 @@ impl Reader<'_> {
         let (is_negated, words) =
             if let ["!", rest @ ..] = &words[..] { (true, rest) } else { (false, &words[..]) };
         let value = |word: &str| {
-            let Interpolated { text, missing } = self.variables.interpolate(unmarked(word));
+            let Interpolated { text, missing, .. } = self.variables.interpolate(unmarked(word));
             // A variable is also missing if its operator is not evaluated, as in `${!NAME}` or `${NAME%.*}`.
             let is_unset = |name: &String| !name.is_empty() && !self.variables.0.contains_key(name);
             (missing.iter().all(is_unset) && !text.contains('$')).then_some(text)

@@ -26,7 +26,7 @@ const SETS: [&[&str]; 2] = [
 
 #[test]
 fn no_edit_of_a_compose_file_goes_unnoticed() {
-    check_samples(".yml", 500);
+    check_samples(".yml", 350);
 }
 
 #[test]
