@@ -8,5 +8,6 @@ mod operators;
 mod rules;
 mod scripts;
 mod terraform;
+mod unchecked;
 mod unknown;
 mod workloads;
