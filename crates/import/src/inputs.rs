@@ -83,7 +83,7 @@ pub fn read(
     }
     kubernetes::place_spread_pods(&mut inventory);
     if !inputs.terraform.is_empty() {
-        terraform::read(&inputs.terraform, options.files, &mut inventory)?;
+        terraform::read(&inputs.terraform, options, &mut inventory)?;
     }
     let project = match inputs.compose.is_empty() {
         true => None,

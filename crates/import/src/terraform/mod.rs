@@ -1,48 +1,56 @@
 //! Terraform for Amazon MSK.
 //!
-//! `module` parses the files with `hcl-edit`, and `evaluate` and `functions` compute a `value` from variables and locals.
-//! `msk` turns the cluster into servers, and `topics` reads the topics. A needed value that only `terraform apply` would
-//! know is refused.
+//! 1. `load` parses the files and the local modules that they call, into the types of `module`.
+//! 2. `survey` finds the blocks that have to do with Kafka, as `outline` and `related` recognise them.
+//! 3. `msk` and `configuration` turn one cluster into servers, and `topics` reads its topics. They get each `value` from
+//!    `evaluate`, through `arguments`.
+//! 4. Every argument that they have not read is a difference, unless it is in the tables of `harmless`.
+//!
+//! The files are refused if the brokers depend on a value that only `terraform apply` would know.
 
+mod arguments;
+mod configuration;
 mod evaluate;
-mod functions;
+mod harmless;
+mod load;
 mod module;
 mod msk;
 mod outline;
+mod related;
+mod survey;
+mod tfvars;
 mod topics;
 mod value;
 
 pub use outline::{Outline, outline};
+pub use tfvars::has_values;
 
 use crate::model::Inventory;
-use crate::{Files, ImportError, Source};
+use crate::{ImportError, Options, Source};
 
 /// Returns true if a text has a block of Terraform, for a file without its extension.
 pub fn has_resource(text: &str) -> bool {
     text.lines().any(|line| line.starts_with("resource \"") && line.trim_end().ends_with('{'))
 }
 
-/// Reads the files of one module, which must have one cluster.
-pub fn read(sources: &[Source<'_>], files: &dyn Files, inventory: &mut Inventory) -> Result<(), ImportError> {
-    let module = module::Module::parse(sources)?;
-    let evaluator = evaluate::Evaluator::new(&module, files);
-    let cluster = msk::Cluster::find(&evaluator, sources[0].name)?;
-    cluster.add_servers(inventory)?;
-    topics::read(&evaluator, inventory);
-    for call in module.blocks("module", &[]) {
-        let source =
-            call.argument("source").and_then(|source| source.item.value.as_str()).unwrap_or_default();
-        let may_have_topics = match call.called_folder() {
-            Some(folder) => {
-                let is_named = |word: &&str| source.contains(word) || call.name().contains(word);
-                !module.has_folder(&folder) && ["kafka", "msk", "topic"].iter().any(is_named)
-            }
-            None => source.contains("topic") && ["kafka", "msk"].iter().any(|it| source.contains(it)),
-        };
-        if may_have_topics {
-            let reason = "its files were not passed, so its topics are missing";
-            inventory.remarks.difference(&call.at().start, format!("module.{}", call.name()), reason);
-        }
-    }
+/// Reads one cluster and its topics from the files of a root module.
+pub fn read(
+    sources: &[Source<'_>],
+    options: &Options<'_>,
+    inventory: &mut Inventory,
+) -> Result<(), ImportError> {
+    let modules = load::load(sources, options.files, &mut inventory.remarks)?;
+    let evaluator = evaluate::Evaluator::new(&modules);
+    let survey = survey::Survey::new(&evaluator)?;
+    let cluster = survey.choose(options.cluster, sources[0].name)?;
+
+    // The topics are read even after an error, so that its help names their missing variables too.
+    let servers = cluster.add_servers(inventory);
+    topics::read(&survey, cluster, inventory);
+    servers.map_err(|error| tfvars::explain(error, cluster))?;
+
+    cluster.report_unread(&mut inventory.remarks);
+    tfvars::report_alternatives(&evaluator, &mut inventory.remarks);
+    survey.report_rest(cluster, &mut inventory.remarks);
     Ok(())
 }

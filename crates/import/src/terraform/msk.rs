@@ -1,14 +1,21 @@
 //! A provisioned cluster of Amazon MSK, with the defaults that its developer guide lists.
 
+use std::cell::Cell;
+
 use broker_core::config::Release;
 use hcl_edit::structure::Block;
 use scenario::origin::Item;
 
-use super::evaluate::Evaluator;
-use super::module::In;
+use super::arguments::Arguments;
+use super::configuration;
+use super::evaluate::{Evaluator, Instance, Presence};
+use super::harmless;
+use super::outline::ClusterForm;
 use super::value::{Kind, Value};
 use crate::model::{Inventory, Server, Setting, Spelling, UNNAMED_ZONES, Version};
-use crate::{ImportError, Location, MAX_SERVERS, properties};
+use crate::remark::Remarks;
+use crate::unread::Harmless;
+use crate::{ImportError, Location, MAX_SERVERS};
 
 /// The number of ZooKeeper servers or controllers that MSK runs beside the brokers.
 const CONTROLLERS: usize = 3;
@@ -21,100 +28,131 @@ const FIXED_IN_EXPRESS: [(&str, &str); 3] = [
 ];
 
 /// The names of the arguments in one way to define a cluster.
-struct Arguments {
-    /// A part of the module's `source`; empty for the resource itself.
-    source: &'static str,
+struct ArgumentNames {
     subnets: &'static str,
     instance_type: &'static str,
-    /// A map of settings.
-    properties: &'static str,
-    /// The ARN of an `aws_msk_configuration`.
-    configuration: &'static str,
-    /// True if `broker_per_zone` can replace `number_of_broker_nodes`.
-    counts_per_zone: bool,
+    /// The flag that turns a module off.
+    switch: Option<&'static str>,
+    harmless: &'static [Harmless],
 }
 
-const RESOURCE: Arguments = Arguments {
-    source: "",
+const RESOURCE: ArgumentNames = ArgumentNames {
     subnets: "broker_node_group_info.client_subnets",
     instance_type: "broker_node_group_info.instance_type",
-    properties: "server_properties",
-    configuration: "configuration_info.arn",
-    counts_per_zone: false,
+    switch: None,
+    harmless: harmless::CLUSTER,
 };
-const MODULES: [Arguments; 2] = [
-    Arguments {
-        source: "msk-kafka-cluster",
-        subnets: "broker_node_client_subnets",
-        instance_type: "broker_node_instance_type",
-        properties: "configuration_server_properties",
-        configuration: "configuration_arn",
-        counts_per_zone: false,
-    },
-    Arguments {
-        source: "msk-apache-kafka-cluster",
-        subnets: "subnet_ids",
-        instance_type: "broker_instance_type",
-        properties: "properties",
-        configuration: "configuration_arn",
-        counts_per_zone: true,
-    },
-];
+const AWS_MODULES: ArgumentNames = ArgumentNames {
+    subnets: "broker_node_client_subnets",
+    instance_type: "broker_node_instance_type",
+    switch: Some("create"),
+    harmless: harmless::AWS_MODULES,
+};
+const CLOUD_POSSE: ArgumentNames = ArgumentNames {
+    subnets: "subnet_ids",
+    instance_type: "broker_instance_type",
+    switch: Some("enabled"),
+    harmless: harmless::CLOUD_POSSE,
+};
 
-pub struct Cluster<'a> {
-    evaluator: &'a Evaluator<'a>,
-    block: In<'a, Block>,
-    arguments: &'static Arguments,
+/// Where the brokers keep their logs, which decides some of their settings.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum MskStorage {
+    Local,
+    Tiered,
+    Express,
 }
 
-impl<'a> Cluster<'a> {
-    pub fn find(evaluator: &'a Evaluator<'a>, first_file: &str) -> Result<Cluster<'a>, ImportError> {
-        let resources = evaluator
-            .module
-            .blocks("resource", &["aws_msk_cluster"])
-            .into_iter()
-            .map(|block| (block, &RESOURCE));
-        let modules = evaluator.module.blocks("module", &[]).into_iter().filter_map(|block| {
-            let source = evaluator.argument(block.argument("source")?, &[]);
-            Some((
-                block,
-                MODULES.iter().find(|known| source.text().is_ok_and(|text| text.contains(known.source)))?,
-            ))
-        });
-        let mut all =
-            resources.chain(modules).map(|(block, arguments)| Cluster { evaluator, block, arguments });
-        match (all.next(), all.next()) {
-            (Some(only), None) => Ok(only),
-            (Some(first), Some(second)) => {
-                let message = format!("found a second cluster; the first is at {}", first.location());
-                Err(ImportError::new(second.location(), message, "import one cluster at a time"))
+pub struct Cluster<'e, 'a> {
+    arguments: Arguments<'e, 'a>,
+    form: ClusterForm,
+    names: &'static ArgumentNames,
+    /// Its `aws_msk_configuration`, once the servers are added.
+    configuration: Cell<Option<&'a Block>>,
+}
+
+impl<'e, 'a> Cluster<'e, 'a> {
+    pub fn new(evaluator: &'e Evaluator<'a>, instance: Instance<'a>, form: ClusterForm) -> Cluster<'e, 'a> {
+        let names = match form {
+            ClusterForm::Resource => &RESOURCE,
+            ClusterForm::AwsModules => &AWS_MODULES,
+            ClusterForm::CloudPosse => &CLOUD_POSSE,
+        };
+        let mut arguments = Arguments::new(evaluator, instance);
+        if let Some(switch) = names.switch.and_then(|name| arguments.read(name)) {
+            match switch.flag() {
+                Ok(true) => {}
+                Ok(false) => arguments.instance.presence = Presence::Disabled(switch.location().clone()),
+                Err(reason) => arguments.instance.presence = Presence::Unknown(reason),
             }
-            (None, _) => Err(ImportError::new(
-                Location::file(first_file),
-                "this Terraform has no aws_msk_cluster, and no module of terraform-aws-modules or cloudposse for one",
-                "pass the files of the module that has the resource; MSK Serverless has no brokers to import",
-            )),
+        }
+        Cluster { arguments, form, names, configuration: Cell::new(None) }
+    }
+
+    pub fn evaluator(&self) -> &'e Evaluator<'a> {
+        self.arguments.evaluator
+    }
+
+    pub fn instance(&self) -> &Instance<'a> {
+        &self.arguments.instance
+    }
+
+    /// Returns the map of topics that the module takes.
+    pub fn topics(&self) -> Option<Value> {
+        if self.form == ClusterForm::AwsModules { self.arguments.read("topics") } else { None }
+    }
+
+    pub fn is_configured_by(&self, block: &Block) -> bool {
+        self.configuration.get().is_some_and(|own| std::ptr::eq(own, block))
+    }
+
+    /// Returns whether the modules around another block are created, given that this cluster is.
+    pub fn presence_of(&self, other: &Instance<'a>) -> Presence {
+        let is_shared = |call: &Instance<'a>| self.instance().lineage().any(|own| std::ptr::eq(own, call));
+        let doubtful = other.lineage().filter(|call| call.presence != Presence::Created && !is_shared(call));
+        doubtful.last().map_or(Presence::Created, |outermost| outermost.presence.clone())
+    }
+
+    pub fn report_unread(&self, remarks: &mut Remarks) {
+        self.arguments.report_unread(self.names.harmless, remarks);
+        for instance in self.instance().lineage() {
+            match &instance.presence {
+                Presence::Created => {}
+                Presence::Disabled(location) => {
+                    let reason = "turned off with these values, but imported as if it existed";
+                    remarks.difference(location, &instance.address, reason);
+                }
+                Presence::Unknown(reason) => {
+                    let reason = format!("taken to exist, which depends on {reason}");
+                    remarks.harmless(&instance.location(), &instance.address, reason);
+                }
+            }
         }
     }
 
     fn location(&self) -> Location {
-        self.block.at().start
+        self.instance().location()
     }
 
-    fn optional(&self, name: &str) -> Option<Value> {
-        self.evaluator.at_path(self.block, name).filter(|value| !value.is_null())
-    }
-
-    fn required(&self, name: &str) -> Result<Value, ImportError> {
+    fn required(&self, name: &'static str) -> Result<Value, ImportError> {
         let missing =
             || ImportError::new(self.location(), format!("this cluster has no {name}"), "give it a value");
-        self.optional(name).ok_or_else(missing)
+        self.arguments.read(name).ok_or_else(missing)
     }
 
     pub fn add_servers(&self, inventory: &mut Inventory) -> Result<(), ImportError> {
-        let (brokers, zones) = self.size(inventory)?;
-        let (version, uses_kraft) = self.version()?;
-        let (settings, settings_location) = self.settings(brokers, zones, inventory)?;
+        // Everything is evaluated before the first error is returned, so that all missing variables are known.
+        let size = self.size(inventory);
+        let version = self.version();
+        let configuration = configuration::read(&self.arguments, self.form, &mut inventory.remarks);
+        let storage = self.storage(&mut inventory.remarks);
+        let (brokers, zones) = size?;
+        let (version, uses_kraft) = version?;
+        let configuration = configuration?;
+        self.configuration.set(configuration.resource);
+
+        let settings =
+            self.settings(&configuration.settings, brokers, zones, storage, &mut inventory.remarks);
         let location = self.location();
         let server = |id: usize, roles: &str| {
             let identity = [
@@ -122,16 +160,17 @@ impl<'a> Cluster<'a> {
                 Setting::new("process.roles", roles, &location),
             ];
             Server {
-                names: vec![format!("{roles} {id} of {}", self.block.name())],
+                names: vec![format!("{roles} {id} of {}", self.instance().name())],
                 service: Some(id.to_string()),
                 location: location.clone(),
                 settings: [&settings[..], &identity].concat(),
                 version: Some(version.clone()),
-                spelling: Spelling::Within(self.arguments.properties),
-                settings_location: settings_location.clone(),
+                spelling: Spelling::Within(configuration.argument),
+                settings_location: configuration.location.clone(),
                 ..Server::default()
             }
         };
+
         for (id, zone) in (1..=brokers).zip(UNNAMED_ZONES[..zones].iter().cycle()) {
             let mut broker = server(id, "broker");
             broker.settings.push(Setting::new("broker.rack", zone, &location));
@@ -145,30 +184,27 @@ impl<'a> Cluster<'a> {
         }
         let reason = "AWS runs them; the scenario has three, which fail with no zone";
         inventory.remarks.harmless(&location, "controllers", reason);
-        inventory.remarks.harmless(
-            &location,
-            "other arguments and resources",
-            "they have no counterpart in the simulated cluster",
-        );
         Ok(())
     }
 
     /// Returns the numbers of brokers and of zones. MSK takes two or three zones, with equally many brokers in each.
     fn size(&self, inventory: &mut Inventory) -> Result<(usize, usize), ImportError> {
-        let subnets = self.optional(self.arguments.subnets);
+        let subnets = self.arguments.read(self.names.subnets);
         let zones = subnets
             .as_ref()
             .map(|subnets| subnets.items().map(|all| all.len()).map_err(|reason| (subnets, reason)));
-        let (count, key, factor) = match (self.optional("number_of_broker_nodes"), &zones) {
-            (None, Some(zones)) if self.arguments.counts_per_zone => {
+        let (count, key, factor) = match (self.arguments.read("number_of_broker_nodes"), &zones) {
+            (None, Some(zones)) if self.form == ClusterForm::CloudPosse => {
+                let per_zone = self.arguments.read("broker_per_zone");
                 let zones =
                     zones.clone().map_err(|(subnets, reason)| subnets.unresolved("subnet_ids", &reason))?;
-                let one = Value::new(Kind::text(1), self.block.at());
-                (self.optional("broker_per_zone").unwrap_or(one), "broker_per_zone", zones)
+                let one = Value::new(Kind::text(1), self.instance().scope.file.at(self.instance().block));
+                (per_zone.unwrap_or(one), "broker_per_zone", zones)
             }
             _ => (self.required("number_of_broker_nodes")?, "number_of_broker_nodes", 1),
         };
-        let number = count.number().map_err(|reason| count.unresolved(key, &reason))?;
+
+        let number = count.whole_number().map_err(|reason| count.unresolved(key, &reason))?;
         let brokers = (number as usize).saturating_mul(factor);
         if !(1..=MAX_SERVERS).contains(&brokers) {
             let message = format!("{key}: found {number}, expected 1 to {MAX_SERVERS} brokers");
@@ -176,13 +212,18 @@ impl<'a> Cluster<'a> {
         }
         let name = if factor == 1 { count.name.as_deref().unwrap_or(key) } else { "the number of brokers" };
         inventory.keys.push((Item::Brokers, Setting::new(name, &brokers.to_string(), count.location())));
+
         let place = subnets.as_ref().map_or(self.location(), |subnets| subnets.location().clone());
         inventory.keys.push((Item::Zones, Setting::new("the subnets", "", &place)));
         let known = zones.and_then(Result::ok);
         let fitting: Vec<usize> =
             [3, 2].into_iter().filter(|it| brokers % it == 0 && known.is_none_or(|n| n == *it)).collect();
         match fitting[..] {
-            [_] => {}
+            [_] => inventory.remarks.harmless(
+                &place,
+                "the subnets",
+                "each is a zone, and only their number counts",
+            ),
             [] => inventory.remarks.defect(
                 count.location(),
                 key,
@@ -190,7 +231,7 @@ impl<'a> Cluster<'a> {
             ),
             _ => inventory.remarks.difference(
                 &place,
-                self.arguments.subnets,
+                self.names.subnets,
                 "their number cannot be resolved, and is taken as three",
             ),
         }
@@ -209,87 +250,52 @@ impl<'a> Cluster<'a> {
         Ok((Version { number, is_exact: true, location }, text.contains("kraft") || number.0 >= 4))
     }
 
-    /// Returns MSK's defaults with the cluster's configuration over them, and the place of that configuration.
+    fn storage(&self, remarks: &mut Remarks) -> MskStorage {
+        let mut has_word = |path: &str, word: &str| {
+            let Some(value) = self.arguments.peek(path) else { return false };
+            value.text().map(|text| text.contains(word)).unwrap_or_else(|reason| {
+                let reason = format!("taken as not {word}, though it depends on {reason}");
+                remarks.difference(value.location(), path, reason);
+                false
+            })
+        };
+        if has_word(self.names.instance_type, "express") {
+            MskStorage::Express
+        } else if has_word("storage_mode", "TIERED") {
+            MskStorage::Tiered
+        } else {
+            MskStorage::Local
+        }
+    }
+
+    /// Returns MSK's defaults with the cluster's `own` settings over them.
     fn settings(
         &self,
+        own: &[Setting],
         brokers: usize,
         zones: usize,
-        inventory: &mut Inventory,
-    ) -> Result<(Vec<Setting>, Option<Location>), ImportError> {
-        let has_word = |name: &str, word: &str| {
-            self.optional(name).is_some_and(|it| it.text().is_ok_and(|text| text.contains(word)))
-        };
-        let (location, is_tiered) = (self.location(), has_word("storage_mode", "TIERED"));
+        storage: MskStorage,
+        remarks: &mut Remarks,
+    ) -> Vec<Setting> {
+        let location = self.location();
         let default = |(name, value): (&str, &str)| Setting::from_image(name, value, &location);
-        let mut all = Vec::from(
-            [
-                ("auto.create.topics.enable", "false"),
-                ("default.replication.factor", if zones == 3 { "3" } else { "2" }),
-                ("min.insync.replicas", if zones == 3 { "2" } else { "1" }),
-                ("unclean.leader.election.enable", if is_tiered { "false" } else { "true" }),
-            ]
-            .map(default),
-        );
-        let own = self.configuration(inventory)?;
-        all.extend(own.iter().cloned());
+        let defaults = [
+            ("auto.create.topics.enable", "false"),
+            ("default.replication.factor", if zones == 3 { "3" } else { "2" }),
+            ("min.insync.replicas", if zones == 3 { "2" } else { "1" }),
+            ("unclean.leader.election.enable", if storage == MskStorage::Tiered { "false" } else { "true" }),
+        ];
+        let mut all = [&defaults.map(default), own].concat();
+
         if brokers == 2 && own.iter().all(|setting| setting.name != "offsets.topic.replication.factor") {
             let reason = "MSK does not document its default for two brokers, which is taken as 2";
-            inventory.remarks.difference(&location, "offsets.topic.replication.factor", reason);
+            remarks.difference(&location, "offsets.topic.replication.factor", reason);
             all.push(default(("offsets.topic.replication.factor", "2")));
         }
-        if has_word(self.arguments.instance_type, "express.") {
+        if storage == MskStorage::Express {
             all.extend(FIXED_IN_EXPRESS.map(default));
-            inventory.remarks.difference(
-                &location,
-                "Express brokers",
-                "they run as brokers with disks of their own",
-            );
+            remarks.difference(&location, "Express brokers", "they run as brokers with disks of their own");
         }
-        Ok((all, own.last().map(|setting| setting.location.clone())))
+        all
     }
-
-    fn configuration(&self, inventory: &mut Inventory) -> Result<Vec<Setting>, ImportError> {
-        let mut resources = self.evaluator.module.blocks("resource", &["aws_msk_configuration"]);
-        let (arn, argument) = (self.optional(self.arguments.configuration), self.arguments.configuration);
-        let creates = self.optional("create_configuration").map_or(Ok(true), |it| {
-            it.flag().map_err(|reason| it.unresolved("create_configuration", &reason))
-        })?;
-        let settings = match arn {
-            _ if creates && !self.arguments.source.is_empty() => {
-                let own = self.optional(self.arguments.properties);
-                own.map_or(Ok(Vec::new()), |value| settings_of(&value, self.arguments.properties))?
-            }
-            Some(arn) => {
-                let address = arn.text().map_err(|reason| arn.unresolved(argument, &reason))?;
-                let index = resources
-                    .iter()
-                    .position(|it| address.strip_prefix("aws_msk_configuration.") == Some(it.name()));
-                let index = index
-                    .ok_or_else(|| arn.unresolved(argument, "a configuration that is not in these files"))?;
-                let text = self.evaluator.at_path(resources.remove(index), "server_properties");
-                text.map_or(Ok(Vec::new()), |value| settings_of(&value, "server_properties"))?
-            }
-            None => Vec::new(),
-        };
-        for other in resources {
-            let subject = format!("aws_msk_configuration.{}", other.name());
-            inventory.remarks.harmless(
-                &other.at().start,
-                subject,
-                "the cluster does not refer to it, so it has no effect",
-            );
-        }
-        Ok(settings)
-    }
-}
-
-/// Reads the text of a properties file, or a map.
-fn settings_of(value: &Value, argument: &str) -> Result<Vec<Setting>, ImportError> {
-    if let Kind::Text(text) = &value.kind {
-        return properties::settings_at(&value.at, text);
-    }
-    let setting = |(name, value): (String, Value)| {
-        value.setting(&name).map_err(|reason| value.unresolved(&name, &reason))
-    };
-    value.entries().map_err(|reason| value.unresolved(argument, &reason))?.into_iter().map(setting).collect()
 }

@@ -1,81 +1,124 @@
-//! Topics in Terraform: `aws_msk_topic`, and `kafka_topic` of the provider Mongey/kafka.
+//! Topics in Terraform: `aws_msk_topic`, `kafka_topic` of the provider Mongey/kafka, and the MSK module's `topics`.
 
-use std::rc::Rc;
-
-use hcl_edit::structure::Block;
-
-use super::evaluate::Evaluator;
-use super::module::In;
-use super::value::{Kind, Value};
+use super::arguments::Arguments;
+use super::evaluate::{Evaluator, Instance, Presence, decode};
+use super::harmless;
+use super::msk::Cluster;
+use super::outline::address;
+use super::survey::Survey;
+use super::value::{Reason, Value};
+use crate::Location;
 use crate::model::{Inventory, Topic};
+use crate::remark::Remarks;
+use crate::unread::report_key;
 
-/// Each type of resource, with its arguments for the partitions and the settings.
-const RESOURCES: [(&str, &str, &str); 2] =
-    [("kafka_topic", "partitions", "config"), ("aws_msk_topic", "partition_count", "configs")];
+/// The arguments for the name, the partitions, the replicas and the settings.
+type Names = [&'static str; 4];
 
-pub fn read(evaluator: &Evaluator<'_>, inventory: &mut Inventory) {
-    for (kind, partitions, config) in RESOURCES {
-        for block in evaluator.module.blocks("resource", &[kind]) {
-            let read = |bound: Vec<(String, Value)>| topic(evaluator, block, (partitions, config), &bound);
-            match instances(evaluator, block)
-                .and_then(|all| all.into_iter().map(read).collect::<Result<Vec<_>, _>>())
-            {
-                Ok(topics) => inventory.topics.extend(topics),
-                Err(reason) => {
-                    let reason = format!("left out, because it depends on {reason}");
-                    inventory.remarks.difference(
-                        &block.at().start,
-                        format!("{kind}.{}", block.name()),
-                        reason,
-                    );
-                }
+const OF_MSK: Names = ["name", "partition_count", "replication_factor", "configs"];
+const OF_KAFKA_PROVIDER: Names = ["name", "partitions", "replication_factor", "config"];
+
+/// Adds the topics of a cluster. A topic that cannot be resolved is a difference.
+pub fn read<'e, 'a>(survey: &Survey<'e, 'a>, cluster: &Cluster<'e, 'a>, inventory: &mut Inventory) {
+    if let Some(topics) = cluster.topics()
+        && let Err(reason) = read_map(cluster.evaluator(), &topics, inventory)
+    {
+        leave_out(topics.location(), "topics", &reason, &mut inventory.remarks);
+    }
+
+    let mut others: Vec<&Instance<'a>> = survey.clusters.iter().map(Cluster::instance).collect();
+    others.retain(|other| !std::ptr::eq(*other, cluster.instance()) && other.disabled_at().is_none());
+    let others: Vec<String> = others.into_iter().map(Instance::symbol).collect();
+    for single in &survey.topics {
+        let instances = match cluster.presence_of(single) {
+            Presence::Created => cluster.evaluator().instances(single),
+            Presence::Disabled(_) => continue,
+            Presence::Unknown(reason) => Err(reason),
+        };
+        match instances {
+            Ok(all) => all.into_iter().for_each(|it| read_resource(it, cluster, &others, inventory)),
+            Err(reason) => {
+                leave_out(&single.location(), &address(single.block), &reason, &mut inventory.remarks)
             }
         }
     }
 }
 
-/// Returns `each` or `count` for each instance of a resource.
-fn instances(evaluator: &Evaluator<'_>, block: In<'_, Block>) -> Result<Vec<Vec<(String, Value)>>, Rc<str>> {
-    let value = |kind: Kind| Value::new(kind, block.at());
-    let object = |name: &str, entries: Vec<(&str, Value)>| {
-        let entries = entries.into_iter().map(|(key, value)| (key.to_owned(), value)).collect();
-        vec![(name.to_owned(), value(Kind::Map(entries)))]
-    };
-    if let Some(count) = block.argument("count") {
-        let indexes = (0..evaluator.argument(count, &[]).number()? as usize).take(super::evaluate::MAX_ITEMS);
-        return Ok(indexes.map(|index| object("count", vec![("index", value(Kind::text(index)))])).collect());
+/// Reads the MSK module's `topics`, of which it makes an `aws_msk_topic` each.
+fn read_map(evaluator: &Evaluator<'_>, topics: &Value, inventory: &mut Inventory) -> Result<(), Reason> {
+    for (key, entry) in topics.pairs()? {
+        let subject = format!("topics.{}", key.text()?);
+        for (name, value) in entry.entries()?.iter().filter(|(name, _)| !OF_MSK.contains(&name.as_str())) {
+            report_key("", &[&subject, name], value.location(), &[], &mut inventory.remarks);
+        }
+
+        let argument = |name: &str| {
+            let given = entry.get(name).ok().flatten().filter(|it| !it.is_null() && it.text() != Ok(""));
+            given.or_else(|| (name == "name").then(|| key.clone()))
+        };
+        match topic(evaluator, OF_MSK, argument, entry.location()) {
+            Ok(topic) => inventory.topics.push(topic),
+            Err(reason) => leave_out(entry.location(), &subject, &reason, &mut inventory.remarks),
+        }
     }
-    let Some(each) = block.argument("for_each").map(|each| evaluator.argument(each, &[])) else {
-        return Ok(vec![Vec::new()]);
-    };
-    // The keys of a set are its items.
-    let key_of = |key: String, item: &Value| {
-        if matches!(each.kind, Kind::List(_)) { item.clone() } else { value(Kind::text(key)) }
-    };
-    Ok(each
-        .entries()?
-        .into_iter()
-        .map(|(key, item)| object("each", vec![("key", key_of(key, &item)), ("value", item)]))
-        .collect())
+    Ok(())
+}
+
+/// Adds a topic, unless it belongs to one of the `others`, which are the symbols of clusters.
+fn read_resource<'a>(
+    instance: Instance<'a>,
+    cluster: &Cluster<'_, 'a>,
+    others: &[String],
+    inventory: &mut Inventory,
+) {
+    let location = instance.location();
+    let subject = address(instance.block);
+    let names = if instance.resource_type() == "kafka_topic" { OF_KAFKA_PROVIDER } else { OF_MSK };
+    let arguments = Arguments::new(cluster.evaluator(), instance);
+    let remarks = &mut inventory.remarks;
+
+    if !others.is_empty() {
+        let owner = arguments.peek("cluster_arn").and_then(|arn| arn.text().ok().map(str::to_owned));
+        if owner.as_ref().is_some_and(|owner| others.contains(owner)) {
+            return remarks.harmless(&location, subject, "the topics of other clusters are left out");
+        }
+        if owner != Some(cluster.instance().symbol()) {
+            remarks.difference(
+                &location,
+                &subject,
+                "taken as a topic of this cluster, though there are others",
+            );
+        }
+    }
+
+    match topic(cluster.evaluator(), names, |name| arguments.read(name), &location) {
+        Ok(topic) => inventory.topics.push(topic),
+        Err(reason) => leave_out(&location, &subject, &reason, remarks),
+    }
+    arguments.report_unread(harmless::TOPIC, remarks);
 }
 
 fn topic(
     evaluator: &Evaluator<'_>,
-    block: In<'_, Block>,
-    (partitions, config): (&str, &str),
-    bound: &[(String, Value)],
-) -> Result<Topic, Rc<str>> {
-    let optional =
-        |name: &str| block.argument(name).map(|it| evaluator.argument(it, bound)).filter(|it| !it.is_null());
-    let required = |name: &str| optional(name).ok_or_else(|| Rc::from(format!("{name}, which is missing")));
-    let replicas = required("replication_factor")?;
-    let setting = |(name, value): (String, Value)| value.setting(&name);
-    let config = optional(config).map_or(Ok(Vec::new()), |map| map.entries())?;
+    names: Names,
+    argument: impl Fn(&'static str) -> Option<Value>,
+    location: &Location,
+) -> Result<Topic, Reason> {
+    let [name, partitions, replicas, config] =
+        names.map(|name| argument(name).ok_or_else(|| Reason::from(format!("{name}, which is missing"))));
+    let replicas = replicas?;
+
+    let mut settings = config.map_or(Ok(Vec::new()), |config| decode(evaluator, &config)?.entries())?;
+    settings.retain(|(_, value)| !value.is_null());
     Ok(Topic {
-        partitions: Some(required(partitions)?.number()? as u32),
-        replication_factor: Some(replicas.number()? as u32),
+        partitions: Some(partitions?.whole_number()?),
+        replication_factor: Some(replicas.whole_number()?),
         replicas_source: Some(replicas.setting("replication_factor")?),
-        config: config.into_iter().map(setting).collect::<Result<_, Rc<str>>>()?,
-        ..Topic::new(required("name")?.text()?, block.at().start)
+        config: settings.iter().map(|(name, value)| value.setting(name)).collect::<Result<_, _>>()?,
+        ..Topic::new(name?.text()?, location.clone())
     })
+}
+
+fn leave_out(location: &Location, subject: &str, reason: &str, remarks: &mut Remarks) {
+    remarks.difference(location, subject, format!("left out, because it depends on {reason}"));
 }
