@@ -171,6 +171,11 @@ fn unchecked_reason(setting: &Setting, server: &Server) -> Option<String> {
     let reason = match setting.name.as_str() {
         name if name.starts_with("confluent.") => confluent_has_bearing(setting)
             .then_some("specific to Confluent Server, so its effect was not checked"),
+        "node.id" | "broker.id"
+            if !setting.is_unresolved() && setting.value.trim().parse::<i32>().is_err() =>
+        {
+            Some("not a number, so Kafka starts only if something replaces it; the node got a free id")
+        }
         "log.dirs" | "log.dir" | "metadata.log.dir" if setting.value.contains("/dev/shm") => {
             Some("this directory is in memory, but the node has a simulated disk")
         }
@@ -257,6 +262,9 @@ fn drop_reason(setting: &Setting, server: &Server) -> Option<&'static str> {
     let is_secured = ["SASL", "SSL"].iter().any(|word| setting.value.contains(word));
     Some(match name {
         "listener.security.protocol.map" if is_secured && uses_security(server) => SECURITY_REASON,
+        "node.id" | "broker.id" if setting.is_unresolved() => {
+            "known only at run time, so the node got a free id"
+        }
         "metadata.log.dir" if setting.value.contains('$') => "each node has its own simulated disk",
         "log.dirs" | "log.dir" if !setting.value.contains(',') => "each node has its own simulated disk",
         _ if setting.is_for_security() => SECURITY_REASON,
