@@ -69,7 +69,7 @@ const REMOVED_WITH_BEARING: [&str; 3] = [
 const AMPLE_CONNECTIONS: u64 = 100;
 /// Words in the settings for Confluent's licence, monitoring, security and tools, and for the topics of these.
 /// Its other settings, such as those for placement, self-balancing and tiers, can move replicas.
-const CONFLUENT_WITHOUT_BEARING: [&str; 16] = [
+const CONFLUENT_WITHOUT_BEARING: [&str; 17] = [
     "authorizer",
     "command",
     "emitter",
@@ -82,7 +82,8 @@ const CONFLUENT_WITHOUT_BEARING: [&str; 16] = [
     "support",
     "telemetry",
     "subject",
-    "metadata.server",
+    "oidc",
+    "confluent.metadata.",
     "topic.replication",
     "topic.min.isr",
     "metadata.replication",
@@ -191,9 +192,10 @@ fn unchecked_reason(setting: &Setting, server: &Server) -> Option<String> {
     reason.map(str::to_owned)
 }
 
-fn confluent_has_bearing(Setting { name, value, .. }: &Setting) -> bool {
+fn confluent_has_bearing(setting: &Setting) -> bool {
+    let Setting { name, value, .. } = setting;
     let is_off = ["", "false"].contains(&value.trim());
-    !is_off && !CONFLUENT_WITHOUT_BEARING.iter().any(|word| name.contains(word))
+    !is_off && !setting.is_for_security() && !CONFLUENT_WITHOUT_BEARING.iter().any(|word| name.contains(word))
 }
 
 /// Returns the durability setting that an unknown name resembles more than any other setting.
