@@ -3,8 +3,10 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use super::{at, key, kind, list, text};
-use crate::image::Variable;
+use broker_core::config::node_key;
+
+use super::{at, key, kind, list, peek, shares_namespace, text};
+use crate::image::{Meaning, Variable, Vendor};
 use crate::location::Passage;
 use crate::model::Setting;
 use crate::yaml::Node;
@@ -13,6 +15,7 @@ use crate::{ImportError, Location, files};
 /// A container, with the objects that it can refer to.
 pub struct Environment<'a> {
     pub resources: &'a [Rc<Node>],
+    pub workload: &'a Rc<Node>,
     /// The `spec` of the pod.
     pub pod: &'a Rc<Node>,
     pub container: &'a Rc<Node>,
@@ -86,13 +89,40 @@ impl Environment<'_> {
 
     /// Returns the volume that is mounted at or above a path, with the rest of the path within it.
     pub fn volume_at(&self, path: &str) -> Option<(String, String)> {
+        self.mount_at(path).map(|(mount, rest)| (key(&mount, "name").value, rest))
+    }
+
+    /// As [`Self::volume_at`], but returns the entry of `volumeMounts`.
+    pub fn mount_at(&self, path: &str) -> Option<(Rc<Node>, String)> {
         let within = |mount: Rc<Node>| {
-            let target = files::join("/", &key(&mount, "mountPath").value);
-            let rest = files::join(&key(&mount, "subPath").value, files::relative_to(path, &target)?);
-            Some((target.len(), key(&mount, "name").value, rest))
+            let target = files::join("/", peek(&mount, "mountPath"));
+            let rest = files::join(peek(&mount, "subPath"), files::relative_to(path, &target)?);
+            Some((target.len(), mount, rest))
         };
-        let (_, volume, rest) = list(self.container, "volumeMounts").into_iter().filter_map(within).max()?;
-        Some((volume, rest))
+        let mounts = list(self.container, "volumeMounts").into_iter().filter_map(within);
+        let (_, mount, rest) = mounts.max_by_key(|(length, ..)| *length)?;
+        ["mountPath", "subPath"].iter().filter_map(|key| at(&mount, key)).for_each(|it| it.mark_read());
+        Some((mount, rest))
+    }
+
+    /// Returns the optional ConfigMaps that would supply variables, but are not in the files.
+    pub fn absent_config_maps(&self) -> Vec<Setting> {
+        let sources = list(self.container, "envFrom");
+        let references = sources.iter().filter_map(|source| at(source, "configMapRef"));
+        references.filter(|it| self.config_map(it).is_err()).map(|it| key(it, "name")).collect()
+    }
+
+    /// Returns the names and places of mounted files that have settings of a server, but were not opened.
+    pub fn unread_settings(&self) -> Vec<(String, Location)> {
+        let mounts = list(self.container, "volumeMounts");
+        let volumes = mounts.iter().filter_map(|mount| self.volume(peek(mount, "name")));
+        let maps = volumes.filter_map(|volume| at(self.config_map(at(&volume, "configMap")?).ok()?, "data"));
+        let is_setting =
+            |line: &str| line.split_once('=').is_some_and(|(name, _)| is_server_setting(name.trim()));
+        maps.flat_map(|data| data.entries())
+            .filter(|file| !file.node.has_read_value() && peek(&file.node, "").lines().any(is_setting))
+            .map(|file| (file.key.clone(), file.node.location()))
+            .collect()
     }
 
     /// Returns the paths at which this container sees a file of a volume.
@@ -109,7 +139,14 @@ impl Environment<'_> {
     /// Returns the Secrets that supply variables, each with true if those may be settings that decide a verdict.
     pub fn secrets(&self) -> Vec<(Setting, bool)> {
         let has_bearing = |name: &str| {
-            ["REPLICA", "ISR", "UNCLEAN", "ROLES", "VOTERS", "RACK"].iter().any(|word| name.contains(word))
+            match Vendor::Unknown.meaning(name) {
+                Meaning::Setting(setting) | Meaning::Alias(setting) if is_server_setting(&setting) => true,
+                Meaning::Topics => true,
+                // A script may turn any name into a setting.
+                _ => ["REPLICA", "ISR", "UNCLEAN", "ROLES", "VOTERS", "RACK"]
+                    .iter()
+                    .any(|word| name.contains(word)),
+            }
         };
         let secret = |source: Rc<Node>| {
             let name = at(&source, "secretRef").map(|reference| key(reference, "name"))?;
@@ -130,19 +167,31 @@ impl Environment<'_> {
 
     /// Returns the file that a ConfigMap puts at a path.
     pub fn read_mounted(&self, path: &str) -> Option<(Passage, Result<String, String>)> {
-        let (volume, rest) = self.volume_at(path)?;
-        let volume = self.volume(&volume)?;
+        let unreadable = |reason: &str| Some((Passage::whole_file(path, ""), Err(reason.to_owned())));
+        let (mount, rest) = self.mount_at(path)?;
+        let volume = self.volume(&key(&mount, "name").value)?;
         if ["secret", "projected"].iter().any(|kind| volume.field(kind).is_some()) {
-            let place = Passage::whole_file(path, "");
-            return Some((place, Err("it comes from a Secret or a projected volume".to_owned())));
+            return unreadable("it comes from a Secret or a projected volume");
         }
         let reference = at(&volume, "configMap")?;
-        let renamed = list(reference, "items").into_iter().find(|item| key(item, "path").value == rest);
-        let name = renamed.map_or(rest, |item| key(&item, "key").value);
+        if at(&mount, "subPathExpr").is_some() {
+            return unreadable("its mount has a subPathExpr");
+        }
+
+        // A list of items leaves out all other files.
+        let items = list(reference, "items");
+        let renamed = items.iter().find(|item| key(item, "path").value == rest);
+        if renamed.is_none() && !items.is_empty() {
+            return None;
+        }
+        let name = renamed.map_or(rest, |item| key(item, "key").value);
         let map = self
             .config_map(reference)
             .map_err(|error| _ = self.missing.borrow_mut().get_or_insert(error))
             .ok()?;
+        if at(map, "binaryData").is_some_and(|data| data.field(&name).is_some()) {
+            return unreadable("it comes from binaryData");
+        }
         let file = at(map, "data")?.field(&name)?;
         Some((file.passage(), Ok(file.text()?.to_owned())))
     }
@@ -152,11 +201,19 @@ impl Environment<'_> {
         let is_it = |resource: &&Rc<Node>| {
             kind(resource) == "ConfigMap" && key(resource, "metadata.name").value == name
         };
-        self.resources.iter().rfind(is_it).ok_or_else(|| {
+        // Kustomize may move a ConfigMap of another namespace into that of the pod.
+        let found =
+            self.resources.iter().filter(is_it).max_by_key(|map| shares_namespace(map, self.workload));
+        found.ok_or_else(|| {
             let help = format!("pass its file too; kubectl get configmap {name} -o yaml prints it");
             ImportError::new(reference.location(), format!("the ConfigMap {name} is not in the files"), help)
         })
     }
+}
+
+/// Returns true for a setting that Kafka knows, other than those of SASL and TLS.
+fn is_server_setting(name: &str) -> bool {
+    node_key(name).is_some() && !Setting::new(name, "", &Location::default()).is_for_security()
 }
 
 /// Returns true if a value has a part that [`Environment::variables`] could not know, rather than a shell's syntax.

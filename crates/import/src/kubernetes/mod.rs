@@ -1,10 +1,13 @@
 //! Clusters on Kubernetes: Strimzi's resources, plain workloads, and the values of Bitnami's Helm chart.
 
 mod environment;
+mod harmless;
 pub mod helm;
 mod identity;
+mod neighbours;
 mod network;
 mod placement;
+mod policies;
 mod strimzi;
 mod workload;
 
@@ -13,13 +16,12 @@ use std::rc::Rc;
 pub use placement::place_spread_pods;
 
 use super::model::{Inventory, Server, Setting};
-use super::remark::Remarks;
 use super::yaml::{Node, Value};
 use super::{ImportError, Location};
 
 /// Maximum number of pods in a node pool or a stateful set.
 const MAX_REPLICAS: u32 = 100;
-const KUBERNETES_REASON: &str = "has no counterpart in the simulated cluster";
+const MAX_NODE_ID: u32 = 1_000_000;
 
 /// Returns true for a resource of Kubernetes.
 pub fn is_resource(document: &Node) -> bool {
@@ -28,13 +30,72 @@ pub fn is_resource(document: &Node) -> bool {
 
 /// Reads the resources of all files. They must describe one cluster.
 pub fn read(documents: &[Rc<Node>], inventory: &mut Inventory) -> Result<(), ImportError> {
-    // `kubectl get -o yaml` wraps its results in a list.
-    let flatten = |document: &Rc<Node>| document.field("items").map_or(vec![document.clone()], Node::items);
-    let resources: Vec<Rc<Node>> = documents.iter().flat_map(flatten).collect();
-    match resources.iter().any(|resource| kind(resource) == "Kafka") {
-        true => strimzi::read(&resources, inventory),
-        false => workload::read(&resources, inventory),
+    let resources: Vec<Rc<Node>> =
+        documents.iter().flat_map(unwrap_list).map(|it| it.unread_copy()).collect();
+    let has_operator = resources.iter().any(|it| strimzi::is_read(it) && kind(it) == "Kafka");
+
+    let mut of_strimzi = Vec::new();
+    let mut workloads = Vec::new();
+    let mut others = Vec::new();
+    for resource in resources.iter().cloned() {
+        if has_operator && strimzi::is_read(&resource) {
+            of_strimzi.push(resource);
+        } else if is_generated(&resource, &resources) {
+            let reason = "generated from another resource, which is read in its place";
+            inventory.remarks.harmless(&resource.location(), title(&resource), reason);
+        } else if workload::pod_spec(&resource).is_some() {
+            workloads.push(resource);
+        } else {
+            others.push(resource);
+        }
     }
+
+    let parts = if has_operator {
+        let parts = strimzi::read(&of_strimzi, &others, inventory)?;
+        workload::read_clients(&workloads, &resources, inventory);
+        parts
+    } else {
+        workload::read(&workloads, &resources, inventory)?
+    };
+    neighbours::remark_on(&others, &parts, &mut inventory.remarks);
+    Ok(())
+}
+
+/// Returns the resources in a document. `kubectl get -o yaml` wraps its results in a list.
+fn unwrap_list(document: &Rc<Node>) -> Vec<Rc<Node>> {
+    match at(document, "items").filter(|_| kind(document).ends_with("List")) {
+        Some(items) => items.items(),
+        None => vec![document.clone()],
+    }
+}
+
+/// Returns true for an exported resource, such as a pod, that a controller has made from one of the `resources`.
+fn is_generated(resource: &Rc<Node>, resources: &[Rc<Node>]) -> bool {
+    let is_given = |owner: &Rc<Node>| {
+        let is_owner = |it: &Rc<Node>| match kind(owner) {
+            "StrimziPodSet" => kind(it) == "Kafka",
+            owner_kind => kind(it) == owner_kind && peek(it, "metadata.name") == peek(owner, "name"),
+        };
+        resources.iter().any(|it| is_owner(it) && (strimzi::is_read(it) || workload::pod_spec(it).is_some()))
+    };
+    list(resource, "metadata.ownerReferences").iter().any(is_given)
+}
+
+/// Returns the API group of a resource, which is empty for the core group.
+fn group(resource: &Rc<Node>) -> &str {
+    peek(resource, "apiVersion").split_once('/').map_or("", |(group, _)| group)
+}
+
+/// Returns the kind and the name of a resource.
+fn title(resource: &Rc<Node>) -> String {
+    let title = format!("{} {}", kind(resource), peek(resource, "metadata.name"));
+    if title == " " { "a document without a kind".to_owned() } else { title.trim().to_owned() }
+}
+
+/// Returns false if two resources name different namespaces. One that names none can be applied to any.
+fn shares_namespace(one: &Rc<Node>, other: &Rc<Node>) -> bool {
+    let names = [one, other].map(|resource| peek(resource, "metadata.namespace"));
+    names[0] == names[1] || names.contains(&"")
 }
 
 fn kind(resource: &Node) -> &str {
@@ -48,12 +109,13 @@ fn list(node: &Rc<Node>, path: &str) -> Vec<Rc<Node>> {
 
 /// Returns the value at a path of keys with its place. If it is absent, its value is empty.
 fn key(node: &Rc<Node>, path: &str) -> Setting {
-    let mut nearest = node;
-    for part in path.split('.') {
-        nearest = nearest.field(part).unwrap_or(nearest);
-    }
     let value = at(node, path).and_then(|found| found.text());
-    Setting::new(path, value.unwrap_or_default(), &nearest.location())
+    Setting::new(path, value.unwrap_or_default(), &place(node, path))
+}
+
+/// Returns the place of a path of keys, or of its last key that exists.
+fn place(node: &Rc<Node>, path: &str) -> Location {
+    path.split('.').fold(node, |nearest, part| nearest.field(part).unwrap_or(nearest)).location()
 }
 
 /// Returns the node at a path of keys, unless it is null.
@@ -116,15 +178,21 @@ fn settings(node: &Rc<Node>, path: &str) -> Result<Vec<Setting>, ImportError> {
     Ok(all)
 }
 
-/// Adds a remark for each key of the map at `path` that is not in `read`.
-fn remark_on_other_keys(node: &Rc<Node>, path: &str, read: &[&str], remarks: &mut Remarks) {
-    let map = if path.is_empty() { Some(node) } else { at(node, path) };
-    for entry in
-        map.map_or(&[][..], |map| map.entries()).iter().filter(|entry| !read.contains(&entry.key.as_str()))
-    {
-        let subject = [path, &entry.key].join(".");
-        let location = Location::line(&entry.node.origin.file, entry.line);
-        remarks.harmless(&location, subject.trim_start_matches('.'), KUBERNETES_REASON);
+/// Returns the text at a path of keys, or an empty one, without counting it as read.
+fn peek<'a>(node: &'a Rc<Node>, path: &str) -> &'a str {
+    match at(node, path).map(|found| &found.value) {
+        Some(Value::Text(text)) => text,
+        _ => "",
+    }
+}
+
+/// Returns all texts in a tree, without counting them as read.
+fn scalars(node: &Node) -> Vec<&str> {
+    match &node.value {
+        Value::Null => Vec::new(),
+        Value::Text(text) => vec![text],
+        Value::List(items) => items.iter().flat_map(|item| scalars(item)).collect(),
+        Value::Map(entries) => entries.iter().flat_map(|entry| scalars(&entry.node)).collect(),
     }
 }
 

@@ -4,37 +4,145 @@ use std::rc::Rc;
 
 use scenario::origin::Item;
 
-use super::{at, key, list};
+use super::harmless::{SCHEDULING_REASON, doubt};
+use super::{at, list, peek};
 use crate::Location;
 use crate::model::{Inventory, Server, Setting, UNNAMED_ZONES};
+use crate::remark::Remarks;
 use crate::yaml::Node;
 
 /// The labels that Kubernetes gives a node for its zone.
 pub const ZONE_LABELS: [&str; 2] = ["topology.kubernetes.io/zone", "failure-domain.beta.kubernetes.io/zone"];
+const HOST_LABEL: &str = "kubernetes.io/hostname";
+/// Words in the names of other labels for machines that fail together.
+const FAILURE_DOMAINS: [&str; 7] = ["zone", "az", "rack", "dc", "datacenter", "site", "room"];
+const REQUIRED_TERMS: &str =
+    "affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms";
+const PREFERRED_TERMS: &str = "affinity.nodeAffinity.preferredDuringSchedulingIgnoredDuringExecution";
+const CROWDING_REASON: &str =
+    "may put several servers on one machine or into one zone, whose failure was not checked";
 
-/// Returns the zones to which `nodeSelector` or the required node affinity of a pod confines it.
-pub fn pinned_zones(pod: Option<&Rc<Node>>, labels: &[&str], inventory: &mut Inventory) -> Vec<String> {
-    let Some(pod) = pod else { return Vec::new() };
-    let selector = at(pod, "nodeSelector").into_iter();
-    let selected =
-        selector.flat_map(|selector| labels.iter().filter_map(|label| selector.field(label))).cloned();
-    let terms =
-        list(pod, "affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms");
-    let selects_zones = |rule: &Rc<Node>| {
-        let word = |key: &str| rule.field(key).and_then(|node| node.text());
-        word("key").is_some_and(|key| labels.contains(&key)) && word("operator") == Some("In")
-    };
-    let rules = terms.iter().flat_map(|term| list(term, "matchExpressions")).filter(selects_zones);
+/// A condition on a label of the machines on which a pod may run.
+#[derive(Clone)]
+struct MachineRule {
+    label: String,
+    operator: String,
+    values: Vec<Rc<Node>>,
+    location: Location,
+}
+
+impl MachineRule {
+    fn read(rule: &Rc<Node>) -> MachineRule {
+        let word = |key: &str| at(rule, key).and_then(|node| node.text());
+        MachineRule {
+            label: word("key").unwrap_or_default().to_owned(),
+            operator: word("operator").unwrap_or("In").to_owned(),
+            values: list(rule, "values"),
+            location: rule.location(),
+        }
+    }
+
+    fn equals(label: &str, value: &Rc<Node>) -> MachineRule {
+        MachineRule {
+            label: label.to_owned(),
+            operator: "In".to_owned(),
+            values: vec![value.clone()],
+            location: value.location(),
+        }
+    }
+
+    fn names_zones(&self, labels: &[&str]) -> bool {
+        self.operator == "In" && labels.contains(&self.label.as_str())
+    }
+
+    /// Adds the remark for a rule that gives the scenario no zones.
+    fn remark(&self, pods: usize, remarks: &mut Remarks) {
+        let places = self.values.iter().filter_map(|value| value.text()).count();
+        let label = self.label.to_ascii_lowercase();
+        let is_domain = label.split(['.', '/', '-', '_']).any(|word| FAILURE_DOMAINS.contains(&word));
+        let may_crowd = match self.operator.as_str() {
+            "Exists" => false,
+            "In" if label == HOST_LABEL => places < pods,
+            "In" => is_domain && places < pods.max(UNNAMED_ZONES.len()),
+            _ => is_domain,
+        };
+
+        let subject = format!("the rule for {}", self.label);
+        match may_crowd {
+            true => remarks.difference(&self.location, subject, CROWDING_REASON),
+            false => remarks.harmless(&self.location, subject, SCHEDULING_REASON),
+        }
+    }
+}
+
+/// Returns the alternatives of which a machine must meet one, each with all its rules, and the mere preferences.
+fn machine_rules(pod: &Rc<Node>) -> (Vec<Vec<MachineRule>>, Vec<MachineRule>) {
+    let rules_at =
+        |term: &Rc<Node>, path: &str| Vec::from_iter(list(term, path).iter().map(MachineRule::read));
+    let selector = at(pod, "nodeSelector").map_or(&[][..], |map| map.entries());
+    let mut common: Vec<_> = selector.iter().map(|it| MachineRule::equals(&it.key, &it.node)).collect();
+    common.extend(at(pod, "nodeName").map(|name| MachineRule::equals(HOST_LABEL, name)));
+    let mut preferred: Vec<_> = list(pod, PREFERRED_TERMS)
+        .iter()
+        .flat_map(|it| rules_at(it, "preference.matchExpressions"))
+        .collect();
+
     // Bitnami's chart has a short form.
-    let is_hard = |preset: &&Rc<Node>| {
-        key(preset, "type").value == "hard" && labels.contains(&&*key(preset, "key").value)
+    if let Some(preset) = at(pod, "nodeAffinityPreset") {
+        match at(preset, "type").and_then(|kind| kind.text()) {
+            Some("hard") => common.push(MachineRule::read(preset)),
+            Some("soft") => preferred.push(MachineRule::read(preset)),
+            _ => {}
+        }
+    }
+
+    let with_common = |term: &Rc<Node>| [common.clone(), rules_at(term, "matchExpressions")].concat();
+    let terms: Vec<_> = list(pod, REQUIRED_TERMS).iter().map(with_common).collect();
+    (if terms.is_empty() { vec![common] } else { terms }, preferred)
+}
+
+/// Returns the zones that all rules of one alternative allow.
+fn allowed_zones(rules: &[MachineRule], labels: &[&str]) -> Vec<Rc<Node>> {
+    let lists = rules.iter().filter(|rule| rule.names_zones(labels)).map(|rule| rule.values.clone());
+    let intersect = |mut zones: Vec<Rc<Node>>, others: Vec<Rc<Node>>| {
+        let others: Vec<_> = others.iter().map(|zone| zone.text()).collect();
+        zones.retain(|zone| others.contains(&zone.text()));
+        zones
     };
-    let preset = at(pod, "nodeAffinityPreset").filter(is_hard).cloned();
+    lists.reduce(intersect).unwrap_or_default()
+}
+
+/// Adds remarks for the placement of pods that have no zones in a scenario, such as those of ZooKeeper.
+pub fn remark_on_placement(pod: Option<&Rc<Node>>, pods: usize, inventory: &mut Inventory) {
+    pinned_zones(pod, &[], pods, inventory);
+}
+
+/// Returns the zones to which `nodeSelector` or the required node affinity confines this many `pods`. Each other rule
+/// gets a remark.
+pub fn pinned_zones(
+    pod: Option<&Rc<Node>>,
+    labels: &[&str],
+    pods: usize,
+    inventory: &mut Inventory,
+) -> Vec<String> {
+    let Some(pod) = pod else { return Vec::new() };
+    let (terms, preferred) = machine_rules(pod);
+    let allowed: Vec<_> = terms.iter().map(|rules| allowed_zones(rules, labels)).collect();
+    let is_pinned = allowed.iter().all(|zones| !zones.is_empty());
+
+    let unused = terms.iter().flatten().filter(|rule| !is_pinned || !rule.names_zones(labels));
+    unused.chain(&preferred).for_each(|rule| rule.remark(pods, &mut inventory.remarks));
+    for path in ["affinity.podAffinity", "podAffinityPreset"] {
+        doubt(pod, path, CROWDING_REASON, &mut inventory.remarks);
+    }
+
     let mut zones = Vec::new();
-    for node in selected.chain(rules.chain(preset).flat_map(|rule| list(&rule, "values"))) {
-        let Some(zone) = node.text() else { continue };
-        inventory.keys.push((Item::Zones, Setting::new("the zones of the pods", zone, &node.location())));
-        zones.push(zone.to_owned());
+    for node in allowed.iter().flatten().filter(|_| is_pinned) {
+        let Some(zone) = node.text().map(str::to_owned).filter(|zone| !zones.contains(zone)) else {
+            continue;
+        };
+        inventory.keys.push((Item::Zones, Setting::new("the zones of the pods", &zone, &node.location())));
+        zones.push(zone);
     }
     if zones.len() > 1 && spread_constraint(Some(pod), labels).is_none() {
         let reason = "no constraint spreads the pods over its zones, but they are taken to be spread evenly";
@@ -57,10 +165,8 @@ pub fn spread_constraint(pod: Option<&Rc<Node>>, labels: &[&str]) -> Option<Loca
         "affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution",
     ];
     let rules = paths.into_iter().flat_map(|path| pod.map_or(Vec::new(), |pod| list(pod, path)));
-    rules
-        .map(|rule| key(&rule, "topologyKey"))
-        .find(|key| labels.contains(&&*key.value))
-        .map(|key| key.location)
+    let mut keys = rules.filter_map(|rule| at(&rule, "topologyKey").cloned());
+    keys.find(|key| labels.contains(&peek(key, ""))).map(|key| key.location())
 }
 
 /// Returns the zone that has the fewest of the `earlier` servers with these roles, where the scheduler would put the next.
