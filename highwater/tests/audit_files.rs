@@ -15,12 +15,12 @@ fn highwater(dir: &Path, line: &str) -> Output {
 /// Writes `k.yaml`. The settings are on line 4, and pools and topics follow in order on lines 9, 14 and so on.
 fn strimzi(version: &str, config: &str, resources: &[(&str, String)]) -> tempfile::TempDir {
     let mut text = format!(
-        "apiVersion: v1\nkind: Kafka\nmetadata: {{ name: a }}\n\
+        "apiVersion: kafka.strimzi.io/v1beta2\nkind: Kafka\nmetadata: {{ name: a }}\n\
          spec: {{ kafka: {{ version: {version}, config: {{ offsets.topic.num.partitions: 6, {config} }} }} }}\n"
     );
     for (index, (kind, spec)) in resources.iter().enumerate() {
         let metadata = format!("metadata: {{ name: r{index}, labels: {{ strimzi.io/cluster: a }} }}");
-        text += &format!("---\napiVersion: v1\nkind: {kind}\n{metadata}\nspec: {{ {spec} }}\n");
+        text += &format!("---\napiVersion: kafka.strimzi.io/v1beta2\nkind: {kind}\n{metadata}\nspec: {{ {spec} }}\n");
     }
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("k.yaml"), text).unwrap();

@@ -138,7 +138,7 @@ fn a_node_with_both_roles_stays_whole_beside_plain_brokers() {
 
 #[test]
 fn errors_name_the_place_and_the_remedy() {
-    let kafka = "apiVersion: v1\nkind: Kafka\nmetadata: { name: a }\n";
+    let kafka = "apiVersion: kafka.strimzi.io/v1beta2\nkind: Kafka\nmetadata: { name: a }\n";
     for (text, expected) in [
         (format!("{kafka}---\n{kafka}"), "a.yaml:5: found a second resource of kind Kafka"),
         (
