@@ -20,7 +20,9 @@ fn strimzi(version: &str, config: &str, resources: &[(&str, String)]) -> tempfil
     );
     for (index, (kind, spec)) in resources.iter().enumerate() {
         let metadata = format!("metadata: {{ name: r{index}, labels: {{ strimzi.io/cluster: a }} }}");
-        text += &format!("---\napiVersion: kafka.strimzi.io/v1beta2\nkind: {kind}\n{metadata}\nspec: {{ {spec} }}\n");
+        text += &format!(
+            "---\napiVersion: kafka.strimzi.io/v1beta2\nkind: {kind}\n{metadata}\nspec: {{ {spec} }}\n"
+        );
     }
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("k.yaml"), text).unwrap();
@@ -119,6 +121,21 @@ fn each_weakness_is_one_finding_at_its_line() {
     ] {
         assert_eq!(findings(strimzi("4.1.0", config, &resources).path(), ""), [expected]);
     }
+}
+
+#[test]
+fn racks_from_a_variable_fail_like_zones() {
+    let in_rack = |count: u32, rack: &str| {
+        let template =
+            format!("template: {{ kafkaContainer: {{ env: [{{ name: RACK, value: {rack} }}] }} }}");
+        pool(count, "broker, controller", &format!("{CLAIM}, {template}"))
+    };
+    let version_and_rack = "4.1.0, rack: { type: environment-variable, envVarName: RACK }";
+    let dir = strimzi(version_and_rack, SOUND, &[in_rack(2, "east"), in_rack(1, "west")]);
+    assert_eq!(
+        findings(dir.path(), ""),
+        ["zone east has 2 of 3 voters: line 9 to three zones with equally many nodes"]
+    );
 }
 
 #[test]

@@ -110,7 +110,11 @@ fn import_errors_have_a_location_and_help() {
         ("a.yml", "include:\n  - b.yml\nservices: {}\n", "error: a.yml:2: b.yml was not read: no such file"),
         ("a.yml", "services:\n  k:\n    extends:\n      file: b.yml\n", "error: a.yml:4: b.yml was not read"),
         ("a.yml", "services:\n  db:\n    image: postgres\n", "error: a.yml: no Kafka server found"),
-        ("a.yml", "apiVersion: v1\nkind: Kafka\n", "error: a.yml:1: this Kafka has no KafkaNodePool"),
+        (
+            "a.yml",
+            "apiVersion: kafka.strimzi.io/v1\nkind: Kafka\n",
+            "error: a.yml:1: this Kafka has no KafkaNodePool",
+        ),
         ("a.yml", "", "error: a.yml: no services found"),
         ("c.properties", "bootstrap.servers=a:1\n", "error: c.properties: no Kafka server settings found"),
         (

@@ -4,6 +4,7 @@ mod changes;
 mod common;
 mod courses;
 mod damaged;
+mod kubernetes;
 mod operators;
 mod rules;
 mod scripts;

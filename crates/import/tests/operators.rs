@@ -39,8 +39,8 @@ fn strimzi_pools_become_nodes_with_the_operators_ids() {
     assert_eq!(file["topics"], json!([topic]));
     assert!(has_remark(&imported, "broker.rack", "operator ignores"));
     assert!(has_remark(&imported, "KafkaTopic stray", "is not shop"));
-    assert!(has_remark(&imported, "KafkaUser", "are read"));
-    assert!(has_remark(&imported, "spec.kafka.listeners", "no counterpart"));
+    assert!(has_remark(&imported, "KafkaUser", "unauthenticated"));
+    assert!(has_remark(&imported, "spec.kafka.listeners", "how clients reach"));
 }
 
 #[test]

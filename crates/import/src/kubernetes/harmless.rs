@@ -20,6 +20,9 @@ pub const VOLUME_REASON: &str =
 /// Keys of every resource.
 pub const RESOURCE: &[Harmless] = &[Harmless { paths: &["metadata", "status"], reason: LABEL_REASON }];
 
+/// Keys of a list of resources.
+pub const LIST: &[Harmless] = &[Harmless { paths: &["apiVersion", "metadata"], reason: LABEL_REASON }];
+
 /// Keys of a pod.
 pub const POD: &[Harmless] = &[
     Harmless {

@@ -16,6 +16,7 @@ use std::rc::Rc;
 pub use placement::place_spread_pods;
 
 use super::model::{Inventory, Server, Setting};
+use super::remark::Remarks;
 use super::yaml::{Node, Value};
 use super::{ImportError, Location};
 
@@ -30,8 +31,8 @@ pub fn is_resource(document: &Node) -> bool {
 
 /// Reads the resources of all files. They must describe one cluster.
 pub fn read(documents: &[Rc<Node>], inventory: &mut Inventory) -> Result<(), ImportError> {
-    let resources: Vec<Rc<Node>> =
-        documents.iter().flat_map(unwrap_list).map(|it| it.unread_copy()).collect();
+    let unwrap = |document: &Rc<Node>| unwrap_list(document.unread_copy(), &mut inventory.remarks);
+    let resources: Vec<Rc<Node>> = documents.iter().flat_map(unwrap).collect();
     let has_operator = resources.iter().any(|it| strimzi::is_read(it) && kind(it) == "Kafka");
 
     let mut of_strimzi = Vec::new();
@@ -62,11 +63,14 @@ pub fn read(documents: &[Rc<Node>], inventory: &mut Inventory) -> Result<(), Imp
 }
 
 /// Returns the resources in a document. `kubectl get -o yaml` wraps its results in a list.
-fn unwrap_list(document: &Rc<Node>) -> Vec<Rc<Node>> {
-    match at(document, "items").filter(|_| kind(document).ends_with("List")) {
-        Some(items) => items.items(),
-        None => vec![document.clone()],
-    }
+fn unwrap_list(document: Rc<Node>, remarks: &mut Remarks) -> Vec<Rc<Node>> {
+    let Some(items) = at(&document, "items").filter(|_| kind(&document).ends_with("List")) else {
+        return vec![document];
+    };
+    let resources = items.unread_copy().items();
+    items.mark_read();
+    harmless::report(&document, "", &[harmless::LIST], remarks);
+    resources
 }
 
 /// Returns true for an exported resource, such as a pod, that a controller has made from one of the `resources`.

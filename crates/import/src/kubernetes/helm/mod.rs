@@ -13,7 +13,7 @@ use super::placement::{
     ZONE_LABELS, assumed_zones, next_zone, pinned_zones, remark_on_placement, spread_constraint,
 };
 use super::{MAX_NODE_ID, MAX_REPLICAS, at, key, list, number, peek, pod, settings, switch, text};
-use crate::image::{Meaning, Vendor};
+use crate::image::{Meaning, Variable, Vendor};
 use crate::model::{Inventory, Server, Setting, Spelling, Topic, Version};
 use crate::script::check_hook;
 use crate::yaml::{Entry, Node, Value};
@@ -449,28 +449,21 @@ impl Chart<'_> {
     fn variables(&mut self, scope: &str) -> Vec<Setting> {
         let mut all = Vec::new();
         for item in list(self.values, &path(scope, "extraEnvVars")) {
-            let name = peek(&item, "name");
-            match Vendor::Bitnami.meaning(name) {
-                Meaning::Setting(setting) | Meaning::Alias(setting) => {
-                    let value = key(&item, "value");
-                    all.push(
-                        Setting::new(&setting, &value.value, &value.location)
-                            .written_as(key(&item, "name").value),
-                    );
+            let Setting { value, location, .. } = key(&item, "value");
+            let variable = Variable { name: key(&item, "name").value, value, location };
+            let Variable { name, value, location } = &variable;
+            let remarks = &mut self.inventory.remarks;
+            match (Vendor::Bitnami.unchecked_reason(&variable, &[]), Vendor::Bitnami.meaning(name)) {
+                _ if name.is_empty() => item.mark_unread(),
+                (Some(reason), _) => remarks.difference(location, name, reason),
+                (None, Meaning::Setting(setting) | Meaning::Alias(setting)) => {
+                    all.push(Setting::new(&setting, value, location).written_as(name));
                 }
-                Meaning::Dropped(reason) if !name.is_empty() && !name.ends_with("_COMMAND") => {
+                (None, Meaning::Dropped(reason)) => {
                     item.mark_read();
-                    self.inventory.remarks.harmless(&item.location(), name, reason);
+                    remarks.harmless(&item.location(), name, reason);
                 }
-                _ => {
-                    item.mark_read();
-                    let reason = "the effect of this variable was not checked";
-                    self.inventory.remarks.difference(
-                        &item.location(),
-                        format!("extraEnvVars {name}"),
-                        reason,
-                    );
-                }
+                (None, Meaning::Topics) => item.mark_unread(),
             }
         }
         all

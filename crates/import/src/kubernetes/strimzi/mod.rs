@@ -204,7 +204,7 @@ impl<'a> Cluster<'a> {
         self.dismiss_replaced_keys(&pools);
 
         // The operator gives out ids in the order in which Kubernetes lists the pools.
-        pools.sort_by_key(|pool| text(pool, "metadata.name").ok());
+        pools.sort_by_key(|pool| peek(pool, "metadata.name"));
         self.taken.extend(pools.iter().flat_map(|pool| current_ids(pool)));
         for pool in pools {
             let roles = at(pool, "spec.roles").map_or(Vec::new(), Node::items);
@@ -223,13 +223,7 @@ impl<'a> Cluster<'a> {
                 ));
             };
             let ids = self.node_ids(pool, count);
-            self.add_pool(
-                text(pool, "metadata.name")?.unwrap_or_default(),
-                &ids,
-                &roles.join(","),
-                pool,
-                "spec",
-            )?;
+            self.add_pool(peek(pool, "metadata.name"), &ids, &roles.join(","), pool, "spec")?;
         }
         Ok(())
     }

@@ -78,6 +78,7 @@ pub fn read(
             parts.push(resource.clone());
         }
     }
+    super::network::read(resources, inventory);
 
     let Some(first) = inventory.servers.first() else { return Err(no_cluster(resources)) };
     // One address is usually a Service in front of the whole ensemble.
@@ -104,7 +105,7 @@ fn read_workload(
         inventory.remarks.add(effect, &resource.location(), title(resource), reason.to_owned());
         return Ok(false);
     }
-    let name = text(resource, "metadata.name")?.unwrap_or_default();
+    let name = peek(resource, "metadata.name");
     let replicas = number(resource, "spec.replicas", MAX_REPLICAS)?.unwrap_or(1) as usize;
     Workload { resources, resource, name, replicas, pod, inventory }.read()
 }

@@ -1,0 +1,240 @@
+//! Which keys and resources of Kubernetes and Helm are harmless, and which are differences or defects.
+
+use serde_json::json;
+
+use crate::common::{assert_caveats, document, imported};
+
+const STRIMZI: &str = include_str!("files/strimzi-exported.yaml");
+const HELM: &str = include_str!("files/helm-everyday.yaml");
+const SET: &str = include_str!("files/stateful-set-everyday.yaml");
+const TOLERATIONS: &str = "tolerations: [{ key: dedicated, operator: Exists }]";
+
+/// Checks that each replacement in a sample gives exactly one caveat, which has the expected words.
+#[track_caller]
+fn check_edits(sample: &str, caveat: &str, edits: &[(&str, &str, &str)]) {
+    for (from, to, expected) in edits {
+        println!("{from} becomes {to}");
+        assert_caveats(&imported(&[("k.yaml", &sample.replace(from, to))]).unwrap(), &[(caveat, expected)]);
+    }
+}
+
+fn resource(api_version: &str, kind: &str, body: &str) -> String {
+    format!("---\napiVersion: {api_version}\nkind: {kind}\nmetadata: {{ name: other }}\n{body}\n")
+}
+
+fn job(container: &str) -> String {
+    resource("batch/v1", "Job", &format!("spec: {{ template: {{ spec: {{ containers: [{container}] }} }} }}"))
+}
+
+#[test]
+fn ordinary_files_have_no_caveats() {
+    let application = [
+        resource(
+            "apps/v1",
+            "Deployment",
+            "spec: { replicas: 500, template: { spec: { containers: [{ image: web }] } } }",
+        ),
+        resource("autoscaling/v2", "HorizontalPodAutoscaler", "spec: { scaleTargetRef: { name: other } }"),
+        resource("monitoring.coreos.com/v1", "PodMonitor", "spec: { selector: { app: kafka } }"),
+        resource("postgresql.cnpg.io/v1", "Cluster", "spec: { instances: 3 }"),
+        resource("argoproj.io/v1alpha1", "Application", "spec: { source: { path: kafka } }"),
+    ]
+    .concat();
+    for text in [HELM.to_owned(), format!("{STRIMZI}{application}"), format!("{SET}{application}")] {
+        let result = imported(&[("k.yaml", &text)]).unwrap();
+        assert_caveats(&result, &[]);
+        assert!(!result.scenario.contains("hunter2"));
+    }
+}
+
+#[test]
+fn strimzi_takes_racks_from_a_variable() {
+    let text = STRIMZI.replace(
+        "readinessProbe: { timeoutSeconds: 5 }",
+        "rack: { type: environment-variable, envVarName: RACK }",
+    );
+    assert_caveats(
+        &imported(&[("k.yaml", &text)]).unwrap(),
+        &[("Difference", "RACK no value"), ("Difference", "over three")],
+    );
+
+    let variable = |rack: &str| format!("kafkaContainer: {{ env: [{{ name: RACK, value: {rack} }}] }}");
+    let shared = text.replace(
+        "metricsConfig: { type: strimziMetricsReporter }",
+        &format!("template: {{ {} }}", variable("east")),
+    );
+    let own = shared.replace("pod:", &format!("{}\n        pod:", variable("west")));
+    for (text, rack) in [(shared, "east"), (own, "west")] {
+        let result = imported(&[("k.yaml", &text)]).unwrap();
+        assert_caveats(&result, &[]);
+        assert_eq!(document(&result)["cluster"]["brokers"]["6"], json!({ "rack": rack }));
+    }
+}
+
+#[test]
+fn listeners_that_strimzi_refuses_are_defects() {
+    let edits = [
+        ("9094", "9092", "same port"),
+        ("9094", "9091", "expected 9092 or above"),
+        ("9094", "9404", "except 9404"),
+        ("outside", "plain", "same name"),
+        ("outside", "out-side", "letters and digits"),
+        ("nodeport", "NodePort", "expected one of"),
+        ("nodeport", "loadbalancer", "cannot have nodePort"),
+        ("tls: true", "tls: false", "needs tls"),
+        ("internal, tls: false", "ingress, tls: true", "each of the brokers 4, 6, 8"),
+    ];
+    check_edits(STRIMZI, "Defect", &edits);
+}
+
+#[test]
+fn keys_of_strimzi_that_are_not_modelled_are_differences() {
+    let edits = [
+        ("metricsConfig", "tieredStorage", "spec.kafka.tieredStorage"),
+        ("persistent-claim", "persistent", "spec.storage.type"),
+        ("version: 4.1.0", "version: newest", "spec.kafka.version"),
+        ("generation: 4", "annotations: { strimzi.io/pause-reconciliation: 'true' }", "pause"),
+        ("shop, namespace: data", "shop, namespace: web", "another namespace"),
+        ("tls: false", "tls: false, configuration: { advertisedHostTemplate: localhost }", "one address"),
+        (TOLERATIONS, "dnsPolicy: None", "dnsPolicy"),
+    ];
+    check_edits(STRIMZI, "Difference", &edits);
+}
+
+#[test]
+fn listeners_of_the_chart_that_kafka_refuses_are_defects() {
+    let edits = [
+        ("protocol: PLAINTEXT", "containerPort: 9094", "port 9094 too"),
+        ("protocol: PLAINTEXT", "name: internal", "name INTERNAL too"),
+        ("PLAINTEXT", "PLAIN", "expected one of"),
+        ("[]", "[{ name: A, containerPort: 9093, protocol: SSL }]", "port 9093 too"),
+        ("extraListeners: []", "securityProtocolMap: 'CLIENT:SSL,INTERNAL:SSL'", "lacks CONTROLLER"),
+    ];
+    check_edits(HELM, "Defect", &edits);
+
+    let unused = HELM.replace("extraListeners: []", "external: { containerPort: 9094 }");
+    assert_caveats(&imported(&[("k.yaml", &unused)]).unwrap(), &[]);
+    check_edits(
+        &unused,
+        "Defect",
+        &[("fullnameOverride: events", "externalAccess: { enabled: true }", "9094")],
+    );
+}
+
+#[test]
+fn values_that_are_not_modelled_are_differences() {
+    let top = "fullnameOverride: events";
+    let config = "{ default.replication.factor: 3 }";
+    let edits = [
+        (top, "replicaCount: 1", "before version 24"),
+        (top, "image: { repository: apache/kafka }", "not Bitnami's"),
+        (
+            top,
+            "provisioning: { enabled: true, topics: [{ name: a, replicaAssignment: '1' }] }",
+            "replicaAssignment",
+        ),
+        (top, "extraVolumeMounts: [{ name: a, mountPath: /bitnami/kafka/data }]", "may replace the logs"),
+        (top, "sidecars: [{ args: [kafka-topics.sh --create --topic a] }]", "sidecars"),
+        (config, "{ log.dirs: /tmp/logs }", "persistence.mountPath"),
+        (config, "{ listeners: 'A://:1' }", "what the chart generates"),
+        (config, "default.replication.factor=3", "as YAML"),
+        ("overrideConfiguration", "config", "whole server.properties"),
+        ("enabled: false", "enabled: true", "diagnosticMode"),
+        ("extraListeners: []", "advertisedListeners: 'INTERNAL://localhost:9094'", "advertisedListeners"),
+        ("hostNetwork: false", "autoscaling: { hpa: { enabled: true } }", "number of servers"),
+        ("size: 50Gi", "existingClaim: one", "share this claim"),
+        ("pool: data", "kubernetes.io/hostname: one", "one machine"),
+        ("pool: data", "example.com/zone: east", "one zone"),
+        ("name: TZ", "name: KAFKA_EXTRA_FLAGS", "KAFKA_EXTRA_FLAGS"),
+    ];
+    check_edits(HELM, "Difference", &edits);
+}
+
+#[test]
+fn all_rules_of_a_node_affinity_must_hold() {
+    let zone = "topology.kubernetes.io/zone";
+    let affinity = |operator: &str| {
+        let terms =
+            format!("[{{ matchExpressions: [{{ key: {zone}, operator: {operator}, values: [a, b] }}] }}]");
+        format!(
+            "affinity: {{ nodeAffinity: {{ requiredDuringSchedulingIgnoredDuringExecution: {{ nodeSelectorTerms: {terms} }} }} }}"
+        )
+    };
+    let text =
+        HELM.replace("pool: data", &format!("{zone}: b")).replace("hostNetwork: false", &affinity("In"));
+    let brokers = document(&imported(&[("k.yaml", &text)]).unwrap())["cluster"]["brokers"].take();
+    assert_eq!(brokers, json!({ "0": { "zone": "b" }, "1": { "zone": "b" }, "2": { "zone": "b" } }));
+    check_edits(STRIMZI, "Difference", &[(TOLERATIONS, &affinity("NotIn"), zone)]);
+}
+
+#[test]
+fn keys_of_a_workload_that_are_not_modelled_are_differences() {
+    let edits = [
+        ("podManagementPolicy: Parallel", "ordinals: { start: 1 }", "spec.ordinals"),
+        ("ClusterFirst", "Default", "dnsPolicy"),
+        ("name: data, mountPath", "name: data, readOnly: true, mountPath", "read-only"),
+        ("{ name: data }", "{ name: logs }", "does not define it"),
+        ("clusterIP: None", "type: ClusterIP", "KAFKA_PORT"),
+        (
+            "resources: { limits: { memory: 4Gi } }",
+            "envFrom: [{ configMapRef: { name: a, optional: true } }]",
+            "ConfigMap a",
+        ),
+    ];
+    check_edits(SET, "Difference", &edits);
+
+    let dns = "dnsPolicy: ClusterFirst";
+    let volumes = [
+        (dns, "volumes: [{ name: data, hostPath: { path: /data } }]", "another machine"),
+        (dns, "volumes: [{ name: data, persistentVolumeClaim: { claimName: one } }]", "share its claim"),
+    ];
+    check_edits(&SET.replace("{ name: data }", "{ name: logs }"), "Difference", &volumes);
+}
+
+#[test]
+fn resources_that_may_change_the_cluster_are_differences() {
+    for (sample, name) in [(STRIMZI, "nodes"), (SET, "kafka")] {
+        for other in [
+            resource("kafka.banzaicloud.io/v1alpha1", "KafkaTopic", "spec: { replicationFactor: 1 }"),
+            resource(
+                "keda.sh/v1alpha1",
+                "ScaledObject",
+                &format!("spec: {{ scaleTargetRef: {{ name: {name} }} }}"),
+            ),
+            resource(
+                "kustomize.toolkit.fluxcd.io/v1",
+                "Kustomization",
+                &format!("spec: {{ patches: [{{ target: {{ name: {name} }} }}] }}"),
+            ),
+            resource(
+                "networking.k8s.io/v1",
+                "NetworkPolicy",
+                "spec: { podSelector: {}, policyTypes: [Egress] }",
+            ),
+            job("{ image: segment/topicctl }"),
+        ] {
+            let result = imported(&[("k.yaml", &format!("{sample}{other}"))]).unwrap();
+            assert_caveats(&result, &[("Difference", " other: ")]);
+        }
+    }
+}
+
+#[test]
+fn a_network_policy_must_open_the_ports_between_servers() {
+    let rule = "{ from: [{ podSelector: { matchLabels: { app: kafka } } }], ports: [{ port: 9092 }, { port: quorum }] }";
+    let policy = resource("networking.k8s.io/v1", "NetworkPolicy", &format!("spec: {{ ingress: [{rule}] }}"));
+    let text = format!("{SET}{policy}");
+    assert_caveats(&imported(&[("k.yaml", &text)]).unwrap(), &[]);
+    let edits =
+        [(", { port: quorum }", "", "NetworkPolicy"), ("kafka } } }]", "web } } }]", "NetworkPolicy")];
+    check_edits(&text, "Difference", &edits);
+}
+
+#[test]
+fn a_job_creates_topics_in_a_cluster_of_strimzi() {
+    let command = "kafka-topics.sh --bootstrap-server shop-kafka-bootstrap:9092 --create --topic a --replication-factor 1";
+    let job = job(&format!("{{ image: apache/kafka, command: [sh, -c, '{command}'] }}"));
+    let result = imported(&[("k.yaml", &format!("{STRIMZI}{job}"))]).unwrap();
+    assert_caveats(&result, &[]);
+    assert_eq!(document(&result)["topics"][0]["replication_factor"], 1);
+}
