@@ -11,6 +11,14 @@ const VOTERS: &str = "controller.quorum.voters";
 /// Reports an id that reaches the server as the manifest has it, and is no number. Without `is_certain`, the image or
 /// a script may still convert it.
 pub fn check_id(server: &Server, variables: &[Variable], is_certain: bool, remarks: &mut Remarks) {
+    let has_id = ID_SETTINGS.iter().any(|name| server.setting(name).is_some())
+        || variables.iter().any(|variable| variable.name.ends_with("_ID_COMMAND"));
+    if is_certain && !has_id && server.value("process.roles").is_some() {
+        let reason =
+            "not in the files, although Kafka does not start without it; each pod is taken to have its own";
+        remarks.difference(&server.location, "node.id", reason);
+    }
+
     for id in ID_SETTINGS.into_iter().filter_map(|name| server.setting(name)) {
         let is_unchanged = variables.iter().any(|it| it.name == id.written && it.value == id.value);
         let value = id.value.trim();
@@ -30,7 +38,12 @@ pub fn check_id(server: &Server, variables: &[Variable], is_certain: bool, remar
 /// Removes an id and voters that a script computes. The id alters no verdict, as long as each pod has its own.
 pub fn resolve_identity(server: &mut Server, remarks: &mut Remarks) {
     for name in ID_SETTINGS {
-        if server.setting(name).is_some_and(|id| id.value.trim().parse::<u32>().is_err()) {
+        if let Some(id) = server.setting(name).filter(|id| id.value.trim().parse::<u32>().is_err()) {
+            remarks.harmless(
+                &id.location,
+                &id.written,
+                "known only at run time, so each pod gets an id of its own",
+            );
             server.settings.retain(|setting| setting.name != name);
         }
     }

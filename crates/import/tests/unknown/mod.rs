@@ -133,8 +133,11 @@ fn find_unnoticed(file: &str, before: &Imported, results: Vec<(Imported, Edit)>)
     for (after, edit) in &others {
         let (edited, enclosing) = edit.path.split_last().unwrap();
         let keys = || enclosing.iter().filter(|key| !decisive_keys.contains(key)).chain([edited]);
+        // A remark refers to a renamed variable of Kubernetes by its new name.
+        let is_renaming = edited.names.iter().any(|name| name == "name");
         let accounts_for_edit = |remark: &Remark| {
             remark.kind != RemarkKind::Harmless && is_new(remark)
+                || is_renaming && remark.subject == edit.value
                 || remark.file == file && keys().any(|key| key.is_subject_of(remark))
         };
         if !after.remarks.iter().any(accounts_for_edit) {
