@@ -1,13 +1,44 @@
 //! Terraform for Amazon MSK.
 
-use import::{Options, Source, import};
+mod modules;
+mod unread;
+
+use import::{Imported, Options, Source, import};
 use proptest::prelude::*;
 use scenario::origin::Item;
 use serde_json::json;
 
 use crate::common::{assert_caveats, document, imported, places, setting};
 
-const MSK: &str = include_str!("files/msk.tf");
+const MSK: &str = include_str!("../files/msk.tf");
+const RESOURCE: &str = include_str!("../files/terraform/resource.tf");
+const AWS_MODULES: &str = include_str!("../files/terraform/aws-modules.tf");
+const CLOUD_POSSE: &str = include_str!("../files/terraform/cloud-posse.tf");
+const LOCAL: [(&str, &str); 3] = [
+    ("main.tf", include_str!("../files/terraform/local/main.tf")),
+    ("kafka/main.tf", include_str!("../files/terraform/local/kafka/main.tf")),
+    ("network/main.tf", include_str!("../files/terraform/local/network/main.tf")),
+];
+
+/// Imports the first file. The others only exist.
+fn from_first(files: &[(&str, &str)], cluster: Option<&str>) -> Result<Imported, String> {
+    let files: Vec<Source<'_>> = files.iter().map(|(name, text)| Source { name, text }).collect();
+    import(&files[..1], &Options { files: &files, profiles: &[], cluster }).map_err(|error| error.to_string())
+}
+
+#[test]
+fn expressions_have_the_values_that_opentofu_gives_them() {
+    let table = include_str!("../files/terraform/expressions.tsv");
+    let template = include_str!("../files/terraform/lines.tftpl").replace('\r', "");
+    let rows: Vec<(&str, &str)> = table.lines().filter_map(|line| line.split_once('\t')).collect();
+    assert!(rows.len() > 40);
+
+    for (expected, expression) in rows {
+        let text = MSK.replace("each.key", expression);
+        let result = from_first(&[("main.tf", &text), ("lines.tftpl", &template)], None).unwrap();
+        assert_eq!(document(&result)["topics"][0]["name"], expected, "{expression}: {:?}", result.caveats);
+    }
+}
 
 #[test]
 fn variables_locals_and_the_defaults_of_msk_make_the_cluster() {
