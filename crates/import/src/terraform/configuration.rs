@@ -117,15 +117,14 @@ fn settings_of(
 
     // If the text was joined from a map, the line to change is in that map.
     let lines: Vec<&str> = value.at.file_text.lines().collect();
-    let map_settings = evaluator.map_settings.borrow();
+    let map_entries = evaluator.map_entries.borrow();
     let relocate = |setting: Setting| {
         let line = lines.get(setting.location.line.saturating_sub(1));
         if line.is_some_and(|line| line.trim_start().starts_with(&setting.name)) {
             return setting;
         }
-        let entry =
-            map_settings.iter().rfind(|(name, it)| *name == setting.name && it.text() == Ok(&setting.value));
-        entry.and_then(|(name, value)| value.setting(name).ok()).unwrap_or(setting)
+        let entry = map_entries.get(&(setting.name.clone(), setting.value.as_str().into()));
+        entry.and_then(|value| value.setting(&setting.name).ok()).unwrap_or(setting)
     };
     Ok(properties::settings_at(&value.at, text)?.into_iter().map(relocate).collect())
 }

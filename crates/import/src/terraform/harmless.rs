@@ -10,6 +10,7 @@ const MONITORING: &str = "logs and metrics only observe the cluster";
 const CAPACITY: &str = "the audit does not test capacity";
 const CLIENTS: &str = "connectors and schemas belong to the cluster's clients";
 const SPREAD: &str = "MSK always spreads the brokers evenly over the zones";
+const SWITCH: &str = "only decides whether the cluster exists";
 const REBALANCING: &str = "only moves partitions between Express brokers";
 
 /// For every resource and module call.
@@ -56,6 +57,7 @@ pub const TOPIC: &[Harmless] =
 
 /// For the module of terraform-aws-modules, up to version 3.3.
 pub const AWS_MODULES: &[Harmless] = &[
+    Harmless { paths: &["create"], reason: SWITCH },
     Harmless { paths: &["source", "version"], reason: APPLYING },
     Harmless { paths: &["name", "configuration_description", "configuration_name"], reason: NAMES },
     Harmless {
@@ -106,6 +108,7 @@ pub const AWS_MODULES: &[Harmless] = &[
 
 /// For the module of Cloud Posse.
 pub const CLOUD_POSSE: &[Harmless] = &[
+    Harmless { paths: &["enabled"], reason: SWITCH },
     Harmless { paths: &["source", "version"], reason: APPLYING },
     Harmless {
         paths: &[

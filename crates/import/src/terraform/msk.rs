@@ -79,12 +79,10 @@ impl<'e, 'a> Cluster<'e, 'a> {
             ClusterForm::CloudPosse => &CLOUD_POSSE,
         };
         let mut arguments = Arguments::new(evaluator, instance);
-        if let Some(switch) = names.switch.and_then(|name| arguments.read(name)) {
-            match switch.flag() {
-                Ok(true) => {}
-                Ok(false) => arguments.instance.presence = Presence::Disabled(switch.location().clone()),
-                Err(reason) => arguments.instance.presence = Presence::Unknown(reason),
-            }
+        if let Some(switch) = names.switch.and_then(|name| arguments.peek(name))
+            && switch.flag() == Ok(false)
+        {
+            arguments.instance.presence = Presence::Disabled(switch.location().clone());
         }
         Cluster { arguments, form, names, configuration: Cell::new(None) }
     }
@@ -108,8 +106,9 @@ impl<'e, 'a> Cluster<'e, 'a> {
 
     /// Returns whether the modules around another block are created, given that this cluster is.
     pub fn presence_of(&self, other: &Instance<'a>) -> Presence {
-        let is_shared = |call: &Instance<'a>| self.instance().lineage().any(|own| std::ptr::eq(own, call));
-        let doubtful = other.lineage().filter(|call| call.presence != Presence::Created && !is_shared(call));
+        let doubtful = other
+            .lineage()
+            .filter(|call| call.presence != Presence::Created && !self.instance().is_within(call));
         doubtful.last().map_or(Presence::Created, |outermost| outermost.presence.clone())
     }
 

@@ -20,6 +20,7 @@ use crate::{ImportError, Location, files};
 const MAX_CALL_DEPTH: usize = 16;
 /// Maximum number of blocks in all instances of the modules that have to do with Kafka.
 const MAX_BLOCKS: usize = 100_000;
+const MAX_CLUSTERS: usize = 100;
 /// Maximum number of clusters that an error lists.
 const MAX_LISTED: usize = 20;
 const UNNEEDED_REASON: &str = "the brokers and the topics do not depend on them";
@@ -70,13 +71,7 @@ impl<'e, 'a> Survey<'e, 'a> {
         for (file, block) in evaluator.modules.blocks(folder) {
             let single = Instance::single(block, &Scope::new(file, root, call.clone()));
             self.visited_blocks += 1;
-            if self.visited_blocks > MAX_BLOCKS || single.lineage().count() > MAX_CALL_DEPTH {
-                let message = format!(
-                    "the modules have more than {MAX_BLOCKS} blocks, or call each other {MAX_CALL_DEPTH} deep"
-                );
-                let help = "check that no module calls itself, or pass only the files of the cluster";
-                return Err(ImportError::new(single.location(), message, help));
-            }
+            self.check_limits(&single)?;
 
             if let Some(relation) = self.relations.get(&single.location()) {
                 self.related.push((single.clone(), *relation));
@@ -85,6 +80,7 @@ impl<'e, 'a> Survey<'e, 'a> {
                 Purpose::Cluster(form) => {
                     let instances = evaluator.instances_or_placeholder(&single).into_iter();
                     self.clusters.extend(instances.map(|instance| Cluster::new(evaluator, instance, form)));
+                    self.check_limits(&single)?;
                 }
                 Purpose::Topic => self.topics.push(single),
                 Purpose::LocalModule(source) => self.visit_call(&single, files::join(folder, source))?,
@@ -93,6 +89,17 @@ impl<'e, 'a> Survey<'e, 'a> {
             }
         }
         Ok(())
+    }
+
+    fn check_limits(&self, block: &Instance<'a>) -> Result<(), ImportError> {
+        let limits = [
+            (block.lineage().count(), MAX_CALL_DEPTH, "levels of modules"),
+            (self.visited_blocks, MAX_BLOCKS, "blocks"),
+            (self.clusters.len(), MAX_CLUSTERS, "clusters"),
+        ];
+        let Some((_, max, what)) = limits.iter().find(|(found, max, _)| found > max) else { return Ok(()) };
+        let help = "check that no module calls itself, or pass only the files of the cluster";
+        Err(ImportError::new(block.location(), format!("found more than {max} {what}"), help))
     }
 
     fn visit_call(&mut self, single: &Instance<'a>, folder: String) -> Result<(), ImportError> {

@@ -28,7 +28,6 @@ pub fn read<'e, 'a>(survey: &Survey<'e, 'a>, cluster: &Cluster<'e, 'a>, inventor
 
     let mut others: Vec<&Instance<'a>> = survey.clusters.iter().map(Cluster::instance).collect();
     others.retain(|other| !std::ptr::eq(*other, cluster.instance()) && other.disabled_at().is_none());
-    let others: Vec<String> = others.into_iter().map(Instance::symbol).collect();
     for single in &survey.topics {
         let instances = match cluster.presence_of(single) {
             Presence::Created => cluster.evaluator().instances(single),
@@ -64,11 +63,11 @@ fn read_map(evaluator: &Evaluator<'_>, topics: &Value, inventory: &mut Inventory
     Ok(())
 }
 
-/// Adds a topic, unless it belongs to one of the `others`, which are the symbols of clusters.
+/// Adds a topic, unless it belongs to one of the `others`, which are clusters.
 fn read_resource<'a>(
     instance: Instance<'a>,
     cluster: &Cluster<'_, 'a>,
-    others: &[String],
+    others: &[&Instance<'a>],
     inventory: &mut Inventory,
 ) {
     let location = instance.location();
@@ -77,18 +76,16 @@ fn read_resource<'a>(
     let arguments = Arguments::new(cluster.evaluator(), instance);
     let remarks = &mut inventory.remarks;
 
-    if !others.is_empty() {
-        let owner = arguments.peek("cluster_arn").and_then(|arn| arn.text().ok().map(str::to_owned));
-        if owner.as_ref().is_some_and(|owner| others.contains(owner)) {
+    match is_of_cluster(&arguments, cluster.instance(), others) {
+        Some(true) => {}
+        Some(false) => {
             return remarks.harmless(&location, subject, "the topics of other clusters are left out");
         }
-        if owner != Some(cluster.instance().symbol()) {
-            remarks.difference(
-                &location,
-                &subject,
-                "taken as a topic of this cluster, though there are others",
-            );
-        }
+        None => remarks.difference(
+            &location,
+            &subject,
+            "taken as a topic of this cluster, though there are others",
+        ),
     }
 
     match topic(cluster.evaluator(), names, |name| arguments.read(name), &location) {
@@ -96,6 +93,26 @@ fn read_resource<'a>(
         Err(reason) => leave_out(&location, &subject, &reason, remarks),
     }
     arguments.report_unread(harmless::TOPIC, remarks);
+}
+
+/// Decides by a topic's `cluster_arn`, or else by the innermost module that has both the topic and a cluster.
+fn is_of_cluster<'a>(
+    topic: &Arguments<'_, 'a>,
+    cluster: &Instance<'a>,
+    others: &[&Instance<'a>],
+) -> Option<bool> {
+    if others.is_empty() {
+        return Some(true);
+    }
+    if let Some(arn) = topic.peek("cluster_arn") {
+        let owner = others.iter().copied().chain([cluster]).find(|it| arn.text() == Ok(&it.symbol()))?;
+        return Some(std::ptr::eq(owner, cluster));
+    }
+
+    let shared_calls = |it: &Instance<'a>| topic.instance.lineage().filter(|call| it.is_within(call)).count();
+    let with_cluster = shared_calls(cluster);
+    let with_another = others.iter().map(|other| shared_calls(other)).max()?;
+    (with_cluster != with_another).then_some(with_cluster > with_another)
 }
 
 fn topic(

@@ -11,13 +11,13 @@ use serde_json::json;
 use crate::common::{assert_caveats, document, imported, places, setting};
 
 const MSK: &str = include_str!("../files/msk.tf");
-const RESOURCE: &str = include_str!("../files/terraform/resource.tf");
-const AWS_MODULES: &str = include_str!("../files/terraform/aws-modules.tf");
-const CLOUD_POSSE: &str = include_str!("../files/terraform/cloud-posse.tf");
+const RESOURCE: &str = include_str!("files/resource.tf");
+const AWS_MODULES: &str = include_str!("files/aws-modules.tf");
+const CLOUD_POSSE: &str = include_str!("files/cloud-posse.tf");
 const LOCAL: [(&str, &str); 3] = [
-    ("main.tf", include_str!("../files/terraform/local/main.tf")),
-    ("kafka/main.tf", include_str!("../files/terraform/local/kafka/main.tf")),
-    ("network/main.tf", include_str!("../files/terraform/local/network/main.tf")),
+    ("main.tf", include_str!("files/local/main.tf")),
+    ("kafka/main.tf", include_str!("files/local/kafka/main.tf")),
+    ("network/main.tf", include_str!("files/local/network/main.tf")),
 ];
 
 /// Imports the first file. The others only exist.
@@ -28,8 +28,8 @@ fn from_first(files: &[(&str, &str)], cluster: Option<&str>) -> Result<Imported,
 
 #[test]
 fn expressions_have_the_values_that_opentofu_gives_them() {
-    let table = include_str!("../files/terraform/expressions.tsv");
-    let template = include_str!("../files/terraform/lines.tftpl").replace('\r', "");
+    let table = include_str!("files/expressions.tsv");
+    let template = include_str!("files/lines.tftpl").replace('\r', "");
     let rows: Vec<(&str, &str)> = table.lines().filter_map(|line| line.split_once('\t')).collect();
     assert!(rows.len() > 40);
 

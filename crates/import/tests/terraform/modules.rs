@@ -95,8 +95,12 @@ fn several_clusters_are_listed_and_can_be_chosen() {
         let file = document(&result);
         assert_eq!(file["cluster"]["brokers"].as_object().unwrap().len(), brokers);
         assert_eq!(file["topics"][0]["partitions"], brokers);
-        assert!(result.caveats[0].contains("kafka_topic.clicks: taken as a topic of this cluster"));
+        assert_caveats(&result, &[]);
     }
+
+    let side_by_side =
+        from_first(&[("main.tf", &format!("{RESOURCE}{AWS_MODULES}"))], Some("kafka")).unwrap();
+    assert_caveats(&side_by_side, &[("Difference: main.tf:58: kafka_topic.clicks", "there are others")]);
 }
 
 #[test]

@@ -64,6 +64,11 @@ impl<'a> Instance<'a> {
         std::iter::successors(Some(self), |instance| instance.scope.call.as_deref())
     }
 
+    /// Returns true if this instance is in the module of a call, directly or not.
+    pub fn is_within(&self, call: &Instance<'a>) -> bool {
+        self.lineage().any(|own| own.address == call.address && own.scope.root == call.scope.root)
+    }
+
     /// Returns the place of the argument that turns off this instance or a module around it.
     pub fn disabled_at(&self) -> Option<&Location> {
         self.lineage().find_map(|instance| match &instance.presence {

@@ -43,8 +43,8 @@ pub struct Evaluator<'a> {
     pub root_variables: RefCell<BTreeMap<String, &'a str>>,
     /// The variables of root modules that were needed, but have no value.
     pub missing_variables: RefCell<BTreeSet<String>>,
-    /// The entries of maps that look like Kafka's settings. Modules often join them into one text.
-    pub map_settings: RefCell<Vec<(String, Value)>>,
+    /// The entries of all maps, by key and text. Modules often join a map of settings into one text.
+    pub map_entries: RefCell<BTreeMap<(String, Rc<str>), Value>>,
     definitions: RefCell<BTreeMap<Address<'a>, Result<Value, Reason>>>,
     /// The instances to which [`Kind::Instance`] refers.
     referenced: RefCell<Vec<Rc<Instance<'a>>>>,
@@ -96,7 +96,7 @@ impl<'a> Evaluator<'a> {
             modules,
             root_variables: RefCell::default(),
             missing_variables: RefCell::default(),
-            map_settings: RefCell::default(),
+            map_entries: RefCell::default(),
             definitions: RefCell::default(),
             referenced: RefCell::default(),
             steps: Cell::new(0),
@@ -172,8 +172,8 @@ impl<'a> Evaluator<'a> {
                 ObjectKey::Expression(key) => self.value(key, scope).text()?.to_owned(),
             };
             let value = self.value(value.expr(), scope).defined_as(&key);
-            if key.contains('.') {
-                self.map_settings.borrow_mut().push((key.clone(), value.clone()));
+            if let Kind::Text(text) = &value.kind {
+                self.map_entries.borrow_mut().insert((key.clone(), text.clone()), value.clone());
             }
             entries.push((key, value));
         }
