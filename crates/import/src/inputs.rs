@@ -39,7 +39,10 @@ impl Syntax {
             Syntax::Environment
         } else if ends(&[".yml", ".yaml"]) {
             Syntax::Yaml
-        } else if ends(&[".tf", ".tfvars", ".tofu"]) || terraform::has_resource(source.text) {
+        } else if ends(&[".tf", ".tofu"])
+            || terraform::has_values(&name)
+            || terraform::has_resource(source.text)
+        {
             Syntax::Terraform
         } else if described::is_description(source.text) {
             Syntax::Description
