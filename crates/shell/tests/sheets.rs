@@ -122,6 +122,12 @@ fn offsets_and_settings() {
 }
 
 #[test]
+fn tools_print_advertised_addresses_and_the_session_replays() {
+    let (saved, replayed) = digests(&mut run_sheet("advertised"));
+    assert_eq!(saved, replayed);
+}
+
+#[test]
 fn a_rate_over_time() {
     run_sheet("rates");
 }

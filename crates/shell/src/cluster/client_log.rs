@@ -7,6 +7,7 @@ use wire::sans_io::Endpoint;
 use wire::sorted::SortedMap;
 use world::{ProcId, World};
 
+use super::step::CommandStep;
 use crate::date::format_time;
 
 /// Maximum number of times that the same warning is shown per typed command.
@@ -36,9 +37,9 @@ impl WarningLog {
         &mut self,
         world: &World,
         session_log: &mut SessionLog,
-        tools: &SortedMap<ProcId, Vec<String>>,
+        tools: &SortedMap<ProcId, CommandStep>,
         proc: Option<ProcId>,
-        words: &[String],
+        CommandStep { words, addresses, .. }: &CommandStep,
     ) -> String {
         self.add(session_log.take_warnings());
         let logged = match proc {
@@ -49,9 +50,16 @@ impl WarningLog {
         if words[0] == client::command::kcat::NAME {
             return String::new();
         }
-        let address = |endpoint: &Endpoint| match world.host(&endpoint.host) {
-            Some(host) => format!("{}/{}:{}", endpoint.host, world.address(host), endpoint.port),
-            None => endpoint.to_string(),
+        let address = |node: i32, simulated: &Endpoint| {
+            let shown = addresses.logged(node, simulated);
+            match &*shown.host {
+                "localhost" => (shown, Some("127.0.0.1".to_owned())),
+                // Java prints no name before an IP address.
+                ip if ip.parse::<std::net::IpAddr>().is_ok() => {
+                    (Endpoint::new("", shown.port), Some(ip.to_owned()))
+                }
+                _ => (shown, world.host(&simulated.host).map(|host| world.address(host).to_string())),
+            }
         };
         let group_option = words.iter().zip(words.iter().skip(1)).find(|(option, _)| *option == "--group");
         let now = (world.now(), world.clocks(world.host(scenario::LAB).unwrap_or(0)).wall_ms);
@@ -89,7 +97,7 @@ impl WarningLog {
 
     /// Takes the warnings of all processes not in `known`, which belong to a foreground command that has
     /// exited.
-    fn take_others(&mut self, known: &SortedMap<ProcId, Vec<String>>) -> Vec<LoggedWarning> {
+    fn take_others(&mut self, known: &SortedMap<ProcId, CommandStep>) -> Vec<LoggedWarning> {
         let others: Vec<ProcId> =
             self.pending.keys().filter(|proc| !known.contains_key(proc)).copied().collect();
         others.into_iter().flat_map(|proc| self.take(proc)).collect()
@@ -113,21 +121,25 @@ fn log_prefix(tool: &str, group: Option<&str>) -> String {
 /// Rewrites a warning to Kafka's wording, which omits the reason why a connection failed.
 ///
 /// While a client knows only its bootstrap addresses, Kafka logs two lines for each failure. The admin client
-/// logs only the first.
+/// logs only the first. `address` returns the address to show for a node, and its IP address.
 fn kafka_wording(
     kind: &WarningKind,
     text: &str,
     is_admin: bool,
-    address: impl Fn(&Endpoint) -> String,
+    address: impl Fn(i32, &Endpoint) -> (Endpoint, Option<String>),
 ) -> Vec<String> {
     let bootstrap = |node: i32, endpoint: &Endpoint| {
         (node < 0 && !is_admin).then(|| {
+            let (endpoint, _) = address(node, endpoint);
             format!("Bootstrap broker {endpoint} (id: {node} rack: null isFenced: false) disconnected")
         })
     };
     match kind {
         WarningKind::ConnectFailed { node, endpoint } => {
-            let address = address(endpoint);
+            let address = match address(*node, endpoint) {
+                (shown, Some(ip)) => format!("{}/{ip}:{}", shown.host, shown.port),
+                (shown, None) => shown.to_string(),
+            };
             let line = format!(
                 "Connection to node {node} ({address}) could not be established. Node may not be available."
             );
@@ -146,7 +158,9 @@ mod tests {
     #[test]
     fn warnings_match_kafka() {
         let lines = |kind, is_admin| {
-            kafka_wording(&kind, "Rebootstrapping", is_admin, |_| "broker-1/10.0.0.2:9092".to_owned())
+            kafka_wording(&kind, "Rebootstrapping", is_admin, |_, to| {
+                (to.clone(), Some("10.0.0.2".to_owned()))
+            })
         };
         let endpoint = || Box::new(Endpoint::new("broker-1", 9092));
         let failed = |node| WarningKind::ConnectFailed { node, endpoint: endpoint() };

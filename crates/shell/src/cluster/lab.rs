@@ -72,8 +72,8 @@ pub struct Lab {
     pub(super) steps: Vec<SessionStep>,
     /// Expectations for what the user has seen, each with the number of steps that precede it.
     pub(crate) observed: Vec<(usize, Value)>,
-    /// Arguments of the background commands.
-    pub(crate) tools: SortedMap<ProcId, Vec<String>>,
+    /// The background commands, without their input and files.
+    pub(crate) tools: SortedMap<ProcId, CommandStep>,
     pub(crate) log: WarningLog,
     /// Nodes that are provisioned but that the user has not started yet.
     pub spare: SortedSet<String>,
@@ -188,7 +188,8 @@ impl Lab {
             // A session has no expectations: the saved file will expect the observed exit status.
             run.exit = output.exit.unwrap_or(0);
             // The client library logs while it retries, and the tool prints its own error last.
-            output.stderr.insert_str(0, &self.take_log(None, &run.words));
+            output.stderr.insert_str(0, &self.take_log(None, run));
+            output.stdout = run.addresses.output(&run.words, std::mem::take(&mut output.stdout));
         } else if let Err(stop) = played {
             return Err(failure_message(stop));
         }
@@ -204,10 +205,14 @@ impl Lab {
         let name =
             (1..).map(|count: u32| format!("{base_name}-{count}")).find(|name| free(name) || self.is_lost());
         run.background = name.clone();
-        let words = run.words.clone();
+        let tool = CommandStep {
+            words: run.words.clone(),
+            addresses: run.addresses.clone(),
+            ..CommandStep::default()
+        };
         self.play(SessionStep::Run(run))?;
         let proc = name.and_then(|name| self.proc(&name)).ok_or("the command did not start")?;
-        self.tools.insert(proc, words);
+        self.tools.insert(proc, tool);
         Ok(proc)
     }
 
@@ -253,16 +258,16 @@ impl Lab {
     pub fn take_output(&mut self, proc: ProcId) -> (String, String) {
         let consoles = self.sim.as_mut().map(|sim| &mut sim.1.observer.consoles);
         let console = consoles.and_then(|consoles| consoles.remove(&proc)).unwrap_or_default();
-        let words = self.tools.get(&proc).cloned().unwrap_or_default();
-        let logged = if words.is_empty() { String::new() } else { self.take_log(Some(proc), &words) };
-        (console.stdout, logged + &console.stderr)
+        let Some(tool) = self.tools.get(&proc).cloned() else { return (console.stdout, console.stderr) };
+        let logged = self.take_log(Some(proc), &tool);
+        (tool.addresses.output(&tool.words, console.stdout), logged + &console.stderr)
     }
 
     /// Returns the new log lines of a tool's client library. Without a process, those of tools that have ended.
-    fn take_log(&mut self, proc: Option<ProcId>, words: &[String]) -> String {
+    fn take_log(&mut self, proc: Option<ProcId>, tool: &CommandStep) -> String {
         let Some((world, runner)) = self.sim.as_deref_mut() else { return String::new() };
         let Some(session_log) = &mut runner.observer.session_log else { return String::new() };
-        self.log.lines(world, session_log, &self.tools, proc, words)
+        self.log.lines(world, session_log, &self.tools, proc, tool)
     }
 
     // --- queries

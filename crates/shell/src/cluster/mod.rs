@@ -2,6 +2,7 @@
 //!
 //! Every change is a scenario [`step`], so a session can be saved and replayed. Nothing here depends on the shell language.
 
+pub mod advertised;
 pub mod alias;
 mod client_log;
 pub mod containers;

@@ -79,7 +79,7 @@ fn closed_port(lab: &Lab, container: Option<&str>, address: &str) -> Option<Stri
     })
 }
 
-fn split(address: &str) -> Option<(&str, Option<u16>)> {
+pub(super) fn split(address: &str) -> Option<(&str, Option<u16>)> {
     let address = address.trim();
     let address = address.split_once("://").map_or(address, |(_, rest)| rest);
     Some(match address.rsplit_once(':') {
@@ -90,7 +90,7 @@ fn split(address: &str) -> Option<(&str, Option<u16>)> {
 }
 
 /// Returns the node at an address, as seen from a node's container or from the lab host.
-fn node_at(lab: &Lab, container: Option<&str>, address: &str) -> Option<String> {
+pub(super) fn node_at(lab: &Lab, container: Option<&str>, address: &str) -> Option<String> {
     let (host, port) = split(address)?;
     let exact = port.and_then(|port| lab.aliases().iter().find(|alias| alias.has_address(host, port)));
     match (is_local(host), container, exact) {

@@ -2,7 +2,10 @@
 
 use broker_core::config::{node_key, removed_setting_hint, unsupported_reason};
 use scenario::SettingChanges;
+use wire::sans_io::Endpoint;
 use wire::sorted::SortedMap;
+
+use super::alias::is_local;
 
 /// Settings that the lab determines, because they describe its network, disks and quorum. A trailing dot
 /// marks a prefix.
@@ -26,6 +29,20 @@ const MANAGED: [&str; 18] = [
     "controller.quorum.bootstrap.servers",
     "zookeeper.",
 ];
+
+/// A listener as a file has it. Its host may be empty.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct ListenerEntry {
+    pub name: String,
+    pub address: Endpoint,
+}
+
+impl ListenerEntry {
+    fn new(name: &str, address: &str) -> Option<ListenerEntry> {
+        let (host, port) = address.trim().rsplit_once(':')?;
+        Some(ListenerEntry { name: name.trim().to_owned(), address: Endpoint::new(host, port.parse().ok()?) })
+    }
+}
 
 /// The contents of a `server.properties`, or what an image makes of its variables.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -55,21 +72,57 @@ impl Settings {
         Some(dirs.split(',').map(str::trim).collect())
     }
 
-    /// Returns the name and port of each entry of `listeners` or `advertised.listeners`.
-    fn listeners(&self, setting: &str) -> impl Iterator<Item = (&str, u16)> {
+    /// Returns the entries of `listeners` or `advertised.listeners`.
+    fn listeners(&self, setting: &str) -> impl Iterator<Item = ListenerEntry> {
         self.value(setting).unwrap_or_default().split(',').filter_map(|listener| {
-            Some((listener.split_once("://")?.0.trim(), listener.rsplit(':').next()?.trim().parse().ok()?))
+            let (name, address) = listener.split_once("://")?;
+            ListenerEntry::new(name, address)
         })
+    }
+
+    fn controller_names(&self) -> impl Iterator<Item = &str> {
+        self.value("controller.listener.names").unwrap_or("CONTROLLER").split(',').map(str::trim)
+    }
+
+    fn client_listeners(&self, setting: &str) -> impl Iterator<Item = ListenerEntry> {
+        self.listeners(setting).filter(|listener| self.controller_names().all(|name| name != listener.name))
+    }
+
+    /// Returns the name of the listener that a connection to `address` reaches at `port` of the server's own host.
+    pub(super) fn listener_at(&self, address: &Endpoint, port: u16) -> Option<String> {
+        let advertised = || self.client_listeners("advertised.listeners");
+        let exact = advertised().find(|it| it.address == *address && !is_local(&address.host));
+        let by_port =
+            || self.client_listeners("listeners").chain(advertised()).find(|it| it.address.port == port);
+        exact.or_else(by_port).map(|listener| listener.name)
+    }
+
+    /// Returns what a broker advertises for the listener with this name, or else for its first one.
+    pub(super) fn advertised(&self, name: Option<&str>) -> Option<ListenerEntry> {
+        let all = || self.client_listeners("advertised.listeners").chain(self.client_listeners("listeners"));
+        all().find(|listener| Some(&*listener.name) == name).or_else(|| all().next()).or_else(|| {
+            let host = self.value("advertised.host.name").or(self.value("host.name")).unwrap_or_default();
+            let port = self.value("advertised.port").or(self.value("port")).unwrap_or("9092");
+            ListenerEntry::new("PLAINTEXT", &format!("{host}:{port}"))
+        })
+    }
+
+    /// Returns the listener at which the other nodes reach a controller.
+    pub(super) fn controller_listener(&self) -> Option<ListenerEntry> {
+        let name = self.controller_names().next()?;
+        let voters = self.value("controller.quorum.voters").unwrap_or_default().split(',');
+        match voters.filter_map(|voter| voter.trim().split_once('@')).find(|(id, _)| Some(*id) == self.id()) {
+            Some((_, address)) => ListenerEntry::new(name, address),
+            None => self
+                .listeners("advertised.listeners")
+                .chain(self.listeners("listeners"))
+                .find(|it| it.name == name),
+        }
     }
 
     /// Returns the ports of the listeners for clients, if the settings tell them.
     pub fn client_ports(&self) -> Vec<u16> {
-        let controllers = self.value("controller.listener.names").unwrap_or("CONTROLLER");
-        let ports = |setting| {
-            let is_for_clients = |name: &str| controllers.split(',').all(|known| known.trim() != name);
-            let listeners = self.listeners(setting).filter(|(name, _)| is_for_clients(name));
-            listeners.map(|(_, port)| port).collect::<Vec<u16>>()
-        };
+        let ports = |setting| self.client_listeners(setting).map(|it| it.address.port).collect::<Vec<u16>>();
         let mut all = ports("listeners");
         if all.is_empty() {
             all = ports("advertised.listeners");
@@ -81,7 +134,8 @@ impl Settings {
     /// True if a listener needs TLS or SASL.
     pub fn has_secure_listener(&self) -> bool {
         let map = self.value("listener.security.protocol.map").unwrap_or_default();
-        self.listeners("listeners").any(|(name, _)| {
+        self.listeners("listeners").any(|listener| {
+            let name = listener.name.as_str();
             let mapped = map.split(',').find_map(|entry| entry.trim().strip_prefix(name)?.strip_prefix(':'));
             ["SSL", "SASL_SSL", "SASL_PLAINTEXT"].contains(&mapped.unwrap_or(name))
         })

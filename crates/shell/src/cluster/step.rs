@@ -1,5 +1,7 @@
 //! Records what a session does to its cluster as scenario steps, for execution and for saving to a file.
 
+use std::sync::Arc;
+
 use scenario::text::shell_quote;
 use scenario::{
     Command, Cut, Direction, Duration, DurationRange, Heal, NamedMessage, Placement, SendStep,
@@ -7,6 +9,8 @@ use scenario::{
 };
 use serde_json::{Map, Value, json};
 use wire::sorted::SortedMap;
+
+use super::advertised::AddressView;
 
 /// Timeout for a command that runs in the foreground.
 const COMMAND_TIMEOUT: Duration = Duration(3_600_000_000_000);
@@ -69,6 +73,8 @@ pub struct CommandStep {
     pub background: Option<String>,
     /// The observed exit status.
     pub exit: i32,
+    /// The addresses that its output shows. They are not saved.
+    pub addresses: Arc<AddressView>,
 }
 
 impl CommandStep {

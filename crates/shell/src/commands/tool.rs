@@ -1,11 +1,14 @@
 //! Runs Kafka's tools: translates a lab sheet's arguments, connects input and output, and adds hints when a
 //! tool fails.
 
+use std::sync::Arc;
+
 use client::command::kcat;
 use serde_json::Value;
 
 use super::call::{Outcome, fail};
 use super::{disk, lifecycle};
+use crate::cluster::advertised::AddressView;
 use crate::cluster::lab::Lab;
 use crate::cluster::project::Origin;
 use crate::cluster::step::{CommandStep, SessionStep};
@@ -86,9 +89,10 @@ pub fn kafka(host: &mut Host, env: &ShellEnv, io: &Io, mut words: Vec<String>) -
         None => running.map_or("localhost:9092".to_owned(), |broker| names::host_address(lab, broker)),
     };
     let notes = unsupported::translate_legacy_options(&mut words, &any_broker);
-    if let Err(reason) = translate_addresses(lab, on, &mut words) {
-        return fail(host, io, format!("{}: {reason}", words[0]));
-    }
+    let mut bootstrap = match translate_addresses(lab, on, &mut words) {
+        Ok(typed) => typed,
+        Err(reason) => return fail(host, io, format!("{}: {reason}", words[0])),
+    };
     if words[0] == "kafka-dump-log" {
         words = words.iter().map(|word| with_node_paths(lab, env, word)).collect();
     }
@@ -98,9 +102,14 @@ pub fn kafka(host: &mut Host, env: &ShellEnv, io: &Io, mut words: Vec<String>) -
     {
         let Some(lab) = host.lab.as_ref().filter(|_| !path.is_empty()) else { continue };
         if let Some(text) = host.files.text(&disk::host_path(host, env, &absolute(&env.cwd, path))) {
-            files.insert(path.to_owned(), with_addresses(&text, |list| names::addresses(lab, on, list)));
+            let translate = |list: &str| {
+                bootstrap.push(list.to_owned());
+                names::addresses(lab, on, list)
+            };
+            files.insert(path.to_owned(), with_addresses(&text, translate));
         }
     }
+    let addresses = host.lab.as_ref().map(|lab| AddressView::new(lab, on, &bootstrap.join(",")));
     for note in notes {
         host.note_to(&io.err, &note);
     }
@@ -108,13 +117,16 @@ pub fn kafka(host: &mut Host, env: &ShellEnv, io: &Io, mut words: Vec<String>) -
         words,
         on: env.container.clone(),
         files,
+        addresses: Arc::new(addresses.unwrap_or_default()),
         proc: None,
         input_ended: false,
     }))
 }
 
-/// Replaces the addresses in a tool's arguments by those of the lab's network. Fails if nothing listens there.
-fn translate_addresses(lab: &Lab, on: Option<&str>, words: &mut [String]) -> Result<(), String> {
+/// Replaces the addresses in a tool's arguments by those of the lab's network, and returns the lists as they were typed.
+/// Fails if nothing listens there.
+fn translate_addresses(lab: &Lab, on: Option<&str>, words: &mut [String]) -> Result<Vec<String>, String> {
+    let mut typed = Vec::new();
     let mut previous = String::new();
     for word in words {
         let (option, start) = match word.split_once('=') {
@@ -135,10 +147,11 @@ fn translate_addresses(lab: &Lab, on: Option<&str>, words: &mut [String]) -> Res
         };
         previous.clone_from(word);
         if let Some(list) = translated {
-            word.replace_range(start.., &list);
+            typed.push(word.split_off(start));
+            word.push_str(&list);
         }
     }
-    Ok(())
+    Ok(typed)
 }
 
 /// Rewrites the paths in log directories to `NODE:PATH`, as `kafka-dump-log` takes them.
@@ -184,6 +197,7 @@ fn start_tool(host: &mut Host, tool: &mut Tool, io: &Io, job: TaskId) -> State {
         files: tool.files.clone(),
         background: None,
         exit: 0,
+        addresses: tool.addresses.clone(),
     };
     let Some(lab) = &mut host.lab else { return State::Ended(1) };
     let failure = if can_wait && tool.words[0] != "kafka-console-consumer" {
@@ -391,7 +405,7 @@ fn is_address_option(name: &str) -> bool {
 }
 
 /// Translates the value of `bootstrap.servers` in a properties file to the lab's addresses.
-fn with_addresses(text: &str, addresses: impl Fn(&str) -> String) -> String {
+fn with_addresses(text: &str, mut addresses: impl FnMut(&str) -> String) -> String {
     let line = |line: &str| match line.split_once('=') {
         Some((name, list)) if name.trim().ends_with("bootstrap.servers") => {
             format!("{name}={}\n", addresses(list.trim()))

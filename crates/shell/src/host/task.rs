@@ -3,9 +3,12 @@
 //! Tasks are plain data, so a session can be cloned in the middle of a loop. The session's scheduler runs
 //! each task until it blocks.
 
+use std::sync::Arc;
+
 use wire::sorted::SortedMap;
 use world::ProcId;
 
+use crate::cluster::advertised::AddressView;
 use crate::filter::Filter;
 use crate::lang::state::{Io, Script, State, TaskId};
 
@@ -49,6 +52,7 @@ pub struct Tool {
     pub on: Option<String>,
     /// Contents of the files named in the arguments, by path.
     pub files: SortedMap<String, String>,
+    pub addresses: Arc<AddressView>,
     /// `None` until the process has started.
     pub proc: Option<ProcId>,
     /// True once standard input has been closed.
