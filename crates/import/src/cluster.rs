@@ -143,7 +143,9 @@ fn zookeepers(members: &Members, nodes: &[Node]) -> usize {
     if nodes.iter().any(|node| node.controller) {
         return 0;
     }
-    let hosts = members.servers.iter().filter_map(|s| Some(s.value("zookeeper.connect")?.split(',').count()));
+    // Kafka ignores `zookeeper.connect` beside `process.roles`.
+    let without_roles = members.servers.iter().filter(|server| server.value("process.roles").is_none());
+    let hosts = without_roles.filter_map(|s| Some(s.value("zookeeper.connect")?.split(',').count()));
     hosts.fold(members.zookeepers, usize::max)
 }
 

@@ -5,6 +5,7 @@ mod common;
 mod courses;
 mod damaged;
 mod kubernetes;
+mod listeners;
 mod operators;
 mod rules;
 mod scripts;

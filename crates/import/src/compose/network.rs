@@ -202,10 +202,7 @@ impl DockerNetwork {
 
     fn arrival(&self, namespace: &str, port: u16) -> Arrival {
         let sharing = self.members.iter().filter(|member| self.namespace_of(member) == namespace);
-        Arrival {
-            hosts: sharing.map(|member| member.service.name.clone()).collect(),
-            ..Arrival::at("", port)
-        }
+        Arrival::among(sharing.map(|member| member.service.name.as_str()), port)
     }
 
     /// Returns the route to a name of a container, or `None` if no container has that name.

@@ -10,7 +10,8 @@ use crate::listeners::{Arrival, CHECKED_SETTINGS, Network, RUN_TIME_HOST, Route,
 use crate::model::Inventory;
 use crate::yaml::Node;
 
-const SERVICE_ASSUMPTION: &str = "the StatefulSet's Service is not in the files, and is taken to exist";
+const SERVICE_ASSUMPTION: &str =
+    "a Service that is not in the files is taken to exist, and to lead to the right pod";
 const NODE_ASSUMPTION: &str = "an address with a node port is taken to be that of a node of Kubernetes";
 
 /// Gives the inventory the network of its servers' pods.
@@ -211,6 +212,16 @@ impl PodNetwork {
         Some(Route::Arrives(arrival.assuming(NODE_ASSUMPTION)))
     }
 
+    /// Accepts what looks like the name of a Service, if the pods' Services are all in other files.
+    fn route_without_services(&self, labels: &[&str], port: u16, meant: Option<&str>) -> Option<Route> {
+        let is_service_name =
+            matches!(labels, [_] | [_, _, "svc", ..]) && labels[0].starts_with(char::is_alphabetic);
+        let has_services =
+            self.services.iter().any(|service| self.pods.iter().any(|pod| service.selects(pod)));
+        let arrival = Arrival::among(meant, port).assuming(SERVICE_ASSUMPTION);
+        (is_service_name && !has_services).then_some(Route::Arrives(arrival))
+    }
+
     /// Explains a name that begins like that of a pod, but is not.
     fn wrong_pod_name(&self, labels: &[&str]) -> Option<Route> {
         let pod = self.pods.iter().find(|pod| pod.hostname == labels[0] && !pod.subdomain.is_empty())?;
@@ -251,6 +262,7 @@ impl Network for PodNetwork {
             .or_else(|| self.route_to_node(self.pod(meant?)?, address.port))
             .or_else(|| self.route_to_service(&labels, address.port).filter(|_| !is_ambiguous))
             .or_else(|| self.wrong_pod_name(&labels).filter(|_| !from.has_own_names))
+            .or_else(|| self.route_without_services(&labels, address.port, meant))
             .unwrap_or_else(unknown)
     }
 

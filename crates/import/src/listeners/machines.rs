@@ -13,22 +13,27 @@ const OWN_NAMES: &str = "each host name is taken to lead to the machine of its s
 pub(super) struct Machines<'a>(pub &'a [Peer<'a>]);
 
 impl Network for Machines<'_> {
-    fn route(&self, _from: &str, address: &Endpoint, meant: Option<&str>) -> Route {
+    fn route(&self, from: &str, address: &Endpoint, meant: Option<&str>) -> Route {
         let Some(meant) = meant else {
-            return Route::Arrives(Arrival { hosts: Vec::new(), ..Arrival::at("", address.port) });
+            return Route::Arrives(Arrival::among([], address.port));
         };
         let arrival = Arrival::at(meant, address.port);
+        let has_port =
+            |peer: &&Peer<'_>| peer.config.listeners.iter().any(|it| it.endpoint.port == address.port);
         if is_loopback(&address.host) {
-            let hosts = self.0.iter().map(|peer| peer.server.host().to_owned()).collect();
-            return Route::Arrives(Arrival { hosts, is_loopback: true, ..arrival });
+            // A server that has this port itself reaches itself, on whichever machine it runs.
+            let reaches_itself = self.0.iter().filter(has_port).any(|peer| peer.server.host() == from);
+            let hosts =
+                self.0.iter().map(|peer| peer.server.host()).filter(|host| !reaches_itself || *host == from);
+            return Route::Arrives(Arrival { is_loopback: true, ..Arrival::among(hosts, address.port) });
         }
 
         let has_name = |peer: &&Peer<'_>| {
-            let mut listeners = peer.config.listeners.iter().chain(&peer.config.advertised);
+            // A controller's advertised address may only be a copy of its entry among the voters.
+            let advertised = peer.config.advertised.iter().filter(|listener| !listener.controller);
+            let mut listeners = peer.config.listeners.iter().chain(advertised);
             listeners.any(|listener| bound_address(listener) == Some(&address.host))
         };
-        let has_port =
-            |peer: &&Peer<'_>| peer.config.listeners.iter().any(|it| it.endpoint.port == address.port);
         let is_meant = |peer: &Peer<'_>| peer.server.host() == meant;
         let owners = || self.0.iter().filter(has_name);
         Route::Arrives(match owners().find(has_port) {

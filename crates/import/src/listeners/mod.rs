@@ -2,7 +2,7 @@
 //!
 //! A scenario gives each node addresses of its own, so a mistake in the real listeners would not show in a run.
 //! `resolved` completes a server's settings as its image and Kafka would, and `validation` passes them to the parser of
-//! Highwater's nodes. `connections` then follows each address through a [`Network`].
+//! Highwater's nodes and to `stricter`. `connections` then follows each address through a [`Network`].
 //!
 //! A problem is a defect only if the files leave no doubt about it. Otherwise it is a difference.
 
@@ -10,6 +10,7 @@ mod connections;
 mod machines;
 mod network;
 mod resolved;
+mod stricter;
 mod validation;
 
 pub use network::{Arrival, MACHINE, Network, Route, is_loopback};

@@ -48,7 +48,7 @@ pub enum Route {
 
 /// The end of a connection.
 pub struct Arrival {
-    /// The hosts that share the port.
+    /// The hosts that share the port. There are none if the host is not in the files.
     pub hosts: Vec<String>,
     /// The port after any forwarding.
     pub port: u16,
@@ -59,7 +59,16 @@ pub struct Arrival {
 
 impl Arrival {
     pub fn at(host: &str, port: u16) -> Arrival {
-        Arrival { hosts: vec![host.to_owned()], port, is_loopback: false, assumption: None }
+        Arrival::among([host], port)
+    }
+
+    pub fn among<'a>(hosts: impl IntoIterator<Item = &'a str>, port: u16) -> Arrival {
+        Arrival {
+            hosts: hosts.into_iter().map(str::to_owned).collect(),
+            port,
+            is_loopback: false,
+            assumption: None,
+        }
     }
 
     pub fn assuming(self, assumption: &'static str) -> Arrival {

@@ -44,7 +44,7 @@ pub const RUN_TIME_PORT: u16 = 0;
 const PROTOCOLS: [&str; 4] = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"];
 /// The first release that ignores `port`, `host.name` and their advertised forms.
 const WITHOUT_HOST_NAME: (u32, u32) = (3, 0);
-/// The first release that refuses an empty element of a list (KIP-1161).
+/// The first release that refuses an empty element of a list, and drops a repeated one (KIP-1161).
 const STRICT_LISTS: (u32, u32) = (4, 2);
 /// The name of the controller listener that stands for ZooKeeper.
 const ZOOKEEPER_LISTENER: &str = "(ZOOKEEPER)";
@@ -117,8 +117,18 @@ impl Resolved {
         }
 
         let is_strict = server.exact_version().is_some_and(|version| version >= STRICT_LISTS);
-        let elements = value.split(',').map(str::trim).filter(|element| is_strict || !element.is_empty());
+        let elements = value
+            .split(',')
+            .map(str::trim)
+            .filter(|element| is_strict || name == VOTERS || !element.is_empty());
         let mut elements: Vec<String> = elements.map(str::to_owned).collect();
+        let mut seen = BTreeSet::new();
+        let may_repeat = is_strict || server.exact_version().is_none();
+        elements.retain(|element| seen.insert(element.clone()) || !may_repeat);
+        if [VOTERS, BOOTSTRAP_SERVERS].contains(&name) {
+            elements = elements.iter().map(|entry| without_scheme(entry)).collect();
+        }
+
         if has_placeholder(setting) {
             let known: Option<Vec<String>> =
                 elements.iter().map(|entry| with_stand_ins(name, entry)).collect();
@@ -253,8 +263,14 @@ pub fn has_placeholder(setting: &Setting) -> bool {
     setting.is_unresolved() || setting.value.contains(['$', '{', '<', '%'])
 }
 
-fn listener_name(entry: &str) -> &str {
+pub fn listener_name(entry: &str) -> &str {
     entry.split("://").next().unwrap_or_default()
+}
+
+/// Kafka ignores a listener's name before the address of a controller, as in `1@CONTROLLER://host:9093`.
+fn without_scheme(entry: &str) -> String {
+    let Some((start, address)) = entry.split_once("://") else { return entry.to_owned() };
+    start.split_once('@').map_or(address.to_owned(), |(id, _)| format!("{id}@{address}"))
 }
 
 fn is_plain(word: &str) -> bool {

@@ -1,21 +1,14 @@
 //! Passes a server's settings to the parser of Highwater's nodes, and reports the refusals that its release shares.
 
-use std::ops::Range;
-
 use broker_core::config::{ConfigError, Kind, NodeConfig, Release, node_key};
 use wire::sorted::SortedMap;
 
-use super::resolved::{
-    ADVERTISED, BOOTSTRAP_SERVERS, CONTROLLER_NAMES, LISTENERS, ROLES, Resolved, VOTERS, ZOOKEEPER,
-};
+use super::resolved::{ADVERTISED, CONTROLLER_NAMES, LISTENERS, ROLES, Resolved, VOTERS, ZOOKEEPER};
+use super::stricter::{self, STABLE_KRAFT};
 use super::{CHECKED_SETTINGS, Peer};
 use crate::model::{Server, Setting};
 use crate::remark::{RemarkKind, Remarks};
 
-/// Before this release, KRaft was a preview with other rules.
-const STABLE_KRAFT: (u32, u32) = (3, 3);
-/// The releases in which a controller's address is only in the list of voters. KIP-853 has changed that.
-const WITH_STATIC_QUORUM: Range<(u32, u32)> = STABLE_KRAFT..(3, 9);
 /// Every release refuses a conflict with this setting. The other limits of numbers have changed over time.
 const FETCH_WAIT: &str = "replica.fetch.wait.max.ms";
 /// The least that the parser accepts.
@@ -40,32 +33,13 @@ pub(super) fn peer<'a>(server: &'a Server, remarks: &mut Remarks) -> Option<Peer
     resolved.rules.is_doubtful |= is_preview && !resolved.uses_zookeeper;
 
     let parsed = NodeConfig::parse(&resolved.given);
-    match parsed.and_then(|config| check_static_quorum(server, &resolved).map(|()| config)) {
+    match parsed.and_then(|config| stricter::check(server, &resolved, &config).map(|()| config)) {
         Ok(config) => Some(Peer { server, resolved, config }),
         Err(error) => {
             report(server, &resolved, &error, remarks);
             None
         }
     }
-}
-
-/// Applies the rules that the newest release no longer has.
-fn check_static_quorum(server: &Server, resolved: &Resolved) -> Result<(), ConfigError> {
-    if resolved.uses_zookeeper || !server.exact_version().is_some_and(|it| WITH_STATIC_QUORUM.contains(&it)) {
-        return Ok(());
-    }
-    let refuse =
-        |settings, text| Err(ConfigError::Conflict { settings, text: format!("before 3.9, {text}") });
-    if resolved.list(ADVERTISED).iter().any(|entry| resolved.is_controller_listener(entry)) {
-        return refuse(&[ADVERTISED][..], "advertised.listeners must not contain a controller listener");
-    }
-    if server.value(ROLES) == Some("controller") && server.value(ADVERTISED).is_some() {
-        return refuse(&[ADVERTISED], "advertised.listeners must be empty when process.roles=controller");
-    }
-    if resolved.list(VOTERS).is_empty() && !resolved.is_open(VOTERS) {
-        return refuse(&[VOTERS, BOOTSTRAP_SERVERS], "controller.quorum.voters must list the controllers");
-    }
-    Ok(())
 }
 
 fn report(server: &Server, resolved: &Resolved, error: &ConfigError, remarks: &mut Remarks) {
