@@ -238,3 +238,36 @@ fn a_job_creates_topics_in_a_cluster_of_strimzi() {
     assert_caveats(&result, &[]);
     assert_eq!(document(&result)["topics"][0]["replication_factor"], 1);
 }
+
+#[test]
+fn an_id_that_an_init_container_may_add_is_not_missing() {
+    let text = "
+apiVersion: v1
+kind: ConfigMap
+metadata: { name: in }
+data:
+  server.properties: |
+    process.roles=broker,controller
+    listeners=PLAINTEXT://:9092,CONTROLLER://:9093
+    controller.listener.names=CONTROLLER
+    controller.quorum.bootstrap.servers=localhost:9093
+---
+apiVersion: v1
+kind: Pod
+metadata: { name: kafka }
+spec:
+  volumes: [{ name: in, configMap: { name: in } }, { name: out, emptyDir: {} }]
+  initContainers:
+    - image: bitnami/kafka:4.0
+      command: [sh, -c, 'cp /in/server.properties /out/; kafka_server_conf_set node.id 1']
+      volumeMounts: [{ name: in, mountPath: /in }, { name: out, mountPath: /out }]
+  containers:
+    - image: bitnami/kafka:4.0
+      volumeMounts: [{ name: out, mountPath: /bitnami/kafka/config }]
+";
+    let defects = |text: &str| document(&imported(&[("k.yaml", text)]).unwrap())["defects"].to_string();
+    assert_eq!(defects(text), "null");
+    assert!(
+        defects(&text.replace("out, mountPath: /bitnami", "in, mountPath: /bitnami")).contains("node.id")
+    );
+}

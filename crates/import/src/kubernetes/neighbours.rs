@@ -15,7 +15,14 @@ use crate::yaml::{Node, Value};
 /// Resources without effect on a verdict, as `GROUP` or `GROUP/KIND`. The core group has no name.
 const HARMLESS_KINDS: &[(&[&str], &str)] = &[
     (
-        &["/Namespace", "/Event", "apps/ControllerRevision", "apiextensions.k8s.io", "project.openshift.io"],
+        &[
+            "/Namespace",
+            "/Event",
+            "apps/ControllerRevision",
+            "apiextensions.k8s.io",
+            "project.openshift.io",
+            "backstage.io",
+        ],
         LABEL_REASON,
     ),
     (
@@ -82,6 +89,10 @@ const HARMLESS_KINDS: &[(&[&str], &str)] = &[
         "belongs to a client of the cluster; the topics that clients create are not imported",
     ),
     (&["kafka.strimzi.io/KafkaRebalance"], "moves replicas on request, and keeps their number"),
+    (
+        &["kind.x-k8s.io", "k3d.io", "eksctl.io", "karpenter.sh", "karpenter.k8s.aws"],
+        "provides machines, and each simulated node has its own",
+    ),
     (&["operators.coreos.com"], "installs an operator"),
     (&["chaos-mesh.org", "litmuschaos.io"], "injects faults, which the steps of a scenario do"),
 ];

@@ -17,6 +17,7 @@ use super::placement::{
 use super::policies::{self, EGRESS, INGRESS, ServerPods};
 use super::{MAX_REPLICAS, at, key, kind, list, number, peek, scalars, shares_namespace, text, title};
 use crate::image::{Container, Image, Vendor};
+use crate::listeners::CHECKED_SETTINGS;
 use crate::model::{Inventory, Server, Setting, ZOOKEEPER_REASON};
 use crate::remark::RemarkKind;
 use crate::script::{WrittenFile, check_hook};
@@ -297,11 +298,16 @@ impl Workload<'_> {
                         Server { names, service: Some(pod_name.to_owned()), location, ..Server::default() };
                     container.configure(vendor, &script, &mut server, self.inventory)?;
                     environment.missing.take().map_or(Ok(()), Err)?;
-                    let is_certain = vendor != Vendor::Unknown && words.is_empty();
+                    let is_prepared = allow_for_init_containers(&mut server, &environment);
+                    let is_certain = vendor != Vendor::Unknown && words.is_empty() && !is_prepared;
                     check_id(&server, &variables, is_certain, &mut self.inventory.remarks);
                     self.check_image(vendor, &container, &environment);
                     self.add_server(server, &environment)?;
                 }
+            }
+            _ if is_init && words.is_empty() && !list(node, "volumeMounts").is_empty() => {
+                let reason = "its image decides what it writes to the volumes, which was not checked";
+                self.inventory.remarks.difference(&node.location(), "an init container", reason);
             }
             _ if is_init || container.changes_topics() => {
                 let written = container.run(pod_name, files, self.inventory).files;
@@ -444,4 +450,17 @@ impl Workload<'_> {
             server.settings.extend(rack.map(|(rack, value)| Setting { value, ..rack }));
         }
     }
+}
+
+/// Returns true if a server has its settings from an init container, and then marks its id and addresses as uncertain.
+/// Such a container usually fills them in with tools of its image, as that of Bitnami's chart does.
+fn allow_for_init_containers(server: &mut Server, environment: &Environment<'_>) -> bool {
+    let volume = |path: &String| environment.volume(&environment.volume_at(path)?.0);
+    let is_prepared = !list(environment.pod, "initContainers").is_empty()
+        && server.mounted_files.iter().filter_map(volume).any(|volume| volume.field("configMap").is_none());
+    if let Some(rules) = server.listener_rules.as_mut().filter(|_| is_prepared) {
+        rules.is_doubtful = true;
+        rules.open_settings.extend(CHECKED_SETTINGS);
+    }
+    is_prepared
 }
