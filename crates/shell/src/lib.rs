@@ -26,7 +26,6 @@
 mod cluster;
 mod commands;
 mod date;
-mod failure;
 mod files;
 mod filter;
 pub mod grade;
@@ -37,6 +36,7 @@ mod session;
 mod tutorial;
 mod words;
 
+use bash::failure;
 pub use cluster::alias::Alias;
 pub use commands::faults::Act;
 pub use failure::Failure;

@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use bash::pattern::{escape_glob, trim_pattern};
 use wire::sorted::SortedMap;
 
 use super::arithmetic::{self, Variables};
@@ -14,7 +15,7 @@ use super::parse::{assignment, is_name};
 use super::state::{ShellEnv, element_key};
 use super::syntax::{Expansion, List, Parameter, Part, Piece, Word};
 use crate::failure::{Failure, refusal};
-use crate::files::{Files, HOME, glob_matches};
+use crate::files::{Files, HOME};
 
 /// Maximum number of bytes that the words of one command expand to.
 const MAX_EXPANDED_BYTES: usize = 32 << 20;
@@ -107,10 +108,6 @@ impl Fields {
             }
         }
     }
-}
-
-fn escape_glob(text: &str) -> String {
-    text.chars().flat_map(|c| "\\*?[]".contains(c).then_some('\\').into_iter().chain([c])).collect()
 }
 
 impl Variables for Scope<'_> {
@@ -216,6 +213,7 @@ impl<'a> Scope<'a> {
                 Err(word) => self.text(word)?,
             },
             Piece::CommandSubstitution(list) => self.output(list)?.trim_end_matches('\n').to_owned(),
+            Piece::Process(_) | Piece::Array(_) => return Err(refusal("this word").into()),
             Piece::Arithmetic(word) => self.arithmetic(word)?.to_string(),
         };
         self.count(text.len())?;
@@ -250,6 +248,11 @@ impl<'a> Scope<'a> {
             (None, _) => self.element(parameter)?,
         };
         Ok(Ok(match expansion {
+            Expansion::Replace { .. }
+            | Expansion::Slice { .. }
+            | Expansion::Case { .. }
+            | Expansion::Indirect(_)
+            | Expansion::Other => return Err(refusal("this substitution").into()),
             Expansion::Plain => self.required(name, value)?,
             Expansion::Length => self.required(name, value)?.chars().count().to_string(),
             Expansion::Trim { end, longest, pattern } => {
@@ -387,22 +390,5 @@ impl<'a> Scope<'a> {
             }
         }
         Ok(())
-    }
-}
-
-/// Removes the prefix or suffix of `text` that matches `pattern`.
-fn trim_pattern<'a>(text: &'a str, pattern: &str, end: bool, longest: bool) -> &'a str {
-    let mut boundaries: Vec<usize> = text.char_indices().map(|(at, _)| at).chain([text.len()]).collect();
-    if end != longest {
-        boundaries.reverse();
-    }
-    let is_match = |boundary: &usize| {
-        let (front, back) = text.split_at(*boundary);
-        glob_matches(pattern, if end { back } else { front })
-    };
-    match boundaries.into_iter().find(is_match) {
-        Some(boundary) if end => &text[..boundary],
-        Some(boundary) => &text[boundary..],
-        None => text,
     }
 }

@@ -3,13 +3,8 @@
 //! What is implemented behaves as in bash, and everything else is refused. `tests/interop/shell` compares the two.
 //! Nothing here depends on a particular command or on the cluster.
 
-pub mod arithmetic;
-mod braces;
-pub mod escape;
 pub mod expand;
-pub mod format;
-pub mod parse;
-mod read;
 pub mod script;
 pub mod state;
-pub mod syntax;
+
+pub use bash::{arithmetic, braces, escape, format, parse, syntax};

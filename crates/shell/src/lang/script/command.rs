@@ -134,6 +134,7 @@ impl<C: Context> Interpreter<'_, C> {
             CommandKind::If { arms, otherwise } => {
                 script.frames.push(Frame::If(arms.into_iter().rev().collect(), otherwise, false));
             }
+            CommandKind::Element { .. } => self.abort(refusal("assigning to an element of an array")),
             CommandKind::Group(list) => script.frames.push(Frame::List(list, 0)),
         }
         None
@@ -240,6 +241,7 @@ fn expand(scope: &mut Scope<'_>, command: &Command) -> Result<Expanded, Stop> {
             RedirectTarget::Append(word) => Redirection::Write { path: path(word)?, append: true },
             RedirectTarget::HereDocument(word) => Redirection::Here(scope.text(word)?),
             RedirectTarget::Output(list) => Redirection::Here(scope.output(list)?.to_owned()),
+            RedirectTarget::Other(_) => return Err(refusal("this redirection").into()),
             RedirectTarget::Duplicate(fd) => Redirection::Same(*fd),
         };
         expanded.redirects.push((redirect.fd, to));

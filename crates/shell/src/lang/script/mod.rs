@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use wire::sorted::SortedMap;
 
-use super::read;
 use super::state::{Frame, Io, Pipe, ReadLine, Script, Sink, Source, State, TaskId};
 use super::syntax::{Command, CommandKind, Connector, Item, List, Piece, Pipeline};
 use crate::failure::{Failure, refusal};
@@ -224,7 +223,9 @@ impl<C: Context> Interpreter<'_, C> {
             self.script.frames.push(Frame::Read(read));
             return None;
         }
-        read::assign(&mut self.script.env, &read, &pipe.text[..length]);
+        let separators = self.script.env.variables.get("IFS").map_or(" \t\n", String::as_str);
+        let assigned = bash::read::assignments(&pipe.text[..length], &read.names, separators, read.raw);
+        self.script.env.variables.extend(assigned);
         pipe.text.drain(..length + usize::from(end.is_some()));
         self.script.status = i32::from(end.is_none());
         None
@@ -332,7 +333,7 @@ impl<C: Context> Interpreter<'_, C> {
         Some(State::Ready)
     }
 
-    fn pipeline(&mut self, Pipeline { negated, timed, mut commands }: Pipeline) -> Option<State> {
+    fn pipeline(&mut self, Pipeline { negated, timed, mut commands, .. }: Pipeline) -> Option<State> {
         use CommandKind::{Case, For, Group, If, Loop};
         // The commands within these have been checked already.
         let is_compound = matches!(

@@ -20,11 +20,11 @@ impl Failure {
     }
 
     /// Puts a command or a file before the message.
-    pub(crate) fn at(self, place: &str) -> Failure {
+    pub fn at(self, place: &str) -> Failure {
         Failure { message: format!("{place}: {}", self.message), ..self }
     }
 
-    pub(crate) fn with_help(self, help: &str) -> Failure {
+    pub fn with_help(self, help: &str) -> Failure {
         Failure { message: format!("{}\n  = help: {help}", self.message), ..self }
     }
 }

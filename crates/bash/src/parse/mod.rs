@@ -1,4 +1,4 @@
-//! Parser for the subset of the POSIX shell language that lab sheets use.
+//! Parser for the parts of bash that lab sheets and the scripts of containers use.
 //!
 //! [`parse`] never panics: input is parsed, reported as incomplete, or rejected with the message that bash
 //! would print.
@@ -8,13 +8,15 @@ mod word;
 use std::sync::Arc;
 
 use crate::failure::{Failure, refusal};
-use crate::lang::syntax::{
+use crate::syntax::{
     Command, CommandKind, Connector, Expansion, Item, List, Parameter, Part, Piece, Pipeline, Redirect,
     RedirectTarget, STDOUT_AND_STDERR, Word,
 };
 
 /// Maximum nesting depth of commands.
 const MAX_DEPTH: u32 = 40;
+/// Maximum length of the name of a function.
+const MAX_NAME: usize = 100;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ParseError {
@@ -31,13 +33,33 @@ fn unsupported(what: &str) -> ParseError {
     ParseError::Syntax(refusal(what))
 }
 
-/// Parses a list of commands.
+/// Parses what is typed into the shell, and refuses the constructs that the shell cannot run.
 pub fn parse(text: &str) -> ParseResult<List> {
     let mut parser = Parser::new(text, 0);
     let list = parser.list(&[])?;
     match parser.peek() {
         None => Ok(list),
         Some(_) => Err(parser.unexpected()),
+    }
+}
+
+/// Parses a whole script, with every construct of the syntax tree. Returns the commands before the first error, which
+/// bash would run too, and that error with the number of its line.
+pub fn parse_script(text: &str) -> (List, Option<(usize, ParseError)>) {
+    let mut parser = Parser { is_script: true, ..Parser::new(text, 0) };
+    let mut list = List::default();
+    loop {
+        parser.skip_whitespace();
+        if parser.peek().is_none() {
+            return (list, None);
+        }
+        match parser.item() {
+            Ok(item) => list.0.push(item),
+            Err(error) => {
+                let line = 1 + text.trim_end().chars().take(parser.pos).filter(|c| *c == '\n').count();
+                return (list, Some((line, error)));
+            }
+        }
     }
 }
 
@@ -55,11 +77,28 @@ struct Parser {
     /// The delimiter of the here-document that is being read.
     delimiter: Option<String>,
     depth: u32,
+    /// The position of this text in the outermost one.
+    base: usize,
+    /// True for [`parse_script`].
+    is_script: bool,
 }
 
 impl Parser {
     fn new(text: &str, depth: u32) -> Parser {
-        Parser { chars: text.chars().collect(), pos: 0, heredoc_end: None, delimiter: None, depth }
+        Parser {
+            chars: text.chars().collect(),
+            pos: 0,
+            heredoc_end: None,
+            delimiter: None,
+            depth,
+            base: 0,
+            is_script: false,
+        }
+    }
+
+    /// Refuses a construct that only [`parse_script`] accepts.
+    fn only_in_script(&self, what: &str) -> ParseResult<()> {
+        if self.is_script { Ok(()) } else { Err(unsupported(what)) }
     }
 
     fn peek(&self) -> Option<char> {
@@ -122,7 +161,7 @@ impl Parser {
 
     /// Returns the characters up to the next blank or operator, which may be a reserved word such as `done`.
     fn peek_word(&self) -> String {
-        self.chars[self.pos..].iter().take_while(|c| !is_meta(**c)).take(40).collect()
+        self.chars[self.pos..].iter().take_while(|c| !is_meta(**c)).take(MAX_NAME).collect()
     }
 
     fn expect(&mut self, word: &str) -> ParseResult<()> {
@@ -189,6 +228,7 @@ impl Parser {
     }
 
     fn pipeline(&mut self) -> ParseResult<Pipeline> {
+        let offset = self.base + self.pos;
         let timed = self.peek_word() == "time" && self.eat("time");
         self.skip_blanks();
         if timed && self.next_is("-") {
@@ -200,7 +240,7 @@ impl Parser {
         loop {
             self.skip_blanks();
             if self.next_is("||") || !self.eat("|") {
-                return Ok(Pipeline { negated, timed, commands });
+                return Ok(Pipeline { negated, timed, offset, commands });
             }
             if self.eat("&") {
                 let last = commands.last_mut().expect("a pipeline starts with one command");
@@ -323,7 +363,8 @@ impl Parser {
         if self.depth > MAX_DEPTH {
             return Err(ParseError::Syntax("commands are nested too deeply".into()));
         }
-        Ok(Parser::new(text, self.depth + 1))
+        let base = self.base + self.pos.saturating_sub(text.chars().count());
+        Ok(Parser { base, is_script: self.is_script, ..Parser::new(text, self.depth + 1) })
     }
 
     /// Consumes the `()` after a function name, if present.
@@ -493,16 +534,20 @@ impl Parser {
                 Some('(') => return Err(self.unexpected()),
                 _ => {}
             }
-            let word = self.word()?;
+            let mut word = self.operand()?;
             if let Some((name, append)) = array_assignment(&word).filter(|_| self.next_is("(")) {
-                if !words.is_empty() || !assignments.is_empty() {
-                    return Err(unsupported(&format!("{name}=(…) after another word")));
-                }
                 self.pos += 1;
-                return self.array(name, append);
+                if words.is_empty() && assignments.is_empty() {
+                    return Ok(CommandKind::Array { name, append, values: self.array()? });
+                }
+                self.only_in_script(&format!("{name}=(…) after another word"))?;
+                word.0.push(Part { quoted: false, piece: Piece::Array(self.array()?) });
             }
-            if words.is_empty() && assigns_element(&word) {
-                return Err(unsupported("assigning to an element of an array"));
+            if words.is_empty() && assignment(&word).is_none() && assigns_element(&word) {
+                let parts = element(&word).filter(|_| self.is_script && assignments.is_empty());
+                let (name, index, value) =
+                    parts.ok_or_else(|| unsupported("assigning to an element of an array"))?;
+                return Ok(CommandKind::Element { name, index, value });
             }
             match assignment(&word).filter(|_| words.is_empty()) {
                 Some(set) => assignments.push(set),
@@ -516,7 +561,7 @@ impl Parser {
     }
 
     /// Parses the elements of an array up to the closing parenthesis.
-    fn array(&mut self, name: String, append: bool) -> ParseResult<CommandKind> {
+    fn array(&mut self) -> ParseResult<Vec<Word>> {
         let mut values = Vec::new();
         loop {
             self.skip_whitespace();
@@ -524,9 +569,9 @@ impl Parser {
                 None => return Err(ParseError::Incomplete),
                 Some(')') => {
                     self.pos += 1;
-                    return Ok(CommandKind::Array { name, append, values });
+                    return Ok(values);
                 }
-                Some('[') => return Err(unsupported("an index in the list of an array")),
+                Some('[') if !self.is_script => return Err(unsupported("an index in the list of an array")),
                 Some(_) => values.push(self.operand()?),
             }
         }
@@ -537,21 +582,32 @@ impl Parser {
         let mut explicit_fd = None;
         if !digits.is_empty() && matches!(self.chars.get(self.pos + digits.len()), Some('<' | '>')) {
             let reads = self.chars[self.pos + digits.len()] == '<';
-            explicit_fd =
-                digits.parse().ok().filter(|fd: &u8| if reads { *fd == 0 } else { matches!(fd, 1 | 2) });
+            explicit_fd = digits.parse().ok().filter(|fd: &u8| match reads {
+                _ if self.is_script => *fd != STDOUT_AND_STDERR,
+                true => *fd == 0,
+                false => matches!(fd, 1 | 2),
+            });
             explicit_fd.ok_or_else(|| unsupported(&format!("redirecting file descriptor {digits}")))?;
             self.pos += digits.len();
         }
         if let Some(operator) = ["<(", ">(", "<>", "<&", ">|"].into_iter().find(|o| self.next_is(o)) {
-            return Err(unsupported(&format!("`{operator}`")));
+            self.only_in_script(&format!("`{operator}`"))?;
+            if operator.ends_with('(') {
+                return Ok(None);
+            }
         }
         if self.next_is("&>") {
             self.pos += 1;
             explicit_fd = Some(STDOUT_AND_STDERR);
         }
-        let (out, input) = (explicit_fd.unwrap_or(1), 0);
+
+        let out = explicit_fd.unwrap_or(1);
+        let input = explicit_fd.unwrap_or(0);
         let redirect = |fd, to| Ok(Some(Redirect { fd, to }));
         match () {
+            () if self.eat("<>") => redirect(input, RedirectTarget::Other(self.operand()?)),
+            () if self.eat("<&") => redirect(input, self.descriptor()?),
+            () if self.is_script && self.eat(">&") => redirect(out, self.descriptor()?),
             () if self.eat("<<<") => {
                 let mut word = self.operand()?;
                 word.0.push(Part::text("\n", true));
@@ -574,15 +630,25 @@ impl Parser {
                 }
                 None => Err(unsupported("`>&` with anything but 1 or 2")),
             },
-            () if self.eat(">") => redirect(out, RedirectTarget::Write(self.operand()?)),
+            () if self.eat(">|") || self.eat(">") => redirect(out, RedirectTarget::Write(self.operand()?)),
             () => Ok(None),
         }
+    }
+
+    /// Parses what follows `>&` or `<&`.
+    fn descriptor(&mut self) -> ParseResult<RedirectTarget> {
+        let word = self.operand()?;
+        let number = word.plain().and_then(|text| text.parse().ok());
+        Ok(number.map_or(RedirectTarget::Other(word), RedirectTarget::Duplicate))
     }
 
     fn operand(&mut self) -> ParseResult<Word> {
         self.skip_blanks();
         match self.peek() {
             Some(c) if !is_meta(c) => self.word(),
+            _ if self.is_script && (self.eat("<(") || self.eat(">(")) => {
+                Ok(Word(vec![Part { quoted: true, piece: Piece::Process(self.command_substitution()?) }]))
+            }
             _ => Err(self.unexpected()),
         }
     }
@@ -660,6 +726,22 @@ fn assigns_element(word: &Word) -> bool {
     let opens =
         texts.clone().next().and_then(|text| text.split_once('[')).is_some_and(|(name, _)| is_name(name));
     opens && texts.any(|text| text.contains("]=") || text.contains("]+="))
+}
+
+/// Splits `NAME[INDEX]=value`. In the list of an array, the name is empty.
+pub fn element(word: &Word) -> Option<(String, Word, Word)> {
+    let split = |word: &Word, separator: &str| {
+        word.0.iter().enumerate().find_map(|(at, part)| {
+            let Part { quoted: false, piece: Piece::Text(text) } = part else { return None };
+            let (left, right) = text.split_once(separator)?;
+            let before = [&word.0[..at], &[Part::text(left, false)]].concat();
+            let after = [&[Part::text(right, false)], &word.0[at + 1..]].concat();
+            Some((Word(before), Word(after)))
+        })
+    };
+    let (name, rest) = split(word, "[")?;
+    let (index, value) = split(&rest, "]=")?;
+    Some((name.plain()?.to_owned(), index, value))
 }
 
 /// Splits `NAME=value`. `NAME+=value` becomes `NAME=${NAME-}value`.

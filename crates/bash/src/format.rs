@@ -11,7 +11,7 @@ const MAX_WIDTH: usize = 1 << 20;
 pub struct Format(Vec<Segment>);
 
 #[derive(Clone, Debug)]
-enum Segment {
+pub enum Segment {
     Text(char),
     Conversion(Conversion),
 }
@@ -48,6 +48,10 @@ impl Format {
             text = &text[length..];
         }
         Ok(Format(segments))
+    }
+
+    pub fn segments(&self) -> &[Segment] {
+        &self.0
     }
 
     pub fn conversions(&self) -> impl Iterator<Item = &Conversion> {

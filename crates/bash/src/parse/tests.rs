@@ -118,6 +118,7 @@ proptest! {
     #[test]
     fn parse_never_panics(pieces in prop::collection::vec(piece(), 0..12)) {
         let _ = parse(&pieces.concat());
+let _ = parse_script(&pieces.concat());
     }
 
     #[test]

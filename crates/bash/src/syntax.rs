@@ -34,6 +34,8 @@ pub struct Pipeline {
     pub negated: bool,
     /// True if preceded by `time`.
     pub timed: bool,
+    /// The number of characters before it in the text.
+    pub offset: usize,
     /// Never empty.
     pub commands: Vec<Command>,
 }
@@ -88,6 +90,8 @@ pub enum CommandKind {
         append: bool,
         values: Vec<Word>,
     },
+    /// `NAME[INDEX]=value`
+    Element { name: String, index: Word, value: Word },
     /// `(( … ))`
     Arithmetic(Word),
     /// `[[ … ]]`
@@ -101,13 +105,13 @@ pub enum CommandKind {
 /// A redirection of input or output.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Redirect {
-    /// 0, 1 or 2; `STDOUT_AND_STDERR` for standard output and standard error.
+    /// A descriptor; `STDOUT_AND_STDERR` for standard output and standard error.
     pub fd: u8,
     pub to: RedirectTarget,
 }
 
 /// Standard output and standard error together.
-pub const STDOUT_AND_STDERR: u8 = 3;
+pub const STDOUT_AND_STDERR: u8 = u8::MAX;
 
 /// The other end of a redirection.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -124,6 +128,8 @@ pub enum RedirectTarget {
     Output(Arc<List>),
     /// `>&1`
     Duplicate(u8),
+    /// `<> FILE`, and `>&` or `<&` with anything but a digit.
+    Other(Word),
 }
 
 /// A word, made of adjacent parts.
@@ -146,6 +152,10 @@ pub enum Piece {
     Variable(Parameter, Expansion),
     /// `$( … )`
     CommandSubstitution(Arc<List>),
+    /// `<( … )` or `>( … )`
+    Process(Arc<List>),
+    /// The list in `declare NAME=( … )`.
+    Array(Vec<Word>),
     /// `$(( … ))`
     Arithmetic(Word),
 }
@@ -180,12 +190,28 @@ pub enum Expansion {
         longest: bool,
         pattern: Word,
     },
+    /// `${NAME/PATTERN/TEXT}`
+    Replace {
+        /// True for `//`.
+        all: bool,
+        pattern: Word,
+        replacement: Word,
+    },
+    /// `${NAME:OFFSET:LENGTH}`
+    Slice { offset: Word, length: Option<Word> },
+    /// `${NAME^^}` and `${NAME,,}`
+    Case { upper: bool },
+    /// `${!NAME…}`, and `${!NAME[@]}` for the keys of an array.
+    Indirect(Box<Expansion>),
+    /// Any other form without a nested expansion, such as `${NAME@Q}`.
+    Other,
 }
 
 impl List {
     /// Returns the list of one command.
     pub fn of(kind: CommandKind, redirects: Vec<Redirect>) -> List {
-        let first = Pipeline { negated: false, timed: false, commands: vec![Command { kind, redirects }] };
+        let first =
+            Pipeline { negated: false, timed: false, offset: 0, commands: vec![Command { kind, redirects }] };
         List(vec![Item { first, rest: Vec::new(), background: false, text: String::new() }])
     }
 }

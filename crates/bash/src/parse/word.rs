@@ -1,7 +1,7 @@
 //! Parses words: quoting, variables and command substitution.
 
 use super::*;
-use crate::lang::escape::{Dialect, unescape};
+use crate::escape::{Dialect, unescape};
 
 impl Parser {
     /// Parses a word. The next character must be part of one.
@@ -113,8 +113,14 @@ impl Parser {
     fn backticks(&mut self, quoted: bool) -> ParseResult<Part> {
         let text = self.escaped_until('`')?;
         if ["\\\\", "\\`", "\\$", "\\\""].iter().any(|escape| text.contains(escape)) {
-            return Err(unsupported("an escape between backticks"));
+            self.only_in_script("an escape between backticks")?;
         }
+        let unescaped = |piece: &str| {
+            let piece = piece.replace("\\`", "`").replace("\\$", "$");
+            if quoted { piece.replace("\\\"", "\"") } else { piece }
+        };
+        let text = Vec::from_iter(text.split("\\\\").map(unescaped)).join("\\");
+
         let list = self.inner(&text)?.list(&[]).map_err(|error| match error {
             ParseError::Incomplete => ParseError::Syntax("incomplete command between backticks".into()),
             other => other,
@@ -141,6 +147,7 @@ impl Parser {
     /// Parses a parameter expansion after `${`.
     fn parameter_expansion(&mut self, quoted: bool) -> ParseResult<Piece> {
         let from = self.pos;
+        let is_indirect = self.is_script && !self.next_is("!}") && self.eat("!");
         let is_length = self.next_is("#") && !self.next_is("#}") && self.eat("#");
         let special = self.peek().filter(|c| "?!$#@*".contains(*c));
         let name = self.chars[self.pos..].iter().take_while(|c| c.is_ascii_alphanumeric() || **c == '_');
@@ -163,14 +170,45 @@ impl Parser {
             let longest = self.eat("%%") || self.eat("##");
             self.pos += usize::from(!longest);
             Expansion::Trim { end, longest, pattern: self.nested_word(|c| c == '}', true)? }
+        } else if self.is_script {
+            self.script_expansion()?
         } else {
             Expansion::Plain
         };
+
+        let expansion = if is_indirect { Expansion::Indirect(Box::new(expansion)) } else { expansion };
         if !name.is_empty() && self.eat("}") {
             return Ok(Piece::Variable(Parameter { name, index }, expansion));
         }
         self.pos = from;
         Err(unsupported(&format!("the substitution ${{{}}}", self.until('}')?)))
+    }
+
+    /// Parses the operators of `${NAME…}` that only [`parse_script`] accepts.
+    fn script_expansion(&mut self) -> ParseResult<Expansion> {
+        if self.eat("/") {
+            let all = self.eat("/");
+            let pattern = self.nested_word(|c| "/}".contains(c), true)?;
+            self.eat("/");
+            return Ok(Expansion::Replace {
+                all,
+                pattern,
+                replacement: self.nested_word(|c| c == '}', true)?,
+            });
+        }
+        if self.eat(":") {
+            let offset = self.nested_word(|c| ":}".contains(c), true)?;
+            let length = if self.eat(":") { Some(self.nested_word(|c| c == '}', true)?) } else { None };
+            return Ok(Expansion::Slice { offset, length });
+        }
+
+        let rest: String = self.chars[self.pos..].iter().take_while(|c| !"}$`".contains(**c)).collect();
+        self.eat(&rest);
+        Ok(match rest.as_str() {
+            "" => Expansion::Plain,
+            "^^" | ",," => Expansion::Case { upper: rest == "^^" },
+            _ => Expansion::Other,
+        })
     }
 
     fn nested_word(&mut self, ends: fn(char) -> bool, single_quotes: bool) -> ParseResult<Word> {
@@ -204,6 +242,7 @@ impl Parser {
                 return Ok(Some(Part::text(text, true)));
             }
             Some('"') if !quoted => return Ok(Some(Part::text("", true))),
+            Some('-') if self.is_script && self.eat("-") => return Ok(Some(Part::variable('-', quoted))),
             Some(c @ ('[' | '-')) => return Err(unsupported(&format!("`${c}`"))),
             Some(c) if c.is_ascii_digit() || "?!$#@*".contains(c) => {
                 self.pos += 1;

@@ -1,21 +1,18 @@
 //! Splits a line into the variables of `read`.
 
-use super::state::{ReadLine, ShellEnv};
-
-/// Assigns the fields of `line`, which has no line end.
-pub fn assign(env: &mut ShellEnv, read: &ReadLine, line: &str) {
+/// Returns each variable with its field of `line`, which has no line end. `raw` is the option `-r`.
+pub fn assignments(line: &str, names: &[String], separators: &str, raw: bool) -> Vec<(String, String)> {
     // Each character, and whether a backslash protects it.
     let mut chars = Vec::new();
     let mut input = line.chars();
     while let Some(c) = input.next() {
-        chars.extend(if c == '\\' && !read.raw { input.next().map(|c| (c, true)) } else { Some((c, false)) });
+        chars.extend(if c == '\\' && !raw { input.next().map(|c| (c, true)) } else { Some((c, false)) });
     }
     let text = |chars: &[(char, bool)]| chars.iter().map(|(c, _)| c).collect::<String>();
-    let Some((last, others)) = read.names.split_last() else {
-        env.variables.insert("REPLY".to_owned(), text(&chars));
-        return;
+    let Some((last, others)) = names.split_last() else {
+        return vec![("REPLY".to_owned(), text(&chars))];
     };
-    let separators = env.variables.get("IFS").map_or(" \t\n", String::as_str).to_owned();
+
     let separates = |(c, protected): &(char, bool)| !protected && separators.contains(*c);
     let is_blank = |c: &(char, bool)| separates(c) && " \t\n".contains(c.0);
     let blanks = |chars: &[(char, bool)]| chars.iter().take_while(|c| is_blank(c)).count();
@@ -28,15 +25,18 @@ pub fn assign(env: &mut ShellEnv, read: &ReadLine, line: &str) {
         }
         (end, next)
     };
+
+    let mut all = Vec::new();
     let mut rest = &chars[blanks(&chars)..];
     for name in others {
         let (end, next) = split(rest);
-        env.variables.insert(name.clone(), text(&rest[..end]));
+        all.push((name.clone(), text(&rest[..end])));
         rest = &rest[next..];
     }
     let end = match split(rest) {
         (end, next) if next == rest.len() => end,
         _ => rest.iter().rposition(|c| !is_blank(c)).map_or(0, |at| at + 1),
     };
-    env.variables.insert(last.clone(), text(&rest[..end]));
+    all.push((last.clone(), text(&rest[..end])));
+    all
 }
