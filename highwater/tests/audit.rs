@@ -156,3 +156,17 @@ fn a_running_cluster_is_imported_with_its_topics_and_groups() {
     assert_eq!(document["topics"][0]["config"], json!({ "retention.ms": 7200000 }));
     assert_eq!(document["clients"]["member-of-billing"]["consumer"]["topics"], json!(["orders"]));
 }
+
+#[test]
+fn a_server_that_kafka_would_not_start_fails_the_audit() {
+    let dir = tempfile::tempdir().unwrap();
+    let settings = "inter.broker.listener.name=BROKER\nnode.id=1\nprocess.roles=broker,controller\n\
+                    controller.quorum.voters=1@localhost:9093\ncontroller.listener.names=C\n\
+                    listeners=PLAINTEXT://:9092,C://:9093\n";
+    std::fs::write(dir.path().join("server.properties"), settings).unwrap();
+
+    let output = highwater(dir.path(), "audit server.properties --json");
+    let report = String::from_utf8_lossy(&output.stdout);
+    assert_eq!(output.status.code(), Some(1), "{report}");
+    assert!(report.contains("inter.broker.listener.name: Kafka does not start"), "{report}");
+}

@@ -27,6 +27,7 @@ pub(super) fn check(servers: &[Server], peers: &[Peer<'_>], network: &dyn Networ
         checker.check_bound_addresses(peer);
         for earlier in &peers[..index] {
             checker.check_distinct(peer, earlier);
+            checker.check_same_voters(peer, earlier);
         }
     }
     for peer in peers {
@@ -154,6 +155,19 @@ impl AddressChecker<'_> {
                     Problem::certain(text).doubtful_if(is_doubtful),
                 );
             }
+        }
+    }
+
+    fn check_same_voters(&mut self, peer: &Peer<'_>, other: &Peer<'_>) {
+        let ids = |it: &Peer<'_>| BTreeSet::from_iter(it.config.quorum.voters.iter().map(|voter| voter.id));
+        if let Some(voter) = peer.config.quorum.voters.first()
+            && !other.config.quorum.voters.is_empty()
+            && ids(peer) != ids(other)
+        {
+            let both = format!("{} and {}", other.name(), peer.name());
+            let text =
+                format!("{both} list different voters, but in the scenario every node knows all of them");
+            self.report(peer, &[VOTERS], &voter.endpoint, Problem::possible(text));
         }
     }
 

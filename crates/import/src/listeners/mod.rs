@@ -57,8 +57,10 @@ pub fn check(servers: &mut [Server], network: Option<&dyn Network>, remarks: &mu
     for server in servers.iter_mut() {
         validation::remove_refused_numbers(server, remarks);
     }
+
+    let is_alone = servers.len() == 1;
     let peers: Vec<Peer<'_>> =
-        servers.iter().filter_map(|server| validation::peer(server, remarks)).collect();
+        servers.iter().filter_map(|server| validation::peer(server, is_alone, remarks)).collect();
     let machines = Machines(&peers);
     connections::check(servers, &peers, network.unwrap_or(&machines), remarks);
 }

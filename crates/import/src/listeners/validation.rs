@@ -3,7 +3,9 @@
 use broker_core::config::{ConfigError, Kind, NodeConfig, Release, node_key};
 use wire::sorted::SortedMap;
 
-use super::resolved::{ADVERTISED, CONTROLLER_NAMES, LISTENERS, ROLES, Resolved, VOTERS, ZOOKEEPER};
+use super::resolved::{
+    ADVERTISED, CONTROLLER_NAMES, LISTENERS, PROTOCOL_MAP, ROLES, Resolved, VOTERS, ZOOKEEPER,
+};
 use super::stricter::{self, STABLE_KRAFT};
 use super::{CHECKED_SETTINGS, Peer};
 use crate::model::{Server, Setting};
@@ -21,7 +23,7 @@ const OPEN_REASON: &str =
     "the listeners depend on settings that the files do not show, so they were not checked";
 
 /// Returns the server with its parsed listeners, or adds a remark that says why it has none.
-pub(super) fn peer<'a>(server: &'a Server, remarks: &mut Remarks) -> Option<Peer<'a>> {
+pub(super) fn peer<'a>(server: &'a Server, is_alone: bool, remarks: &mut Remarks) -> Option<Peer<'a>> {
     let mut resolved = match Resolved::new(server, server.listener_rules.as_ref()?) {
         Ok(resolved) => resolved,
         Err(setting) => {
@@ -32,9 +34,18 @@ pub(super) fn peer<'a>(server: &'a Server, remarks: &mut Remarks) -> Option<Peer
     let is_preview = server.exact_version().is_some_and(|version| version < STABLE_KRAFT);
     resolved.rules.is_doubtful |= is_preview && !resolved.uses_zookeeper;
 
+    let is_hidden = |name: &&str| server.value(name).is_none() && resolved.rules.open_settings.contains(name);
     let parsed = NodeConfig::parse(&resolved.given);
     match parsed.and_then(|config| stricter::check(server, &resolved, &config).map(|()| config)) {
         Ok(config) => Some(Peer { server, resolved, config }),
+        Err(error) if involved_settings(&error).first().is_some_and(is_hidden) => {
+            // An image's own listeners work, and a doubtful server has a caveat already.
+            let is_written = server.setting(ADVERTISED).is_some_and(|setting| !setting.is_from_image());
+            let may_matter = is_written && !is_alone && !resolved.rules.is_doubtful;
+            let kind = if may_matter { RemarkKind::Difference } else { RemarkKind::Harmless };
+            remarks.add(kind, &server.location, server.names[0].clone(), OPEN_REASON.to_owned());
+            None
+        }
         Err(error) => {
             report(server, &resolved, &error, remarks);
             None
@@ -47,10 +58,6 @@ fn report(server: &Server, resolved: &Resolved, error: &ConfigError, remarks: &m
     // `cluster` compares the roles with the voters, also for servers whose listeners are generated.
     if names == [VOTERS, "node.id"] {
         return;
-    }
-    let is_hidden = |name: &&str| server.value(name).is_none() && resolved.rules.open_settings.contains(name);
-    if names.first().is_some_and(is_hidden) {
-        return remarks.harmless(&server.location, &server.names[0], OPEN_REASON);
     }
     // Unlike the parser, Kafka lets an IPv4 and an IPv6 listener share a port (KIP-797).
     let has_ipv6 = names == [LISTENERS] && server.value(LISTENERS).is_some_and(|list| list.contains('['));
@@ -66,6 +73,11 @@ fn report(server: &Server, resolved: &Resolved, error: &ConfigError, remarks: &m
         text += "; without KAFKA_LISTENERS, this image listens only on the advertised ports";
         names.push(ADVERTISED);
     }
+    if names == [PROTOCOL_MAP] && !text.contains(PROTOCOL_MAP) {
+        text += &format!("; add it to {PROTOCOL_MAP}");
+        names.extend([LISTENERS, ADVERTISED]);
+    }
+
     let (kind, reason) = match resolved.rules.is_doubtful || has_ipv6 {
         true => {
             (RemarkKind::Difference, format!("Kafka may not start with the settings that were read: {text}"))

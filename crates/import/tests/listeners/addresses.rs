@@ -180,6 +180,10 @@ fn properties_files_are_for_one_machine_or_for_several() {
         (&[("k2:9092", "localhost:9092")], "Defect: 2.properties:6…leads to 1.properties"),
         (&[("2@k2", "2@k3")], "Defect…leads to 3.properties"),
         (&[("2@k2:9093", "2@k2:9092")], "Defect…a broker listener"),
+        (
+            &[("/data/2", "/data/2\ncontroller.quorum.voters=2@k2:9093,3@k3:9093")],
+            "Difference…different voters",
+        ),
         (&[("k2:9092", "k2:443")], "Difference…not on port 443"),
     ];
     check(
