@@ -101,7 +101,24 @@ fn the_innermost_mount_and_its_driver_decide_the_storage() {
 fn a_mounted_folder_of_settings_must_be_readable() {
     let text = "services:\n  k: { image: 'apache/kafka:4.1.0', volumes: ['./conf:/mnt/shared/config'] }";
     assert_caveats(&compose(text, &[("conf/server.properties", SERVER)]), &[]);
-    assert_caveats(&compose(text, &[]), &[("Difference: a.yml:2", "no server.properties could be read")]);
+    for text in [text, &text.replace("./conf", "${CONF}")] {
+        assert_caveats(&compose(text, &[]), &[("Difference: a.yml:2", "no server.properties could be read")]);
+    }
+}
+
+#[test]
+fn servers_share_their_logs_only_if_the_whole_path_is_the_same() {
+    for (mount, is_shared) in [
+        ("'${DISK}/kafka:/tmp'", true),
+        ("'${DISK_#}/kafka:/tmp'", false),
+        ("'C:/kafka/#:/tmp'", false),
+        ("'C:/kafka:/tmp'", true),
+        ("{ source: all, target: /tmp, volume: { subpath: 'k#' } }", false),
+    ] {
+        let server = |id| format!("  k#: {{ image: apache/kafka, volumes: [{mount}] }}\n").replace('#', id);
+        let caveats = compose(&format!("services:\n{}{}", server("1"), server("2")), &[]).caveats;
+        assert_eq!(caveats.iter().any(|line| line.contains("same volume")), is_shared, "{mount}");
+    }
 }
 
 #[test]

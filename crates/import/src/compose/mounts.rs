@@ -71,11 +71,24 @@ impl ServerMounts<'_> {
             }
         }
 
-        match innermost.map(|(mount, rest)| (&mount.source, rest)) {
-            Some((MountSource::Volume(key), rest)) => self.named_volume(key, rest, remarks),
-            Some((MountSource::Path(path), rest)) => Backing::Volume(files::join(path, rest)),
-            _ => Backing::Container,
+        let Some((mount, rest)) = innermost else { return Backing::Container };
+        match &mount.source {
+            MountSource::Volume(key) => {
+                let subpath = self.subpath(mount, remarks).unwrap_or_default();
+                self.named_volume(key, &files::join(&subpath, rest), remarks)
+            }
+            MountSource::Path(path) => Backing::Volume(files::join(path, rest)),
+            MountSource::Anonymous | MountSource::Content(_) => Backing::Container,
         }
+    }
+
+    /// Returns the folder of a volume that is mounted in place of the whole volume.
+    fn subpath(&self, mount: &Mount, remarks: &mut Remarks) -> Option<String> {
+        self.items("volumes").iter().rev().find_map(|item| {
+            let subpath = item.field("volume")?.field("subpath")?.interpolated(remarks);
+            (files::join("/", &item.field("target")?.interpolated(remarks)) == mount.target)
+                .then_some(subpath)
+        })
     }
 
     fn tmpfs_targets(&self) -> Vec<Rc<Node>> {

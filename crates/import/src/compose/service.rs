@@ -270,11 +270,11 @@ impl ServiceReader<'_> {
     fn volume(&mut self, item: &Node) -> Mount {
         let mut part =
             |key: &str| item.field(key).map_or(String::new(), |node| node.interpolated(self.remarks));
-        let (is_bind, mut source, mut target) = (part("type") == "bind", part("source"), part("target"));
+        let is_bind = part("type") == "bind";
+        let mut target = part("target");
+        let mut source = item.field("source").map_or(String::new(), |source| self.mount_text(source));
         if item.text().is_some() {
-            // Docker is usually started in the project's folder, so `$PWD` is that folder.
-            let text = item.text().unwrap_or_default().replace("${PWD}", ".").replace("$PWD/", "./");
-            let text = Node { value: Value::Text(text), ..item.clone() }.interpolated(self.remarks);
+            let text = self.mount_text(item);
             // The colon of `C:\data:/data` belongs to a drive of Windows.
             let has_drive = matches!(text.get(1..3), Some(":\\" | ":/")) && text[3..].contains(":/");
             let text = if has_drive { format!("/{}", text.replacen(':', "", 1)) } else { text };
@@ -289,6 +289,21 @@ impl ServiceReader<'_> {
             source => MountSource::Volume(source),
         };
         Mount { source, target }
+    }
+
+    /// Fills in the variables of a text that begins with a mount's source.
+    fn mount_text(&mut self, node: &Node) -> String {
+        // Docker is usually started in the project's folder, so `$PWD` is that folder.
+        let written = node.text().unwrap_or_default().replace("${PWD}", ".").replace("$PWD/", "./");
+        let unset = node.origin.variables.interpolate(&written).missing;
+        let text = Node { value: Value::Text(written.clone()), ..node.clone() }.interpolated(self.remarks);
+
+        // An unset `${DATA}` at the start stands for some folder, which is neither readable nor that of another variable.
+        let lacks_folder = written.starts_with('$') && (text.is_empty() || text.starts_with(['/', ':']));
+        match unset.first() {
+            Some(name) if lacks_folder => format!("./${{{name}}}{text}"),
+            _ => text,
+        }
     }
 
     fn config(&mut self, item: &Rc<Node>) -> Option<Mount> {
