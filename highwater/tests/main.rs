@@ -4,6 +4,7 @@
 
 mod audit;
 mod audit_files;
+mod audit_folder;
 #[cfg(unix)]
 mod broker;
 mod causes;

@@ -47,6 +47,16 @@ pub fn override_file(name: &str) -> Vec<String> {
     }
 }
 
+/// Returns those names of a module's files from which Terraform reads values without being told, in its order.
+pub fn implied_values(mut names: Vec<String>) -> Vec<String> {
+    names.retain(|name| {
+        let name = name.trim_end_matches(".json");
+        name == "terraform.tfvars" || name.ends_with(".auto.tfvars")
+    });
+    names.sort_by_key(|name| (!name.starts_with("terraform.tfvars"), name.clone()));
+    names
+}
+
 /// Resolves `path` against `folder`, and removes `.` and `..` where possible.
 pub fn join(folder: &str, path: &str) -> String {
     let folder = if path.starts_with(['/', '~']) { "" } else { folder };
@@ -65,6 +75,16 @@ pub fn join(folder: &str, path: &str) -> String {
 /// Returns the folder of a normalised path.
 pub fn parent(path: &str) -> &str {
     path.rfind('/').map_or("", |at| &path[..at.max(1)])
+}
+
+/// Returns the last part of a path.
+pub fn name(path: &str) -> &str {
+    path.rsplit_once('/').map_or(path, |(_, name)| name)
+}
+
+/// Returns what follows the last dot in a file's name, or else an empty text.
+pub fn extension(path: &str) -> &str {
+    name(path).rsplit_once('.').map_or("", |(_, extension)| extension)
 }
 
 /// Returns the rest of `path` if it is `folder` or lies within it.

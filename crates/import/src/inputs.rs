@@ -1,105 +1,45 @@
-//! Recognises the format of each input file, and reads all of them into an inventory.
+//! Sorts the input files by what they contain, and reads all of them into an inventory.
 
 use std::rc::Rc;
 
 use super::kubernetes::{self, helm};
 use super::model::Inventory;
+use super::recognise::charts::{self, Dependency, Installation};
+use super::recognise::{Content, Recognised, recognise, text, unsupported};
 use super::remark::Remarks;
 use super::variables::Variables;
-use super::yaml::{self, Node, Origin};
+use super::yaml::Node;
 use super::{
-    ImportError, Location, MAX_FILE_SIZE, Options, Project, Source, compose, described, properties, running,
-    terraform,
+    EXPECTED_FILES, ImportError, Location, Options, Project, Source, compose, described, properties, quorums,
+    running, terraform,
 };
 
-/// Maximum size of the output of `kafka-topics --describe`, which has a line for each partition.
-const MAX_DESCRIPTION_SIZE: usize = 32 << 20;
+const HELM: &str = "values for Helm";
 
-/// The syntax of an input file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Syntax {
-    Yaml,
-    Properties,
-    Terraform,
-    /// Values for the variables of a compose file.
-    Environment,
-    /// The output of `kafka-topics --describe`.
-    Description,
-}
-
-impl Syntax {
-    /// Detects the syntax from the extension, or else from the content.
-    pub fn of(source: &Source<'_>) -> Syntax {
-        let name = source.name.to_ascii_lowercase();
-        let ends = |endings: &[&str]| endings.iter().any(|ending| name.ends_with(ending));
-        let assigns = |line: &str| line.split_once('=').is_some_and(|(key, _)| !key.contains([':', ' ']));
-        let mut lines = source.text.lines().map(str::trim).filter(|line| !line.starts_with('#'));
-        let first = lines.find(|line| !line.is_empty()).unwrap_or_default();
-        if ends(&[".env"]) {
-            Syntax::Environment
-        } else if ends(&[".yml", ".yaml"]) {
-            Syntax::Yaml
-        } else if ends(&[".tf", ".tofu"])
-            || terraform::has_values(&name)
-            || terraform::has_resource(source.text)
-        {
-            Syntax::Terraform
-        } else if described::is_description(source.text) {
-            Syntax::Description
-        } else if ends(&[".properties"]) || assigns(first) {
-            Syntax::Properties
-        } else {
-            Syntax::Yaml
-        }
-    }
-}
-
-/// The input files by what they contain.
-#[derive(Default)]
-struct Inputs<'a> {
+/// What the readers get.
+#[derive(Clone, Default)]
+pub struct Inputs<'a> {
+    pub resources: Vec<Rc<Node>>,
+    /// Values for Bitnami's chart. Later ones take precedence.
+    pub helm_values: Vec<Rc<Node>>,
+    /// The major version of that chart, if a file names it.
+    pub chart_version: Option<u32>,
+    pub descriptions: Vec<Source<'a>>,
+    pub remarks: Remarks,
     compose: Vec<Source<'a>>,
     properties: Vec<Source<'a>>,
-    resources: Vec<Rc<Node>>,
-    helm_values: Vec<Rc<Node>>,
     terraform: Vec<Source<'a>>,
-    descriptions: Vec<Source<'a>>,
-    remarks: Remarks,
     variables: Variables,
+    /// Files that are values if they, or the other files, show that Bitnami's chart is meant.
+    maps: Vec<Rc<Node>>,
+    dependencies: Vec<Dependency>,
+    has_bitnami_chart: bool,
     /// The first file that defines servers, and the name of its format.
     first: Option<(&'a str, &'static str)>,
 }
 
-/// Reads the files. Also returns the project if they are compose files.
-pub fn read(
-    sources: &[Source<'_>],
-    options: &Options<'_>,
-) -> Result<(Inventory, Option<Project>), ImportError> {
-    let mut inputs = Inputs::default();
-    sources.iter().try_for_each(|source| inputs.add(source))?;
-    let mut inventory = Inventory { remarks: inputs.remarks, ..Inventory::default() };
-    // A description has a topic's actual replicas, and of two topics with one name the first counts.
-    inputs.descriptions.iter().try_for_each(|source| described::read(source, &mut inventory))?;
-    inputs.properties.iter().try_for_each(|source| properties::servers(source, &mut inventory))?;
-    helm::read(&inputs.helm_values, &mut inventory)?;
-    if !inputs.resources.is_empty() {
-        kubernetes::read(&inputs.resources, &mut inventory)?;
-    }
-    kubernetes::place_spread_pods(&mut inventory);
-    if !inputs.terraform.is_empty() {
-        terraform::read(&inputs.terraform, options, &mut inventory)?;
-    }
-    let project = match inputs.compose.is_empty() {
-        true => None,
-        false => Some(compose::read(&inputs.compose, options, inputs.variables, &mut inventory)?),
-    };
-    if !inputs.descriptions.is_empty() {
-        running::add_missing_servers(&mut inventory);
-    }
-    Ok((inventory, project))
-}
-
 impl<'a> Inputs<'a> {
-    fn add(&mut self, source: &Source<'a>) -> Result<(), ImportError> {
+    pub fn add(&mut self, source: &Source<'a>) -> Result<(), ImportError> {
         if source.name.ends_with(".tfvars.json") {
             let help = "write its values into a .tfvars file, in a copy of the folder without this one";
             return Err(ImportError::new(
@@ -108,57 +48,156 @@ impl<'a> Inputs<'a> {
                 help,
             ));
         }
-        let syntax = Syntax::of(source);
-        let max = if syntax == Syntax::Description { MAX_DESCRIPTION_SIZE } else { MAX_FILE_SIZE };
-        if source.text.len() > max {
-            let message = format!("this file has {} bytes, expected at most {max}", source.text.len());
-            return Err(ImportError::new(
-                Location::file(source.name),
-                message,
-                "pass only the files of a cluster",
-            ));
+
+        let Recognised { content, repeated_keys } = recognise(source);
+        for (key, location) in repeated_keys {
+            self.remarks.harmless(&location, key, "repeated, so the earlier value does not count");
         }
-        match syntax {
-            Syntax::Environment => self.variables.read(source.text, &Variables::default()),
-            Syntax::Description => self.descriptions.push(*source),
-            Syntax::Properties => {
-                self.properties.push(*source);
-                self.check_format(source, "a properties file")?;
+        if let Some(format) = format_of(&content) {
+            self.check_format(source, format)?;
+        }
+
+        match content {
+            Content::Compose(_) => self.compose.push(*source),
+            Content::Environment => self.variables.read(source.text, &Variables::default()),
+            Content::Properties => self.properties.push(*source),
+            Content::Description => self.descriptions.push(*source),
+            Content::Terraform => self.terraform.push(*source),
+            Content::Resources(all) => self.resources.extend(all),
+            Content::Map(root) => self.maps.push(root),
+            Content::Chart(chart) => {
+                self.has_bitnami_chart |= chart.is_kafka;
+                self.dependencies.extend(chart.dependencies);
+                if !self.has_bitnami_chart && self.dependencies.is_empty() {
+                    let message = "found a Helm chart that does not depend on Bitnami's chart for Kafka";
+                    let help = "render it, and pass the result: helm template NAME CHART > rendered.yaml";
+                    return Err(ImportError::new(Location::file(source.name), message, help));
+                }
             }
-            Syntax::Terraform => {
-                self.terraform.push(*source);
-                self.check_format(source, "Terraform")?;
-            }
-            Syntax::Yaml => {
-                let format = self.add_yaml(source)?;
-                self.check_format(source, format)?;
-            }
+            Content::Unsupported(error) | Content::Unreadable(error) => return Err(error),
+            Content::Other => return Err(unrecognised(source.name)),
         }
         Ok(())
     }
 
-    fn add_yaml(&mut self, source: &Source<'a>) -> Result<&'static str, ImportError> {
-        let origin = Rc::new(Origin::of(source));
-        let yaml::Parsed { documents, repeated_keys } = yaml::parse(&origin).map_err(|error| {
-            let template = source.text.lines().take(error.location.line).position(|line| line.contains("{{"));
-            template.map_or(error, |index| kubernetes::unrendered(Location::line(source.name, index + 1)))
-        })?;
-        let values = if let [only] = &documents[..] { helm::values(only) } else { None };
-        let format = if documents.iter().any(|document| kubernetes::is_resource(document)) {
-            self.resources
-                .extend(documents.iter().filter(|document| !document.entries().is_empty()).cloned());
-            "a Kubernetes resource"
-        } else if let Some(values) = values {
-            self.helm_values.push(values.clone());
-            "values for Helm"
-        } else {
-            self.compose.push(*source);
-            return Ok("a compose file");
-        };
-        for (key, location) in repeated_keys {
-            self.remarks.harmless(&location, key, "repeated, so the earlier value does not count");
+    pub fn add_installation(&mut self, installation: Installation) {
+        self.helm_values.extend(installation.values);
+        self.chart_version = installation.version;
+        for (key, location) in installation.unread {
+            self.remarks.difference(&location, key, "may change the chart's values, but was not read");
         }
-        Ok(format)
+        for file in installation.files {
+            self.remarks.difference(
+                &file.location(),
+                "a file of values",
+                "not among the files, so it was not read",
+            );
+        }
+    }
+
+    /// Runs the readers. Also returns the project if the files are compose files.
+    pub fn read(mut self, options: &Options<'_>) -> Result<(Inventory, Option<Project>), ImportError> {
+        // Whatever has clusters to choose from takes the name.
+        let mut wanted = options.cluster;
+        self.take_values(&mut wanted)?;
+        self.choose_resources(&mut wanted)?;
+
+        let mut inventory = Inventory { remarks: self.remarks, ..Inventory::default() };
+        // A description has a topic's actual replicas, and of two topics with one name the first counts.
+        self.descriptions.iter().try_for_each(|source| described::read(source, &mut inventory))?;
+        self.properties.iter().try_for_each(|source| properties::servers(source, &mut inventory))?;
+        helm::read(&self.helm_values, self.chart_version, &mut inventory)?;
+        if !self.resources.is_empty() {
+            kubernetes::read(&self.resources, &mut inventory)?;
+        }
+        kubernetes::place_spread_pods(&mut inventory);
+        if !self.terraform.is_empty() {
+            terraform::read(
+                &self.terraform,
+                &Options { cluster: wanted.take(), ..*options },
+                &mut inventory,
+            )?;
+        }
+        let project = match self.compose.is_empty() {
+            true => None,
+            false => Some(compose::read(&self.compose, options, self.variables, &mut inventory)?),
+        };
+
+        if !self.descriptions.is_empty() {
+            running::add_missing_servers(&mut inventory);
+        }
+        if let Some(name) = wanted.filter(|_| !inventory.servers.is_empty()) {
+            keep_quorum(name, &mut inventory)?;
+        }
+        Ok((inventory, project))
+    }
+
+    /// Takes the values for Bitnami's chart out of the maps.
+    fn take_values(&mut self, wanted: &mut Option<&str>) -> Result<(), ImportError> {
+        if !self.dependencies.is_empty() {
+            let names: Vec<_> =
+                self.dependencies.iter().map(|it| (it.key().to_owned(), it.location())).collect();
+            let dependency = &self.dependencies[choose(&names, wanted.take())?];
+            dependency.refusal().map_or(Ok(()), Err)?;
+            if self.maps.is_empty() || !dependency.is_enabled(&self.maps) {
+                let help =
+                    "pass the chart's folder, or add the files of values with which Kafka is installed";
+                return Err(ImportError::new(
+                    dependency.location(),
+                    "found no values that enable this dependency",
+                    help,
+                ));
+            }
+            self.helm_values.extend(dependency.values(&self.maps));
+            self.chart_version = dependency.version();
+            return Ok(());
+        }
+
+        let Some(first) = self.maps.first() else { return Ok(()) };
+        if !self.has_bitnami_chart && self.maps.iter().all(|root| values_in(root).is_none()) {
+            return Err(unrecognised(&first.origin.file));
+        }
+        let values = self.maps.iter().map(|root| values_in(root).or(root.field("kafka")).unwrap_or(root));
+        self.helm_values.extend(values.cloned());
+        Ok(())
+    }
+
+    /// Refuses the clusters of other operators, and keeps one of Strimzi's, or else one installation of the chart.
+    fn choose_resources(&mut self, wanted: &mut Option<&str>) -> Result<(), ImportError> {
+        self.resources.iter().find_map(unsupported::operator).map_or(Ok(()), Err)?;
+
+        let is_kafka = |resource: &Rc<Node>| text(resource, "kind") == "Kafka";
+        let named = |resource: &Rc<Node>| (text(resource, "metadata.name").to_owned(), resource.location());
+        let mut kafkas: Vec<_> = self.resources.iter().filter(|it| is_kafka(it)).map(named).collect();
+        // The reader reports a second resource of the same name.
+        kafkas.dedup_by(|a, b| a.0 == b.0);
+        if !kafkas.is_empty() {
+            let (name, _) = &kafkas[choose(&kafkas, wanted.take())?];
+            self.resources.retain(|it| !is_kafka(it) || text(it, "metadata.name") == name);
+            return Ok(());
+        }
+
+        let mut all = self.resources.iter().flat_map(charts::installations).collect::<Result<Vec<_>, _>>()?;
+        if all.is_empty() {
+            return Ok(());
+        }
+        let names: Vec<_> = all.iter().map(|it| (it.name.clone(), it.values[0].location())).collect();
+        self.add_installation(all.swap_remove(choose(&names, wanted.take())?));
+        for resource in
+            std::mem::take(&mut self.resources).iter().filter(|it| charts::installations(it).is_empty())
+        {
+            match text(resource, "kind") {
+                kind @ ("Namespace" | "HelmRepository" | "AppProject") => {
+                    self.remarks.harmless(&resource.location(), kind, "does not configure Kafka");
+                }
+                kind => self.remarks.difference(
+                    &resource.location(),
+                    kind,
+                    "not read beside the values of a chart",
+                ),
+            }
+        }
+        Ok(())
     }
 
     fn check_format(&mut self, source: &Source<'a>, format: &'static str) -> Result<(), ImportError> {
@@ -167,6 +206,66 @@ impl<'a> Inputs<'a> {
             return Ok(());
         }
         let message = format!("cannot import {format} together with {first_format} ({first})");
-        Err(ImportError::new(Location::file(source.name), message, "import the files of one kind"))
+        Err(ImportError::new(
+            Location::file(source.name),
+            message,
+            "pass the files of one kind, or their folder",
+        ))
     }
+}
+
+/// Returns the name of a format that defines servers.
+fn format_of(content: &Content) -> Option<&'static str> {
+    match content {
+        Content::Compose(_) => Some("a compose file"),
+        Content::Properties => Some("a properties file"),
+        Content::Terraform => Some("Terraform"),
+        Content::Resources(_) => Some("a Kubernetes resource"),
+        Content::Chart(_) => Some(HELM),
+        Content::Map(root) => values_in(root).map(|_| HELM),
+        _ => None,
+    }
+}
+
+/// Less evidence is needed than in a folder, since the user has said that the file describes Kafka.
+fn values_in(root: &Rc<Node>) -> Option<&Rc<Node>> {
+    charts::evident_values(root).or_else(|| helm::values(root))
+}
+
+fn unrecognised(file: &str) -> ImportError {
+    let message = "no services found, nor anything else that describes a Kafka cluster";
+    ImportError::new(Location::file(file), message, format!("expected a folder, {EXPECTED_FILES}"))
+}
+
+/// Keeps the servers of one quorum. The names are those that a scenario with all of them would have.
+fn keep_quorum(name: &str, inventory: &mut Inventory) -> Result<(), ImportError> {
+    let mut all = quorums::divide(inventory);
+    let named = |(members, number): (&quorums::Members, u32)| {
+        (format!("dc{number}"), members.servers[0].location.clone())
+    };
+    let names: Vec<_> = all.iter().zip(1..).map(named).collect();
+    let members = all.swap_remove(choose(&names, Some(name))?);
+    inventory.servers = members.servers;
+    inventory.topics = members.topics;
+    inventory.zookeepers = members.zookeepers;
+    Ok(())
+}
+
+/// Returns the index of the wanted cluster, or of the only one.
+fn choose(clusters: &[(String, Location)], wanted: Option<&str>) -> Result<usize, ImportError> {
+    let message = match wanted {
+        None if clusters.len() == 1 => return Ok(0),
+        None => format!("found {} clusters, expected one", clusters.len()),
+        Some(wanted) => match clusters.iter().position(|(name, _)| name == wanted) {
+            Some(index) => return Ok(index),
+            None => format!("there is no cluster \"{wanted}\""),
+        },
+    };
+    let options: Vec<String> =
+        clusters.iter().map(|(name, place)| format!("--cluster {name} ({place})")).collect();
+    let help = match clusters {
+        [_] => "the files have only one cluster, so remove the option".to_owned(),
+        _ => format!("choose {}", options.join(" or ")),
+    };
+    Err(ImportError::new(clusters[0].1.clone(), message, help))
 }

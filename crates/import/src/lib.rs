@@ -11,6 +11,8 @@
 //! 3. `draft` renders the scenario and validates it with the simulator's parser. A rejected item becomes a
 //!    remark with the simulator's reason, so that the result always loads.
 //!
+//! `recognise` decides what each file is. [`Folder`] finds the files of a cluster among those of a repository.
+//!
 //! **Nothing is dropped or repaired silently.** Everything that is read appears either in the scenario or in a
 //! [`Remark`]. A harmless remark becomes a comment, and any other an entry of `differences` or `defects`.
 //!
@@ -22,6 +24,7 @@ mod damage;
 mod described;
 mod draft;
 mod files;
+mod folder;
 mod image;
 mod inputs;
 mod kubernetes;
@@ -31,6 +34,7 @@ mod model;
 mod origins;
 mod properties;
 mod quorums;
+mod recognise;
 mod remark;
 mod running;
 mod script;
@@ -43,7 +47,8 @@ mod yaml;
 
 pub use compose::{Mount, MountSource, Project, Role, Service};
 pub use damage::PartitionState;
-pub use files::{Files, override_file};
+pub use files::{Files, implied_values, override_file};
+pub use folder::{Folder, FolderError, FolderImport, FoundCluster};
 pub use location::Location;
 pub use model::ServerAlias;
 pub use origins::Origins;
@@ -51,11 +56,19 @@ pub use remark::{Remark, RemarkKind};
 pub use running::{RunningBroker, RunningCluster, RunningTopic};
 
 use draft::Draft;
-use inputs::Syntax;
+use inputs::Inputs;
 use model::Inventory;
+use recognise::{Syntax, unsupported};
 
 /// Maximum size of an input file, in bytes.
 pub const MAX_FILE_SIZE: usize = 1 << 20;
+/// Maximum size of the output of `kafka-topics --describe`, which has a line for each partition.
+const MAX_DESCRIPTION_SIZE: usize = 32 << 20;
+/// The files that can define a cluster, for messages.
+pub const EXPECTED_FILES: &str = "a docker-compose.yml, server.properties files, Strimzi's resources, a StatefulSet, \
+                                  values for Bitnami's Helm chart, or Terraform for Amazon MSK";
+/// The most files that a message names.
+const MAX_NAMES: usize = 4;
 /// Maximum number of servers in one import.
 const MAX_SERVERS: usize = 100;
 
@@ -137,7 +150,15 @@ pub fn decode(name: &str, bytes: &[u8]) -> Result<String, wire::text::DecodeErro
 /// of all servers, resources of Kubernetes, values for Helm, or Terraform. A file ending in `.env` supplies values for the variables of
 /// compose files, and the output of `kafka-topics --describe` supplies topics.
 pub fn import(sources: &[Source<'_>], options: &Options<'_>) -> Result<Imported, ImportError> {
-    let (inventory, project) = inputs::read(sources, options)?;
+    let mut inputs = Inputs::default();
+    sources.iter().try_for_each(|source| inputs.add(source))?;
+    let result = inputs.read(options);
+    if !result.as_ref().is_ok_and(|(inventory, _)| !inventory.servers.is_empty()) {
+        let has_only_redpanda = |source: &&Source<'_>| !recognise::signs::SERVER.is_in(source.text);
+        sources.iter().filter(has_only_redpanda).find_map(unsupported::redpanda).map_or(Ok(()), Err)?;
+    }
+
+    let (inventory, project) = result?;
     let names: Vec<&str> = sources.iter().map(|source| source.name).collect();
     finish(&names, inventory, project)
 }
@@ -157,7 +178,7 @@ fn finish(
 ) -> Result<Imported, ImportError> {
     check_server_count(names, &inventory)?;
     running::configure_internal_topics(&mut inventory);
-    Draft::new(names.join(", "), inventory)?.finish(project)
+    Draft::new(name_list(names), inventory)?.finish(project)
 }
 
 fn check_server_count(names: &[&str], inventory: &Inventory) -> Result<(), ImportError> {
@@ -169,4 +190,16 @@ fn check_server_count(names: &[&str], inventory: &Inventory) -> Result<(), Impor
     let Some(extra) = inventory.servers.get(MAX_SERVERS) else { return Ok(()) };
     let message = format!("found {} Kafka servers, expected at most {MAX_SERVERS}", inventory.servers.len());
     Err(ImportError::new(extra.location.clone(), message, "import fewer servers"))
+}
+
+/// Joins the first names, and counts the others.
+fn name_list(names: &[&str]) -> String {
+    match names.split_at_checked(MAX_NAMES) {
+        Some((first, more @ [_, _, ..])) => format!("{} and {} more", first.join(", "), more.len()),
+        _ => names.join(", "),
+    }
+}
+
+fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }

@@ -44,6 +44,11 @@ pub fn divide(inventory: &mut Inventory) -> Vec<Members> {
     for topic in std::mem::take(&mut inventory.topics) {
         add_topic(topic, &mut clusters, inventory);
     }
+    for cluster in &mut clusters {
+        // Of two topics with one name, the first counts.
+        let mut names = BTreeSet::new();
+        cluster.topics.retain(|topic| names.insert(topic.name.clone()));
+    }
     clusters
 }
 
@@ -70,7 +75,7 @@ fn quorum(server: &Server, network: Option<&dyn Network>) -> BTreeSet<String> {
     list.split(',').filter(|entry| !entry.trim().is_empty()).map(member).collect()
 }
 
-/// Adds a topic to the cluster at whose address it is created, unless it exists there.
+/// Adds a topic to the cluster at whose address it is created.
 fn add_topic(topic: Topic, clusters: &mut [Members], inventory: &mut Inventory) {
     let address = topic.created_at.split(',').next().unwrap_or_default();
     let host = address.split(':').next().unwrap_or_default();
@@ -85,8 +90,5 @@ fn add_topic(topic: Topic, clusters: &mut [Members], inventory: &mut Inventory) 
             "no server has the address at which this topic is created, so it is in the first cluster";
         inventory.remarks.difference(&topic.location, topic.name.clone(), reason);
     }
-    let topics = &mut clusters[found.unwrap_or(0)].topics;
-    if topics.iter().all(|known| known.name != topic.name) {
-        topics.push(topic);
-    }
+    clusters[found.unwrap_or(0)].topics.push(topic);
 }

@@ -4,6 +4,7 @@ mod changes;
 mod common;
 mod courses;
 mod damaged;
+mod folders;
 mod kubernetes;
 mod listeners;
 mod operators;

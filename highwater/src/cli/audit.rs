@@ -10,7 +10,7 @@ use scenario::origin::{Item, ScenarioOrigins};
 use scenario::text::{quote_argument, quote_path};
 use scenario::{Duration, Scenario, ScenarioFile, units};
 use search::audit::show::{Summary, headline};
-use search::audit::{Audit, Diagnosis, Fault, Measurement, Origins, Probe, Results};
+use search::audit::{Audit, AuditError, Diagnosis, Fault, Measurement, Origins, Probe, Results};
 use search::sweep::pool::{self, StopReason};
 use sim::runner::{self, Outcome, RunOptions};
 
@@ -18,19 +18,26 @@ use super::apache::{self, KafkaArgs};
 use super::ci::CiArgs;
 use super::overview::audit::{Pages, overview};
 use super::sweep::{Seeds, parse_budget, parse_seeds, progress_bar};
+use super::ticker::Ticker;
 use super::verbosity::VerbosityArgs;
 use super::{INTERRUPTED, UNFINISHED, files, film, import, load, out, pages};
+use crate::{Error, ErrorKind};
 
 /// The most findings for which `--html` writes a page.
 const MAX_PAGES: usize = 3;
 const DEFAULT_MAX_OUTAGE: &str = "30s";
+/// How often the progress bar is redrawn during a long run.
+const REDRAW_INTERVAL: std::time::Duration = std::time::Duration::from_secs(1);
 
 /// Options of `highwater audit`.
 #[derive(Args, Debug)]
 pub struct AuditArgs {
-    /// A scenario, or the files that `import` takes; only the cluster, its topics and its groups count
-    #[arg(required = true, value_name = "FILE")]
+    /// A scenario, a folder to search, or the files that `import` takes; only the cluster, its topics and its groups count
+    #[arg(required = true, value_name = "PATH")]
     pub files: Vec<PathBuf>,
+    /// The cluster to take if there are several; without this option, they are listed
+    #[arg(long, value_name = "NAME")]
+    pub cluster: Option<String>,
     /// The longest time for which a topic or a group may be down, from 2s to 10m
     #[arg(long, value_name = "TIME", value_parser = parse_max_outage, default_value = DEFAULT_MAX_OUTAGE)]
     pub max_outage: Duration,
@@ -82,31 +89,59 @@ fn parse_max_outage(text: &str) -> Result<Duration, String> {
 
 /// Runs every fault, tries remedies for what fails, and prints the findings.
 pub fn audit(args: &AuditArgs) -> u8 {
-    let result = prepare(args).and_then(|(audit, file, imported)| {
+    let result = prepare(args).and_then(|(audit, input)| {
         if let Some(name) = &args.replay {
             return replay(args, &audit, find_fault(&audit, name)?);
         }
-        let own = ScenarioOrigins::new(&file);
-        run(args, audit, &|item: &Item| {
-            imported.as_ref().map_or_else(|| own.of(item), |origins| origins.of(item))
+        let own = ScenarioOrigins::new(&input.file);
+        run(args, audit, &input.path, &|item: &Item| {
+            input.origins.as_ref().map_or_else(|| own.of(item), |origins| origins.of(item))
         })
     });
-    result.unwrap_or_else(|error| args.ci.report_error(&args.files[0], &error, args.json))
+    result.unwrap_or_else(|message| {
+        let errors = [(args.files[0].clone(), Error::new(ErrorKind::Invalid, &message))];
+        args.ci.report_all_invalid(&protected_files(args), &errors, args.json)
+    })
 }
 
-/// Returns the audit and its scenario, and the places in the user's files if they were imported.
-fn prepare(args: &AuditArgs) -> Result<(Audit, ScenarioFile, Option<::import::Origins>), String> {
+/// The cluster to audit.
+struct AuditInput {
+    file: ScenarioFile,
+    /// The user's file that defines the cluster.
+    path: PathBuf,
+    /// The places in the user's files, if they were imported.
+    origins: Option<::import::Origins>,
+    /// What `--cluster` needs before the name of a cluster within these files.
+    cluster_prefix: String,
+}
+
+/// Returns the files that no report may replace: the inputs, and whatever may be one within a folder.
+fn protected_files(args: &AuditArgs) -> Vec<&Path> {
+    let may_be_input = |path: &&PathBuf| {
+        import::has_folder(&args.files)
+            && path.is_file()
+            && ::import::Folder::needs(&files::portable_name(path))
+    };
+    let reports = args.ci.junit.iter().chain(&args.ci.sarif);
+    args.files.iter().chain(reports.filter(may_be_input)).map(PathBuf::as_path).collect()
+}
+
+fn prepare(args: &AuditArgs) -> Result<(Audit, AuditInput), String> {
     let writes = [("--junit", args.ci.junit.as_ref()), ("--sarif", args.ci.sarif.as_ref())];
-    files::check(&args.files.iter().map(PathBuf::as_path).collect::<Vec<_>>(), &writes)?;
+    files::check(&protected_files(args), &writes)?;
     if args.kafka.source().is_some() && args.replay.is_none() {
         return Err("error: Apache Kafka runs only a single fault\n  = help: add the --replay of a finding"
             .to_owned());
     }
     args.html.as_ref().map_or(Ok(()), |dir| pages::prepare(dir))?;
-    let (file, origins) = read(&args.files)?;
+
+    let input = read(args)?;
     let probes = Probe::ALL.into_iter().filter(|probe| !skipped_probes(args).contains(probe)).collect();
     let mut audit =
-        Audit::new(&file, &args.overrides, probes, args.max_outage).map_err(|error| error.to_string())?;
+        Audit::new(&input.file, &args.overrides, probes, args.max_outage).map_err(|error| match error {
+            AuditError::SeveralClusters(_) if input.origins.is_some() => several_quorums(&input),
+            error => error.to_string(),
+        })?;
     super::changes::warn_of_overrides(&audit.scenario);
     // The name of a rack may contain a comma.
     let names = args.skip.iter().flat_map(|list| match find_fault(&audit, list) {
@@ -119,7 +154,17 @@ fn prepare(args: &AuditArgs) -> Result<(Audit, ScenarioFile, Option<::import::Or
     if audit.faults.is_empty() {
         return Err("error: --skip leaves no fault to run\n  = help: skip fewer faults".to_owned());
     }
-    Ok((audit, file, origins))
+    Ok((audit, input))
+}
+
+fn several_quorums(input: &AuditInput) -> String {
+    let [first, second] =
+        ["dc1", "dc2"].map(|name| quote_argument(&format!("{}{name}", input.cluster_prefix)).to_string());
+    format!(
+        "error: {}: an audit takes one cluster, but these servers name different controllers or ZooKeepers\n  \
+         = help: choose --cluster {first} for the first cluster, --cluster {second} for the second, and so on",
+        input.path.display()
+    )
 }
 
 fn skipped_probes(args: &AuditArgs) -> Vec<Probe> {
@@ -127,17 +172,35 @@ fn skipped_probes(args: &AuditArgs) -> Vec<Probe> {
     Probe::ALL.into_iter().filter(|probe| names().any(|name| name == probe.name())).collect()
 }
 
-/// Loads a scenario, or imports other files.
-fn read(paths: &[PathBuf]) -> Result<(ScenarioFile, Option<::import::Origins>), String> {
-    if let [only] = paths
-        && only != Path::new("-")
-        && only.extension().map_or(!only.exists(), |extension| extension == "json")
-    {
-        return load(only).map(|file| (file, None));
+/// Loads a scenario, or imports a folder or other files.
+fn read(args: &AuditArgs) -> Result<AuditInput, String> {
+    let cluster = args.cluster.as_deref();
+    let parse = |path: PathBuf, imported: ::import::Imported, cluster_prefix: String| {
+        let file = scenario::parse(&path, imported.scenario).map_err(|error| error.to_string())?;
+        Ok(AuditInput { file, path, origins: Some(imported.origins), cluster_prefix })
+    };
+
+    if import::has_folder(&args.files) {
+        let found = import::folder::import("audit", &args.files, &[], cluster)?;
+        found.summary.iter().filter(|_| !args.verbosity.quiet).for_each(|line| out::eprintln(line));
+        let prefix = cluster.map_or(String::new(), |_| format!("{}:", found.name));
+        return parse(PathBuf::from(&found.files[0]), found.imported, prefix);
     }
-    let (imported, _) = import::import_files(paths, &[], &[], false)?;
-    let file = scenario::parse(&paths[0], imported.scenario).map_err(|error| error.to_string())?;
-    Ok((file, Some(imported.origins)))
+
+    let path = args.files[0].clone();
+    let is_scenario = args.files.len() == 1
+        && path != Path::new("-")
+        && path.extension().map_or(!path.exists(), |extension| extension == "json");
+    if !is_scenario {
+        return parse(path, import::import_files(&args.files, &[], cluster)?, String::new());
+    }
+    let file = load(&path)?;
+    match cluster {
+        Some(_) => {
+            Err("error: --cluster: a scenario is audited as a whole\n  = help: remove the option".to_owned())
+        }
+        None => Ok(AuditInput { file, path, origins: None, cluster_prefix: String::new() }),
+    }
 }
 
 fn find_fault<'a>(audit: &'a Audit, name: &str) -> Result<&'a Fault, String> {
@@ -155,6 +218,7 @@ fn find_fault<'a>(audit: &'a Audit, name: &str) -> Result<&'a Fault, String> {
 fn command(args: &AuditArgs) -> String {
     let mut words = vec!["highwater audit".to_owned()];
     words.extend(args.files.iter().map(|path| quote_path(path)));
+    words.extend(args.cluster.iter().map(|name| format!("--cluster {}", quote_argument(name))));
     words.extend(args.overrides.iter().map(|set| format!("--set {}", quote_argument(set))));
     words.extend(skipped_probes(args).iter().map(|probe| format!("--skip {}", probe.name())));
     if Some(args.max_outage) != units::duration(DEFAULT_MAX_OUTAGE) {
@@ -215,14 +279,14 @@ fn explained_run(
     Ok((scenario, measured, outcome))
 }
 
-fn run(args: &AuditArgs, audit: Audit, origins: Origins<'_>) -> Result<u8, String> {
+fn run(args: &AuditArgs, audit: Audit, path: &Path, origins: Origins<'_>) -> Result<u8, String> {
     let (audit, elapsed) = (Arc::new(audit), runner::stopwatch());
-    let (results, ended) = run_faults(args, &audit, args.budget)?;
+    let (results, ended) = run_faults(args, &audit, "runs", args.budget)?;
     let mut diagnosis = Diagnosis::new(&audit, results, origins);
     let time_left = args.budget.map(|budget| budget - elapsed());
     let has_time = ended == StopReason::Done && time_left.is_none_or(|seconds| seconds > 0.0);
     if let Some(trial) = diagnosis.trial(&audit).filter(|_| has_time).map(Arc::new)
-        && let (repaired, StopReason::Done) = run_faults(args, &trial, time_left)?
+        && let (repaired, StopReason::Done) = run_faults(args, &trial, "runs with remedies", time_left)?
     {
         diagnosis.add_trial(&trial, repaired);
     }
@@ -246,7 +310,7 @@ fn run(args: &AuditArgs, audit: Audit, origins: Origins<'_>) -> Result<u8, Strin
             out::eprintln(&format!("overview: {}", index.display()));
         }
     }
-    args.ci.write(&[summary.suite(args.files[0].display().to_string(), elapsed())], args.json)?;
+    args.ci.write(&[summary.suite(path.display().to_string(), elapsed())], args.json)?;
     Ok(match diagnosis.verdict() {
         _ if ended == StopReason::Interrupted => INTERRUPTED,
         Verdict::Pass if diagnosis.results.runs < planned || args.strict && summary.is_conditional() => {
@@ -261,10 +325,11 @@ fn run_count(args: &AuditArgs, faults: usize) -> u64 {
     (last - first).saturating_add(1).saturating_mul(faults as u64)
 }
 
-/// Runs all faults of an audit, each with every seed.
+/// Runs all faults of an audit, each with every seed. `unit` is what its progress calls the runs.
 fn run_faults(
     args: &AuditArgs,
     audit: &Arc<Audit>,
+    unit: &'static str,
     budget: Option<f64>,
 ) -> Result<(Results, StopReason), String> {
     let (faults, first_seed, shared) = (audit.faults.len() as u64, args.seeds.bounds().0, audit.clone());
@@ -276,8 +341,17 @@ fn run_faults(
         let measured = search::audit::measure(&shared, fault, &scenario, &RunOptions::of_seed(seed));
         measured.map(|(run, _)| (index, seed, run)).map_err(|error| format!("error: {error}"))
     };
+
     let count = run_count(args, audit.faults.len());
-    let (mut results, bar) = (Results::default(), progress_bar(args.json || args.verbosity.quiet, count));
+    let bar = progress_bar(args.json || args.verbosity.quiet, count);
+    let style = indicatif::ProgressStyle::with_template("{wide_bar} {pos} of {len} {msg} in {elapsed}");
+    bar.set_style(style.expect("the progress template is valid"));
+    bar.set_message(unit);
+    bar.enable_steady_tick(REDRAW_INTERVAL);
+    let describe = move |done, _| format!("{done} of {count} {unit} done");
+    let _ticker = (bar.is_hidden() && !args.verbosity.quiet).then(|| Ticker::start(bar.clone(), describe));
+
+    let mut results = Results::default();
     let ended = pool::run(count, run_one, args.jobs, budget, |(fault, seed, run)| {
         bar.inc(1);
         results.add(fault, seed, run);

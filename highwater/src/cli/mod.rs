@@ -49,6 +49,7 @@ mod stacks;
 mod sweep;
 mod sweep_inputs;
 mod test;
+mod ticker;
 mod ui;
 mod up;
 mod verbosity;

@@ -8,7 +8,7 @@ use std::path::Path;
 use scenario::{Diagnostic, LoadError, ScenarioFile};
 
 use super::cluster::{Cluster, Node};
-use super::model::{Group, Inventory, Setting};
+use super::model::{Group, Inventory, Setting, Topic};
 use super::remark::{RemarkKind, Remarks};
 use super::{ImportError, Imported, Location, Origins, Project, listeners, quorums, settings};
 use render::Item;
@@ -116,13 +116,28 @@ impl Draft {
                 (RemarkKind::Difference, group.location, format!("group {} was left out", group.name))
             }
             Item::TopicSetting(topic, index) => {
-                let topic = &mut cluster.topics[topic];
-                let setting = topic.config.remove(index);
-                let subject = format!("{} of topic {}", setting.name, topic.name);
-                (settings::kind_of_topic_rejection(&setting), setting.location, subject)
+                return remove_topic_setting(&mut cluster.topics[topic..], index, &reason, &mut self.remarks);
             }
         };
         self.remarks.add(kind, &location, subject, reason);
+    }
+}
+
+/// Removes a setting from the first topic, and from all that are configured alike. A validation for each of them would
+/// take quadratic time.
+fn remove_topic_setting(topics: &mut [Topic], index: usize, reason: &str, remarks: &mut Remarks) {
+    let values =
+        |topic: &Topic| Vec::from_iter(topic.config.iter().map(|it| (it.name.clone(), it.value.clone())));
+    let rejected = values(&topics[0]);
+    for topic in topics.iter_mut().filter(|topic| values(topic) == rejected) {
+        let setting = topic.config.remove(index);
+        let subject = format!("{} of topic {}", setting.name, topic.name);
+        remarks.add(
+            settings::kind_of_topic_rejection(&setting),
+            &setting.location,
+            subject,
+            reason.to_owned(),
+        );
     }
 }
 

@@ -22,7 +22,7 @@ mod tfvars;
 mod topics;
 mod value;
 
-pub use outline::{Outline, outline};
+pub use outline::outline;
 pub use tfvars::has_values;
 
 use crate::model::Inventory;

@@ -25,6 +25,7 @@ const EXAMPLES: &[(&str, &str, &str)] = &[
     ("test", "Also fail on repeated results", "--from in --to out --guarantee exactly-once -- ./service"),
     ("test", "Test a producer, without one kind of fault", "--to orders --skip rolling-restart -- node shop.js"),
     ("test", "Take the other options and the command from highwater.args", "--seeds 1..5"),
+    ("audit", "Find the cluster in this folder, and audit it", "."),
     ("audit", "Audit the cluster of a compose file", "docker-compose.yml"),
     ("audit", "Accept one risk, and allow outages of a minute", "kafka.yaml --skip transactions --max-outage 1m"),
     ("audit", "Show the run of one fault", "kafka.yaml --replay kill-broker-1"),

@@ -1,23 +1,30 @@
 //! `highwater import`: converts the files of a real cluster, or a running cluster, to a scenario.
 
+mod disk;
+pub mod folder;
 mod running;
 
 use std::io::{ErrorKind, Read};
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
-use ::import::{Files, Imported, MAX_FILE_SIZE, Options, RemarkKind, Source};
+use ::import::{EXPECTED_FILES, Files, Imported, Options, RemarkKind, Source};
 use clap::Args;
 use scenario::text::{self, quote_path};
 
 use super::{files, out};
+use disk::{Confinement, DiskFiles};
 
 /// Options of `highwater import`.
 #[derive(Args, Debug)]
 pub struct ImportArgs {
-    /// Compose files, the server.properties of every server, Strimzi's resources, StatefulSets, values for Bitnami's Helm
-    /// chart, Terraform for Amazon MSK, or the output of kafka-topics --describe; `-` is standard input
-    #[arg(required_unless_present = "bootstrap_server", value_name = "FILE")]
+    /// A folder to search, or the files themselves: compose files, the server.properties of every server, Strimzi's
+    /// resources, StatefulSets, values for Bitnami's Helm chart, Terraform for Amazon MSK, or the output of
+    /// kafka-topics --describe; `-` is standard input
+    #[arg(required_unless_present = "bootstrap_server", value_name = "PATH")]
     pub files: Vec<PathBuf>,
+    /// The cluster to take if there are several; without this option, they are listed
+    #[arg(long, value_name = "NAME", conflicts_with = "bootstrap_server")]
+    pub cluster: Option<String>,
     /// Read brokers, settings, topics and groups from a running cluster; nothing is changed and no message is read
     #[arg(long, value_name = "HOST:PORT", conflicts_with_all = ["files", "profiles"])]
     pub bootstrap_server: Option<String>,
@@ -34,12 +41,25 @@ pub struct ImportArgs {
 
 /// Writes the scenario and reports all that can alter a verdict on it.
 pub fn import(args: &ImportArgs) -> Result<u8, String> {
-    let outputs = [("--out", args.out.as_ref())];
-    let result = match &args.bootstrap_server {
-        Some(address) => running::import(address, args.command_config.as_deref()),
-        None => import_files(&args.files, &outputs, &args.profiles, false).map(|(imported, _)| imported),
+    let reads: Vec<&Path> = args.files.iter().map(PathBuf::as_path).collect();
+    files::check(&reads, &[("--out", args.out.as_ref())])?;
+
+    let cluster = args.cluster.as_deref();
+    let imported = match &args.bootstrap_server {
+        Some(address) => running::import(address, args.command_config.as_deref())?,
+        None if has_folder(&args.files) => {
+            let found = folder::import("import", &args.files, &args.profiles, cluster)?;
+            found.summary.iter().for_each(|line| out::eprintln(line));
+            found.imported
+        }
+        None => import_files(&args.files, &args.profiles, cluster)?,
     };
-    let imported = result?;
+    if imported.project.is_none() && !args.profiles.is_empty() {
+        return Err(
+            "error: --profile: only compose files have profiles\n  = help: remove the option".to_owned()
+        );
+    }
+
     write(args, &imported)?;
     let nodes: Vec<&str> = imported.nodes.iter().map(|alias| alias.node.as_str()).collect();
     let remarks = match imported.remarks.iter().any(|remark| remark.kind == RemarkKind::Harmless) {
@@ -59,28 +79,38 @@ pub type WithInputs = (Imported, Vec<(String, String)>);
 
 /// Imports the cluster of a shell, which starts profiles itself and sees nothing outside the folder of the files.
 pub fn import_for_shell(paths: &[PathBuf]) -> Result<WithInputs, String> {
-    import_files(paths, &[], &["*".to_owned()], true)
+    import_confined(paths, &["*".to_owned()], None, Confinement::Mounts)
 }
 
 pub fn import_files(
     paths: &[PathBuf],
-    writes: &[(&str, Option<&PathBuf>)],
     profiles: &[String],
-    confines_mounts: bool,
+    cluster: Option<&str>,
+) -> Result<Imported, String> {
+    import_confined(paths, profiles, cluster, Confinement::None).map(|(imported, _)| imported)
+}
+
+pub fn has_folder(paths: &[PathBuf]) -> bool {
+    paths.iter().any(|path| path.is_dir())
+}
+
+fn import_confined(
+    paths: &[PathBuf],
+    profiles: &[String],
+    cluster: Option<&str>,
+    confinement: Confinement,
 ) -> Result<WithInputs, String> {
-    let reads: Vec<&Path> = paths.iter().map(PathBuf::as_path).collect();
-    files::check(&reads, writes)?;
+    let files = DiskFiles { base: paths[0].with_file_name("."), confinement };
     let mut texts = Vec::new();
     for path in paths {
-        let name =
-            if path == Path::new("-") { "standard input".to_owned() } else { files::portable_name(path) };
-        texts.push((name, read(path)?));
+        texts.push((name_of(path), read(path)?));
     }
+
     let named = |path: PathBuf| Ok((files::portable_name(&path), read(&path)?));
     if let Some(first) = paths.iter().position(|path| path.extension().is_some_and(|it| it == "tf")) {
         // Later files take precedence, and those of the command line must.
         let implied =
-            implied_by_terraform(paths).into_iter().map(named).collect::<Result<Vec<_>, String>>()?;
+            implied_by_terraform(paths, &files).into_iter().map(named).collect::<Result<Vec<_>, String>>()?;
         let at = paths.iter().position(|path| path.extension().is_some_and(|it| it == "tfvars"));
         let at = at.unwrap_or(first + 1);
         texts.splice(at..at, implied);
@@ -88,26 +118,14 @@ pub fn import_files(
         texts.extend(implied_by_compose(paths).into_iter().map(named).collect::<Result<Vec<_>, String>>()?);
     }
     let sources: Vec<Source<'_>> = texts.iter().map(|(name, text)| Source { name, text }).collect();
-    let files = ProjectFolder { path: paths[0].with_file_name("."), confines_mounts };
-    let imported = ::import::import(&sources, &Options { files: &files, profiles, cluster: None })
+    let imported = ::import::import(&sources, &Options { files: &files, profiles, cluster })
         .map_err(|e| e.to_string())?;
-    if imported.project.is_none() && !confines_mounts && !profiles.is_empty() {
-        return Err(
-            "error: --profile: only compose files have profiles\n  = help: remove the option".to_owned()
-        );
-    }
     Ok((imported, texts))
 }
 
 /// Returns the files of values that Terraform reads without being told, in its order.
-fn implied_by_terraform(paths: &[PathBuf]) -> Vec<PathBuf> {
-    let entries = std::fs::read_dir(paths[0].with_file_name(".")).into_iter().flatten().flatten();
-    let mut names: Vec<String> = entries.filter_map(|entry| entry.file_name().into_string().ok()).collect();
-    names.retain(|name| {
-        let name = name.trim_end_matches(".json");
-        name == "terraform.tfvars" || name.ends_with(".auto.tfvars")
-    });
-    names.sort_by_key(|name| (name != "terraform.tfvars", name.clone()));
+fn implied_by_terraform(paths: &[PathBuf], files: &DiskFiles) -> Vec<PathBuf> {
+    let names = ::import::implied_values(files.list(""));
     let is_new =
         |path: &PathBuf| path.is_file() && paths.iter().all(|given| given.file_name() != path.file_name());
     names.iter().map(|name| paths[0].with_file_name(name)).filter(is_new).collect()
@@ -128,52 +146,13 @@ fn implied_by_compose(paths: &[PathBuf]) -> Vec<PathBuf> {
     implied
 }
 
-/// The folder of the first compose file.
-struct ProjectFolder {
-    path: PathBuf,
-    /// True if mounted files outside the folder are not read.
-    confines_mounts: bool,
-}
-
-impl Files for ProjectFolder {
-    fn read(&self, path: &str) -> Result<String, String> {
-        let file = self.path.join(path);
-        match file.metadata() {
-            // Opening a pipe or a device could block forever.
-            Ok(found) if !found.is_file() => return Err("not a file".to_owned()),
-            Ok(found) if found.len() > MAX_FILE_SIZE as u64 => {
-                return Err(format!("larger than {MAX_FILE_SIZE} bytes"));
-            }
-            _ => {}
-        }
-        let bytes = text::read_bytes(&file).map_err(|error| error.to_string())?;
-        ::import::decode(path, &bytes).map_err(|error| error.to_string())
-    }
-
-    fn display_name(&self, path: &str) -> String {
-        let file = self.path.join(path);
-        files::portable_name(
-            &file.components().filter(|part| *part != Component::CurDir).collect::<PathBuf>(),
-        )
-    }
-
-    fn read_mounted(&self, path: &str) -> Result<String, String> {
-        if self.confines_mounts
-            && let (Ok(folder), Ok(file)) = (self.path.canonicalize(), self.path.join(path).canonicalize())
-            && !file.starts_with(folder)
-        {
-            return Err("it is outside the folder of the compose file".to_owned());
-        }
-        self.read(path)
-    }
+fn name_of(path: &Path) -> String {
+    if path == Path::new("-") { "standard input".to_owned() } else { files::portable_name(path) }
 }
 
 fn read(path: &Path) -> Result<String, String> {
     let read_error = |location: String, error: String| {
-        format!(
-            "error: {}{location}: {error}\n  = help: expected a docker-compose.yml, or server.properties files",
-            path.display()
-        )
+        format!("error: {}{location}: {error}\n  = help: expected {EXPECTED_FILES}", path.display())
     };
     if path == Path::new("-") {
         let mut bytes = Vec::new();

@@ -1,8 +1,6 @@
 //! The output of `highwater test` while it runs: its progress, its lines of JSON, and its failures' files.
 
 use std::path::Path;
-use std::sync::mpsc::{self, RecvTimeoutError, Sender};
-use std::time::Duration;
 
 use indicatif::ProgressBar;
 use search::sweep::plan::Plan;
@@ -12,19 +10,16 @@ use serde_json::{Map, Value};
 use super::args::TestArgs;
 use crate::cli::out;
 use crate::cli::sweep::{MERGE_KEY, RunWriter, progress_bar};
+use crate::cli::ticker::Ticker;
 use crate::cli::write::{self, Readers};
 use service_test::results::record::RunRecord;
 use service_test::results::saved::SavedRun;
 use service_test::test::{Listener, Test};
 
-/// Often enough to show that a CI job is alive, and rarely enough for its log.
-const PRINT_INTERVAL: Duration = Duration::from_secs(30);
-
 pub struct Progress<'a> {
     args: &'a TestArgs,
     bar: ProgressBar,
-    /// Dropping it ends the thread that prints the progress where nobody sees the bar.
-    ticker: Option<Sender<()>>,
+    ticker: Option<Ticker>,
     /// Opened with the first result, so that a program that cannot start leaves no incomplete JSON.
     lines: Option<RunWriter>,
     /// The seeds whose scenarios could not be written, and the reasons.
@@ -106,23 +101,14 @@ impl Listener for Progress<'_> {
     }
 }
 
-/// Prints the position of a bar now and then, until the sender is dropped.
-fn print_progress(bar: ProgressBar, test: &Test) -> Sender<()> {
+fn print_progress(bar: ProgressBar, test: &Test) -> Ticker {
     let unit = if test.is_gate { "planned runs" } else { "seeds" };
     let is_open_ended = test.is_open_ended();
-    let (sender, receiver) = mpsc::channel();
-    #[expect(clippy::disallowed_methods, reason = "the thread only prints, and no run depends on it")]
-    std::thread::spawn(move || {
-        while receiver.recv_timeout(PRINT_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-            let state = match (bar.position(), bar.length().unwrap_or(0)) {
-                (_, 0) => "still running without faults".to_owned(),
-                (done, _) if is_open_ended => format!("{done} {unit} done"),
-                (done, total) => format!("{done} of {total} {unit} done"),
-            };
-            out::eprintln(&format!("after {} s: {state}", bar.elapsed().as_secs()));
-        }
-    });
-    sender
+    Ticker::start(bar, move |done, total| match total {
+        0 => "still running without faults".to_owned(),
+        _ if is_open_ended => format!("{done} {unit} done"),
+        _ => format!("{done} of {total} {unit} done"),
+    })
 }
 
 /// Writes the scenario of a run to `path`, and the output of its programs beside it.

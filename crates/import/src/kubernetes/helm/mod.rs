@@ -59,6 +59,8 @@ const START_FILES: [&str; 3] = [
     "/bitnami/kafka/config/server.properties",
     "/scripts/setup.sh",
 ];
+const FIRST_WITH_TWO_SETS: u32 = 24;
+const FIRST_WITH_KAFKA_4: u32 = 32;
 const LAST_IN_OLD_CHART: (u32, u32) = (3, 5);
 /// Keys by which the chart's values are recognised.
 const MARKERS: [&str; 9] = [
@@ -86,7 +88,8 @@ pub fn values(document: &Rc<Node>) -> Option<&Rc<Node>> {
 }
 
 /// Reads values. As with `helm install -f A -f B`, later files take precedence.
-pub fn read(files: &[Rc<Node>], inventory: &mut Inventory) -> Result<(), ImportError> {
+/// Without the chart's `major` version, the keys show which generation is meant.
+pub fn read(files: &[Rc<Node>], major: Option<u32>, inventory: &mut Inventory) -> Result<(), ImportError> {
     let merge_file =
         |base: Rc<Node>, top: Rc<Node>| if top.entries().is_empty() { base } else { merge(&base, &top) };
     let Some(values) = files.iter().cloned().reduce(merge_file) else { return Ok(()) };
@@ -104,7 +107,9 @@ pub fn read(files: &[Rc<Node>], inventory: &mut Inventory) -> Result<(), ImportE
     let is_new = has_new_image || new_keys.iter().any(|key| at(&values, key).is_some());
     let has_old_key =
         OLD_KEYS.iter().map(|(key, ..)| *key).chain(["replicaCount"]).any(|key| at(&values, key).is_some());
-    let mut chart = Chart { values: &values, is_old: has_old_key && !is_new, inventory };
+    let is_old = major.map_or(has_old_key && !is_new, |major| major < FIRST_WITH_TWO_SETS);
+    let mut chart = Chart { values: &values, major, is_old, inventory };
+    chart.check_generation();
     if chart.is_old {
         chart.read_before_24()?
     } else {
@@ -116,12 +121,29 @@ pub fn read(files: &[Rc<Node>], inventory: &mut Inventory) -> Result<(), ImportE
 
 struct Chart<'a> {
     values: &'a Rc<Node>,
+    major: Option<u32>,
     /// True before version 24, when the chart had one stateful set, with its keys at the top.
     is_old: bool,
     inventory: &'a mut Inventory,
 }
 
 impl Chart<'_> {
+    /// Helm ignores the keys of other versions of the chart without a word.
+    fn check_generation(&mut self) {
+        let Some(major) = self.major else { return };
+        let foreign: &[&str] = match major {
+            ..FIRST_WITH_TWO_SETS => &["extraConfig", "extraConfigYaml", "overrideConfiguration"],
+            FIRST_WITH_TWO_SETS..FIRST_WITH_KAFKA_4 => &["overrideConfiguration"],
+            _ => &["extraConfig", "extraConfigYaml"],
+        };
+        let reason = format!("imported, although version {major} of the chart does not have this key");
+        for set in ["", "controller", "broker"] {
+            for key in foreign {
+                doubt(self.values, &path(set, key), &reason, &mut self.inventory.remarks);
+            }
+        }
+    }
+
     fn read_sets(&mut self) -> Result<(), ImportError> {
         let has_zookeeper = switch(self.values, "zookeeper.enabled")?
             || !list(self.values, "externalZookeeper.servers").is_empty();
@@ -358,6 +380,7 @@ impl Chart<'_> {
         let number =
             match ["extraConfig", "extraConfigYaml", "zookeeper", "kraft"].into_iter().any(is_before_32) {
                 _ if self.is_old => LAST_IN_OLD_CHART,
+                _ if self.major.is_some_and(|major| major < FIRST_WITH_KAFKA_4) => (3, 9),
                 true => (3, 9),
                 false => (4, 0),
             };

@@ -1,0 +1,156 @@
+//! Kustomize is not evaluated. Its files only show which resources are applied together, and which of them are changed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use scenario::text::quote_argument;
+
+use super::Folder;
+use super::candidate::Candidate;
+use super::contents::File;
+use super::kubernetes::{kind, name};
+use crate::files;
+use crate::recognise::charts::embedded;
+use crate::recognise::{at, items, text, texts};
+use crate::yaml::Node;
+
+const FILE_NAMES: [&str; 2] = ["kustomization.yaml", "kustomization.yml"];
+const MEMBERS: [&str; 3] = ["resources", "bases", "components"];
+const PATCHES: [&str; 3] = ["patches", "patchesStrategicMerge", "patchesJson6902"];
+/// Lists whose items have the `name` of what they change.
+const BY_NAME: [&str; 4] = ["replicas", "images", "configMapGenerator", "secretGenerator"];
+/// Lists that may change or add any resource.
+const PLUGINS: [&str; 3] = ["replacements", "transformers", "generators"];
+/// The keys under which resources of Flux and Argo CD have the lists of a kustomization.
+const EMBEDDED: [(&str, &str); 2] = [("Kustomization", "spec"), ("Application", "spec.source.kustomize")];
+
+pub struct Kustomizations<'a> {
+    folder: &'a Folder,
+    /// The kustomizations by their folders.
+    roots: BTreeMap<&'a str, &'a Rc<Node>>,
+    /// For each file or folder, the folders of the kustomizations that include it, directly or not.
+    includers: BTreeMap<String, BTreeSet<&'a str>>,
+    embedded: Vec<&'a Rc<Node>>,
+    patch_files: BTreeSet<String>,
+}
+
+impl<'a> Kustomizations<'a> {
+    pub fn new(folder: &'a Folder) -> Kustomizations<'a> {
+        let all = folder.all().filter(|file| FILE_NAMES.contains(&files::name(&file.name)));
+        let roots: BTreeMap<&str, &Rc<Node>> =
+            all.filter_map(|file| Some((file.folder(), file.map().or(file.resources().first())?))).collect();
+
+        let mut includers: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
+        for top in roots.keys() {
+            let mut pending = vec![(*top).to_owned()];
+            while let Some(path) = pending.pop() {
+                let root = roots.get(path.as_str());
+                if includers.entry(path).or_default().insert(top) {
+                    pending.extend(root.map_or(Vec::new(), |root| paths(root, &MEMBERS)));
+                }
+            }
+        }
+
+        let lists_of =
+            |resource: &'a Rc<Node>| at(resource, EMBEDDED.iter().find(|(it, _)| *it == kind(resource))?.1);
+        let embedded = folder.about_kafka().flat_map(File::resources).filter_map(lists_of).collect();
+        let patch_files = roots.values().flat_map(|root| paths(root, &PATCHES)).collect();
+        Kustomizations { folder, roots, includers, embedded, patch_files }
+    }
+
+    pub fn is_patch(&self, file: &str) -> bool {
+        self.patch_files.contains(file) && !self.includers.contains_key(file)
+    }
+
+    /// Returns true if one kustomization has both files.
+    pub fn combine(&self, a: &str, b: &str) -> bool {
+        self.includers.get(a).zip(self.includers.get(b)).is_some_and(|(a, b)| !a.is_disjoint(b))
+    }
+
+    pub fn add_differences(&self, candidate: &mut Candidate<'_>) {
+        let resources = candidate.inputs.resources.clone();
+        self.add_differences_for(&resources, candidate);
+    }
+
+    /// Adds a difference for each list in a kustomization that changes one of the resources.
+    pub fn add_differences_for(&self, resources: &[Rc<Node>], candidate: &mut Candidate<'_>) {
+        let tops: BTreeSet<&str> =
+            candidate.files.iter().filter_map(|file| self.includers.get(file)).flatten().copied().collect();
+        let mut changes = Vec::new();
+        for (path, root) in &self.roots {
+            // A component changes the resources of whatever includes it.
+            let users = &self.includers[*path];
+            let top =
+                tops.get(path).or(users.intersection(&tops).next().filter(|_| kind(root) == "Component"));
+            changes.extend(top.and_then(|top| Some((*top, self.first_change(root, resources)?))));
+        }
+        changes.extend(
+            self.embedded.iter().filter_map(|root| Some(("FOLDER", self.first_change(root, resources)?))),
+        );
+
+        let Some((top, _)) = changes.first() else { return };
+        let top = quote_argument(if top.is_empty() { "." } else { top });
+        let reason = format!(
+            "Kustomize's changes were not applied; for those, run `kubectl kustomize {top} | highwater audit -`"
+        );
+        for (_, change) in &changes {
+            candidate.inputs.remarks.difference(
+                &change.location(),
+                files::name(&change.origin.file),
+                &reason,
+            );
+        }
+    }
+
+    fn first_change(&self, root: &Rc<Node>, resources: &[Rc<Node>]) -> Option<Rc<Node>> {
+        let is_used = |item: &Rc<Node>| {
+            let mut words = resources.iter().flat_map(|resource| texts(resource));
+            words.any(|word| {
+                word.strip_prefix(text(item, "name"))
+                    .is_some_and(|rest| rest.is_empty() || rest.starts_with([':', '@']))
+            })
+        };
+        let is_missing = |item: &Rc<Node>| {
+            let path = path(item);
+            let may_have_topics = texts(item).concat().to_ascii_lowercase().contains("topic");
+            may_have_topics && self.folder.file(&path).is_none() && !self.roots.contains_key(path.as_str())
+        };
+        let patch = lists(root, &PATCHES).into_iter().find(|patch| self.applies(patch, resources));
+        patch
+            .or_else(|| lists(root, &BY_NAME).into_iter().find(is_used))
+            .or_else(|| lists(root, &MEMBERS).into_iter().find(is_missing))
+            .or_else(|| lists(root, &PLUGINS).pop())
+    }
+
+    /// Returns true if a patch may apply to one of the resources.
+    fn applies(&self, patch: &Rc<Node>, resources: &[Rc<Node>]) -> bool {
+        // A target may be a regular expression.
+        let fits = |pattern: &str, value: &str| {
+            pattern.is_empty() || pattern == value || pattern.contains(['*', '+', '|', '[', '^'])
+        };
+        let has = |of_kind: &str, named: &str| {
+            resources.iter().any(|it| fits(of_kind, kind(it)) && fits(named, name(it)))
+        };
+        if let Some(target) = at(patch, "target") {
+            return has(text(target, "kind"), text(target, "name"));
+        }
+
+        let documents = match self.folder.file(&path(patch)) {
+            Some(file) => file.resources().to_vec(),
+            None => embedded(at(patch, "patch").unwrap_or(patch)).unwrap_or_default(),
+        };
+        documents.is_empty() || documents.iter().any(|document| has(kind(document), name(document)))
+    }
+}
+
+fn lists(root: &Rc<Node>, keys: &[&str]) -> Vec<Rc<Node>> {
+    keys.iter().flat_map(|key| items(root, key)).collect()
+}
+
+fn paths(root: &Rc<Node>, keys: &[&str]) -> Vec<String> {
+    lists(root, keys).iter().map(path).collect()
+}
+
+fn path(item: &Rc<Node>) -> String {
+    files::join(files::parent(&item.origin.file), at(item, "path").unwrap_or(item).text().unwrap_or_default())
+}

@@ -1,0 +1,36 @@
+//! What the paths of files say about which of them belong together.
+
+use std::collections::BTreeSet;
+
+use crate::files;
+
+/// Returns the folders around a path, from the innermost.
+pub fn ancestors(path: &str) -> impl Iterator<Item = &str> {
+    path.rmatch_indices('/').map(|(at, _)| &path[..at]).chain([""])
+}
+
+/// Returns the number of leading parts that two paths share. A file is nearer to itself than to any other.
+pub fn nearness(a: &str, b: &str) -> usize {
+    a.split('/').zip(b.split('/')).take_while(|(a, b)| a == b).count()
+}
+
+/// Returns how alike the names of two files are: `kafka-prod.yaml` is more like `topics-prod.yaml` than like
+/// `topics.yaml`, and `kafka.yaml` the other way round.
+pub fn likeness(a: &str, b: &str) -> isize {
+    let [a, b] = [a, b].map(|path| files::name(path).split(['-', '_', '.']).collect::<BTreeSet<_>>());
+    -(a.symmetric_difference(&b).count() as isize)
+}
+
+/// Returns true if a file's name extends that of its neighbour, as `values-prod.yaml` extends `values.yaml`.
+pub fn is_variant_of(path: &str, base: &str) -> bool {
+    let [stem, base_stem] = [path, base].map(|path| path.rsplit_once('.').map_or(path, |(stem, _)| stem));
+    files::parent(path) == files::parent(base)
+        && stem.strip_prefix(base_stem).is_some_and(|rest| rest.starts_with(['-', '_', '.']))
+}
+
+/// Returns true for a file that is meant to be copied and filled in, such as `.env.example`.
+pub fn is_example(path: &str) -> bool {
+    files::name(path)
+        .split(['-', '_', '.'])
+        .any(|word| matches!(word, "example" | "sample" | "template" | "dist"))
+}

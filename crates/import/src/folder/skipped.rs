@@ -1,0 +1,310 @@
+//! Accounts for the files that no reader gets: as clusters that are not supported, as differences, or as a count.
+
+use std::collections::BTreeSet;
+use std::rc::Rc;
+
+use scenario::text::quote_argument;
+
+use super::candidate::{Candidate, Platform};
+use super::contents::File;
+use super::kubernetes::{cluster_label, has_topic_command, kind, title};
+use super::{Folder, charts, paths};
+use crate::recognise::signs::{self, Sign};
+use crate::recognise::{Content, Syntax, text, unsupported};
+use crate::remark::Remarks;
+use crate::script::may_change_topics;
+use crate::terraform::outline;
+use crate::yaml::Node;
+use crate::{EXPECTED_FILES, ImportError, Location, counted, files, name_list};
+
+const TOPICS_REASON: &str = "may create or change topics, which were not imported";
+/// The topics of a program's tests are not those of the cluster.
+static TEST_CODE: Sign = Sign::new(r"(^|/)(tests?|__tests__|vendor)/|(_test|\.test|\.spec|Tests?|IT)\.\w+$");
+static TOPIC_DEFINITION: Sign = Sign::new(r"NewTopic\(|TopicBuilder\s*\.name");
+static THREE_REPLICAS: Sign = Sign::new(r"(\.replicas\(|\(short\) *|replication_factor *= *)3\s*[,)]");
+static TOPIC_SETTING: Sign = Sign::new(r"(?i)in.?sync|unclean");
+static TOPIC_COMMAND: Sign = Sign::new(r"^[^#\n]*--(create|alter|execute)([^-\w]|$)");
+static CHART_USE: Sign = Sign::new(r#"helm (install|upgrade)(.|\\\r?\n)*kafka|chart *[:=].*kafka["']?\s*$"#);
+
+/// Something that was skipped, although it may bear on a cluster.
+struct Stray<'a> {
+    file: &'a File,
+    resource: Option<&'a Rc<Node>>,
+    line: usize,
+    reason: String,
+    reach: Reach,
+}
+
+/// The clusters on which a [`Stray`] can bear.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Reach {
+    Any,
+    /// Resources and Terraform do not manage the cluster of a compose file.
+    Deployed,
+    Charts,
+}
+
+/// Returns a refused candidate for each cluster in a format that no reader takes.
+pub fn unsupported_clusters<'a>(folder: &Folder, known: &[Candidate<'_>]) -> Vec<Candidate<'a>> {
+    let taken: BTreeSet<&String> = known.iter().flat_map(|candidate| &candidate.files).collect();
+    let has_values = known.iter().any(|candidate| !candidate.inputs.helm_values.is_empty());
+    let mut seen = BTreeSet::new();
+    let mut all = Vec::new();
+    for file in searched(folder).into_iter().filter(|file| !taken.contains(&file.name)) {
+        let Some((platform, mut refusal)) = refusal(file, has_values) else { continue };
+        let chart =
+            folder.chart_around(&file.name).filter(|_| matches!(file.content(), Content::Unsupported(_)));
+        if let Some(chart) = chart {
+            let chart = quote_argument(if chart.is_empty() { "." } else { chart });
+            refusal.message =
+                "found a Helm chart with its own templates for Kafka, which must be rendered".to_owned();
+            refusal.help = format!("helm template kafka {chart} | highwater audit -");
+        }
+        // The templates of a chart, or the files of Ansible, are one cluster.
+        if seen.insert((chart, refusal.help.clone())) {
+            all.push(Candidate::refused(
+                folder,
+                if chart.is_some() { Platform::Kubernetes } else { platform },
+                refusal,
+            ));
+        }
+    }
+    all
+}
+
+fn refusal(file: &File, has_values: bool) -> Option<(Platform, ImportError)> {
+    let source = file.source();
+    let is_template = match file.content() {
+        Content::Unsupported(_) | Content::Properties => true,
+        Content::Other => matches!(files::extension(&file.name), "j2" | "jinja" | "jinja2" | "erb"),
+        _ => false,
+    };
+    let template =
+        || unsupported::template(&source).filter(|_| is_template && signs::SERVER.is_in(&file.text));
+    let install = || {
+        let line = signs::INSTALL.line_in(&file.text).filter(|_| !has_values)?;
+        Some(unsupported::installation(Location::line(&file.name, line)))
+    };
+    (unsupported::cloud(&source).map(|it| (Platform::Cloud, it)))
+        .or_else(|| {
+            Some((
+                Platform::Hosts,
+                template().or_else(|| unsupported::ansible(&source).filter(|_| is_template))?,
+            ))
+        })
+        .or_else(|| Some((Platform::Compose, unsupported::redpanda(&source)?)))
+        .or_else(|| Some((Platform::Kubernetes, install()?)))
+}
+
+/// Adds a difference for all that was skipped and may bear on the chosen cluster, unless it belongs to another.
+pub fn add_differences(
+    folder: &Folder,
+    chosen: &Candidate<'_>,
+    others: &[Candidate<'_>],
+    remarks: &mut Remarks,
+) {
+    let all = || others.iter().chain([chosen]);
+    let readable = || all().filter(|candidate| candidate.refusal.is_none());
+    let taken_files: BTreeSet<&String> = readable().flat_map(|candidate| &candidate.files).collect();
+    let taken_resources: BTreeSet<Location> =
+        all().flat_map(|it| &it.inputs.resources).map(|it| it.location()).collect();
+    let kafkas: BTreeSet<&str> = all()
+        .filter(|it| it.inputs.resources.first().is_some_and(|first| kind(first) == "Kafka"))
+        .map(|it| it.label.as_str())
+        .collect();
+
+    for stray in strays(folder).into_iter().filter(|stray| stray.reaches(chosen)) {
+        let is_taken = match stray.resource {
+            Some(it) if kind(it).starts_with("Kafka") && kafkas.contains(cluster_label(it)) => true,
+            Some(resource) => taken_resources.contains(&resource.location()),
+            None => taken_files.contains(&stray.file.name),
+        };
+        if is_taken || others.iter().any(|other| stray.is_rather_of(other, chosen)) {
+            continue;
+        }
+        let subject = stray.resource.map_or(files::name(&stray.file.name).to_owned(), title);
+        remarks.difference(&Location::line(&stray.file.name, stray.line), subject, stray.reason);
+    }
+    for (name, reason) in &folder.unread {
+        remarks.difference(&Location::file(name), files::name(name), format!("not read: {reason}"));
+    }
+}
+
+impl Stray<'_> {
+    fn reaches(&self, candidate: &Candidate<'_>) -> bool {
+        match self.reach {
+            Reach::Any => true,
+            Reach::Deployed => candidate.platform != Platform::Compose,
+            Reach::Charts => !candidate.inputs.helm_values.is_empty(),
+        }
+    }
+
+    /// Returns true if this lies in the folder of another cluster, and the chosen one does not.
+    fn is_rather_of(&self, other: &Candidate<'_>, chosen: &Candidate<'_>) -> bool {
+        let is_inside = |path: &str| paths::ancestors(path).any(|folder| folder == other.folder);
+        self.reach != Reach::Charts
+            && self.reaches(other)
+            && is_inside(&self.file.name)
+            && !is_inside(&chosen.files[0])
+    }
+}
+
+/// Returns the files that mention Kafka, except for the templates of Bitnami's chart, which the reader knows.
+fn searched(folder: &Folder) -> Vec<&File> {
+    let copies = charts::copies(folder);
+    let is_of_chart = |file: &File| {
+        let parts =
+            copies.iter().flat_map(|copy| ["templates", "charts"].map(|part| files::join(copy, part)));
+        parts.into_iter().any(|part| files::relative_to(&file.name, &part).is_some())
+            && !signs::PART.is_in(&file.text)
+    };
+    folder.about_kafka().filter(|file| !is_of_chart(file)).collect()
+}
+
+fn strays(folder: &Folder) -> Vec<Stray<'_>> {
+    let mut all = Vec::new();
+    for file in searched(folder) {
+        for resource in file.resources() {
+            let stray = |reason: &str| Stray {
+                file,
+                resource: Some(resource),
+                line: resource.line,
+                reason: reason.to_owned(),
+                reach: Reach::Deployed,
+            };
+            all.extend(reason_of_resource(resource).map(stray));
+        }
+        all.extend(stray_file(folder, file));
+    }
+    all
+}
+
+fn reason_of_resource(resource: &Rc<Node>) -> Option<&'static str> {
+    let version = text(resource, "apiVersion");
+    match kind(resource) {
+        "CustomResourceDefinition" | "ClusterServiceVersion" => None,
+        "KafkaTopic" | "KafkaNodePool" if version.contains("strimzi") => {
+            Some("left out, because its label strimzi.io/cluster names no Kafka in the folder")
+        }
+        "KafkaTopic" | "KafkaTopicList" => Some(TOPICS_REASON),
+        "Topic" if signs::KAFKA.is_in(version) => Some(TOPICS_REASON),
+        // A template of OpenShift.
+        "Template" if signs::PART.is_in(&*resource.origin.text) => Some(TOPICS_REASON),
+        _ => has_topic_command(resource).then_some(TOPICS_REASON),
+    }
+}
+
+fn stray_file<'a>(folder: &Folder, file: &'a File) -> Option<Stray<'a>> {
+    let text = file.text.as_str();
+    let stray = |line: usize, reason: &str, reach: Reach| {
+        Some(Stray { file, resource: None, line: line.max(1), reason: reason.to_owned(), reach })
+    };
+    match file.content() {
+        Content::Resources(_) => return None,
+        Content::Unreadable(error) if may_define_cluster(text) => {
+            return stray(error.location.line, &format!("not read: {}", error.message), Reach::Any);
+        }
+        Content::Unsupported(error) if signs::PART.is_in(text) => {
+            return stray(
+                error.location.line,
+                "a template for topics or nodes, which was not rendered",
+                Reach::Deployed,
+            );
+        }
+        Content::Terraform if signs::PART.is_in(text) || outline(&file.source()).has_topics => {
+            return stray(signs::PART.line_in(text).unwrap_or(1), TOPICS_REASON, Reach::Any);
+        }
+        _ => {}
+    }
+
+    if let Some(line) = signs::PART.line_in(text) {
+        return stray(line, TOPICS_REASON, Reach::Deployed);
+    }
+    if let Some(line) = line_of_topics(folder, file) {
+        return stray(line, TOPICS_REASON, Reach::Any);
+    }
+    let line =
+        CHART_USE.line_in(text).filter(|_| signs::SET_VALUE.is_in(text) || signs::DURABILITY.is_in(text))?;
+    stray(line, "may give the chart further values, which were not read", Reach::Charts)
+}
+
+fn may_define_cluster(text: &str) -> bool {
+    // The definitions of an operator's resources are large, and name every setting.
+    let has_settings = (signs::SERVER.is_in(text) || signs::DURABILITY.is_in(text))
+        && !text.contains("CustomResourceDefinition");
+    has_settings || signs::PART.is_in(text) || text.lines().any(|line| line.trim_end() == "kind: Kafka")
+}
+
+/// Returns the first line of a command, a call or a list that creates topics.
+fn line_of_topics(folder: &Folder, file: &File) -> Option<usize> {
+    let text = file.text.as_str();
+    let path = folder.short_name(&file.name);
+    // Scenarios and reports of Highwater are JSON, and have topics and commands too.
+    if path.ends_with(".json") && !signs::TOPIC.is_in(path) {
+        return None;
+    }
+
+    let is_data = matches!(file.syntax, Some(Syntax::Yaml | Syntax::Properties)) || path.ends_with(".json");
+    let is_list = is_data
+        && !matches!(file.content(), Content::Compose(_))
+        && (signs::TOPIC.is_in(text) || signs::TOPIC.is_in(path))
+        && signs::REPLICAS.is_in(text)
+        && !signs::SERVER.is_in(text);
+    let command = TOPIC_COMMAND.line_in(text).filter(|_| may_change_topics(text, &|_| None));
+    command
+        .or_else(|| {
+            signs::TOPIC_CALL
+                .line_in(text)
+                .filter(|_| !TEST_CODE.is_in(path) && !has_only_replicated_topics(text))
+        })
+        .or_else(|| signs::PARTITIONS.line_in(text).filter(|_| is_list))
+}
+
+/// Returns true if a program plainly gives each of its topics three replicas, and leaves the rest to the cluster.
+fn has_only_replicated_topics(text: &str) -> bool {
+    let topics = TOPIC_DEFINITION.count_in(text);
+    topics > 0 && THREE_REPLICAS.count_in(text) == topics && !TOPIC_SETTING.is_in(text)
+}
+
+/// Returns the error for a folder without a cluster.
+pub fn no_cluster(folder: &Folder) -> ImportError {
+    for file in folder.about_kafka() {
+        if let Content::Unreadable(error) = file.content()
+            && (may_define_cluster(&file.text) || files::name(&file.name).contains("compose"))
+        {
+            return error.clone();
+        }
+    }
+
+    let unread = folder.unread.iter().next().map(|(name, reason)| format!("{name} was not read: {reason}"));
+    let notes = summary(folder, &[], 0).into_iter().chain(unread).map(|note| format!("\n  = note: {note}"));
+    let help = format!(
+        "expected {EXPECTED_FILES}; or read a running cluster with `highwater import --bootstrap-server HOST:PORT`"
+    );
+    let root = if folder.root.is_empty() { "." } else { &folder.root };
+    ImportError::new(
+        Location::file(root),
+        "no Kafka cluster found in this folder",
+        help + &notes.collect::<String>(),
+    )
+}
+
+/// Returns a sentence on what was skipped, if anything was.
+pub fn summary(folder: &Folder, read: &[String], other_clusters: usize) -> Option<String> {
+    let count = folder.count.checked_sub(read.len()).filter(|count| count + other_clusters > 0)?;
+    let read: BTreeSet<&String> = read.iter().collect();
+    let mut notable = searched(folder);
+    notable
+        .retain(|file| file.syntax.is_some() && !read.contains(&file.name) && signs::KAFKA.is_in(&file.text));
+    notable.sort_by_key(|file| !signs::KAFKA.is_in(files::name(&file.name)));
+    let names: Vec<&str> = notable.iter().map(|file| files::name(&file.name)).collect();
+
+    let mut sentence = format!("Skipped {}", counted(count, "file"));
+    if other_clusters > 0 {
+        sentence += &format!(" and {}", counted(other_clusters, "other cluster"));
+    }
+    if !names.is_empty() {
+        sentence += &format!("; Kafka is mentioned in {}", name_list(&names));
+    }
+    Some(sentence + ".")
+}

@@ -1,0 +1,302 @@
+//! Finding a cluster in a folder. The import of the right files, named one by one, is the reference.
+
+use import::{Folder, FolderError, FolderImport, Options, Source};
+use serde_json::Value;
+
+use crate::common::{assert_caveats, document, imported};
+
+type Files<'a> = [(&'a str, &'a str)];
+
+const KAFKA: &str = "apiVersion: kafka.strimzi.io/v1\nkind: Kafka\nmetadata: { name: shop }\nspec:\n  \
+    kafka: { version: 4.1.0, listeners: [{ name: plain, port: 9092, type: internal, tls: false }] }\n  \
+    entityOperator: { topicOperator: {} }\n";
+const COMPOSE: &str = "services:\n  kafka:\n    image: apache/kafka:4.1.0\n";
+const CHART: &str = "apiVersion: v2\nname: shop\nversion: 1.0.0\ndependencies:\n  - name: kafka\n    alias: bus\n    \
+    condition: bus.enabled\n    version: 32.0.0\n    repository: oci://registry-1.docker.io/bitnamicharts\n";
+const MSK: &str = "variable \"size\" {}\nresource \"aws_msk_cluster\" \"a\" {\n  kafka_version = \"3.9.x.kraft\"\n  \
+    number_of_broker_nodes = var.size\n  broker_node_group_info {\n    client_subnets = [\"a\", \"b\", \"c\"]\n  }\n}\n";
+const CREATE: &str =
+    "kafka-topics.sh --bootstrap-server kafka:9092 --create --topic clicks --replication-factor 1";
+/// Files that an ordinary repository has beside its cluster.
+const BYSTANDERS: [(&str, &str); 8] = [
+    ("README.md", CREATE),
+    (".github/workflows/ci.yml", "jobs:\n  test:\n    services: { kafka: { image: apache/kafka } }\n"),
+    ("app/application.yml", "kafka:\n  broker: kafka:9092\n  listeners: 3\n"),
+    ("app/client.properties", "bootstrap.servers=kafka:9092\n"),
+    ("app/broken.yaml", "a: [\n"),
+    ("db/compose.yaml", "services:\n  db: { image: postgres }\n"),
+    ("kafka-ui/values.yaml", "replicaCount: 2\n"),
+    ("nginx/values.yaml", "controller: { replicaCount: 2 }\ntcp: { 9092: kafka }\n"),
+];
+
+fn part(kind: &str, name: &str, spec: &str) -> String {
+    let metadata = format!("metadata: {{ name: {name}, labels: {{ strimzi.io/cluster: shop }} }}");
+    format!("apiVersion: kafka.strimzi.io/v1\nkind: {kind}\n{metadata}\nspec: {{ {spec} }}\n")
+}
+
+fn pool(size: u32) -> String {
+    part(
+        "KafkaNodePool",
+        "all",
+        &format!("replicas: {size}, roles: [broker, controller], storage: {{ type: persistent-claim }}"),
+    )
+}
+
+fn topic(name: &str, replicas: u32) -> String {
+    part("KafkaTopic", name, &format!("partitions: 1, replicas: {replicas}"))
+}
+
+fn search(files: &Files<'_>, cluster: Option<&str>) -> Result<FolderImport, FolderError> {
+    let sources: Vec<Source<'_>> =
+        files.iter().chain(&BYSTANDERS).map(|(name, text)| Source { name, text }).collect();
+    let mut folder = Folder::new(".");
+    for source in sources.iter().filter(|source| Folder::wants(source.name)) {
+        folder.add(source.name, source.text.as_bytes());
+    }
+    folder.import(&Options { files: &sources, profiles: &[], cluster })
+}
+
+#[track_caller]
+fn names(files: &Files<'_>) -> Vec<String> {
+    match search(files, None) {
+        Err(FolderError::Choose(all)) => all.into_iter().map(|found| found.name).collect(),
+        other => panic!("expected a choice, found {other:?}"),
+    }
+}
+
+#[track_caller]
+fn assert_same(files: &Files<'_>, cluster: Option<&str>, named: &Files<'_>) -> Value {
+    let found = search(files, cluster).unwrap().imported;
+    let expected = imported(named).unwrap();
+    for key in ["cluster", "topics"] {
+        assert_eq!(document(&found)[key], document(&expected)[key]);
+    }
+    assert_eq!(found.caveats.len(), expected.caveats.len(), "{:#?}", found.caveats);
+    document(&found)
+}
+
+#[test]
+fn each_environment_gets_its_own_pools_and_topics_and_the_shared_ones() {
+    let files: &Files<'_> = &[
+        ("dev/kafka.yaml", KAFKA),
+        ("dev/pool.yaml", &pool(1)),
+        ("dev/topics/orders.yaml", &topic("orders", 1)),
+        ("e2e/topic.yaml", &topic("clicks", 1)),
+        ("prod/kafka.yaml", KAFKA),
+        ("prod/pool.yaml", &pool(3)),
+        ("prod/topics/orders.yaml", &topic("orders", 3)),
+    ];
+    assert_eq!(names(files), ["dev/kafka.yaml", "prod/kafka.yaml"]);
+    assert_same(files, Some("dev/kafka.yaml"), &files[..4]);
+    assert_same(files, Some("prod"), &files[3..]);
+    assert!(matches!(search(files, Some("shop")), Err(FolderError::Choose(_))));
+}
+
+#[test]
+fn clusters_in_one_file_are_chosen_by_name() {
+    let second = [KAFKA, &pool(1)].join("---\n").replace("shop", "logs");
+    let both = [KAFKA, &pool(3), &second].join("---\n");
+    let files = [("k.yaml", both.as_str())];
+    assert_eq!(names(&files), ["k.yaml:shop", "k.yaml:logs"]);
+    assert_same(&files, Some("k.yaml:logs"), &[("k.yaml", &second)]);
+    assert!(imported(&files).unwrap_err().contains("--cluster logs"));
+    assert!(search(&[("compose.yaml", COMPOSE)], Some("other")).is_err());
+}
+
+#[test]
+fn a_skipped_file_that_may_bear_on_the_cluster_is_a_difference() {
+    let cluster: &Files<'_> =
+        &[("k/kafka.yaml", KAFKA), ("k/pool.yaml", &pool(3)), ("k/topic.yaml", &topic("orders", 3))];
+    assert_caveats(&search(cluster, None).unwrap().imported, &[]);
+
+    let clicks = topic("clicks", 1);
+    for (name, text) in [
+        ("broken.yaml", clicks.replace("spec: {", "spec: [")),
+        ("large.yaml", format!("{clicks}#{}", "x".repeat(import::MAX_FILE_SIZE))),
+        ("chart/templates/topic.yaml", topic("'{{ .Values.name }}'", 1)),
+        ("topic.yaml.j2", topic("{{ name }}", 1)),
+        ("unlabelled.yaml", clicks.replace("strimzi.io/cluster", "app")),
+        ("other/topic.yaml", topic("orders", 1)),
+        ("scripts/setup.sh", CREATE.to_owned()),
+        ("scripts/apply", format!("kubectl apply -f - <<END\n{clicks}END\n")),
+        ("Makefile", format!("topics:\n\t{CREATE}\n")),
+        ("topics.tf", "resource \"kafka_topic\" \"a\" {}\n".to_owned()),
+        ("topics.yaml", "topics:\n  - { name: a, partitions: 1, replication: 1 }\n".to_owned()),
+        ("src/KafkaConfig.java", "new NewTopic(\"a\", 3, (short) 1)".to_owned()),
+        (
+            "kustomization.yaml",
+            "resources: [k/pool.yaml]\npatches:\n  - { target: { kind: KafkaNodePool }, path: p.yaml }\n"
+                .to_owned(),
+        ),
+    ] {
+        let found = search(&[cluster, &[(name, &text)]].concat(), None).unwrap();
+        assert_caveats(&found.imported, &[("Difference", name)]);
+    }
+}
+
+#[test]
+fn a_patch_is_no_cluster_and_matters_only_to_its_target() {
+    let web = "apiVersion: apps/v1\nkind: Deployment\nmetadata: { name: web }\n";
+    for (patch, expected) in [(KAFKA, &[("Difference", "kubectl kustomize prod")][..]), (web, &[])] {
+        let files: &Files<'_> = &[
+            ("base/all.yaml", &[KAFKA, &pool(3)].join("---\n")),
+            ("base/kustomization.yaml", "resources: [all.yaml, ../base]\n"),
+            ("prod/kustomization.yaml", "resources: [../base]\npatches: [{ path: patch.yaml }]\n"),
+            ("prod/patch.yaml", patch),
+        ];
+        assert_caveats(&search(files, None).unwrap().imported, expected);
+    }
+}
+
+#[test]
+fn a_compose_project_has_its_override_its_variables_and_what_it_refers_to() {
+    let files = [
+        ("compose.yaml", "include: [parts/bus.yaml]\n"),
+        (
+            "compose.override.yaml",
+            "services:\n  kafka:\n    volumes: ['./s.properties:/mnt/shared/config/server.properties']\n",
+        ),
+        (".env", "TAG=3.9.0\n"),
+        ("parts/bus.yaml", &COMPOSE.replace("4.1.0", "${TAG}")),
+        ("s.properties", "broker.id=7\nzookeeper.connect=z:2181\n"),
+    ];
+    let found = search(&files, None).unwrap();
+    assert_eq!(found.files, files.map(|(name, _)| name));
+    assert!(found.imported.nodes.iter().any(|alias| alias.node == "broker-7"));
+
+    let example = search(&[("compose.yaml", files[3].1), (".env.example", "TAG=4.1.0\n")], None).unwrap();
+    assert_caveats(&example.imported, &[("Difference", "only an example")]);
+    let needless = search(&[("compose.yaml", COMPOSE), (".env.example", "TAG=4.1.0\n")], None).unwrap();
+    assert_caveats(&needless.imported, &[]);
+}
+
+#[test]
+fn properties_files_are_joined_by_their_quorum_and_ids() {
+    let server =
+        |id: u32| format!("broker.id={id}\nlisteners=PLAINTEXT://h{id}:9092\nzookeeper.connect=z:2181\n");
+    let files: &Files<'_> = &[
+        ("dev/server.properties", &server(1)),
+        ("prod/a/server.properties", &server(1)),
+        ("prod/b/server.properties", &server(2)),
+    ];
+    assert_eq!(names(files), ["dev/server.properties", "prod/a/server.properties"]);
+    assert_same(files, Some("prod"), &files[1..]);
+}
+
+#[test]
+fn a_workload_gets_its_config_map_its_zookeeper_and_its_job() {
+    let workload = |version: &str, kind: &str, name: &str, container: &str| {
+        let spec = format!("spec: {{ template: {{ spec: {{ containers: [{{ {container} }}] }} }} }}");
+        format!("apiVersion: {version}\nkind: {kind}\nmetadata: {{ name: {name} }}\n{spec}\n")
+    };
+    let files: &Files<'_> = &[
+        (
+            "k/kafka.yaml",
+            &workload(
+                "apps/v1",
+                "StatefulSet",
+                "kafka",
+                "image: bitnami/kafka, envFrom: [{ configMapRef: { name: env } }]",
+            ),
+        ),
+        (
+            "config/env.yaml",
+            "apiVersion: v1\nkind: ConfigMap\nmetadata: { name: env }\ndata: { KAFKA_CFG_ZOOKEEPER_CONNECT: 'z:2181' }\n",
+        ),
+        ("z/z.yaml", &workload("apps/v1", "StatefulSet", "z", "image: zookeeper")),
+        (
+            "jobs/init.yaml",
+            &workload(
+                "batch/v1",
+                "Job",
+                "init",
+                &format!("image: bitnami/kafka, command: [sh, -c, '{CREATE}']"),
+            ),
+        ),
+    ];
+    assert_eq!(assert_same(files, None, files)["topics"][0]["name"], "clicks");
+}
+
+#[test]
+fn a_chart_has_a_cluster_for_each_file_of_values_that_enables_it() {
+    let files = [
+        ("c/Chart.yaml", CHART),
+        ("c/values.yaml", "replicaCount: 9\nbus: { controller: { replicaCount: 1 } }\n"),
+        ("c/values-prod.yaml", "bus: { broker: { replicaCount: 2 } }\n"),
+        ("c/values-cloud.yaml", "bus: { enabled: false }\n"),
+    ];
+    let merged = [("v.yaml", "controller: { replicaCount: 1 }\nbroker: { replicaCount: 2 }\n")];
+    assert_eq!(names(&files), ["c/values-prod.yaml", "c/values.yaml"]);
+    assert_same(&files, Some("c/values-prod.yaml"), &merged);
+    assert_same(&files, Some("c/values-prod.yaml"), &files[..3]);
+
+    // Before version 24, the chart has one broker by default, and later three.
+    for (version, brokers) in [("20.0.0", 1), ("32.0.0", 3)] {
+        let found = search(&[("Chart.yaml", &CHART.replace("32.0.0", version))], None).unwrap();
+        assert_eq!(found.imported.nodes.iter().filter(|it| it.node.starts_with("broker")).count(), brokers);
+    }
+}
+
+#[test]
+fn values_are_found_by_their_keys_and_within_resources() {
+    let values = "controller: { replicaCount: 5 }";
+    let argo = format!(
+        "apiVersion: argoproj.io/v1alpha1\nkind: Application\nspec:\n  source:\n    chart: kafka\n    \
+         repoURL: registry-1.docker.io/bitnamicharts\n    helm:\n      values: |\n        {values}\n"
+    );
+    let flux = format!(
+        "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nspec:\n  \
+         chart: {{ spec: {{ chart: kafka, sourceRef: {{ name: bitnami }} }} }}\n  values: {{ {values} }}\n"
+    );
+    for file in [("a.yaml", argo.as_str()), ("a.yaml", &flux), ("kafka/values.yaml", values)] {
+        assert_same(&[file], None, &[("v.yaml", values)]);
+        assert_same(&[file], None, &[file]);
+    }
+
+    let unknown = imported(&[("a.yaml", &format!("{argo}        novelty: 1\n"))]).unwrap();
+    assert_caveats(&unknown, &[("Difference: a.yaml:10", "novelty")]);
+    let elsewhere = imported(&[("a.yaml", &format!("{flux}  valuesFrom: [{{ name: more }}]\n"))]).unwrap();
+    assert_caveats(&elsewhere, &[("Difference", "valuesFrom")]);
+    let passwords = imported(&[("v.yaml", "sasl: { client: { passwords: secret } }\n")]).unwrap();
+    assert_eq!(passwords.nodes.len(), 3);
+}
+
+#[test]
+fn a_root_of_terraform_has_a_cluster_for_each_file_of_values() {
+    let files = [
+        (
+            "live/main.tf",
+            "variable \"n\" {}\nmodule \"bus\" {\n  source = \"../modules/bus\"\n  size = var.n\n}\n",
+        ),
+        ("live/env/dev.tfvars", "n = 3\n"),
+        ("live/env/prod.tfvars", "n = 6\n"),
+        ("modules/bus/main.tf", MSK),
+    ];
+    assert_eq!(names(&files), ["live/env/dev.tfvars", "live/env/prod.tfvars"]);
+    assert_same(&files, Some("live/env/prod.tfvars"), &[("a.tf", &MSK.replace("var.size", "6"))]);
+}
+
+#[test]
+fn what_is_not_supported_is_refused_by_its_name() {
+    for (name, text, expected) in [
+        ("a.yaml", "apiVersion: platform.confluent.io/v1beta1\nkind: Kafka\n", "Confluent for Kubernetes"),
+        ("a.yaml", "apiVersion: kafka.banzaicloud.io/v1beta1\nkind: KafkaCluster\n", "Koperator"),
+        ("a.yaml", "apiVersion: kafka.stackable.tech/v1alpha1\nkind: KafkaCluster\n", "Stackable"),
+        ("a.yaml", "Resources:\n  A:\n    Type: AWS::MSK::Cluster\n", "CloudFormation"),
+        ("a.yaml", "services:\n  a:\n    image: redpandadata/redpanda:v24\n", "Redpanda"),
+        ("server.properties.j2", "broker.id={{ id }}\n", "Ansible"),
+        ("hosts.yml", "kafka_broker:\n  hosts:\n    a:\n", "Ansible"),
+        ("templates/a.yaml", "{{- if .Values.on }}\nkind: Kafka\n{{- end }}\n", "helm template"),
+        ("a.tf", "resource \"confluent_kafka_cluster\" \"a\" {}\n", "Confluent Cloud"),
+    ] {
+        let Err(FolderError::Invalid(error)) = search(&[(name, text)], None) else { panic!("{text}") };
+        for message in [error.to_string(), imported(&[(name, text)]).unwrap_err()] {
+            assert!(message.contains(expected), "{message}");
+        }
+        // The cluster for development must not pass for the real one.
+        assert_eq!(names(&[(name, text), ("dev/compose.yaml", COMPOSE)]), ["dev/compose.yaml", name]);
+    }
+    assert!(
+        matches!(search(&[], None), Err(FolderError::Invalid(it)) if it.message.contains("no Kafka cluster"))
+    );
+}
