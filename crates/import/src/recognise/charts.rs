@@ -224,7 +224,8 @@ impl Installer {
 /// Returns the documents in a text of YAML, with the line numbers of the file around it. Any other node stays as it is.
 pub fn embedded(node: &Rc<Node>) -> Result<Vec<Rc<Node>>, ImportError> {
     let Value::Text(inner) = &node.value else { return Ok(vec![node.clone()]) };
-    let text = "\n".repeat(node.line.saturating_sub(1)) + inner;
+    // Such a text is nearly always a block, which begins below its key.
+    let text = "\n".repeat(node.line) + inner;
     Ok(yaml::parse(&Rc::new(Origin::of(&Source { name: &node.origin.file, text: &text })))?.documents)
 }
 

@@ -12,7 +12,7 @@ pub struct Sign {
 
 /// The words without which a file is not even parsed, unless its neighbours need it.
 pub static KAFKA: Sign = Sign::new(
-    r"(?i)kafka|zookeeper|redpanda|strimzi|kraft|(\b|_)msk(\b|_)|broker\.id|process\.roles|replication.?factor|insync|--topic|topics?:",
+    r"(?i)kafka|zookeeper|redpanda|strimzi|kraft|(\b|_)msk(\b|_)|broker\.id|process\.roles|replication.?factor|insync|--topic|NewTopic|topics?:",
 );
 /// A resource or the settings of a server.
 pub static SERVER: Sign = Sign::new(
