@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::sync::LazyLock;
 
-use import::{Options, Source, import};
+use import::{Folder, FolderError, Options, Source, import};
 use proptest::prelude::*;
 
 /// The files of `tests/files`, by name.
@@ -119,6 +119,13 @@ proptest! {
         let text = String::from_iter(text);
         let others: Vec<_> = FILES.iter().map(|(name, text)| Source { name, text }).collect();
         let source = Source { name, text: &text };
+        let mut folder = Folder::new(".");
+        folder.add(name, text.as_bytes());
+        match folder.import(&Options { files: &others, profiles: &[], cluster: None }) {
+            Ok(found) => prop_assert!(!found.imported.nodes.is_empty()),
+            Err(FolderError::Choose(all)) => prop_assert!(all.len() > 1),
+            Err(FolderError::Invalid(why)) => prop_assert!(!why.help.is_empty()),
+        }
         match import(&[source], &Options { files: &others, profiles: &[], cluster: None }) {
             Ok(imported) => {
                 let loaded = scenario::parse(Path::new("imported.json"), imported.scenario.clone());
