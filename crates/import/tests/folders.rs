@@ -168,6 +168,9 @@ fn a_compose_project_has_its_override_its_variables_and_what_it_refers_to() {
     assert_caveats(&example.imported, &[("Difference", "only an example")]);
     let needless = search(&[("compose.yaml", COMPOSE), (".env.example", "TAG=4.1.0\n")], None).unwrap();
     assert_caveats(&needless.imported, &[]);
+    let unused =
+        search(&[("compose.yaml", COMPOSE), ("prod.env", "KAFKA_MIN_INSYNC_REPLICAS=3\n")], None).unwrap();
+    assert_caveats(&unused.imported, &[("Difference", "prod.env")]);
 }
 
 #[test]
@@ -181,6 +184,15 @@ fn properties_files_are_joined_by_their_quorum_and_ids() {
     ];
     assert_eq!(names(files), ["dev/server.properties", "prod/a/server.properties"]);
     assert_same(files, Some("prod"), &files[1..]);
+}
+
+#[test]
+fn one_of_two_quorums_is_chosen_by_the_name_that_the_scenario_gives_it() {
+    let second = "  b:\n    image: wurstmeister/kafka\n    environment: { KAFKA_BROKER_ID: 2, KAFKA_ZOOKEEPER_CONNECT: z2 }\n";
+    let first = second.replace("  b:", "  a:").replace('2', "1");
+    let files: &Files<'_> =
+        &[("two.yaml", &format!("services:\n{first}{second}")), ("compose.yaml", COMPOSE)];
+    assert_same(files, Some("two.yaml:dc2"), &[("two.yaml", &format!("services:\n{second}"))]);
 }
 
 #[test]

@@ -9,7 +9,7 @@ use super::kustomize::Kustomizations;
 use super::{Folder, paths};
 use crate::files;
 use crate::recognise::charts::{Dependency, Installation, evident_values, installations};
-use crate::recognise::{Content, Syntax, at};
+use crate::recognise::{Content, Syntax, at, text};
 use crate::yaml::Node;
 
 const DESCRIPTION: &str = "values for Bitnami's chart";
@@ -132,7 +132,10 @@ fn of_loose_values<'a>(folder: &'a Folder, loose: &[&'a File], copies: &[&str]) 
                 with_files(folder, variant.unwrap_or(base), [base].into_iter().chain(defaults));
             candidate.inputs.helm_values.extend(defaults.and_then(File::map).cloned());
             candidate.inputs.helm_values.extend([base].into_iter().chain(variant).filter_map(values));
-            all.push(candidate);
+            let mut switches = candidate.inputs.helm_values.iter().map(|values| text(values, "enabled"));
+            if !is_nested || switches.rfind(|switch| !switch.is_empty()) != Some("false") {
+                all.push(candidate);
+            }
         }
     }
     all

@@ -104,9 +104,7 @@ fn is_project(folder: &Folder, file: &File) -> bool {
     let has_services = at(root, "services").is_some_and(|all| !all.entries().is_empty());
     file.is_named
         || files::name(&file.name).contains("compose")
-        || (has_services || signs::SERVER.is_in(&file.text))
-            && file.map().is_none()
-            && folder.chart_around(&file.name).is_none()
+        || (has_services || signs::SERVER.is_in(&file.text)) && folder.chart_around(&file.name).is_none()
 }
 
 /// Returns true if `docker compose up` reads the file without being told.

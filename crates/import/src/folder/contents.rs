@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use crate::recognise::signs::{self, Sign};
-use crate::recognise::{Content, Syntax, recognise};
+use crate::recognise::{Content, Syntax, recognise, unsupported};
 use crate::yaml::Node;
 use crate::{Source, files};
 
@@ -159,8 +159,7 @@ impl File {
 
             // A template is valid YAML if all its placeholders are quoted.
             let is_in_templates = self.name.split('/').any(|part| part == "templates");
-            let template =
-                is_in_templates.then(|| crate::recognise::unsupported::template(&self.source())).flatten();
+            let template = is_in_templates.then(|| unsupported::template(&self.source())).flatten();
             template.map_or_else(|| recognise(&self.source()).content, Content::Unsupported)
         })
     }
@@ -169,11 +168,10 @@ impl File {
         if let Content::Resources(all) = self.content() { all } else { &[] }
     }
 
-    /// Returns the only document, if the file may be values for a chart. Those may have a key `services`.
+    /// Returns the only document, if the file may be values for a chart.
     pub fn map(&self) -> Option<&Rc<Node>> {
         match self.content() {
             Content::Map(root) => Some(root),
-            Content::Compose(root) if files::name(&self.name).contains("values") => Some(root),
             _ => None,
         }
     }

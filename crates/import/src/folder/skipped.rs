@@ -23,6 +23,8 @@ static TEST_CODE: Sign = Sign::new(r"(^|/)(tests?|__tests__|vendor)/|(_test|\.te
 static TOPIC_DEFINITION: Sign = Sign::new(r"NewTopic\(|TopicBuilder\s*\.name");
 static THREE_REPLICAS: Sign = Sign::new(r"(\.replicas\(|\(short\) *|replication_factor *= *)3\s*[,)]");
 static TOPIC_SETTING: Sign = Sign::new(r"(?i)in.?sync|unclean");
+static SERVER_VARIABLE: Sign =
+    Sign::new(r"^[^#\n]*KAFKA_(CFG_)?(DEFAULT_REPLICATION|MIN_INSYNC|OFFSETS_TOPIC|UNCLEAN|CREATE_TOPICS)");
 static TOPIC_COMMAND: Sign = Sign::new(r"^[^#\n]*--(create|alter|execute)([^-\w]|$)");
 static CHART_USE: Sign = Sign::new(r#"helm (install|upgrade)(.|\\\r?\n)*kafka|chart *[:=].*kafka["']?\s*$"#);
 
@@ -41,6 +43,7 @@ enum Reach {
     Any,
     /// Resources and Terraform do not manage the cluster of a compose file.
     Deployed,
+    Compose,
     Charts,
 }
 
@@ -135,6 +138,7 @@ impl Stray<'_> {
         match self.reach {
             Reach::Any => true,
             Reach::Deployed => candidate.platform != Platform::Compose,
+            Reach::Compose => candidate.platform == Platform::Compose,
             Reach::Charts => !candidate.inputs.helm_values.is_empty(),
         }
     }
@@ -223,6 +227,15 @@ fn stray_file<'a>(folder: &Folder, file: &'a File) -> Option<Stray<'a>> {
     if let Some(line) = line_of_topics(folder, file) {
         return stray(line, TOPICS_REASON, Reach::Any);
     }
+    let is_layer = matches!(file.content(), Content::Compose(_) | Content::Environment)
+        && !paths::is_example(&file.name);
+    if let Some(line) = SERVER_VARIABLE.line_in(text).filter(|_| is_layer) {
+        return stray(
+            line,
+            "has settings for servers, but `docker compose up` does not read it by itself",
+            Reach::Compose,
+        );
+    }
     let line =
         CHART_USE.line_in(text).filter(|_| signs::SET_VALUE.is_in(text) || signs::DURABILITY.is_in(text))?;
     stray(line, "may give the chart further values, which were not read", Reach::Charts)
@@ -279,7 +292,7 @@ pub fn no_cluster(folder: &Folder) -> ImportError {
     let unread = folder.unread.iter().next().map(|(name, reason)| format!("{name} was not read: {reason}"));
     let notes = summary(folder, &[], 0).into_iter().chain(unread).map(|note| format!("\n  = note: {note}"));
     let help = format!(
-        "expected {EXPECTED_FILES}; or read a running cluster with `highwater import --bootstrap-server HOST:PORT`"
+        "expected {EXPECTED_FILES}; name such a file, or read a running cluster with `highwater import --bootstrap-server HOST:PORT`"
     );
     let root = if folder.root.is_empty() { "." } else { &folder.root };
     ImportError::new(
@@ -297,7 +310,9 @@ pub fn summary(folder: &Folder, read: &[String], other_clusters: usize) -> Optio
     notable
         .retain(|file| file.syntax.is_some() && !read.contains(&file.name) && signs::KAFKA.is_in(&file.text));
     notable.sort_by_key(|file| !signs::KAFKA.is_in(files::name(&file.name)));
-    let names: Vec<&str> = notable.iter().map(|file| files::name(&file.name)).collect();
+    let mut seen = BTreeSet::new();
+    let names: Vec<&str> =
+        notable.iter().map(|file| files::name(&file.name)).filter(|name| seen.insert(*name)).collect();
 
     let mut sentence = format!("Skipped {}", counted(count, "file"));
     if other_clusters > 0 {

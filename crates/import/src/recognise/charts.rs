@@ -36,6 +36,8 @@ const COMMON_KEYS: [&str; 9] = [
     "replicaCount",
     "zookeeper.enabled",
 ];
+static SERVER_SETTING: Sign =
+    Sign::new(r"(default|offsets\.topic)\.replication\.factor|min\.insync\.replicas|auto\.create\.topics");
 /// A file for Kafka itself, such as `kafka-values.yaml` or `kafka/values-prod.yaml`, but not `kafka-ui/values.yaml`.
 static NAMED_FOR_KAFKA: Sign =
     Sign::new(r"(?i)kafka([-_](cluster|helm|bitnami|kraft))?([-_./]values[^/]*|\.ya?ml)$");
@@ -122,9 +124,11 @@ pub fn evident_values(root: &Rc<Node>) -> Option<&Rc<Node>> {
         match image {
             Some(Image::Kafka(Vendor::Bitnami)) => true,
             Some(Image::Kafka(Vendor::Unknown)) | None => {
+                let has_settings = has_any(&["controller", "extraConfig", "overrideConfiguration"])
+                    && SERVER_SETTING.is_in(&*root.origin.text);
                 let has_both_sets =
                     has_any(&["controller.replicaCount"]) && has_any(&["broker.replicaCount"]);
-                has_any(&OWN_KEYS) || has_both_sets || is_named && has_any(&COMMON_KEYS)
+                has_any(&OWN_KEYS) || has_both_sets || has_settings || is_named && has_any(&COMMON_KEYS)
             }
             Some(_) => has_any(&OWN_KEYS),
         }

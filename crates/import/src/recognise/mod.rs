@@ -117,9 +117,12 @@ fn of_documents(source: &Source<'_>, documents: &[Rc<Node>]) -> Content {
     }
 
     let Some(first) = documents.first() else { return Content::Other };
+    // The values of a chart may have a key `services` too.
+    let name = files::name(source.name);
+    let is_named_as_values = name.contains("values") && !name.contains("compose");
     if let Some(chart) = ChartFile::of(source.name, first) {
         Content::Chart(chart)
-    } else if is_compose(first) {
+    } else if is_compose(first) && !is_named_as_values {
         Content::Compose(first.clone())
     } else if let Some(refusal) = unsupported::ansible(source) {
         Content::Unsupported(refusal)

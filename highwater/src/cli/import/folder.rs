@@ -130,7 +130,14 @@ fn choices(command: &str, paths: &[PathBuf], wanted: Option<&str>, found: &[Foun
 
     let mut lines = vec![format!("error: {problem}"), "  = help: choose one:".to_owned()];
     let comment = |text: &str| format!("    # {}", text.replace(char::is_control, " "));
-    for FoundCluster { name, description, advice } in found.iter().take(MAX_LISTED) {
+    // One example is enough for each thing that is not supported.
+    let mut seen = BTreeSet::new();
+    let listed: Vec<&FoundCluster> = found
+        .iter()
+        .filter(|it| it.advice.is_none() || seen.insert((&it.description, &it.advice)))
+        .take(MAX_LISTED)
+        .collect();
+    for FoundCluster { name, description, advice } in &listed {
         lines.extend(match advice {
             Some(advice) => [comment(&format!("{name}: {description}")), comment(&format!("  {advice}"))],
             None => [
@@ -139,8 +146,11 @@ fn choices(command: &str, paths: &[PathBuf], wanted: Option<&str>, found: &[Foun
             ],
         });
     }
-    if found.len() > MAX_LISTED {
-        lines.push(format!("    # and {} more; pass a smaller folder to see them", found.len() - MAX_LISTED));
+    if found.len() > listed.len() {
+        lines.push(format!(
+            "    # and {} more; pass a smaller folder to see them",
+            found.len() - listed.len()
+        ));
     }
     lines.join("\n")
 }
