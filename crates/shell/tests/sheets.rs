@@ -316,3 +316,45 @@ fn scripts_pipes_and_files_work_together() {
     assert!(reply.text.starts_with(expected), "{}", reply.text);
     assert!(reply.text.ends_with("\n3\nsaid a  b\ninner\n1 2 3\n"), "{}", reply.text);
 }
+
+#[test]
+fn cleaning_up_starts_no_cluster() {
+    for line in [
+        "docker stop ui",
+        "docker logs ui",
+        "docker compose down; docker rm -f broker-1",
+        "docker compose down; docker compose stop broker-1",
+        "docker compose down; docker inspect -f {{.Name}} broker-1",
+    ] {
+        let mut shell = Shell::new(None, 7);
+        let printed = shell.line(line).text;
+        assert!(printed.contains("No such container"), "{line}: {printed}");
+        assert_eq!(shell.line("docker ps -q").text, "", "{line}");
+    }
+}
+
+#[test]
+fn id_prints_the_user_or_the_group() {
+    let mut shell = Shell::new(None, 7);
+    assert_eq!(shell.line("echo $(id -u):$(id -g) $(id -un)").text, "1000:1000 student\n");
+    assert!(shell.line("id -u kafka").text.contains("not supported"));
+}
+
+#[test]
+fn every_tool_of_kafka_runs_or_is_refused_by_name() {
+    let kafka = "acls broker-api-versions client-metrics cluster configs console-consumer console-producer \
+                 console-share-consumer consumer-groups consumer-perf-test delegation-tokens delete-records dump-log \
+                 e2e-latency features get-offsets groups jmx leader-election log-dirs metadata-quorum metadata-shell \
+                 producer-perf-test reassign-partitions replica-verification run-class server-start server-stop \
+                 share-consumer-perf-test share-groups storage streams-application-reset streams-groups topics \
+                 transactions verifiable-consumer verifiable-producer verifiable-share-consumer";
+    let connect = "distributed mirror-maker plugin-path standalone";
+
+    let mut shell = Shell::new(None, 7);
+    for (prefix, names) in [("kafka-", kafka), ("connect-", connect), ("", "trogdor")] {
+        for name in names.split(' ') {
+            let printed = shell.line(&format!("bin/{prefix}{name}.sh --help")).text;
+            assert!(!printed.is_empty() && !printed.contains("bash: "), "{name}: {printed}");
+        }
+    }
+}

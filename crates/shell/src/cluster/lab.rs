@@ -330,6 +330,12 @@ impl Lab {
         self.steps.len()
     }
 
+    /// Returns the number of steps that have started, signalled, wiped, cut off or reconnected a node.
+    pub fn node_step_count(&self) -> usize {
+        let targets = self.steps.iter().filter_map(SessionStep::target);
+        targets.filter(|name| self.cluster_of(name).or(self.named_cluster(name)).is_some()).count()
+    }
+
     /// True if all steps after the first `steps` are waits.
     pub fn only_waited_since(&self, steps: usize) -> bool {
         self.steps.iter().skip(steps).all(|session_step| matches!(session_step, SessionStep::Wait(_)))

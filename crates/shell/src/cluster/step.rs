@@ -127,6 +127,25 @@ impl CommandStep {
 }
 
 impl SessionStep {
+    /// Returns the name of the process or cluster whose state or links this step changes.
+    pub(super) fn target(&self) -> Option<&str> {
+        match self {
+            Self::Wait(_) | Self::Run(_) | Self::Type { .. } | Self::Send(..) => None,
+            Self::Kill(name)
+            | Self::Stop(name, _)
+            | Self::PowerOff(name)
+            | Self::Pause(name)
+            | Self::Resume(name)
+            | Self::Start(name)
+            | Self::StartWith(name, _)
+            | Self::Move(name, ..)
+            | Self::Wipe(name)
+            | Self::Disconnect(name)
+            | Self::Reconnect(name)
+            | Self::Cut(name, _) => Some(name),
+        }
+    }
+
     /// Converts this to a step for the scenario runner.
     pub fn to_step(&self, index: usize) -> Step {
         let targets = |name: &String| vec![Target::Name(name.clone())];

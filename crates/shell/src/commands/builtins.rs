@@ -24,13 +24,13 @@ pub fn run(call: &mut Call<'_>) -> Result<Outcome, Failure> {
         ":" | "true" | "false" => return Ok(Outcome::Ended(i32::from(name == "false"))),
         "echo" => echo(words).map_err(|why| why.at("echo"))?,
         "printf" => printf(words)?,
+        "id" => id(words)?,
         "seq" => seq(words)?,
         "date" => date(call.host.lab.as_ref().map_or(WALL_START_MS, |lab| lab.wall_ms()), words)?,
         _ => match (name, &Spec::new(name, "").parse(words)?.operands[..]) {
             ("clear", []) => String::new(),
             ("pwd", []) => format!("{}\n", call.script.env.cwd),
             ("whoami", []) => "student\n".to_owned(),
-            ("id", []) => "uid=1000(student) gid=1000(student)\n".to_owned(),
             ("hostname", []) => format!("{}\n", call.script.env.container.as_deref().unwrap_or("lab")),
             ("basename", [path]) => format!("{}\n", basename(path, "")),
             ("basename", [path, suffix]) => format!("{}\n", basename(path, suffix)),
@@ -44,6 +44,22 @@ pub fn run(call: &mut Call<'_>) -> Result<Outcome, Failure> {
     // SIGPIPE ends the shell that runs a built-in, and with it any loop. So does a full disk here.
     call.script.unwind(0);
     Ok(Outcome::Ended(if matches!(call.io.out, Sink::Pipe(_)) { 141 } else { 1 }))
+}
+
+/// The user and the group have the same name and number.
+fn id(words: &[String]) -> Result<String, Failure> {
+    let args = Spec::new("id", "-u|--user -g|--group -n|--name").parse(words)?;
+    if !args.operands.is_empty() {
+        return Err(refusal("id: the name of a user"));
+    }
+
+    match (args.has("-u"), args.has("-g"), args.has("-n")) {
+        (true, true, _) => Err("id: cannot print \"only\" of more than one choice".into()),
+        (false, false, true) => Err("id: cannot print only names or real IDs in default format".into()),
+        (false, false, false) => Ok("uid=1000(student) gid=1000(student)\n".to_owned()),
+        (.., true) => Ok("student\n".to_owned()),
+        (.., false) => Ok("1000\n".to_owned()),
+    }
 }
 
 fn basename<'a>(path: &'a str, suffix: &str) -> &'a str {

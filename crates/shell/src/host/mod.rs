@@ -57,6 +57,8 @@ pub struct Host {
     pub setup: Setup,
     /// The cluster, once it is up.
     pub lab: Option<Lab>,
+    /// True if `docker compose down` ran while there was no cluster. No container is then presumed to run.
+    pub is_taken_down: bool,
     /// True if every cluster of this host records a film.
     pub is_filmed: bool,
     /// The containers of `docker run`, as the services of a compose file.
@@ -108,6 +110,7 @@ impl Host {
         Host {
             setup,
             lab: None,
+            is_taken_down: false,
             is_filmed: false,
             run_services: serde_json::Map::new(),
             files: Files::default(),

@@ -2,7 +2,7 @@
 
 use import::MountSource;
 
-use super::{Docker, absent, check_exists, check_running, load};
+use super::{Docker, absent, check_exists, check_running, find, load};
 use crate::cluster::containers::{Container, Kind};
 use crate::cluster::lab::Lab;
 use crate::commands::call::Outcome;
@@ -44,7 +44,7 @@ pub(super) fn select(
     // A container that never runs here is already stopped.
     let is_ending = ["stop", "rm", "down"].iter().any(|verb| docker.subcommand.ends_with(verb));
     for name in &args.operands {
-        let containers = match docker.named(name) {
+        let containers = match checked(docker, name, check) {
             Ok(containers) => containers,
             Err(reason) if is_compose => return Err(reason),
             Err(reason) => {
@@ -52,8 +52,8 @@ pub(super) fn select(
                 continue;
             }
         };
-        for container in containers {
-            match check(docker.host.lab()?, &container) {
+        for (container, result) in containers {
+            match result {
                 Err(_) if container.kind == Kind::Absent && is_ending => {
                     selection.plan.note(&absent(&container))
                 }
@@ -67,6 +67,20 @@ pub(super) fn select(
         }
     }
     Ok(selection)
+}
+
+/// A container, and the result of its check.
+type Checked = (Container, Result<(), String>);
+
+fn checked(docker: &mut Docker<'_>, name: &str, check: Check<'_>) -> Result<Vec<Checked>, String> {
+    let unstarted = docker.unstarted_lab(name)?;
+    let lab = match &unstarted {
+        Some(lab) => lab,
+        None => &*docker.host.lab()?,
+    };
+
+    let containers = find(lab, name, docker.compose.is_some())?;
+    Ok(containers.iter().map(|container| (container.clone(), check(lab, container))).collect())
 }
 
 impl Selection {

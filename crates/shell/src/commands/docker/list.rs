@@ -167,7 +167,7 @@ pub(super) fn inspect(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcom
         .into());
     };
     for name in &args.operands {
-        let container = docker.named(name)?.remove(0);
+        let container = docker.existing(name)?.remove(0);
         let lab = &*docker.host.lab()?;
         check_exists(lab, &container)?;
         let (state, process) = (state(lab, &container), &container.process);
@@ -212,7 +212,7 @@ pub(super) fn logs(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, 
             containers.extend(existing.cloned());
         }
         (Some(_), names) | (None, names @ [_]) => {
-            names.iter().try_for_each(|name| docker.named(name).map(|found| containers.extend(found)))?;
+            names.iter().try_for_each(|name| docker.existing(name).map(|found| containers.extend(found)))?;
         }
         (None, _) => return Err("\"docker logs\" requires exactly 1 argument.".into()),
     }

@@ -164,18 +164,51 @@ impl Docker<'_> {
     /// the cluster, as any command that needs it does.
     fn named(&mut self, name: &str) -> Result<Vec<Container>, String> {
         let is_compose = self.compose.is_some();
-        let lab = &*self.host.lab()?;
-        let found: Vec<Container> = match (lab.has_container_names(), lab.named_cluster(name)) {
-            (true, _) if is_compose => {
-                lab.containers.iter().filter(|c| c.service.name == name).cloned().collect()
-            }
-            (false, Some(cluster)) => {
-                cluster.nodes.iter().filter_map(|n| lab.container_of(&n.name)).cloned().collect()
-            }
-            _ => lab.find_container(name).cloned().into_iter().collect(),
-        };
-        if found.is_empty() { Err(unknown(lab, name, is_compose)) } else { Ok(found) }
+        find(self.host.lab()?, name, is_compose)
     }
+
+    /// Like [`Docker::named`], for a command that fails unless the container exists.
+    fn existing(&mut self, name: &str) -> Result<Vec<Container>, String> {
+        if let Some(lab) = self.unstarted_lab(name)? {
+            check_exists(&lab, &find(&lab, name, self.compose.is_some())?[0])?;
+        }
+        self.named(name)
+    }
+
+    /// Returns a cluster without containers in which to look a name up, if that name must not start the cluster.
+    ///
+    /// Many sheets presume a running cluster, so `docker stop kafka2` starts one first. But that is wrong after
+    /// `docker compose down`, and for a name that is not part of the cluster.
+    fn unstarted_lab(&self, name: &str) -> Result<Option<Lab>, String> {
+        if self.host.lab.is_some() {
+            return Ok(None);
+        }
+
+        let mut lab = Lab::start(&self.host.setup, false)?;
+        let found = find(&lab, name, self.compose.is_some())?;
+        if !self.host.is_taken_down && found.iter().any(|container| container.kind != Kind::Absent) {
+            return Ok(None);
+        }
+
+        for container in &mut lab.containers {
+            container.state.removed = true;
+        }
+        Ok(Some(lab))
+    }
+}
+
+/// Returns the containers that a name denotes, which are at least one.
+fn find(lab: &Lab, name: &str, is_compose: bool) -> Result<Vec<Container>, String> {
+    let found: Vec<Container> = match (lab.has_container_names(), lab.named_cluster(name)) {
+        (true, _) if is_compose => {
+            lab.containers.iter().filter(|c| c.service.name == name).cloned().collect()
+        }
+        (false, Some(cluster)) => {
+            cluster.nodes.iter().filter_map(|n| lab.container_of(&n.name)).cloned().collect()
+        }
+        _ => lab.find_container(name).cloned().into_iter().collect(),
+    };
+    if found.is_empty() { Err(unknown(lab, name, is_compose)) } else { Ok(found) }
 }
 
 fn unknown(lab: &Lab, name: &str, is_compose: bool) -> String {

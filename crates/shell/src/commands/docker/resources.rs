@@ -68,7 +68,7 @@ pub(super) fn connect(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcom
             format!("\"docker {command}\" requires exactly 2 arguments: a network and a container").into()
         );
     };
-    let container = docker.named(name)?.remove(0);
+    let container = docker.existing(name)?.remove(0);
     let lab = docker.host.lab()?;
     check_exists(lab, &container)?;
     // Without a file, the one network has no name that a sheet could know.

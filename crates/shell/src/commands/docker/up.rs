@@ -158,7 +158,10 @@ pub(super) fn down(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<Outcome, 
         false => check_exists(lab, container),
     };
     let mut selection = select(docker, args, &check)?;
-    let Some(lab) = &mut docker.host.lab else { return Ok(Outcome::Ended(0)) };
+    let Some(lab) = &mut docker.host.lab else {
+        docker.host.is_taken_down |= args.operands.is_empty();
+        return Ok(selection.run(docker));
+    };
     if args.operands.is_empty() {
         let clients = lab.containers.iter().filter(|c| c.kind == Kind::Client && lab.exists(c));
         selection.containers.extend(clients.cloned());

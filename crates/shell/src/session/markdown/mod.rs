@@ -3,6 +3,7 @@
 mod blocks;
 mod files;
 mod instructions;
+mod mentions;
 mod summary;
 #[cfg(test)]
 mod tests;
@@ -14,6 +15,7 @@ use crate::lang::state::TaskId;
 use crate::tutorial::encoding::unix_lines;
 use crate::tutorial::markdown::{self, Block, Part};
 use crate::tutorial::{paste, prose};
+use mentions::{Mentions, Reach};
 use summary::{Problem, Summary, ranges};
 
 /// The exit status after ^C.
@@ -41,6 +43,7 @@ pub struct Sheet {
     /// The jobs that read from their terminal and have not got a line.
     unfed: Vec<TaskId>,
     files: files::SheetFiles,
+    mentions: Mentions,
     summary: Summary,
 }
 
@@ -88,6 +91,7 @@ impl Sheet {
             self.run_line(shell, number, &line);
         } else if let Some(part) = self.parts.pop_front() {
             shell.host.forget_notes();
+            self.settle_mentions(shell, Reach::Lines);
             if let Some(line) = part.broken_fence().filter(|_| self.is_markdown) {
                 let text = "this fence opens or closes no block, so text and code may be swapped from here; \
                             put ``` on a line of its own before and after each block";
@@ -113,6 +117,7 @@ impl Sheet {
 
     /// Ends the session. The reply ends with the summary.
     pub fn finish(&mut self, shell: &mut Shell) -> Reply {
+        self.settle_mentions(shell, Reach::Section);
         self.check_edit(shell);
         let mut reply = shell.finish();
         self.collect_errors(shell);
@@ -139,11 +144,15 @@ impl Sheet {
         let (echoed, refusals, commands) = (shell.sheet.echoed, shell.host.refusals, shell.sheet.commands);
         let reader = shell.foreground_job().filter(|_| shell.is_reading_input());
         shell.sheet.skipped_program = false;
+        let node_steps = mentions::node_steps(shell);
+        self.hold_trailing_comment(shell, number, line);
         shell.take_line(line);
         if self.lines.is_empty() {
             shell.abandon_incomplete();
         }
         shell.continue_after_exit();
+        self.count_change(shell, node_steps);
+
         let has_run = shell.sheet.commands > commands;
         self.summary.commands += shell.sheet.commands - commands;
         if shell.host.refusals > refusals {

@@ -5,6 +5,8 @@ use wire::sorted::SortedMap;
 /// The problem of a line. If several apply, the last one counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Problem {
+    /// A sentence names a broker, and seems to ask for nothing more than the sheet's commands do.
+    NamesBroker,
     /// An instruction in the text was not followed. It may be optional.
     NotFollowed,
     /// A line of a producer was taken for a remark, as a whole or in part.
@@ -24,7 +26,7 @@ pub(super) enum Problem {
     Refused,
 }
 
-const LABELS: [(Problem, &str); 10] = [
+const LABELS: [(Problem, &str); 11] = [
     (Problem::Failed, "failed"),
     (Problem::PrintedError, "printed an error"),
     (Problem::Unfinished, "did not reach --max-messages"),
@@ -32,6 +34,7 @@ const LABELS: [(Problem, &str); 10] = [
     (Problem::NotSent, "not sent as written"),
     (Problem::StartedAgain, "started while still running"),
     (Problem::NotFollowed, "in the text, not followed"),
+    (Problem::NamesBroker, "about a broker, taken as description"),
     (Problem::Skipped, "skipped, but may be needed"),
     (Problem::BrokenFence, "with a broken code fence"),
     (Problem::Refused, "not supported, not found or invalid"),
@@ -49,6 +52,10 @@ impl Summary {
         *known = problem.max(*known);
     }
 
+    pub fn has(&self, line: usize, problem: Problem) -> bool {
+        self.problems.get(&line) == Some(&problem)
+    }
+
     /// True if the shell has run all the code. A sheet may well have commands that fail on purpose.
     pub fn is_complete(&self) -> bool {
         self.problems.values().all(|problem| *problem < Problem::Skipped)
@@ -63,7 +70,11 @@ impl Summary {
                 (!lines.is_empty()).then(|| format!("{} {label}: {}\n", lines.len(), ranges(&lines))),
             );
         }
-        // Failures do not change the exit code, so they get the last line.
+
+        // Instructions and failures do not change the exit code, so they get the last lines.
+        if self.problems.values().any(|problem| *problem == Problem::NotFollowed) {
+            text += "warning: this check is incomplete; give each instruction that was not followed a code block\n";
+        }
         let has_failed = |problem: &&Problem| matches!(problem, Problem::Failed | Problem::PrintedError);
         let failed = self.problems.values().filter(has_failed).count();
         if failed > 0 {
