@@ -17,6 +17,8 @@ use crate::remark::Remarks;
 use crate::unread::Harmless;
 use crate::{ImportError, Location, MAX_SERVERS};
 
+/// The start of the error for a required argument that is absent or null.
+pub const ABSENT_ARGUMENT: &str = "this cluster has no";
 /// The number of ZooKeeper servers or controllers that MSK runs beside the brokers.
 const CONTROLLERS: usize = 3;
 const FIRST_CONTROLLER_ID: usize = 10_001;
@@ -135,7 +137,7 @@ impl<'e, 'a> Cluster<'e, 'a> {
 
     fn required(&self, name: &'static str) -> Result<Value, ImportError> {
         let missing =
-            || ImportError::new(self.location(), format!("this cluster has no {name}"), "give it a value");
+            || ImportError::new(self.location(), format!("{ABSENT_ARGUMENT} {name}"), "give it a value");
         self.arguments.read(name).ok_or_else(missing)
     }
 

@@ -2,7 +2,7 @@
 
 use super::evaluate::Evaluator;
 use super::module::{File, Modules};
-use super::msk::Cluster;
+use super::msk::{ABSENT_ARGUMENT, Cluster};
 use crate::remark::Remarks;
 use crate::{ImportError, Source, files};
 
@@ -40,6 +40,10 @@ pub fn explain(mut error: ImportError, cluster: &Cluster<'_, '_>) -> ImportError
         error.message = format!("{} is turned off with these values", cluster.instance().address);
         names.extend(used.keys().map(String::as_str));
         "the cluster depends on these variables"
+    } else if error.message.starts_with(ABSENT_ARGUMENT) {
+        let empty = used.iter().filter(|(_, text)| ["null", "[]"].contains(text));
+        names.extend(empty.map(|(name, _)| name.as_str()));
+        "these variables are empty"
     } else if names.iter().any(|name| error.message.contains(&format!("var.{name},"))) {
         "these variables need values"
     } else {

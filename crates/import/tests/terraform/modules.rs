@@ -3,7 +3,7 @@
 use scenario::origin::Item;
 use serde_json::json;
 
-use super::{AWS_MODULES, LOCAL, MSK, RESOURCE, from_first};
+use super::{AWS_MODULES, CLOUD_POSSE, LOCAL, MSK, RESOURCE, from_first};
 use crate::common::{assert_caveats, document, imported, places, setting};
 
 #[test]
@@ -138,4 +138,23 @@ fn the_first_error_names_every_missing_variable_and_the_files_with_values() {
 fn a_module_that_calls_itself_is_refused() {
     let text = format!("{MSK}module \"again\" {{\nsource = \"./\"\ncount = 1000\n}}");
     assert!(imported(&[("main.tf", &text)]).unwrap_err().contains("no module calls itself"));
+}
+
+#[test]
+fn a_variable_that_is_null_by_default_is_named() {
+    let error = imported(&[("main.tf", &RESOURCE.replacen("= 3", "= null", 1))]).unwrap_err();
+    assert!(error.contains("these variables are empty: brokers;"), "{error}");
+}
+
+#[test]
+fn the_subnets_of_cloud_posse_are_one_for_each_zone() {
+    let with = |argument: &str| {
+        let subnets = format!(
+            "module \"net\" {{\nsource = \"cloudposse/dynamic-subnets/aws\"\navailability_zones = [1, 2]\n{argument}\n}}"
+        );
+        let cluster = CLOUD_POSSE.replace(r#"["a", "b", "c"]"#, "module.net.private_subnet_ids");
+        imported(&[("main.tf", &cluster), ("net.tf", &subnets)])
+    };
+    assert_eq!(document(&with("").unwrap())["cluster"]["brokers"].as_object().unwrap().len(), 4);
+    assert!(with("subnets_per_az_count = 2").unwrap_err().contains("module.net.private_subnet_ids"));
 }

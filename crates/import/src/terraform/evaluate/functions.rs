@@ -89,6 +89,8 @@ fn collection(name: &str, arguments: &[Value], here: &Value) -> Result<Kind, Rea
 
     let items: Vec<Value> = match (name, arguments) {
         ("merge", _) => return Ok(Kind::map(entries()?)),
+        // Terraform had this function until version 0.15.
+        ("list", _) => arguments.to_vec(),
         ("concat", _) => entries()?.into_iter().map(|(_, value)| value).collect(),
         ("keys", [map]) => map.sorted_pairs()?.into_iter().map(|(key, _)| key).collect(),
         ("values", [map]) => map.sorted_pairs()?.into_iter().map(|(_, value)| value).collect(),

@@ -8,7 +8,7 @@ use hcl_edit::structure::Block;
 use super::{Evaluator, Instance, Scope, functions};
 use crate::files;
 use crate::terraform::module::File;
-use crate::terraform::outline::{Purpose, purpose};
+use crate::terraform::outline::{Purpose, literal, purpose};
 use crate::terraform::value::{Kind, Reason, Value};
 
 impl<'a> Evaluator<'a> {
@@ -202,14 +202,23 @@ impl<'a> Evaluator<'a> {
             (Purpose::Cluster(_), _, _, "arn" | "cluster_arn" | "id")
             | (_, "resource", "aws_msk_configuration", "arn" | "id" | "latest_revision")
             | (_, "resource", "aws_subnet", "id") => symbol(),
-            // The usual module for a VPC makes a subnet for each range in the input of the same name.
-            (_, "module", ..) if key.ends_with("_subnets") => argument(key),
-            (_, "module", ..) => None,
+            (_, "module", ..) => input_behind(block, key).and_then(argument),
             (_, "data", "local_file", "content") => {
                 argument("filename").map(|path| functions::file(self, &path, scope)).transpose()?
             }
             _ => argument(key),
         })
+    }
+}
+
+/// Returns the input of a usual module for networks that has as many items as one of its outputs.
+fn input_behind<'o>(call: &Block, output: &'o str) -> Option<&'o str> {
+    let changes_number = |name: &str| name.ends_with("_count") || name == "availability_zone_ids";
+    let has_subnet_per_zone = literal(call, "source").contains("dynamic-subnets")
+        && !call.body.attributes().any(|argument| changes_number(&argument.key));
+    match output {
+        "private_subnet_ids" | "public_subnet_ids" if has_subnet_per_zone => Some("availability_zones"),
+        _ => (output.ends_with("_subnets") || output == "azs").then_some(output),
     }
 }
 
