@@ -37,7 +37,7 @@ impl fmt::Display for Location {
 }
 
 /// A script or a properties file, which may be embedded in another file.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Passage {
     pub start: Location,
     /// The text of the whole file.

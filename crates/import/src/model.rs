@@ -51,6 +51,8 @@ pub struct Setting {
     pub value: String,
     /// Name as written in the file, for example `KAFKA_MIN_INSYNC_REPLICAS`.
     pub written: String,
+    /// True if the value is known only at run time. `value` then describes it for messages.
+    pub is_computed: bool,
     pub location: Location,
 }
 
@@ -60,6 +62,8 @@ impl Setting {
             name: name.to_owned(),
             value: value.to_owned(),
             written: name.to_owned(),
+            // A file's own placeholder, such as `${env:RACK}`, is filled in by Kafka or by a deployment tool.
+            is_computed: value.contains(['$', '`']),
             location: location.clone(),
         }
     }
@@ -74,9 +78,9 @@ impl Setting {
         Setting { written: format!("{FROM_IMAGE}{name}"), ..Setting::new(name, value, location) }
     }
 
-    /// Returns true if the value is left to a script. `script` keeps the `$` of whatever it cannot evaluate.
+    /// Returns true if the value is known only at run time.
     pub fn is_unresolved(&self) -> bool {
-        self.value.contains(['$', '`'])
+        self.is_computed
     }
 
     pub fn is_from_image(&self) -> bool {

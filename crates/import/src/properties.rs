@@ -31,12 +31,9 @@ pub fn settings(name: &str, text: &str) -> Result<Vec<Setting>, ImportError> {
             "in a properties file `\\` itself is written `\\\\`",
         )
     })?;
-    let settings = properties.into_iter().map(|property| Setting {
-        written: property.key.clone(),
-        name: property.key,
-        value: property.value,
-        location: Location::line(name, property.line),
-    });
+    let settings = properties
+        .into_iter()
+        .map(|property| Setting::new(&property.key, &property.value, &Location::line(name, property.line)));
     Ok(settings.collect())
 }
 

@@ -49,8 +49,6 @@ pub struct Remarks {
     pub list: Vec<Remark>,
     /// Saves a search of the list for a new subject, since each partition may have a remark.
     subjects: BTreeSet<String>,
-    /// The number of remarks that were added, including duplicates.
-    pub additions: usize,
     /// The number of those that were not harmless.
     pub caveats: usize,
 }
@@ -70,7 +68,6 @@ impl Remarks {
 
     /// Adds a remark, merging it with an equal one on other lines.
     pub fn add(&mut self, kind: RemarkKind, location: &Location, subject: String, reason: String) {
-        self.additions += 1;
         self.caveats += usize::from(kind != RemarkKind::Harmless);
         let line = (location.line > 0).then_some(location.line);
         let is_same = |known: &&mut Remark| {

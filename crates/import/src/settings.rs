@@ -106,7 +106,7 @@ pub fn of_node(server: &Server, is_broker: bool, brokers: usize, remarks: &mut R
 
     let mut kept = Vec::new();
     for setting in server.effective_settings() {
-        let Setting { name, value, written, location } = setting;
+        let Setting { name, value, written, location, .. } = setting;
         if let Some(reason) = unchecked_reason(setting, server) {
             remarks.difference(location, written, reason);
             continue;

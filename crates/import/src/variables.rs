@@ -1,4 +1,4 @@
-//! Variable interpolation (`${VARIABLE:-default}`) as in Docker Compose and shells.
+//! Variable interpolation (`${VARIABLE:-default}`) as in Docker Compose.
 
 use std::collections::BTreeMap;
 
@@ -88,16 +88,6 @@ impl Variables {
         result
     }
 
-    /// Like [`Variables::interpolate`], but leaves a `$` in a word or a line that has an unset variable.
-    pub fn expand_known(&self, text: &str) -> String {
-        let mut expanded = String::new();
-        for line in text.split_inclusive('\n') {
-            let Interpolated { text, missing, .. } = self.interpolate(line);
-            expanded += if missing.is_empty() && expanded.len() < MAX_RESULT { &text } else { line };
-        }
-        expanded
-    }
-
     fn interpolate_into(&self, text: &str, result: &mut Interpolated, depth: usize) {
         let mut rest = text;
         while let Some(at) =
@@ -114,9 +104,8 @@ impl Variables {
             } else {
                 result.is_incomplete |= rest.starts_with('{') && rest.len() > MAX_LENGTH;
                 let end = rest.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(rest.len());
-                // `$1` is a variable only in a script.
                 let is_name = rest[..end].starts_with(|c: char| c.is_ascii_alphabetic() || c == '_');
-                match is_name || end > 0 && self.0.contains_key(&rest[..end]) {
+                match is_name {
                     true => self.expand_plain(&rest[..end], result),
                     false => result.text.push_str(&format!("${}", &rest[..end])),
                 }
@@ -149,10 +138,6 @@ impl Variables {
                 self.interpolate_into(&rest[1..], result, depth + 1);
             }
             (Some('+'), Some(_)) | (Some('-' | '='), None) => result.is_incomplete = true,
-            // `${HOSTNAME##*-}` is how a pod of a StatefulSet finds its ordinal.
-            (Some('#'), Some(value)) if rest.starts_with("##*") => {
-                result.text.push_str(value.rsplit(&rest[3..]).next().unwrap_or(value));
-            }
             (None | Some('-' | '=' | '?'), Some(value)) => result.text.push_str(value),
             // The other operators, such as `%` and `/`, are not evaluated.
             _ => result.missing.push(name.to_owned()),

@@ -4,6 +4,8 @@ mod changes;
 mod common;
 mod courses;
 mod damaged;
+#[cfg(unix)]
+mod drawn_scripts;
 mod folders;
 mod kubernetes;
 mod listeners;

@@ -40,9 +40,9 @@ fn a_script_gives_its_topics_their_replicas_or_a_difference() {
         ),
         (r#"K=/opt; bash -c "$K/kafka-topics.sh --create --topic a --replication-factor 1""#, "a:1", 0),
         (r#"echo $(java | cut -d")" -f1); kafka-topics --create --topic a"#, "a:3", 0),
-        (r#"echo "unclosed; kafka-topics --create --topic a"#, "a:3", 0),
+        (r#"echo "unclosed; kafka-topics --create --topic a"#, "", 1),
         ("R=3; declare -r R=1; kafka-topics --create --topic a --replication-factor $R", "a:1", 0),
-        ("declare -a T=(a b); for t in ${T[@]}; do kafka-topics --create --topic $t; done", "", 1),
+        ("declare -a T=(a b); for t in ${T[@]}; do kafka-topics --create --topic $t; done", "a:3 b:3", 0),
         ("kafka-topics --create --topic a $UNSET", "", 1),
         (r#"kt() { kafka-topics "$@"; }; kt --create --topic a"#, "a:3", 0),
         (
@@ -51,8 +51,8 @@ fn a_script_gives_its_topics_their_replicas_or_a_difference() {
             0,
         ),
         (r#"retry() { shift; until "$@"; do :; done; }; retry 5 kafka-topics --create --topic a"#, "a:3", 0),
-        ("t() { kafka-topics --create --topic a; }; trap t EXIT", "", 1),
-        ("for t in a:1; do kafka-topics --create --topic ${t%%:*}; done", "", 1),
+        ("t() { kafka-topics --create --topic a; }; trap t EXIT", "a:3", 1),
+        ("for t in a:1; do kafka-topics --create --topic ${t%%:*}; done", "a:3", 0),
     ] {
         assert_eq!(factors(script), (topics.to_owned(), differences), "{script}");
     }
@@ -67,10 +67,10 @@ fn a_function_gets_the_arguments_of_bash_or_is_a_difference() {
         (r#"E=; t a $E 1; t b "$E""#, "a:1 b:3", 0),
         (r#"retry() { shift; "$@"; }; retry 5 t a 1; eval t b 2"#, "a:1 b:2", 0),
         ("S=a; S+=' 1'; t $S", "a:1", 0),
-        (r#"t a; out="$(t b 1)""#, "a:3", 1),
+        (r#"t a; out="$(t b 1)""#, "a:3 b:1", 0),
         ("t a; all() { t b 1; }; timeout 5 all", "a:3", 1),
         ("t a 3 $(cat setting)", "", 1),
-        ("R=3; IFS=: read -r R <<< 1; t a $R", "", 1),
+        ("R=3; IFS=: read -r R <<< 1; t a $R", "a:1", 0),
         ("if [ $P = a ]; then t a 3; else t a 1; fi", "a:3", 1),
     ] {
         assert_eq!(factors(&format!("{function}; {calls}")), (topics.to_owned(), differences), "{calls}");
@@ -84,6 +84,12 @@ fn an_assignment_lasts_as_in_bash_or_is_a_difference() {
     };
     for commands in [
         "(R=3)",
+        "true || R=3",
+        "R=3; let R=R-2",
+        "R=3; (( R -= 2 ))",
+        "R=3; printf -v R %d 1",
+        "X=`R=3`",
+        "for R in 1 3; do break; done",
         "bash -c 'R=3'",
         "R=3 true",
         "env -i R=3 true",
@@ -108,9 +114,61 @@ fn an_assignment_lasts_as_in_bash_or_is_a_difference() {
     let unset_local =
         "R=1; f() { local R; kafka-topics --create --topic a --replication-factor ${R:-2}; }; f";
     assert_eq!(factors(unset_local), ("a:2".to_owned(), 0));
-    for commands in ["true || R=3", "[ $P ] && echo $(date) && R=3", "[ $P = x ] && { echo $(date); R=3; }"] {
+    for commands in ["tool || R=3", "[ $P ] && echo $(date) && R=3", "[ $P = x ] && { echo $(date); R=3; }"] {
         assert_eq!(after(commands), (String::new(), 1), "{commands}");
     }
+}
+
+#[test]
+fn the_usual_ways_to_wait_and_to_check_are_no_difference() {
+    for script in [
+        "cub kafka-ready -b k1:9092 3 60 && CREATE",
+        "until kafka-topics --list &>/dev/null; do echo waiting; sleep 1; done; CREATE",
+        "n=0; while ! nc -z k1 9092; do n=$((n+1)); if [ $n -ge 30 ]; then exit 1; fi; done; CREATE",
+        "for i in {1..60}; do nc -z k1 9092 && break; [ $i = 60 ] && exit 1; sleep 1; done; CREATE",
+        "w() { local i=0; while (( i++ < 30 )); do nc -z k1 1 && return; done; return 1; }; w; CREATE",
+        "w() { for i in $(seq 9); do if nc -z k1 1; then return 0; fi; done; false; }; if w; then CREATE; fi",
+        "ok=0; while [ $SECONDS -lt 60 ]; do nc -z k1 1 && ok=1 && break; done; [ $ok = 1 ] && CREATE",
+        "until (echo > /dev/tcp/k1/9092) 2>/dev/null; do :; done; CREATE",
+        "timeout 60 bash -c 'until exec 3<>/dev/tcp/k1/9092; do :; done'; CREATE",
+        "while [ $(kafka-broker-api-versions | grep -c id) -lt 3 ]; do sleep 1; done; CREATE",
+        "if ! kafka-topics --list | grep -qx a; then CREATE; fi",
+        r#"all=$(kafka-topics --list || true); if echo "$all" | grep -q '^a$'; then exit; fi; CREATE"#,
+        "kafka-topics --describe --topic a || CREATE",
+        "kafka-topics --delete --if-exists --topic a; until CREATE; do sleep 1; done",
+        r#"command -v kafka-topics || exit 1; : "${SECRET:?}"; [ -z "$KEY" ] && exit 1; CREATE"#,
+        r#"if [ -z "$LOGIN" ] || [ -z "$KEY" ]; then exit 1; fi; CREATE"#,
+        r#"cd "$(dirname "${BASH_SOURCE[0]}")"; exec > >(tee log) 2>&1; trap 'kill $!' TERM; CREATE"#,
+        r#"trap 'echo "failed in $LINENO"' ERR; CREATE; if [ $? -ne 0 ]; then exit 1; fi"#,
+        "[ -f /data/done ] && exit; CREATE; touch /data/done",
+        "O=; if [ -d /tls ]; then O=/tls/a; fi; CREATE --command-config \"$O\"",
+        "CREATE; i=0; while true; do echo $((++i)) | kafka-console-producer --topic a; done",
+        "bash <<EOF\nCREATE\nEOF",
+    ] {
+        let full = script.replace("CREATE", "kafka-topics --create --topic a --replication-factor 2");
+        assert_eq!(factors(&format!("set -euo pipefail; {full}")), ("a:2".to_owned(), 0), "{script}");
+    }
+}
+
+#[test]
+fn what_is_not_evaluated_is_a_difference() {
+    for rest in [
+        "kafka-topics --alter --topic a --partitions 2",
+        "kafka-topics --delete --topic a",
+        "kafka-topics --create --topic b --replication-f 1",
+        "[ -f /data/flag ] && kafka-topics --create --topic b",
+        "echo b | xargs kafka-topics --create --topic",
+        "curl setup | sh",
+        "timeout 5 $SETUP",
+        "select a in b; do :; done",
+        "alias a=b",
+        "f() { if X=$(f); then :; fi; }; f",
+        "f() { sh -c f; }; export -f f; f",
+        "A=(a); while :; do A+=(${A[@]}); done",
+    ] {
+        assert_eq!(factors(&format!("kafka-topics --create --topic a\n{rest}")).1, 1, "{rest}");
+    }
+    assert_eq!(factors("alias a=b; sleep 1").1, 0);
 }
 
 /// Writes out the short names of the scripts below: the variable `V`, and the programs `RUN` and `OTHER`.
@@ -146,6 +204,9 @@ fn the_server_gets_the_variables_that_are_exported_when_it_starts() {
         ("/child.sh 2; exec OTHER", "export V=$1; tool", "1"),
         ("mkdir -p /a; V=2; OTHER", "", "2"),
         ("V=3 RUN", "", "3"),
+        ("N=V; if [ -z \"${!N}\" ]; then V=2; fi; RUN", "", "1"),
+        ("su kafka -c 'V=2 RUN'", "", "2"),
+        ("while [ ! -f /tmp/id ]; do sleep 1; done; V=2; exec tini -- RUN", "", "2"),
         ("(unset V; tool); exec \"$@\"", "", "1"),
         ("RUN &\nexport V=2; tool; wait", "", "1"),
         ("exec env -u V RUN", "", ""),
@@ -172,7 +233,11 @@ fn the_server_gets_the_variables_that_are_exported_when_it_starts() {
         "f() { [ $P = a ] && return; V=2; }; f; RUN",
         "f() { V=2; }; set_$P; RUN",
         "f() { f \"$@\" \"$@\"; f; }; f a; RUN",
-        "N=V; if [ -z \"${!N}\" ]; then V=2; fi; RUN",
+        "if [ -z \"${!N}\" ]; then V=2; fi; RUN",
+        "declare -n N=V; N=2; RUN",
+        ". /vault/settings; RUN",
+        "tool sh -c 'V=2 RUN'; RUN",
+        "echo export V=2 >> /etc/kafka/docker/bash-config; RUN",
         "export $(cat /a.env); RUN",
     ] {
         assert_eq!(imported_value(script, ""), None, "{script}");
@@ -188,75 +253,5 @@ fn a_variable_that_is_not_exported_is_no_setting() {
     };
     for (script, expected) in [("V=2", false), ("V=2; export V", true), ("set -ea; V=2", true)] {
         assert_eq!(has_setting(&in_full(script, "", "")), expected, "{script}");
-    }
-}
-
-#[cfg(unix)]
-mod against_bash {
-    use std::cell::Cell;
-    use std::process::Command;
-
-    use proptest::prelude::*;
-    use proptest::test_runner::TestRunner;
-
-    use super::*;
-
-    /// Draws commands that change `V`, directly or through `R`, and that may start the server.
-    fn commands() -> impl Strategy<Value = String> {
-        let simple = "export V=[2-5]|V=[2-5]|R=[6-9]|V=\\$R|unset V|V=[2-5] true|exec RUN|V=[2-5] exec RUN|\
-                  : \"\\$\\{V:=6\\}\"|true|X=\\$\\(V=7\\)";
-        let test = "\\[ -d /(none)? \\]|\\[\\[ a =~ \\((a|b)\\) \\]\\]|\\(\\( [01] \\)\\)|echo a \\| grep -q (a|b) 2>&1|\
-                \\[ -[zn] \"\\$R\" \\]|true";
-        let forms = [
-            "A; B",
-            "A\nB",
-            "T && { A; }",
-            "T || { A; }",
-            "T && { A; } || { B; }",
-            "T || U && { A; }",
-            "if T; then A; fi",
-            "if T && U; then A; else B; fi",
-            "if T; then A; elif U; then B; fi",
-            "T && if U; then A; fi",
-            "for i in 1 2; do T && { A; }; done",
-            "case a in b) A;; *) B;; esac",
-            "f() { A; }; B; f",
-            "function g { local R=8; A; }; g",
-            "h() { T && return; A; }; h; B",
-            "k() { V=$1; A; }; T && k 4",
-        ];
-        let forms = prop::sample::select(forms.to_vec());
-        let leaves = prop::string::string_regex(simple).unwrap();
-        leaves.prop_recursive(3, 12, 2, move |inner| {
-            (forms.clone(), [inner.clone(), inner], [test, test]).prop_map(|(form, [a, b], [t, u])| {
-                let part =
-                    |c: char| "ABTU".find(c).map_or(c.to_string(), |index| [&a, &b, &t, &u][index].clone());
-                form.chars().map(part).collect()
-            })
-        })
-    }
-
-    #[test]
-    fn a_value_without_a_caveat_is_the_one_of_bash() {
-        let config = ProptestConfig { failure_persistence: None, ..ProptestConfig::default() };
-        let drawn = config.cases;
-        let compared = Cell::new(0);
-
-        let result = TestRunner::new(config).run(&(commands(), commands()), |(first, second)| {
-            let script =
-                format!("R=6; {first}\n( {} )\n{second}\nexec RUN", first.replace("exec RUN", "true"));
-            let Some(found) = imported_value(&script, "") else { return Ok(()) };
-            compared.set(compared.get() + 1);
-
-            let script = in_full(&script, "printenv KAFKA_NUM_PARTITIONS", "");
-            let bash =
-                Command::new("bash").args(["-c", &script]).env("KAFKA_NUM_PARTITIONS", "1").output().unwrap();
-            prop_assert_eq!(found, String::from_utf8_lossy(&bash.stdout).trim().to_owned(), "{}", script);
-            Ok(())
-        });
-
-        result.unwrap_or_else(|error| panic!("{error}"));
-        // An import that had a caveat for every script would never be wrong. About one script in seven has none.
-        assert!(compared.get() >= drawn / 16, "only {} of {drawn} scripts were compared", compared.get());
     }
 }

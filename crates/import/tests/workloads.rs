@@ -46,7 +46,7 @@ fn what_cannot_be_resolved_is_refused_by_name() {
         (
             "=$REPLICAS",
             "=$(curl config)",
-            "k.yaml:32: default.replication.factor cannot be resolved: $(curl config)",
+            "k.yaml:32: default.replication.factor cannot be resolved: $(curl)",
         ),
         ("cp /config", "if [ $ID = 0 ]; then REPLICAS=1; fi; cp /config", "depends on a condition"),
         (
@@ -68,10 +68,8 @@ fn an_edit_that_is_not_followed_is_a_difference() {
         imported(&[("k.yaml", &text)]).unwrap()
     };
     assert_caveats(&edit("s/^listeners=.*/listeners=A/"), &[]);
-    assert_caveats(
-        &edit("s/replicas=2/replicas=3/"),
-        &[("Difference: k.yaml:26: kafka-0, kafka-1, kafka-2", "not followed")],
-    );
+    assert_eq!(document(&edit("s/replicas=2/replicas=3/"))["cluster"]["config"]["min.insync.replicas"], 3);
+    assert_caveats(&edit("y/2/3/"), &[("Difference: k.yaml:26: kafka-0, kafka-1, kafka-2", "not followed")]);
 }
 
 #[test]
@@ -88,8 +86,8 @@ fn conditions_are_decided_or_leave_no_value() {
 }
 
 #[test]
-fn a_block_that_writes_the_properties_is_a_difference() {
-    for block in ["{ echo a=1; }", "( echo a=1 )", "for a in b; do echo $a=1; done"] {
+fn a_block_that_writes_unknown_properties_is_a_difference() {
+    for block in ["{ tool; }", "( echo $A )", "for a in $B; do echo $a=1; done"] {
         let script = format!("{block} 2>&1 >> /tmp/server.properties; exec ");
         let result = imported(&[("k.yaml", &SET.replace("exec ", &script))]).unwrap();
         assert_caveats(&result, &[("Difference", "edits of a properties file")]);
@@ -109,7 +107,7 @@ fn an_init_container_passes_on_its_files_and_edits() {
     let copied = with_init("cp /in/server.properties /out/");
     assert_caveats(&copied, &[]);
     assert_eq!(document(&copied)["cluster"]["config"]["min.insync.replicas"], 2);
-    let edited = with_init("cp /in/server.properties /out/; printf a=b >> /out/server.properties");
+    let edited = with_init("cp /in/server.properties /out/; tool >> /out/server.properties");
     assert_caveats(&edited, &[("Difference", "not followed")]);
 }
 

@@ -163,7 +163,7 @@ impl Container<'_> {
             let reason = "has no container, but its topics were imported as if it were run by hand";
             self.inventory.remarks.difference(&self.definition.node.location(), &service.name, reason);
         }
-        container.run(service.hostname.as_ref().unwrap_or(&service.name), Default::default(), self.inventory)
+        container.run(service.hostname.as_deref(), Default::default(), self.inventory)
     }
 
     fn tools(&mut self, script: &Script) -> Role {

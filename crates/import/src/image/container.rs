@@ -6,8 +6,7 @@ use super::startup::Startup;
 use super::{Image, Variable, Vendor};
 use crate::location::Passage;
 use crate::model::{Inventory, Server};
-use crate::script::{ReadMounted, Reader, Script, WrittenFile, may_change_topics};
-use crate::variables::Variables;
+use crate::script::{self, Cause, Invocation, ReadMounted, Script, Text, WrittenFile, may_change_topics};
 use crate::{ImportError, Location};
 
 #[derive(Clone)]
@@ -52,12 +51,27 @@ impl Container<'_> {
         self.has_variable(is_listener_or_role) || self.variables.iter().any(is_id)
     }
 
-    /// Evaluates the command on a host, and adds the topics that it creates.
-    pub fn run(&self, host: &str, files: BTreeMap<String, WrittenFile>, inventory: &mut Inventory) -> Script {
-        let given = self.variables.iter().map(|variable| (variable.name.clone(), variable.value.clone()));
-        let variables =
-            Variables([("HOSTNAME".to_owned(), host.to_owned())].into_iter().chain(given).collect());
-        Reader::new(variables, self.command.clone(), self.read_mounted, inventory).run(self.words, files)
+    /// Evaluates the command on a host, and adds the topics that it creates. Without a name, Docker draws one.
+    pub fn run(
+        &self,
+        host: Option<&str>,
+        files: BTreeMap<String, WrittenFile>,
+        inventory: &mut Inventory,
+    ) -> Script {
+        // In Kubernetes, `$(…)` refers to a value that the files lack. A value of several lines is a script or a file.
+        let value = |text: &str| match text.contains("$(") && !text.contains('\n') {
+            true => Text::labelled(Cause::Other, text),
+            false => text.into(),
+        };
+        let invocation = Invocation {
+            words: self.words,
+            passage: self.command.clone(),
+            host: host.map_or(Text::labelled(Cause::Other, "$HOSTNAME"), Text::from),
+            variables: self.variables.iter().map(|it| (it.name.clone(), value(&it.value))).collect(),
+            files,
+            read_mounted: self.read_mounted,
+        };
+        script::run(invocation, inventory)
     }
 
     /// Returns true if the command, or a mounted script that it names, may create or change topics.

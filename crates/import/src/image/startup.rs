@@ -69,10 +69,10 @@ impl Startup<'_> {
         };
         let is_copied = |file: &WrittenFile| {
             let mut read = server.mounted_files.iter().filter_map(|path| self.script.files.get(path));
-            read.any(|other| other.parts.len() >= file.parts.len())
+            read.any(|other| other.covers(file))
         };
         let is_lost = |(path, file): (&String, &WrittenFile)| match server.mounted_files.contains(path) {
-            true => file.is_edited,
+            true => file.has_unknown_settings(),
             // Such a file reaches the server in a way that is not followed.
             false => {
                 ["server.properties", "kafka.properties"].iter().any(|name| path.ends_with(name))
@@ -95,8 +95,8 @@ impl Startup<'_> {
             _ => return None,
         };
         match self.variables.iter().find(|variable| names.contains(&variable.name.as_str())) {
-            Some(Variable { value, .. }) if value.trim().is_empty() || value.contains('$') => None,
-            Some(Variable { name, value, location }) => Some(Setting::new(name, value.trim(), location)),
+            Some(it) => Some(self.setting(&it.name, it.value.trim(), it))
+                .filter(|id| !id.value.is_empty() && !id.is_unresolved()),
             // Without the variable, each container draws an id of its own.
             None => (self.vendor == Vendor::Bitnami)
                 .then(|| Setting::new(names[0], &server.names[0], &server.location)),
@@ -187,9 +187,7 @@ impl Startup<'_> {
     ) -> Result<bool, ImportError> {
         if let Some(file) = self.script.files.get(path) {
             add_defaults(if file.extends_image_file { &SHIPPED } else { &[] }, server);
-            for (passage, text) in &file.parts {
-                server.settings.extend(properties::settings_at(passage, text)?);
-            }
+            server.settings.extend(file.settings()?);
         } else {
             match (self.read_mounted)(path) {
                 None => return Ok(false),
@@ -204,6 +202,14 @@ impl Startup<'_> {
         }
         server.mounted_files.push(path.to_owned());
         Ok(true)
+    }
+
+    /// Returns the setting that a variable gives.
+    fn setting(&self, name: &str, value: &str, variable: &Variable) -> Setting {
+        let mut setting = Setting::new(name, value, &variable.location).written_as(&variable.name);
+        setting.is_computed |=
+            self.script.assignments.iter().any(|it| it.name == variable.name && it.is_computed);
+        setting
     }
 
     fn apply_variables(&self, ignored: Option<&'static str>, server: &mut Server, inventory: &mut Inventory) {
@@ -232,10 +238,8 @@ impl Startup<'_> {
                 (Meaning::Topics, _) => {
                     script::parse_topic_list(&value, &location, &server.names[0], inventory)
                 }
-                (Meaning::Setting(name), _) => {
-                    server.settings.push(Setting { name, value, written, location })
-                }
-                (Meaning::Alias(name), _) => aliases.push(Setting { name, value, written, location }),
+                (Meaning::Setting(name), _) => server.settings.push(self.setting(&name, &value, variable)),
+                (Meaning::Alias(name), _) => aliases.push(self.setting(&name, &value, variable)),
             }
         }
         server.settings.append(&mut aliases);

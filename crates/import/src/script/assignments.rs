@@ -1,147 +1,241 @@
-//! The commands that assign, export and unset variables.
+//! The commands that assign, declare and unset variables.
 
-use super::Reader;
-use super::lexer::{before_redirections, unmarked};
-use super::scopes::{Export, Extent};
-use super::start::is_image_variable;
+use std::rc::Rc;
 
-impl Reader<'_> {
-    /// Evaluates the commands that change the shell itself, and passes any other to `run`.
-    pub(super) fn assign(&mut self, words: &[String], run: impl FnOnce(&mut Self, &[String])) {
-        let (keyword, arguments) = (words[0].as_str(), &words[1..]);
-        words.iter().for_each(|word| self.assign_default(unmarked(word)));
-        match keyword {
-            "unset" => arguments.iter().for_each(|name| self.unset(name)),
-            "export" | "local" | "readonly" | "declare" | "typeset" => self.declare(keyword, arguments),
-            "set" => self.set_options(arguments),
-            "shift" => self.shift(arguments.first().map_or(Some(1), |count| count.parse().ok())),
-            "return" => self.leave(),
-            _ => self.assign_before_command(words, run),
+use bash::parse::{assignment, element, is_name};
+use bash::syntax::{Part, Piece, Word};
+
+use super::state::{Binding, Export, FIRST, ShellOption, State};
+use super::text::{Cause, Text};
+use super::{ITEMS_PER_STEP, Interpreter};
+
+pub const DECLARATIONS: &str = "declare export local readonly typeset";
+
+/// An argument of `declare` and its relatives.
+pub enum Declared<'w> {
+    Word(Text),
+    Array { name: String, append: bool, values: &'w [Word] },
+}
+
+impl Interpreter<'_> {
+    pub(super) fn assign(&mut self, name: &str, value: Text, state: &mut State) {
+        let value =
+            if state.shell.has_attribute(name, 'i') { self.calculate(&value, state).into() } else { value };
+        self.store(name, value, state);
+    }
+
+    /// Assigns a value as it is.
+    pub(super) fn store(&mut self, name: &str, value: Text, state: &mut State) {
+        let exports = state.has(ShellOption::AllExport);
+        let binding = self.writable(name, state);
+        binding.set(Ok(FIRST.to_owned()), value);
+        if exports {
+            binding.export = Export::Yes;
+        }
+        if super::start::is_image_variable(name) {
+            self.assigned_in.insert(name.to_owned(), self.context.source.clone());
         }
     }
 
-    fn assign_before_command(&mut self, words: &[String], run: impl FnOnce(&mut Self, &[String])) {
-        let is_wrapper = |word: &str| ["env", "exec"].contains(&word);
-        let is_unset = |index: usize| index > 0 && words[index - 1] == "-u";
-        let is_prefix = |(index, word): &(usize, &String)| {
-            let is_option = is_wrapper(&words[0]) && (word.starts_with('-') || is_unset(*index));
-            assignment(word).is_some() || is_wrapper(word) || is_option
-        };
-        let (prefix, rest) = words.split_at(words.iter().enumerate().take_while(is_prefix).count());
-        let has_program = !before_redirections(rest).is_empty();
-        if !has_program || prefix.is_empty() {
-            prefix.iter().for_each(|word| self.evaluate_assignment(word));
-            return run(self, rest);
+    /// Expands the value of `NAME=value` or `NAME+=value`.
+    pub(super) fn assigned_value(&mut self, name: &str, word: &Word, state: &mut State) -> Text {
+        // The parser puts the old value before that of `+=`, but the operator adds to an integer.
+        if state.shell.has_attribute(name, 'i')
+            && let [old @ Part { piece: Piece::Variable(..), .. }, added @ ..] = &word.0[..]
+        {
+            let sum = [&[old.clone(), Part::text("+(", true)], added, &[Part::text(")", true)]].concat();
+            return self.text(&Word(sum), state);
         }
-        self.in_scope(Extent::Command, |reader| {
-            for (index, word) in prefix.iter().enumerate() {
-                match assignment(word) {
-                    Some((name, text)) => reader.set_for_command(name, reader.variables.expand_known(text)),
-                    None if is_unset(index) => reader.set_for_command(word, String::new()),
-                    None if word == "-i" => reader.clear_for_command(),
-                    None => {}
+        self.text(word, state)
+    }
+
+    fn writable<'s>(&mut self, name: &str, state: &'s mut State) -> &'s mut Binding {
+        if !is_name(name) {
+            self.report_unknown_names("an assignment");
+        } else if state.shell.has_attribute(name, 'r') {
+            self.not_modelled(&format!("a change of the read-only {name}"));
+        }
+        let binding = state.shell.binding(name);
+        self.charge(binding.elements.len() / ITEMS_PER_STEP);
+        binding
+    }
+
+    fn writable_array<'s>(&mut self, name: &str, state: &'s mut State) -> &'s mut Binding {
+        let binding = self.writable(name, state);
+        if binding.attributes.contains(&'i')
+            || binding.export != Export::No && super::start::is_image_variable(name)
+        {
+            self.not_modelled(&format!("{name} as an array"));
+        }
+        binding.attributes.insert('a');
+        binding
+    }
+
+    pub(super) fn assign_element(&mut self, name: &str, index: &Word, value: &Word, state: &mut State) {
+        let value = self.text(value, state);
+        let key = self.key(name, index, state);
+        self.writable_array(name, state).set(key, value);
+    }
+
+    pub(super) fn assign_array(&mut self, name: &str, append: bool, words: &[Word], state: &mut State) {
+        let keyed = Vec::from_iter(words.iter().filter_map(element).filter(|(name, ..)| name.is_empty()));
+        if keyed.len() == words.len() {
+            let pair =
+                |(_, index, value): &(_, Word, Word)| (self.key(name, index, state), self.text(value, state));
+            let pairs = Vec::from_iter(keyed.iter().map(pair));
+            self.store_array(name, append, Vec::new(), state);
+            for (key, value) in pairs {
+                let key = if self.budget == 0 { Err(Cause::Other) } else { key };
+                self.writable(name, state).set(key, value);
+            }
+            return;
+        }
+
+        let values = self.fields(words, state);
+        self.store_array(name, append, values, state);
+        if !keyed.is_empty() || state.shell.has_attribute(name, 'A') {
+            state.shell.binding(name).forget();
+        }
+    }
+
+    pub(super) fn store_array(&mut self, name: &str, append: bool, values: Vec<Text>, state: &mut State) {
+        let binding = self.writable_array(name, state);
+        if !append {
+            binding.elements.clear();
+        }
+        for value in values {
+            binding.elements.push((binding.next_index().to_string(), value));
+        }
+    }
+
+    /// Expands the arguments of a declaration, in which assignments are not split.
+    pub(super) fn declared<'w>(&mut self, words: &'w [Word], state: &mut State) -> Vec<Declared<'w>> {
+        let mut all = Vec::new();
+        for word in words {
+            match (assignment(word), &word.0[..]) {
+                (
+                    Some((name, _)),
+                    [Part { piece: Piece::Text(target), .. }, Part { piece: Piece::Array(values), .. }],
+                ) => {
+                    all.push(Declared::Array { name, append: target.ends_with("+="), values });
+                }
+                (Some((name, value)), _) => {
+                    let value = self.assigned_value(&name, &value, state);
+                    all.push(Declared::Word(Text::from(name.as_str()).followed_by("=").followed_by(value)));
+                }
+                (None, _) => {
+                    all.extend(self.fields(std::slice::from_ref(word), state).into_iter().map(Declared::Word))
                 }
             }
-            run(reader, rest);
-        });
-    }
-
-    fn set_for_command(&mut self, name: &str, value: String) {
-        self.make_local(Extent::Command, name);
-        self.set(name, value);
-        self.export(name);
-    }
-
-    /// Evaluates `env -i`.
-    fn clear_for_command(&mut self) {
-        let names = self.exported.keys().take(self.budget).filter(|name| is_image_variable(name));
-        for name in names.cloned().collect::<Vec<_>>() {
-            self.set_for_command(&name, String::new());
         }
-        self.charge(self.exported.len());
+        all
     }
 
-    /// Evaluates `${NAME:=DEFAULT}`.
-    fn assign_default(&mut self, word: &str) {
-        let parts = word.strip_prefix("${").and_then(|inner| inner.split_once(":="));
-        if let Some((name, _)) = parts.filter(|(name, _)| is_name(name)) {
-            self.set(name, self.variables.expand_known(word));
+    pub(super) fn declare(&mut self, keyword: &str, arguments: Vec<Declared<'_>>, state: &mut State) {
+        let mut letters = String::new();
+        if keyword == "local" && state.shell.hidden.is_empty() {
+            return self.not_modelled("`local` outside a function");
         }
-    }
-
-    fn set_options(&mut self, words: &[String]) {
-        for (index, word) in words.iter().enumerate() {
-            let is_named = words.get(index + 1).is_some_and(|next| next == "allexport");
-            match word.starts_with(['-', '+']) {
-                _ if word == "--" => return self.forget_arguments(),
-                true if is_named || word.contains('a') => self.exports_all = word.starts_with('-'),
-                _ => {}
-            }
-        }
-    }
-
-    fn declare(&mut self, keyword: &str, words: &[String]) {
-        let has_option =
-            |letter: char| words.iter().any(|word| word.starts_with('-') && word.contains(letter));
-        let is_local = keyword == "local" || ["declare", "typeset"].contains(&keyword) && !has_option('g');
-        let exports = keyword == "export" || has_option('x');
-        for written in words.iter().filter(|word| !word.starts_with('-')).take(self.budget) {
-            self.charge(usize::from(written.contains('$')));
-            let word = if assignment(written).is_some() {
-                written
-            } else {
-                &self.variables.expand_known(unmarked(written))
+        for argument in arguments {
+            let name = match argument {
+                Declared::Word(word) if word.prefix().starts_with('-') => {
+                    letters += word.to_string().trim_start_matches('-');
+                    let modelled = if keyword == "export" { "fn" } else { "aAgirx" };
+                    if !letters.chars().all(|letter| modelled.contains(letter)) {
+                        return self.not_modelled(&format!("{keyword} -{letters}"));
+                    }
+                    continue;
+                }
+                Declared::Word(word) if letters.contains('f') => {
+                    if let Some(Some(function)) =
+                        Rc::make_mut(&mut state.shell.functions).get_mut(&word.to_string())
+                    {
+                        function.is_exported = !letters.contains('n');
+                    }
+                    continue;
+                }
+                Declared::Word(word) => {
+                    let (name, value) = word.assignment().unzip();
+                    let Some(name) = name.or(word.known().ok()).filter(|name| is_name(name)) else {
+                        self.report_unknown_names(keyword);
+                        continue;
+                    };
+                    self.introduce(keyword, &letters, &name, state);
+                    if let Some(value) = value {
+                        self.assign(&name, value, state);
+                    }
+                    name
+                }
+                Declared::Array { name, append, values } => {
+                    // The values may refer to the variable that a local one hides.
+                    let outer = state.shell.variables.get(&name).map(|binding| binding.elements.clone());
+                    self.introduce(keyword, &letters, &name, state);
+                    if let Some(elements) = outer.filter(|_| !append) {
+                        state.shell.binding(&name).elements = elements;
+                    }
+                    self.assign_array(&name, append, values, state);
+                    name
+                }
             };
-            let name = assignment(word).map_or(word.as_str(), |(name, _)| name);
-            if name.split('=').next().is_some_and(|name| name.contains('$')) {
-                let reason =
-                    "the names of its variables are known only at run time; add their settings to \"config\"";
-                self.inventory.remarks.difference(&self.passage.start, keyword, reason);
-            }
-            if is_local && self.make_local(Extent::Function, name) && name == word {
-                self.set(name, String::new());
-            }
-            self.evaluate_assignment(word);
-            if exports {
-                self.export(name);
+
+            let binding = state.shell.binding(&name);
+            binding.attributes.extend((keyword == "readonly" || letters.contains('r')).then_some('r'));
+            if keyword == "export" || letters.contains('x') {
+                binding.export = if letters.contains('n') { Export::No } else { Export::Yes };
             }
         }
     }
 
-    fn evaluate_assignment(&mut self, word: &str) {
-        let Some((name, text)) = assignment(word).filter(|_| self.budget > 0) else { return };
-        let appends = word[name.len()..].starts_with('+');
-        let old = self.variables.0.get(name).filter(|_| appends).cloned().unwrap_or_default();
-        self.set(name, old + &self.variables.expand_known(text));
-        if self.exports_all {
-            self.export(name);
+    /// Gives a declared variable its scope and its type.
+    fn introduce(&mut self, keyword: &str, letters: &str, name: &str, state: &mut State) {
+        // Whether the value then outlasts the command depends on the version of bash.
+        if self.context.temporary.iter().any(|known| known == name) {
+            self.not_modelled(&format!("`{keyword}` of a variable that is set for one command"));
+        }
+
+        let shell = &mut state.shell;
+        let outer = shell.variables.get(name).cloned();
+        if letters.contains('g') {
+            if shell.hidden.iter().any(|frame| frame.contains_key(name)) {
+                self.not_modelled("`declare -g` of a local variable");
+            }
+        } else if !["export", "readonly"].contains(&keyword)
+            && (!shell.has_attribute(name, 'r') || shell.hidden.iter().any(|frame| frame.contains_key(name)))
+            && let Some(frame) = shell.hidden.last_mut().filter(|frame| !frame.contains_key(name))
+        {
+            frame.insert(name.to_owned(), outer.clone());
+            *shell.binding(name) = Binding { export: outer.unwrap_or_default().export, ..Binding::default() };
+        }
+        shell.binding(name).attributes.extend(letters.chars().filter(|letter| "aAi".contains(*letter)));
+    }
+
+    pub(super) fn unset(&mut self, arguments: &[Text], state: &mut State) {
+        let has = |option| arguments.iter().any(|word| word.is(option));
+        for word in arguments.iter().filter(|word| !word.is("-f") && !word.is("-v")) {
+            let name = word.to_string();
+            if has("-f") || !has("-v") && !state.shell.variables.contains_key(&name) {
+                Rc::make_mut(&mut state.shell.functions).remove(&name);
+            }
+            if let Some((array, _)) = word.prefix().split_once('[') {
+                self.writable_array(array, state).forget();
+            } else if !word.is_known() {
+                self.report_unknown_names("unset");
+            } else if !has("-f") {
+                // Bash then reveals the hidden variable, to the script or to its programs.
+                let is_hidden =
+                    |frame: &std::collections::BTreeMap<_, _>| matches!(frame.get(&name), Some(Some(_)));
+                if state.shell.hidden.iter().any(is_hidden) || self.context.temporary.contains(&name) {
+                    self.not_modelled("`unset` of a local variable");
+                }
+                *self.writable(&name, state) = Binding::default();
+            }
         }
     }
 
-    /// Evaluates `read`, whose input is not known.
-    pub(super) fn read_into(&mut self, words: &[String]) {
-        for name in before_redirections(words).iter().filter(|word| is_name(word)) {
-            self.set(name, "$(read at run time)".to_owned());
-        }
+    pub(super) fn report_unknown_names(&mut self, command: &str) {
+        self.difference(
+            command,
+            "the names of its variables are known only at run time; add their settings to \"config\"",
+        );
     }
-
-    fn export(&mut self, name: &str) {
-        self.set_export(name, Some(Export::Certain));
-    }
-
-    fn unset(&mut self, name: &str) {
-        self.set(name, String::new());
-        self.set_export(name, None);
-    }
-}
-
-fn is_name(name: &str) -> bool {
-    !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
-}
-
-/// Splits `NAME=VALUE` or `NAME+=VALUE`.
-fn assignment(word: &str) -> Option<(&str, &str)> {
-    let (left, value) = word.split_once('=')?;
-    let name = left.strip_suffix('+').unwrap_or(left);
-    is_name(name).then_some((name, value))
 }

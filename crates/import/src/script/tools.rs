@@ -1,61 +1,233 @@
 //! Kafka's tools in a script: their options, and the topics that they create.
 
-use super::{CREATE, Reader};
+use std::rc::Rc;
+
+use super::state::{State, Status};
+use super::text::{Cause, Text};
+use super::{Interpreter, NOT_FOLLOWED, is_among, setting};
 use crate::Location;
+use crate::location::Passage;
 use crate::model::{Inventory, Setting, Topic};
 
-impl Reader<'_> {
-    /// Adds the topic of `kafka-topics --create`.
-    pub(super) fn topic(&mut self, arguments: &Arguments<'_>) {
-        let name = arguments.last("topic").unwrap_or_default().trim();
-        let number = |option: &str| arguments.last(option).and_then(|value| value.trim().parse().ok());
-        if name.is_empty() || name.contains('$') || !arguments.describe_a_topic() {
-            let reason = "the topic's name, replicas or settings are known only at run time; add it to \"topics\" by hand";
-            return self.inventory.remarks.difference(&self.passage.start, "kafka-topics --create", reason);
+/// The tools that bear on topics or on a server's settings.
+pub const TOOLS: &str = "kafka-topics kafka-configs kafka-reassign-partitions kafka-server-start";
+const CREATE: &str = "--create";
+/// The options of those tools that take no value.
+const SWITCHES: &str =
+    "alter create delete describe disable-rack-aware execute force if-exists if-not-exists list";
+/// The other options of `kafka-topics --create`.
+const CREATE_OPTIONS: &str =
+    "bootstrap-server command-config config partitions replica-assignment replication-factor topic zookeeper";
+
+impl Interpreter<'_> {
+    /// Evaluates one of [`TOOLS`]. Returns `None` for any other program.
+    pub(super) fn kafka_tool(&mut self, name: &str, words: &[Text], state: &mut State) -> Option<Status> {
+        if !is_among(name, TOOLS) {
+            return None;
         }
-        let replicas = |list: &str| list.split(':').map(|id| id.trim().parse().ok()).collect();
-        let command =
-            self.passage.skip_to_nth(CREATE, self.earlier_creates).back_to("kafka-topics", &self.passage);
-        let written = |option: &str, value: &str| Setting::new(option, value, &command.skip_to(option).start);
+        self.has_bearing = true;
+
+        let arguments = Arguments::parse(words);
+        let has_any = |options: &str| options.split(' ').any(|option| arguments.has(option));
+        let is_lost = match name {
+            "kafka-server-start" => {
+                self.start_server(words, state);
+                false
+            }
+            _ if has_any("list describe verify generate help version") => false,
+            "kafka-topics" if arguments.has("create") => {
+                let before = state.created.len();
+                self.create_topic(&arguments, state);
+                // The scenario has the topic, so what a script does after a failure does not count.
+                let succeeds = state.created.len() > before || arguments.has("if-not-exists");
+                return Some(if succeeds { Status::Success } else { Status::Unknown(Cause::Other) });
+            }
+            // Scripts delete a topic in order to create it afresh. The name is a regular expression.
+            "kafka-topics" if arguments.has("delete") => {
+                let pattern = arguments.last("topic").and_then(|name| name.known().ok());
+                let regex = pattern.and_then(|it| {
+                    self.regex(&format!("^({})$", it.replace(',', "|")), super::sed::Dialect::Extended)
+                });
+                self.inventory
+                    .topics
+                    .iter()
+                    .any(|topic| regex.as_ref().is_none_or(|regex| regex.is_match(&topic.name)))
+            }
+            "kafka-configs" => self.alters_durability(&arguments),
+            _ => !words.is_empty(),
+        };
+        if is_lost {
+            self.difference(name, NOT_FOLLOWED);
+        }
+        Some(Status::Program(Cause::Readiness))
+    }
+
+    fn alters_durability(&mut self, arguments: &Arguments) -> bool {
+        let is_for_clients = arguments.all("entity-type").any(|kind| kind.is("users") || kind.is("clients"));
+        if is_for_clients || arguments.has("user") || arguments.has("client") {
+            return false;
+        }
+        let has_bearing = |text: &Text| {
+            text.prefix().is_empty()
+                || ["min.insync.replicas", "unclean.leader"]
+                    .iter()
+                    .any(|name| text.to_string().contains(name))
+        };
+        let mut changes = arguments.all("add-config").chain(arguments.all("delete-config"));
+        if arguments.has_unknown_options || arguments.has("add-config-file") || changes.any(has_bearing) {
+            return true;
+        }
+        let location = self.place_of("kafka-configs");
+        self.inventory.remarks.harmless(
+            &location,
+            "kafka-configs",
+            "these changes do not bear on replication, and were left out",
+        );
+        false
+    }
+
+    fn create_topic(&mut self, arguments: &Arguments, state: &mut State) {
+        let command = self.place_of_create();
+        let known = |option: &str| Some(arguments.last(option)?.known().ok()?.trim().to_owned());
+        let Some(name) = known("topic").filter(|name| !name.is_empty() && arguments.describe_a_topic())
+        else {
+            let reason = "the topic's name, replicas or settings are known only at run time; add it to \"topics\" by hand";
+            return self.inventory.remarks.difference(&command.start, "kafka-topics --create", reason);
+        };
+        for (option, _) in arguments
+            .options
+            .iter()
+            .filter(|(it, _)| !is_among(it, SWITCHES) && !is_among(it, CREATE_OPTIONS))
+        {
+            self.not_modelled(&format!("kafka-topics --{option}"));
+        }
+
+        self.charge_search(arguments.options.len());
+        let number = |option: &str| known(option)?.parse().ok();
+        let written = |option: &str, value: &Text| setting(option, value, &command.skip_to(option).start);
         let source = |option: &str| Some(written(&format!("--{option}"), arguments.last(option)?));
         let topic = Topic {
-            name: name.to_owned(),
             replicas_source: source("replica-assignment").or_else(|| source("replication-factor")),
             partitions: number("partitions"),
             replication_factor: number("replication-factor"),
-            assignment: arguments
-                .last("replica-assignment")
-                .and_then(|a| a.split(',').map(replicas).collect()),
+            assignment: arguments.last("replica-assignment").and_then(replica_lists),
             config: arguments
                 .all("config")
-                .filter_map(|c| c.split_once('='))
-                .map(|(name, value)| written(name, value))
+                .filter_map(Text::assignment)
+                .map(|(name, value)| written(&name, &value))
                 .collect(),
             created_at: arguments
                 .last("bootstrap-server")
                 .or(arguments.last("zookeeper"))
-                .unwrap_or_default()
-                .to_owned(),
-            location: command.start.clone(),
+                .map(Text::to_string)
+                .unwrap_or_default(),
+            ..Topic::new(&name, command.start.clone())
         };
-        if arguments.last("partitions").is_some_and(|count| count.contains('$')) {
+        if arguments.last("partitions").is_some_and(|count| !count.is_known()) {
             let reason = "the number of partitions is known only at run time, so the default is taken";
-            self.inventory.remarks.harmless(&topic.location, name, reason);
+            self.inventory.remarks.difference(&topic.location, name, reason);
         }
-        self.add_topic(topic);
+        self.add_topic(topic, state);
     }
 
-    fn add_topic(&mut self, topic: Topic) {
+    fn add_topic(&mut self, topic: Topic, state: &mut State) {
         let shape = |topic: &Topic| {
             let config = Vec::from_iter(topic.config.iter().map(|it| (it.name.clone(), it.value.clone())));
-            (topic.replication_factor, topic.assignment.clone(), config)
+            (topic.partitions, topic.replication_factor, topic.assignment.clone(), config)
         };
-        let contradicts = |known: &Topic| known.name == topic.name && shape(known) != shape(&topic);
-        if self.is_undecided() && self.inventory.topics.iter().any(contradicts) {
-            let reason = "a condition decides how this topic is created, and the first way was taken";
+        self.charge_text(self.inventory.topics.len());
+        let earlier = &self.inventory.topics[self.first_topic..];
+        let contradicts =
+            earlier.iter().any(|known| known.name == topic.name && shape(known) != shape(&topic));
+        let is_new = Rc::make_mut(&mut state.created).insert(topic.name.clone());
+        if is_new && (contradicts || state.is_conditional) {
+            let reason =
+                "a condition decides whether or how this topic is created, and the first way was taken";
             self.inventory.remarks.difference(&topic.location, topic.name.clone(), reason);
         }
-        self.inventory.topics.push(topic);
+        if !earlier.contains(&topic) {
+            self.inventory.topics.push(topic);
+        }
+    }
+
+    /// Finds the current command by counting `--create`, since YAML may have folded the script's lines.
+    fn place_of_create(&self) -> Passage {
+        let source = &self.context.source;
+        let before: String = source.text.chars().take(self.context.offset).collect();
+        let lines = before.lines().filter(|line| !line.trim_start().starts_with('#'));
+        let earlier = lines.map(|line| line.matches(CREATE).count()).sum();
+        source.passage.skip_to_nth(CREATE, earlier).back_to("kafka-topics", &source.passage)
+    }
+
+    /// Returns the place of a script that the current command passes to `eval` or to a shell.
+    pub(super) fn place_of_text(&self, script: &Text) -> Passage {
+        match self.context.offset > 0 && script.to_string().contains(CREATE) {
+            true => self.place_of_create(),
+            false => self.context.source.passage.clone(),
+        }
+    }
+}
+
+/// Parses `1:2,2:3`.
+fn replica_lists(text: &Text) -> Option<Vec<Vec<i32>>> {
+    let replicas = |list: &str| list.split(':').map(|id| id.trim().parse().ok()).collect();
+    text.known().ok()?.split(',').map(replicas).collect()
+}
+
+/// Options of Kafka's tools: `--topic orders` or `--topic=orders`.
+#[derive(Default)]
+pub struct Arguments {
+    options: Vec<(String, Text)>,
+    /// True if something unknown is in the position of an option.
+    pub has_unknown_options: bool,
+}
+
+impl Arguments {
+    pub fn parse(mut words: &[Text]) -> Arguments {
+        let mut all = Arguments::default();
+        while let Some(word) = words.split_off_first() {
+            // Their parser also accepts a single dash.
+            let dashes = word.prefix().chars().take_while(|c| *c == '-').count();
+            let option = word.skip(dashes);
+            match (option.assignment(), option.known()) {
+                _ if dashes == 0 => all.has_unknown_options |= !word.is_known(),
+                (Some(pair), _) => all.options.push(pair),
+                (None, Err(_)) => all.has_unknown_options = true,
+                (None, Ok(name)) => {
+                    let is_value =
+                        |next: &&Text| !is_among(&name, SWITCHES) && !next.prefix().starts_with("--");
+                    let value = words.first().filter(is_value);
+                    words = &words[usize::from(value.is_some())..];
+                    all.options.push((name, value.cloned().unwrap_or_default()));
+                }
+            }
+        }
+        all
+    }
+
+    /// Returns true if everything that decides what a new topic survives is known.
+    fn describe_a_topic(&self) -> bool {
+        let is_count = |count: String| count == "-1" || count.trim().parse::<u32>().is_ok();
+        let is_known = |(option, value): &(String, Text)| match option.as_str() {
+            "replication-factor" => value.known().is_ok_and(is_count),
+            "partitions" => value.known().ok().is_none_or(is_count),
+            "replica-assignment" => replica_lists(value).is_some(),
+            "config" => value.assignment().is_some(),
+            _ => true,
+        };
+        !self.has_unknown_options && self.options.iter().all(is_known)
+    }
+
+    fn has(&self, option: &str) -> bool {
+        self.last(option).is_some()
+    }
+
+    pub fn all<'a>(&'a self, option: &str) -> impl Iterator<Item = &'a Text> {
+        self.options.iter().filter(move |(name, _)| name == option).map(|(_, value)| value)
+    }
+
+    fn last(&self, option: &str) -> Option<&Text> {
+        self.all(option).last()
     }
 }
 
@@ -73,61 +245,6 @@ pub fn tool_that_changes_topics(text: &str) -> Option<&'static str> {
     }
     (text.contains("kafka-reassign-partitions") && text.contains("--execute"))
         .then_some("kafka-reassign-partitions")
-}
-
-/// Options of Kafka's tools: `--topic orders` or `--topic=orders`.
-pub struct Arguments<'a> {
-    options: Vec<(&'a str, Option<&'a str>)>,
-    /// True if a variable without a value is in the position of an option.
-    has_unknown_options: bool,
-}
-
-impl<'a> Arguments<'a> {
-    pub fn parse(words: &'a [String]) -> Arguments<'a> {
-        let mut all: Vec<(&str, Option<&str>)> = Vec::new();
-        for word in words {
-            match (word.strip_prefix("--"), all.last_mut()) {
-                (Some(option), _) => all.push(match option.split_once('=') {
-                    Some((name, value)) => (name, Some(value)),
-                    None => (option, None),
-                }),
-                (None, Some((_, value @ None))) => *value = Some(word),
-                _ => {}
-            }
-        }
-        let takes_value = |word: &str| {
-            word.starts_with("--") && ![CREATE, "--if-not-exists"].contains(&word) && !word.contains('=')
-        };
-        let is_unknown =
-            |pair: &[String]| pair[1].starts_with('$') && !takes_value(&pair[0]) && !pair[0].starts_with('>');
-        let has_unknown_options =
-            words.first().is_some_and(|it| it.starts_with('$')) || words.windows(2).any(is_unknown);
-        Arguments { options: all, has_unknown_options }
-    }
-
-    /// Returns true if everything that decides what a new topic survives is known.
-    fn describe_a_topic(&self) -> bool {
-        let is_known =
-            |(option, value): &(&str, Option<&str>)| match (*option, value.unwrap_or_default().trim()) {
-                ("replication-factor", count) => count == "-1" || count.parse::<u32>().is_ok(),
-                ("replica-assignment", lists) => !lists.contains('$'),
-                ("config", setting) => setting.split('=').next().is_some_and(|name| !name.contains('$')),
-                _ => true,
-            };
-        !self.has_unknown_options && self.options.iter().all(is_known)
-    }
-
-    pub fn has(&self, option: &str) -> bool {
-        self.options.iter().any(|(name, _)| *name == option)
-    }
-
-    pub fn all(&self, option: &str) -> impl Iterator<Item = &'a str> {
-        self.options.iter().filter(move |(name, _)| *name == option).filter_map(|(_, value)| *value)
-    }
-
-    fn last(&self, option: &str) -> Option<&'a str> {
-        self.all(option).last()
-    }
 }
 
 /// Parses wurstmeister's `KAFKA_CREATE_TOPICS`: comma-separated `NAME:PARTITIONS:REPLICAS[:CLEANUP_POLICY]`.

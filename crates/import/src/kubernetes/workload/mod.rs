@@ -291,7 +291,7 @@ impl Workload<'_> {
         match container.kind() {
             Image::ZooKeeper if !is_init => self.add_zookeeper(node, &container),
             Image::Kafka(vendor) if !is_init => {
-                let script = container.run(pod_name, files, self.inventory);
+                let script = container.run(Some(pod_name), files, self.inventory);
                 if !container.only_runs_commands(&script) {
                     let (names, location) = (vec![pod_name.to_owned()], self.resource.location());
                     let mut server =
@@ -310,7 +310,7 @@ impl Workload<'_> {
                 self.inventory.remarks.difference(&node.location(), "an init container", reason);
             }
             _ if is_init || container.changes_topics() => {
-                let written = container.run(pod_name, files, self.inventory).files;
+                let written = container.run(Some(pod_name), files, self.inventory).files;
                 on_volumes.extend(
                     written
                         .into_iter()
@@ -447,7 +447,7 @@ impl Workload<'_> {
             server.zone = next_zone(&zones, server.value("process.roles"), earlier);
             server.spread_constraint = spread_constraint(Some(self.pod), &ZONE_LABELS);
             let rack = computed_rack.clone().zip(server.zone.clone());
-            server.settings.extend(rack.map(|(rack, value)| Setting { value, ..rack }));
+            server.settings.extend(rack.map(|(rack, value)| Setting { value, is_computed: false, ..rack }));
         }
     }
 }
