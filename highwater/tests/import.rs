@@ -65,6 +65,19 @@ fn a_compose_file_becomes_a_scenario_that_runs() {
     assert_eq!(highwater(&["import", &compose]).stdout, scenario.as_bytes());
 }
 
+#[test]
+fn local_modules_of_terraform_are_followed_from_a_folder_or_a_file() {
+    let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../crates/import/tests/terraform/files/local");
+    for path in [root, &format!("{root}/main.tf")] {
+        let imported = highwater(&["import", path]);
+        let scenario = String::from_utf8_lossy(&imported.stdout);
+        assert!(
+            scenario.contains("\"num.partitions\": 6") && !scenario.contains("\"differences\""),
+            "{imported:?}"
+        );
+    }
+}
+
 /// Starts the cluster of a scenario, and reads a message back after its broker was killed and started.
 fn assert_cluster_works(scenario: &Path, options: &str) {
     let common = "--fast --set broker.session.timeout.ms=3000 --topic probe:1:1 --exit-on-stdin-close";

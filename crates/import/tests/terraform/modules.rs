@@ -158,3 +158,19 @@ fn the_subnets_of_cloud_posse_are_one_for_each_zone() {
     assert_eq!(document(&with("").unwrap())["cluster"]["brokers"].as_object().unwrap().len(), 4);
     assert!(with("subnets_per_az_count = 2").unwrap_err().contains("module.net.private_subnet_ids"));
 }
+
+#[test]
+fn a_label_of_cloud_posse_inherits_its_switch() {
+    let labels = r#"
+        module "outer" {
+          source  = "cloudposse/label/null"
+          enabled = false
+        }
+        module "this" {
+          source  = "cloudposse/label/null"
+          context = module.outer.context
+        }"#;
+    let cluster = CLOUD_POSSE.replacen("= true", "= module.this.enabled", 1);
+    let result = imported(&[("main.tf", &cluster), ("context.tf", labels)]).unwrap();
+    assert_caveats(&result, &[("Difference: context.tf:4", "turned off")]);
+}

@@ -176,6 +176,10 @@ impl<'a> Evaluator<'a> {
         match value.kind {
             Kind::Instance(index) => {
                 let instance = self.referenced.borrow()[index].clone();
+                // The context of a label has the same `enabled` as the label.
+                if key == "context" && is_label(instance.block) {
+                    return Ok(value.clone());
+                }
                 let address = format!("{}.{key}", instance.address);
                 self.once(instance.scope.root, address.clone(), || {
                     self.attribute_of_instance(&instance, key)?.ok_or_else(|| address.into())
@@ -202,6 +206,10 @@ impl<'a> Evaluator<'a> {
             (Purpose::Cluster(_), _, _, "arn" | "cluster_arn" | "id")
             | (_, "resource", "aws_msk_configuration", "arn" | "id" | "latest_revision")
             | (_, "resource", "aws_subnet", "id") => symbol(),
+            (_, "module", _, "enabled") if is_label(block) => match (argument(key), argument("context")) {
+                (None, Some(context)) => Some(self.nested(|| self.attribute(&context, key))?),
+                (own, _) => own,
+            },
             (_, "module", ..) => input_behind(block, key).and_then(argument),
             (_, "data", "local_file", "content") => {
                 argument("filename").map(|path| functions::file(self, &path, scope)).transpose()?
@@ -209,6 +217,11 @@ impl<'a> Evaluator<'a> {
             _ => argument(key),
         })
     }
+}
+
+/// Returns true for the module through which all modules of Cloud Posse are turned on and off.
+fn is_label(call: &Block) -> bool {
+    literal(call, "source") == "cloudposse/label/null"
 }
 
 /// Returns the input of a usual module for networks that has as many items as one of its outputs.
