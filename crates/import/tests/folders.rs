@@ -93,6 +93,20 @@ fn each_environment_gets_its_own_pools_and_topics_and_the_shared_ones() {
 }
 
 #[test]
+fn within_one_folder_the_names_of_files_show_the_environment() {
+    let files: &Files<'_> = &[
+        ("kafka-dev.yaml", KAFKA),
+        ("pool-dev.yaml", &pool(1)),
+        ("topics-dev.yaml", &topic("orders", 1)),
+        ("kafka-prod.yaml", KAFKA),
+        ("pool-prod.yaml", &pool(3)),
+        ("topics-prod.yaml", &topic("orders", 3)),
+    ];
+    assert_same(files, Some("kafka-dev.yaml"), &files[..3]);
+    assert_same(files, Some("kafka-prod.yaml"), &files[3..]);
+}
+
+#[test]
 fn clusters_in_one_file_are_chosen_by_name() {
     let second = [KAFKA, &pool(1)].join("---\n").replace("shop", "logs");
     let both = [KAFKA, &pool(3), &second].join("---\n");

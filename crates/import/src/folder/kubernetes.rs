@@ -87,6 +87,13 @@ impl<'a> Manifests<'a> {
         });
         let (mut own, foreign): (Vec<_>, Vec<_>) =
             labelled.partition(|part| self.belongs(part, &[kafka], &namesakes));
+
+        // Of two versions of a topic, the one in topics-dev.yaml is for kafka-dev.yaml.
+        let is_for_other = |part: &Resource| {
+            namesakes.iter().any(|it| paths::is_named_for(file(part), file(it), file(kafka)))
+        };
+        let kept: BTreeSet<String> = own.iter().copied().filter(|it| !is_for_other(it)).map(title).collect();
+        own.retain(|part| !is_for_other(part) || !kept.contains(&title(part)));
         own.extend(self.neighbours(&[kafka], clusters));
 
         let mut candidate = self.candidate(format!("Strimzi's Kafka {}", name(kafka)), &[kafka], &own);

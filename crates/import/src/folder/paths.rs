@@ -17,8 +17,20 @@ pub fn nearness(a: &str, b: &str) -> usize {
 /// Returns how alike the names of two files are: `kafka-prod.yaml` is more like `topics-prod.yaml` than like
 /// `topics.yaml`, and `kafka.yaml` the other way round.
 pub fn likeness(a: &str, b: &str) -> isize {
-    let [a, b] = [a, b].map(|path| files::name(path).split(['-', '_', '.']).collect::<BTreeSet<_>>());
-    -(a.symmetric_difference(&b).count() as isize)
+    -(words(a).symmetric_difference(&words(b)).count() as isize)
+}
+
+/// Returns true if only `other` shares a word with a file's name, as `kafka-dev.yaml` does with `topics-dev.yaml`.
+pub fn is_named_for(path: &str, other: &str, own: &str) -> bool {
+    let shared = |cluster: &str| words(path).intersection(&words(cluster)).count();
+    shared(other) > shared(own)
+}
+
+fn words(path: &str) -> BTreeSet<&str> {
+    files::name(path)
+        .split(['-', '_', '.'])
+        .filter(|word| !matches!(*word, "yaml" | "yml" | "kafka"))
+        .collect()
 }
 
 /// Returns true if a file's name extends that of its neighbour, as `values-prod.yaml` extends `values.yaml`.
