@@ -49,10 +49,8 @@ impl<'a> Inputs<'a> {
             ));
         }
 
-        let Recognised { content, repeated_keys } = recognise(source);
-        for (key, location) in repeated_keys {
-            self.remarks.harmless(&location, key, "repeated, so the earlier value does not count");
-        }
+        let Recognised { content, remarks } = recognise(source);
+        self.remarks.append(remarks);
         if let Some(format) = format_of(&content) {
             self.check_format(source, format)?;
         }

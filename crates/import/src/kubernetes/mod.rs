@@ -63,7 +63,7 @@ pub fn read(documents: &[Rc<Node>], inventory: &mut Inventory) -> Result<(), Imp
 }
 
 /// Returns the resources in a document. `kubectl get -o yaml` wraps its results in a list.
-fn unwrap_list(document: Rc<Node>, remarks: &mut Remarks) -> Vec<Rc<Node>> {
+pub fn unwrap_list(document: Rc<Node>, remarks: &mut Remarks) -> Vec<Rc<Node>> {
     let Some(items) = at(&document, "items").filter(|_| kind(&document).ends_with("List")) else {
         return vec![document];
     };

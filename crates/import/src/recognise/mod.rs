@@ -9,6 +9,7 @@ pub mod unsupported;
 use std::rc::Rc;
 
 use crate::kubernetes::{self, helm};
+use crate::remark::Remarks;
 use crate::yaml::{self, Entry, Node, Origin};
 use crate::{
     ImportError, Location, MAX_DESCRIPTION_SIZE, MAX_FILE_SIZE, Source, described, files, terraform,
@@ -74,16 +75,16 @@ pub enum Content {
     Other,
 }
 
-/// A file's content, and the keys in its YAML that have replaced an equal one.
+/// A file's content, and the harmless parts of its YAML that the content lacks.
 pub struct Recognised {
     pub content: Content,
-    pub repeated_keys: Vec<(String, Location)>,
+    pub remarks: Remarks,
 }
 
 pub fn recognise(source: &Source<'_>) -> Recognised {
     let syntax = Syntax::of(source);
     let max = if syntax == Syntax::Description { MAX_DESCRIPTION_SIZE } else { MAX_FILE_SIZE };
-    let mut repeated_keys = Vec::new();
+    let mut remarks = Remarks::default();
     let content = if source.text.len() > max {
         let message = format!("this file has {} bytes, expected at most {max}", source.text.len());
         let help = "split it, or keep only what describes the cluster";
@@ -98,8 +99,10 @@ pub fn recognise(source: &Source<'_>) -> Recognised {
             Syntax::Terraform => Content::Terraform,
             Syntax::Yaml => match yaml::parse(&Rc::new(Origin::of(source))) {
                 Ok(parsed) => {
-                    repeated_keys = parsed.repeated_keys;
-                    of_documents(source, &parsed.documents)
+                    for (key, location) in parsed.repeated_keys {
+                        remarks.harmless(&location, key, "repeated, so the earlier value does not count");
+                    }
+                    of_documents(source, &parsed.documents, &mut remarks)
                 }
                 Err(error) => unsupported::template(source)
                     .filter(|refusal| refusal.location.line <= error.location.line)
@@ -107,13 +110,13 @@ pub fn recognise(source: &Source<'_>) -> Recognised {
             },
         }
     };
-    Recognised { content, repeated_keys }
+    Recognised { content, remarks }
 }
 
-fn of_documents(source: &Source<'_>, documents: &[Rc<Node>]) -> Content {
+fn of_documents(source: &Source<'_>, documents: &[Rc<Node>], remarks: &mut Remarks) -> Content {
     if documents.iter().any(|document| kubernetes::is_resource(document)) {
         let maps = documents.iter().filter(|document| !document.entries().is_empty());
-        return Content::Resources(maps.flat_map(unwrap_list).collect());
+        return Content::Resources(maps.flat_map(|map| unwrap_list(map, remarks)).collect());
     }
 
     let Some(first) = documents.first() else { return Content::Other };
@@ -134,10 +137,10 @@ fn of_documents(source: &Source<'_>, documents: &[Rc<Node>]) -> Content {
 }
 
 /// `kubectl get -o yaml` wraps its results in a list. A list with further keys is left for the reader to report.
-fn unwrap_list(document: &Rc<Node>) -> Vec<Rc<Node>> {
+fn unwrap_list(document: &Rc<Node>, remarks: &mut Remarks) -> Vec<Rc<Node>> {
     let is_usual = |entry: &Entry| ["apiVersion", "kind", "metadata", "items"].contains(&entry.key.as_str());
     match text(document, "kind").ends_with("List") && document.entries().iter().all(is_usual) {
-        true => items(document, "items"),
+        true => kubernetes::unwrap_list(document.unread_copy(), remarks),
         false => vec![document.clone()],
     }
 }

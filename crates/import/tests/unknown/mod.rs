@@ -26,12 +26,12 @@ const SETS: [&[&str]; 2] = [
 
 #[test]
 fn no_edit_of_a_compose_file_goes_unnoticed() {
-    check_samples(".yml", 350);
+    check_samples(".yml", 400);
 }
 
 #[test]
 fn no_edit_of_kubernetes_or_helm_goes_unnoticed() {
-    check_samples(".yaml", 150);
+    check_samples(".yaml", 350);
 }
 
 #[test]
