@@ -9,7 +9,7 @@ use wire::sans_io::{Instant, Nanos, Now};
 use wire::sorted::SortedMap;
 use wire::{Codecs, ErrorCode};
 
-use super::{Arguments, Mode, UNREACHABLE, describe, json_string, startup_failure, unescape, unsupported};
+use super::{Arguments, Mode, UNREACHABLE, describe, json_string, startup_failure, unsupported};
 use crate::Rng;
 use crate::backoff::fork;
 use crate::command::CommandSpec;
@@ -84,16 +84,39 @@ fn format(args: &Arguments) -> Result<Vec<(String, char)>, String> {
         return Ok(key.into_iter().flatten().chain(value).collect());
     };
     let refused = || unsupported(&format!("-f '{text}'"));
-    let text = unescape(text).filter(|_| !args.has('J')).ok_or_else(refused)?;
-    let (mut pieces, mut rest) = (Vec::new(), text.as_str());
+    if args.has('J') {
+        return Err(refused());
+    }
+
+    let mut pieces = Vec::new();
+    let mut rest = text;
     while let Some((before, after)) = rest.split_once('%') {
         let letter =
             after.chars().next().filter(|letter| "sSkKThtpo%".contains(*letter)).ok_or_else(refused)?;
-        pieces.push((before.into(), letter));
+        pieces.push((literal(before).ok_or_else(refused)?, letter));
         rest = &after[1..];
     }
-    pieces.push((rest.into(), '\0'));
+    pieces.push((literal(rest).ok_or_else(refused)?, '\0'));
     Ok(pieces)
+}
+
+/// Resolves the escapes between the fields of a format (`fmt_add` in kcat). Unlike in a delimiter, an unknown escape
+/// stands for its character. Returns `None` for a byte that is given by its number.
+fn literal(text: &str) -> Option<String> {
+    let mut resolved = String::new();
+    let mut characters = text.chars();
+    while let Some(character) = characters.next() {
+        let escaped = if character == '\\' { characters.next() } else { None };
+        resolved.push(match escaped {
+            None => character,
+            Some('n') => '\n',
+            Some('r') => '\r',
+            Some('t') => '\t',
+            Some('x' | '0'..='9') => return None,
+            Some(other) => other,
+        });
+    }
+    Some(resolved)
 }
 
 /// What is known about an assigned partition.
