@@ -162,6 +162,8 @@ fn what_is_not_evaluated_is_a_difference() {
         "timeout 5 $SETUP",
         "select a in b; do :; done",
         "alias a=b",
+        "if [ ! -f /data/list ]; then exit 0; fi; kafka-topics --create --topic b",
+        &format!("f() {{ : {}$(f){}; }}; f", "${a:-".repeat(30), "}".repeat(30)),
         "f() { if X=$(f); then :; fi; }; f",
         "f() { sh -c f; }; export -f f; f",
         "A=(a); while :; do A+=(${A[@]}); done",

@@ -1,11 +1,11 @@
 //! Evaluates `test`, `[ … ]` and `[[ … ]]`.
 
+use bash::pattern::glob_matches;
 use bash::syntax::Word;
 
 use super::sed::Dialect;
 use super::state::{State, Status};
 use super::text::{Cause, Text, all_known, count};
-use super::walk::matches;
 use super::{Interpreter, is_among};
 
 const COMPARISONS: &str = "-eq -ne -lt -le -gt -ge";
@@ -124,10 +124,18 @@ impl Interpreter<'_> {
         }
         let pattern = self.pattern(right, state);
         match operator {
-            "=" | "==" | "!=" => Ok(matches(&pattern, &subject)? != (operator == "!=")),
+            "=" | "==" | "!=" => Ok(self.matches(&pattern, &subject)? != (operator == "!=")),
             // The others depend on the locale or on files.
             _ => Err(Cause::Other),
         }
+    }
+
+    pub(super) fn matches(&mut self, pattern: &Text, subject: &Text) -> Result<bool, Cause> {
+        self.charge_text(pattern.0.len().saturating_mul(subject.0.len()));
+        if self.budget == 0 {
+            return Err(Cause::Other);
+        }
+        Ok(pattern.is("*") || glob_matches(&pattern.known()?, &subject.known()?))
     }
 
     fn match_regex(&mut self, subject: &Text, pattern: &Text, state: &mut State) -> Result<bool, Cause> {

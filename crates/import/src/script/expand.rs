@@ -13,6 +13,9 @@ use super::streams::{STDIN, STDOUT};
 use super::text::{Atom, Cause, Text};
 use super::{Interpreter, MAX_TEXT};
 
+/// No setting has a longer name.
+const MAX_NAME: usize = 100;
+
 /// The value of a part of a word.
 pub enum Expanded<'w> {
     One(Text),
@@ -45,7 +48,11 @@ impl Fields {
     fn push_unquoted(&mut self, text: Text, separators: &str) {
         for atom in text.into_words().0 {
             // No file is named like a setting.
-            let is_setting = || self.current.as_ref().is_some_and(|field| field.0.contains(&Atom::Char('=')));
+            let is_setting = || {
+                self.current
+                    .as_ref()
+                    .is_some_and(|field| field.0.iter().take(MAX_NAME).any(|atom| *atom == Atom::Char('=')))
+            };
             match atom.char() {
                 Some(c @ (' ' | '\t' | '\n')) if separators.contains(c) => {
                     self.after_blank |= self.current.is_some();
@@ -89,6 +96,7 @@ impl Interpreter<'_> {
 
     /// The literal text of a word is split too if the word `is_nested` in an expansion.
     fn add_fields(&mut self, word: &Word, is_nested: bool, fields: &mut Fields, state: &mut State) {
+        self.depth += 1;
         for part in &word.0 {
             let values = match self.part(part, state) {
                 Expanded::One(text) => vec![text],
@@ -120,6 +128,7 @@ impl Interpreter<'_> {
                 }
             }
         }
+        self.depth -= 1;
     }
 
     /// Expands a word without splitting it.
@@ -140,6 +149,7 @@ impl Interpreter<'_> {
         state: &mut State,
     ) -> Text {
         let mut all = Text::default();
+        self.depth += 1;
         for part in &word.0 {
             let text = match self.part(part, state) {
                 Expanded::One(text) => text,
@@ -151,6 +161,8 @@ impl Interpreter<'_> {
                 None => all.followed_by(text),
             };
         }
+        self.depth -= 1;
+
         if all.0.len() > MAX_TEXT { Text::labelled(Cause::Other, "$(too long)") } else { all }
     }
 

@@ -52,7 +52,7 @@ const MAX_STEPS: usize = 50_000;
 /// Handling so many characters, or so many variables, words or files, is one more step.
 const CHARS_PER_STEP: usize = 256;
 const ITEMS_PER_STEP: usize = 32;
-/// Maximum nesting of commands, through all functions and scripts. It bounds the stack.
+/// Maximum nesting of commands and words, through all functions and scripts. It bounds the stack.
 const MAX_DEPTH: usize = 40;
 /// A value or a file with more characters is unknown.
 const MAX_TEXT: usize = 1 << 17;
@@ -206,7 +206,7 @@ impl Interpreter<'_> {
     }
 
     fn charge_text(&mut self, chars: usize) {
-        self.uncharged_chars += chars + CHARS_PER_STEP / ITEMS_PER_STEP;
+        self.uncharged_chars = chars.saturating_add(self.uncharged_chars + CHARS_PER_STEP / ITEMS_PER_STEP);
         self.charge(self.uncharged_chars / CHARS_PER_STEP);
         self.uncharged_chars %= CHARS_PER_STEP;
     }

@@ -4,10 +4,10 @@ use bash::parse::is_name;
 use bash::pattern::{glob_matches, trim_pattern};
 use bash::syntax::{Expansion, Parameter, Word};
 
-use super::Interpreter;
 use super::expand::Expanded;
 use super::state::{ShellOption, State};
 use super::text::{Cause, Text, count};
+use super::{ITEMS_PER_STEP, Interpreter};
 
 /// Maximum length of a value in which a pattern is searched, which takes up to cubic time.
 const MAX_SEARCHED: usize = 1 << 10;
@@ -207,11 +207,14 @@ impl Interpreter<'_> {
     /// Returns a value and the pattern to search in it.
     fn search(&mut self, value: &Text, pattern: &Word, state: &mut State) -> Result<(String, String), Cause> {
         let pattern = self.pattern(pattern, state).known()?;
-        if value.0.len() > MAX_SEARCHED || self.budget == 0 {
+        let length = value.0.len();
+        if length.max(pattern.len()) > MAX_SEARCHED {
             return Err(Cause::Other);
         }
-        self.charge_text(value.0.len() * if pattern.contains('*') { value.0.len() } else { pattern.len() });
-        Ok((value.known()?, pattern))
+        self.charge_text(
+            length * pattern.len() * if pattern.contains('*') { length } else { 1 } / ITEMS_PER_STEP,
+        );
+        if self.budget == 0 { Err(Cause::Other) } else { Ok((value.known()?, pattern)) }
     }
 
     fn slice<T: Clone>(

@@ -3,14 +3,13 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
-use bash::pattern::glob_matches;
 use bash::syntax::{Command, CommandKind, Connector, Item, List, Pipeline, Word};
 
 use super::content::WrittenFile;
 use super::paths::Paths;
 use super::state::{Flow, Function, ShellOption, State, Status, Stream};
 use super::streams::{STDIN, STDOUT};
-use super::text::{Cause, Text};
+use super::text::Cause;
 use super::{ITEMS_PER_STEP, Interpreter, MAX_DEPTH};
 
 impl Interpreter<'_> {
@@ -18,6 +17,7 @@ impl Interpreter<'_> {
         let was_conditional = state.is_conditional;
         let mut paths = vec![if list.0.is_empty() { state.with(Status::Success) } else { state }];
         for item in &list.0 {
+            self.charge(paths.len() / ITEMS_PER_STEP);
             let Some(state) = self.proceed(&mut paths, was_conditional) else { break };
             paths.extend(match item.background {
                 true => {
@@ -70,11 +70,18 @@ impl Interpreter<'_> {
     /// Calls `follow` for each result that a condition may have.
     fn branch(&mut self, paths: Paths, mut follow: impl FnMut(&mut Self, bool, State) -> Paths) -> Paths {
         if let [path @ State { status: Status::Assumed(holds), flow: Flow::Next, .. }] = &paths[..] {
-            let mut take = |holds| follow(self, holds, path.clone().with(Status::Assumed(holds)));
-            let assumed = take(*holds);
+            let mut paths = follow(self, *holds, path.clone());
+            let other = path.clone().with(Status::Assumed(!holds));
             // A script that cannot work without a variable or a file is evidence that the image has it.
-            let has_failed = !assumed.is_empty() && assumed.iter().all(State::has_failed);
-            return if has_failed { take(!holds) } else { assumed };
+            if paths.iter().all(State::has_failed) {
+                return follow(self, !holds, other);
+            }
+            // One that then does nothing may or may not have it.
+            if paths.iter().all(|path| (path.flow, path.status) == (Flow::Exit, Status::Success)) {
+                paths.iter_mut().for_each(|path| path.is_conditional = true);
+                paths.extend(follow(self, !holds, State { is_conditional: true, ..other }));
+            }
+            return paths;
         }
 
         let mut fork = self.fork(paths);
@@ -240,7 +247,8 @@ impl Interpreter<'_> {
         for (patterns, body) in arms {
             for pattern in patterns {
                 self.charge(1);
-                match matches(&self.pattern(pattern, &mut state), &subject) {
+                let pattern = self.pattern(pattern, &mut state);
+                match self.matches(&pattern, &subject) {
                     Ok(false) => {}
                     Ok(true) => {
                         paths.extend(self.list(body, state));
@@ -256,8 +264,4 @@ impl Interpreter<'_> {
         paths.push(state.with(Status::Success));
         paths
     }
-}
-
-pub fn matches(pattern: &Text, subject: &Text) -> Result<bool, Cause> {
-    Ok(pattern.is("*") || glob_matches(&pattern.known()?, &subject.known()?))
 }
