@@ -69,7 +69,8 @@ impl Traffic {
         for (group, topics) in groups {
             let mut config = json!({ "auto.offset.reset": "earliest", "fetch.min.bytes": 1 << 20 });
             if let Traffic::Reduced { interval_s } = self {
-                // Each poll is followed by a commit of all partitions.
+                // Each poll is followed by a commit of all partitions, so the number of polls must not grow with them.
+                config["max.poll.records"] = json!(i32::MAX);
                 config["fetch.max.wait.ms"] = json!(interval_s * 500);
             }
             // A consumer that waits for each commit stops reading when its group cannot store offsets.
