@@ -137,6 +137,8 @@ pub struct Server {
     /// The container's paths of the mounted files from which settings were read.
     pub mounted_files: Vec<String>,
     pub version: Option<Version>,
+    /// True if its image is known to have Apache Kafka, and not Confluent Server.
+    pub is_apache_kafka: bool,
     /// The id with which its storage is formatted, if the files decide that.
     pub cluster_id: Option<Setting>,
     /// The zone in which it runs, with or without `broker.rack`.

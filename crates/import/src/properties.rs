@@ -67,7 +67,9 @@ pub fn servers(source: &Source<'_>, inventory: &mut Inventory) -> Result<(), Imp
         inventory.remarks.harmless(&Location::file(source.name), "zookeeper.properties", ZOOKEEPER_REASON);
         return Ok(());
     }
-    if !SERVER_KEYS.into_iter().any(has) {
+    // Kafka Connect, the REST proxy and the schema registry have listeners too.
+    let is_client = has("bootstrap.servers") || has("kafkastore.bootstrap.servers");
+    if !SERVER_KEYS.into_iter().filter(|key| !is_client || *key != "listeners").any(has) {
         let known = settings.iter().any(|setting| node_key(&setting.name).is_some());
         let reason = match known {
             true => "this file configures a client or a tool, not a Kafka server",

@@ -170,7 +170,7 @@ fn report_overridden(server: &Server, remarks: &mut Remarks) {
 /// Returns why a setting is a difference, although Apache Kafka ignores it or the scenario drops others of its kind.
 fn unchecked_reason(setting: &Setting, server: &Server) -> Option<String> {
     let reason = match setting.name.as_str() {
-        name if name.starts_with("confluent.") => confluent_has_bearing(setting)
+        name if name.starts_with("confluent.") => (!server.is_apache_kafka && confluent_has_bearing(setting))
             .then_some("specific to Confluent Server, so its effect was not checked"),
         "node.id" | "broker.id"
             if !setting.is_unresolved() && setting.value.trim().parse::<i32>().is_err() =>

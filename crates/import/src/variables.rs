@@ -12,9 +12,9 @@ const MAX_RESULT: usize = 1 << 16;
 
 pub const UNSET_REASON: &str = "not set, so it was replaced with an empty string; set it in a .env file";
 
-/// Values by name.
+/// Values by name, each with the unset variables that its definition uses.
 #[derive(Clone, Debug, Default)]
-pub struct Variables(pub BTreeMap<String, String>);
+pub struct Variables(pub BTreeMap<String, Interpolated>);
 
 /// Result of interpolating a text.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -26,15 +26,27 @@ pub struct Interpolated {
     pub is_incomplete: bool,
 }
 
+impl Interpolated {
+    pub fn literal(text: &str) -> Interpolated {
+        Interpolated { text: text.to_owned(), ..Interpolated::default() }
+    }
+
+    fn append(&mut self, value: &Interpolated) {
+        self.text.push_str(&value.text);
+        self.is_incomplete |= value.is_incomplete;
+        // One name shows the gap. All of them could double with each line of a file.
+        self.missing.extend(value.missing.first().cloned());
+    }
+}
+
 impl Variables {
+    pub fn value(&self, name: &str) -> Option<&str> {
+        self.0.get(name).map(|value| value.text.as_str())
+    }
+
     /// Reads an `.env` file: `NAME=VALUE` or `NAME: VALUE`, quotes, comments and `export`. Values that are not in single
     /// quotes may use the variables of `outer` and of earlier lines.
     pub fn read(&mut self, text: &str, outer: &Variables) {
-        self.read_with(text, outer, |_, _| {});
-    }
-
-    /// Like [`Variables::read`], and calls `on_unset` with a variable's name and each unset one that its value uses.
-    pub fn read_with(&mut self, text: &str, outer: &Variables, mut on_unset: impl FnMut(&str, String)) {
         let mut visible = Variables(self.0.clone().into_iter().chain(outer.0.clone()).collect());
         let mut rest = text;
         while !rest.is_empty() {
@@ -48,10 +60,8 @@ impl Variables {
                 rest = after;
                 continue;
             };
-            let (Interpolated { text: value, missing, .. }, after) =
-                visible.env_value(rest[separator + 1..].trim_start_matches([' ', '\t']));
+            let (value, after) = visible.env_value(rest[separator + 1..].trim_start_matches([' ', '\t']));
             rest = after;
-            missing.into_iter().for_each(|unset| on_unset(name, unset));
             if !outer.0.contains_key(name) {
                 visible.0.insert(name.to_owned(), value.clone());
             }
@@ -63,7 +73,8 @@ impl Variables {
     pub fn read_raw(&mut self, text: &str) {
         let assignments =
             text.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once('='));
-        self.0.extend(assignments.map(|(name, value)| (name.trim().to_owned(), value.to_owned())));
+        self.0
+            .extend(assignments.map(|(name, value)| (name.trim().to_owned(), Interpolated::literal(value))));
     }
 
     /// Returns the value at the start of `text`, and the lines after it. A quoted value may span lines.
@@ -71,7 +82,7 @@ impl Variables {
         let next_line = |text: &'a str| text.split_once('\n').map_or("", |(_, after)| after);
         match unquote(text) {
             Some((value, after)) if text.starts_with('\'') => {
-                (Interpolated { text: value, ..Interpolated::default() }, next_line(after))
+                (Interpolated::literal(&value), next_line(after))
             }
             Some((value, after)) => (self.interpolate(&value), next_line(after)),
             None => {
@@ -118,7 +129,7 @@ impl Variables {
 
     fn expand_plain(&self, name: &str, result: &mut Interpolated) {
         match self.0.get(name) {
-            Some(value) => result.text.push_str(value),
+            Some(value) => result.append(value),
             None => result.missing.push(name.to_owned()),
         }
     }
@@ -131,14 +142,14 @@ impl Variables {
             Some(rest) => (false, rest),
             None => (true, rest),
         };
-        let value = self.0.get(name).filter(|value| empty_is_set || !value.is_empty());
+        let value = self.0.get(name).filter(|value| empty_is_set || !value.text.is_empty());
         match (rest.chars().next(), value) {
             (Some('+'), None) => {}
             (Some('+'), Some(_)) | (Some('-' | '='), None) if depth < MAX_DEPTH => {
                 self.interpolate_into(&rest[1..], result, depth + 1);
             }
             (Some('+'), Some(_)) | (Some('-' | '='), None) => result.is_incomplete = true,
-            (None | Some('-' | '=' | '?'), Some(value)) => result.text.push_str(value),
+            (None | Some('-' | '=' | '?'), Some(value)) => result.append(value),
             // The other operators, such as `%` and `/`, are not evaluated.
             _ => result.missing.push(name.to_owned()),
         }
@@ -217,12 +228,12 @@ mod tests {
     #[test]
     fn env_files_follow_the_compose_specification() {
         let mut all = Variables::default();
-        let outer = Variables([("OUTER".to_owned(), "o".to_owned())].into());
+        let outer = Variables([("OUTER".to_owned(), Interpolated::literal("o"))].into());
         all.read(
             "A=6\r\nB=${A}$OUTER\nC='${A}'\nD=\"x\\n\\$A\\\"$A\" # y\nE: 'a\nb'\nOUTER\nUNSET\nF=a#b",
             &outer,
         );
-        let values: Vec<&str> = all.0.values().map(String::as_str).collect();
+        let values: Vec<&str> = all.0.values().map(|value| value.text.as_str()).collect();
         assert_eq!(values, ["6", "6o", "${A}", "x\n$A\"6", "a\nb", "a#b", "o"]);
     }
 
@@ -230,7 +241,7 @@ mod tests {
     fn values_that_double_stay_bounded() {
         let mut all = Variables::default();
         all.read(&format!("A=x\n{}", "A=$A$A\n".repeat(200)), &Variables::default());
-        assert!(all.0["A"].len() < 4 * MAX_RESULT);
+        assert!(all.0["A"].text.len() < 4 * MAX_RESULT);
     }
 
     proptest! {

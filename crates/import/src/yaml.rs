@@ -196,6 +196,14 @@ impl Node {
         interpolated
     }
 
+    /// Returns true if this node or one below it uses a variable that has no value.
+    pub fn has_unset_variable(&self) -> bool {
+        match &self.value {
+            Value::Text(text) => !self.origin.variables.interpolate(text).missing.is_empty(),
+            _ => self.children().any(|child| child.has_unset_variable()),
+        }
+    }
+
     /// Returns the text as a path from the folder of the first compose file.
     pub fn path(&self, remarks: &mut Remarks) -> String {
         files::join(&self.origin.folder, &self.interpolated(remarks))

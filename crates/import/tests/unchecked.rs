@@ -31,6 +31,7 @@ fn an_everyday_file_has_no_caveat() {
     for keys in [
         "environment: { KAFKA_RETENTION_MS: 1, KAFKA_KRAFT_MODE: true, KAFKA_SSL_KEY_PASSWORD: '${SECRET}' }",
         "env_file: rack.env, environment: { KAFKA_BROKER_RACK: a }",
+        "image: 'confluentinc/cp-kafka:7.9.0', environment: { KAFKA_CONFLUENT_BALANCER_ENABLE: true }",
         "env_file: [{ path: local.env, required: false }]",
         "volumes: ['./log4j:/etc/confluent/docker/log4j.properties.template']",
     ] {
@@ -61,6 +62,22 @@ fn what_is_not_checked_of_a_server_is_a_difference() {
     ] {
         assert_caveats(&server_with(keys), &[("Difference", part)]);
     }
+}
+
+#[test]
+fn an_unset_variable_in_the_projects_env_file_counts_where_it_is_used() {
+    let variables = "RACK=eu-${ZONE}\nKAFKA_BROKER_RACK=$RACK\nUNUSED=$OTHER\nKEY=KAFKA_BROKER_RACK";
+    for item in ["KAFKA_BROKER_RACK=${RACK}", "KAFKA_BROKER_RACK", "${KEY}=$RACK"] {
+        let text = format!("{EVERYDAY}---\nservices: {{ kafka: {{ environment: ['{item}'] }} }}");
+        let imported = imported(&[("a.yml", &text), (".env", variables)]).unwrap();
+        assert_caveats(&imported, &[("Difference", "${ZONE}: not set")]);
+    }
+}
+
+#[test]
+fn a_worker_of_kafka_connect_is_no_server() {
+    let worker = imported(&[("a.properties", "bootstrap.servers=k:9092\nlisteners=HTTP://:8083")]);
+    assert!(worker.is_err_and(|error| error.contains("not a Kafka server")));
 }
 
 #[test]

@@ -3,11 +3,13 @@
 use scenario::origin::Item;
 
 use super::load::Definition;
+use super::merge::named_values;
 use super::mounts::ServerMounts;
 use super::service::{Details, MountSource, Role, Service, Unset};
 use super::{harmless, others};
 use crate::files::{self, Files};
 use crate::image::{self, Image, Meaning, Vendor};
+use crate::listeners::CHECKED_SETTINGS;
 use crate::location::Passage;
 use crate::model::{Inventory, Server, Setting, ZOOKEEPER_COUNT, ZOOKEEPER_REASON};
 use crate::remark::Remarks;
@@ -218,6 +220,8 @@ impl Container<'_> {
     fn add_server(&mut self, mut server: Server, vendor: Vendor) {
         let mounts = ServerMounts { definition: self.definition, service: &self.details.service, vendor };
         mounts.place_logs(&mut server, self.inventory);
+
+        let earlier_caveats = self.inventory.remarks.caveats;
         mounts.report_unread_files(&server, &mut self.inventory.remarks);
 
         if let Some(build) = self.definition.node.entries().iter().find(|entry| entry.key == "build") {
@@ -225,9 +229,42 @@ impl Container<'_> {
             self.inventory.remarks.difference(&build.location(), "build", "the Dockerfile is not read");
         }
 
+        // A mount, a Dockerfile, an `env_file` or the user's environment may supply what the server lacks.
+        let has_unread_input = self.inventory.remarks.caveats > earlier_caveats || self.gaps.caveats > 0;
+        self.allow_for_missing_inputs(&mut server, has_unread_input);
+        if vendor == Vendor::Confluent && !has_unread_input {
+            self.require_cluster_id(&server);
+        }
+
         let words = self.details.words.clone();
         self.report_unset(|unset| is_in_command(unset, &words) || is_in_scenario(unset, &server, vendor));
         self.add_replicas(server);
+    }
+
+    fn allow_for_missing_inputs(&self, server: &mut Server, has_unread_input: bool) {
+        let is_address =
+            |it: &&Setting| CHECKED_SETTINGS.contains(&&*it.name) || it.name == "zookeeper.connect";
+        let is_partial = |setting: &Setting| {
+            self.details.unset.iter().any(|it| it.used_by.as_ref() == Some(&setting.written))
+        };
+        if let Some(rules) = &mut server.listener_rules {
+            rules.is_doubtful |= server.settings.iter().filter(is_address).any(is_partial);
+            if has_unread_input {
+                rules.open_settings.extend(CHECKED_SETTINGS);
+            }
+        }
+    }
+
+    /// Unlike Apache's image, Confluent's has no default id with which to format the storage.
+    fn require_cluster_id(&mut self, server: &Server) {
+        let node = &self.definition.node;
+        let is_named =
+            node.field("environment").into_iter().flat_map(named_values).any(|it| it.key == "CLUSTER_ID");
+        let may_have_id = is_named || node.field("env_file").is_some() || !self.details.words.is_empty();
+        if server.value("process.roles").is_some() && !may_have_id {
+            let reason = "Confluent's image does not start in KRaft mode without this variable; give all nodes the same id";
+            self.inventory.remarks.defect(&server.location, "CLUSTER_ID", reason);
+        }
     }
 
     /// Reports the unset variables that have no remark yet. The real ones may come from the user's environment.

@@ -31,7 +31,10 @@ pub fn named_values(node: &Rc<Node>) -> Vec<Entry> {
             // `- NAME: VALUE` is invalid. It is kept, so that it is reported as unread even after a merge.
             None => ("-", item.value.clone()),
         };
-        Entry { key: key.to_owned(), line: item.line, node: with_value(&item, value) }
+        // Compose fills in the whole item of a list, but not the key of a map. An unset variable stays as written.
+        let filled = item.origin.variables.interpolate(key);
+        let key = if filled.missing.is_empty() { filled.text } else { key.to_owned() };
+        Entry { key, line: item.line, node: with_value(&item, value) }
     };
     node.items().into_iter().map(entry).collect()
 }

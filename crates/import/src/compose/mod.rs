@@ -43,7 +43,7 @@ pub fn read(
     inventory: &mut Inventory,
 ) -> Result<Project, ImportError> {
     let profiles = active_profiles(options, &variables);
-    let name = variables.0.get("COMPOSE_PROJECT_NAME").cloned();
+    let name = variables.value("COMPOSE_PROJECT_NAME").map(str::to_owned);
     let loaded = Loader::new(options.files, &mut inventory.remarks).project(sources, variables)?;
     let before = inventory.clone();
     let mut services = read_services(&loaded.definitions, &profiles, options, inventory)?;
@@ -59,6 +59,9 @@ pub fn read(
             match needed.len() {
                 1 => inventory.remarks.harmless(&server.location, "profiles", reason),
                 _ => inventory.remarks.difference(&server.location, "profiles", reason),
+            }
+            for rules in inventory.servers.iter_mut().filter_map(|server| server.listener_rules.as_mut()) {
+                rules.is_doubtful |= needed.len() > 1;
             }
         }
     }
@@ -77,7 +80,7 @@ pub fn read(
 }
 
 fn active_profiles(options: &Options<'_>, variables: &Variables) -> Vec<String> {
-    match variables.0.get("COMPOSE_PROFILES") {
+    match variables.value("COMPOSE_PROFILES") {
         Some(list) if options.profiles.is_empty() => {
             list.split(',').map(|name| name.trim().to_owned()).collect()
         }

@@ -5,11 +5,10 @@ use std::rc::Rc;
 use wire::sans_io::Endpoint;
 
 use super::load::Definition;
-use super::merge::named_values;
 use super::{Project, Role, Service};
-use crate::listeners::{Arrival, CHECKED_SETTINGS, MACHINE, Network, Route, is_loopback};
-use crate::model::{Inventory, Server};
-use crate::remark::{RemarkKind, Remarks};
+use crate::listeners::{Arrival, MACHINE, Network, Route, is_loopback};
+use crate::model::Inventory;
+use crate::remark::Remarks;
 use crate::yaml::Node;
 
 /// The names under which a container reaches the machine that runs it.
@@ -22,6 +21,9 @@ const MACHINE_NAMES: [&str; 5] = [
 ];
 /// The values of `network_mode` without Docker's name service.
 const WITHOUT_NAMES: [&str; 3] = ["host", "bridge", "none"];
+/// The keys of a service that decide at which addresses it is reached.
+const ADDRESS_KEYS: [&str; 6] =
+    ["container_name", "hostname", "ports", "networks", "network_mode", "extra_hosts"];
 const MACHINE_ASSUMPTION: &str =
     "an address outside Docker is taken to be that of the machine that runs the containers";
 
@@ -33,36 +35,15 @@ pub fn read(definitions: &[Definition], project: &Project, inventory: &mut Inven
         let mut member = Member::read(service, &definition.node, project);
         for server in inventory.servers.iter_mut().filter(|server| server.host() == service.name) {
             member.servers += 1;
-            allow_for_missing_inputs(&definition.node, server, &inventory.remarks);
+            if let Some(rules) = &mut server.listener_rules {
+                let mut addresses = ADDRESS_KEYS.iter().filter_map(|key| definition.node.field(key));
+                rules.is_doubtful |= addresses.any(|node| node.has_unset_variable());
+            }
         }
         check_published_ports(&member, &definition.node, &members, &mut inventory.remarks);
         members.push(member);
     }
     inventory.network = Some(Rc::new(DockerNetwork { members }));
-}
-
-/// A Dockerfile, a missing `env_file` or the user's own variables may supply what the listeners lack.
-fn allow_for_missing_inputs(node: &Node, server: &mut Server, remarks: &Remarks) {
-    let is_checked = |variable: &str| {
-        let is_address = |name: &str| CHECKED_SETTINGS.contains(&name) || name.ends_with(".connect");
-        server.settings.iter().any(|setting| setting.written == variable && is_address(&setting.name))
-    };
-    let variables = node.field("environment").into_iter().flat_map(named_values);
-    let mut values = variables.filter(|entry| is_checked(&entry.key)).map(|entry| entry.node);
-    let has_unset_variable = values.any(|value| {
-        !value.origin.variables.interpolate(value.text().unwrap_or_default()).missing.is_empty()
-    });
-    let lacks_file = items(node, "env_file").iter().any(|item| {
-        let mut differences = remarks.list.iter().filter(|remark| remark.kind == RemarkKind::Difference);
-        differences.any(|remark| remark.file == item.origin.file && remark.lines.contains(&item.line))
-    });
-
-    if let Some(rules) = &mut server.listener_rules {
-        rules.is_doubtful |= has_unset_variable;
-        if lacks_file || node.field("build").is_some() {
-            rules.open_settings.extend(CHECKED_SETTINGS);
-        }
-    }
 }
 
 fn check_published_ports(member: &Member, node: &Node, earlier: &[Member], remarks: &mut Remarks) {
@@ -143,6 +124,12 @@ impl Member {
         self.service.networks == ["host"]
     }
 
+    /// Returns the name in `network_mode: service:NAME` or `container:NAME`.
+    fn joined_container(&self) -> Option<&str> {
+        let mode = self.service.networks.first()?;
+        mode.strip_prefix("service:").or(mode.strip_prefix("container:"))
+    }
+
     /// Returns the networks on which the service has a name or an address.
     fn networks_with<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a String> {
         let has_name = move |(network, aliases): &&(String, Vec<String>)| {
@@ -186,18 +173,14 @@ impl DockerNetwork {
 
     /// Follows `network_mode: service:NAME` and `container:NAME`.
     fn owner<'a>(&'a self, member: &'a Member) -> &'a Member {
-        let shared = member.service.networks.first().and_then(|mode| mode.split_once(':'));
+        let shared = member.joined_container();
         let has_name = |other: &Member, name: &str| other.names.iter().any(|known| known == name);
-        shared.and_then(|(_, name)| self.members.iter().find(|other| has_name(other, name))).unwrap_or(member)
+        shared.and_then(|name| self.members.iter().find(|other| has_name(other, name))).unwrap_or(member)
     }
 
     fn namespace_of<'a>(&'a self, member: &'a Member) -> &'a str {
         let owner = self.owner(member);
-        match owner.service.networks.first() {
-            _ if owner.is_on_machine() => MACHINE,
-            Some(outside) if outside.contains(':') => outside,
-            _ => &owner.service.name,
-        }
+        if owner.is_on_machine() { MACHINE } else { owner.joined_container().unwrap_or(&owner.service.name) }
     }
 
     fn arrival(&self, namespace: &str, port: u16) -> Arrival {
@@ -277,7 +260,7 @@ impl Network for DockerNetwork {
         if from.service.hostname.as_deref() == Some(name) {
             return Route::Arrives(own);
         }
-        if name.is_empty() || self.namespace_of(from).contains(':') {
+        if name.is_empty() || from.joined_container().is_some() {
             return Route::Undecided(format!("the files do not say where {} leads", address.host));
         }
         let meant = meant.and_then(|service| self.member(service));
@@ -294,7 +277,7 @@ impl Network for DockerNetwork {
         // Several containers can have the same port on different addresses or machines.
         let mut first = forwards.next()?;
         first.hosts.extend(forwards.flat_map(|other| other.hosts));
-        Some(first)
+        Some(Arrival { is_forwarded: true, ..first })
     }
 
     fn own_name(&self, host: &str) -> Option<String> {

@@ -8,7 +8,7 @@ use crate::files::{self, Files};
 use crate::image::Variable;
 use crate::location::Passage;
 use crate::remark::Remarks;
-use crate::variables::Variables;
+use crate::variables::{Interpolated, Variables};
 use crate::yaml::{MergeTag, Node, Value};
 use crate::{ImportError, Location};
 
@@ -149,7 +149,16 @@ impl ServiceReader<'_> {
     /// Fills in the variables of a text, and records the unset ones. Their effect depends on the service's role.
     fn fill_in(&mut self, node: &Node, used_by: Option<&String>) -> String {
         let interpolated = node.interpolation(self.remarks);
-        let unset = |name| Unset { name, used_by: used_by.cloned(), location: node.location() };
+        self.record_unset(interpolated, used_by, &node.location())
+    }
+
+    fn record_unset(
+        &mut self,
+        interpolated: Interpolated,
+        used_by: Option<&String>,
+        location: &Location,
+    ) -> String {
+        let unset = |name| Unset { name, used_by: used_by.cloned(), location: location.clone() };
         self.unset.extend(interpolated.missing.into_iter().map(unset));
         interpolated.text
     }
@@ -189,7 +198,8 @@ impl ServiceReader<'_> {
             let value = match entry.node.value {
                 Value::Null => {
                     entry.node.mark_read();
-                    entry.node.origin.variables.0.get(&entry.key).cloned()
+                    let outer = entry.node.origin.variables.0.get(&entry.key).cloned();
+                    outer.map(|value| self.record_unset(value, Some(&entry.key), &location))
                 }
                 _ => Some(self.fill_in(&entry.node, Some(&entry.key))),
             };
@@ -217,15 +227,10 @@ impl ServiceReader<'_> {
         match text {
             Ok(text) if is_raw => variables.read_raw(&text),
             Ok(text) => {
-                let earlier = earlier.iter().map(|known| (known.name.clone(), known.value.clone()));
+                let earlier =
+                    earlier.iter().map(|known| (known.name.clone(), Interpolated::literal(&known.value)));
                 let outer = Variables(earlier.chain(item.origin.variables.0.clone()).collect());
-                variables.read_with(&text, &outer, |used_by, name| {
-                    self.unset.push(Unset {
-                        name,
-                        used_by: Some(used_by.to_owned()),
-                        location: file.start.clone(),
-                    });
-                });
+                variables.read(&text, &outer);
             }
             Err(reason) if is_optional => self.remarks.harmless(
                 &item.location(),
@@ -236,8 +241,11 @@ impl ServiceReader<'_> {
                 self.remarks.difference(&item.location(), path, format!("this file was not read: {reason}"))
             }
         }
-        let variable =
-            |(name, value): (String, String)| Variable { location: file.skip_to(&name).start, name, value };
+        let variable = |(name, value): (String, Interpolated)| {
+            let location = file.skip_to(&name).start;
+            let value = self.record_unset(value, Some(&name), &location);
+            Variable { name, value, location }
+        };
         variables.0.into_iter().map(variable).collect()
     }
 

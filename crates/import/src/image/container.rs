@@ -96,6 +96,11 @@ impl Container<'_> {
         inventory: &mut Inventory,
     ) -> Result<(), ImportError> {
         server.version = self.image.as_ref().and_then(|(name, location)| super::version(name, location));
+        server.is_apache_kafka = match vendor {
+            Vendor::Confluent => self.image.as_ref().is_some_and(|(name, _)| name.contains("cp-kafka")),
+            other => other != Vendor::Unknown,
+        };
+
         let mut variables = self.variables.to_vec();
         for assigned in &script.assignments {
             variables.retain(|known| known.name != assigned.name);

@@ -26,7 +26,8 @@ pub(super) fn check(servers: &[Server], peers: &[Peer<'_>], network: &dyn Networ
     for (index, peer) in peers.iter().enumerate() {
         checker.check_bound_addresses(peer);
         for earlier in &peers[..index] {
-            checker.check_distinct(peer, earlier);
+            checker.check_distinct_addresses(peer, earlier);
+            checker.check_distinct_ports(peer, earlier);
             checker.check_same_voters(peer, earlier);
         }
     }
@@ -96,6 +97,10 @@ impl AddressChecker<'_> {
             let problem = match self.network.route(host, &listener.endpoint, Some(host)) {
                 Route::Nowhere(reason) => Problem::certain(reason),
                 Route::Undecided(reason) => Problem::possible(reason),
+                Route::Arrives(arrival) if arrival.is_forwarded && !is_loopback(&listener.endpoint.host) => {
+                    Problem::certain("that address is outside its container; use 0.0.0.0".to_owned())
+                        .doubtful_if(arrival.assumption.is_some())
+                }
                 Route::Arrives(arrival) if arrival.hosts.iter().all(|other| other != host) => {
                     Problem::certain(format!("that is an address of {}", arrival.hosts.join(" and ")))
                 }
@@ -108,8 +113,7 @@ impl AddressChecker<'_> {
         }
     }
 
-    /// Checks that two servers neither advertise the same address nor need the same port.
-    fn check_distinct(&mut self, peer: &Peer<'_>, other: &Peer<'_>) {
+    fn check_distinct_addresses(&mut self, peer: &Peer<'_>, other: &Peer<'_>) {
         let both = format!("{} and {}", other.name(), peer.name());
         let is_doubtful = other.resolved.rules.is_doubtful;
         let is_fixed = |listener: &&ListenerSpec| {
@@ -131,10 +135,20 @@ impl AddressChecker<'_> {
                     "{both} both advertise {name}://{endpoint}, so {users} connect to the wrong broker; \
                      give each broker its own address"
                 );
-                self.report(peer, ADVERTISING, endpoint, Problem::certain(text).doubtful_if(is_doubtful));
+                // KRaft accepts such a listener, and it may serve only the health check beside each broker.
+                let may_be_unused = !is_internal
+                    && !peer.resolved.uses_zookeeper
+                    && is_loopback(&endpoint.host)
+                    && self.network.published(endpoint.port).is_none();
+                let problem = Problem::certain(text).doubtful_if(is_doubtful || may_be_unused);
+                self.report(peer, ADVERTISING, endpoint, problem);
             }
         }
+    }
 
+    fn check_distinct_ports(&mut self, peer: &Peer<'_>, other: &Peer<'_>) {
+        let both = format!("{} and {}", other.name(), peer.name());
+        let is_doubtful = other.resolved.rules.is_doubtful;
         let hosts = [peer.server.host(), other.server.host()];
         if hosts[0] == hosts[1] || self.network.namespace(hosts[0]) != self.network.namespace(hosts[1]) {
             return;
@@ -273,10 +287,9 @@ impl AddressChecker<'_> {
     /// Checks the addresses that a broker advertises to clients on the user's machine.
     fn check_published_ports(&mut self, peer: &Peer<'_>) {
         let is_local = |it: &&ListenerSpec| !it.controller && bound_address(it).is_some_and(is_loopback);
-        for ListenerSpec { endpoint, .. } in peer.config.advertised.iter().filter(is_local) {
-            if let Some(arrival) = self.network.published(endpoint.port)
-                && let Err(problem) = self.accept(&arrival, Destination::Broker(peer), None)
-            {
+        for advertised in peer.config.advertised.iter().filter(is_local) {
+            let endpoint = &advertised.endpoint;
+            if let Err(problem) = self.connect_from_machine(peer, advertised) {
                 let problem = problem.doubtful_if(peer.resolved.rules.is_doubtful);
                 let action = format!("reach {} at {endpoint}", peer.name());
                 self.report(
@@ -286,6 +299,35 @@ impl AddressChecker<'_> {
                     problem.preventing("clients outside Docker", &action),
                 );
             }
+        }
+    }
+
+    fn connect_from_machine(&self, peer: &Peer<'_>, advertised: &ListenerSpec) -> Result<(), Problem> {
+        let name_at =
+            |port| peer.config.listeners.iter().find(|it| it.endpoint.port == port).map(|it| &it.name);
+        let Some(arrival) = self.network.published(advertised.endpoint.port) else {
+            // A listener that is not published at all is meant for tools in the container.
+            let leads_there = |(outside, inside): &&(u16, u16)| {
+                name_at(*inside) == Some(&advertised.name) && self.network.published(*outside).is_some()
+            };
+            return match peer.server.ports.iter().find(leads_there) {
+                Some((port, _)) if advertised.endpoint.port != RUN_TIME_PORT => {
+                    Err(Problem::possible(format!("that listener is published at port {port}")))
+                }
+                _ => Ok(()),
+            };
+        };
+        self.accept(&arrival, Destination::Broker(peer), None)?;
+
+        // A client goes on with the addresses of the listener that it has reached.
+        let reached = peer.config.advertised.iter().find(|it| Some(&it.name) == name_at(arrival.port));
+        let is_container =
+            |host: &str| !is_loopback(host) && peer.server.names.iter().any(|name| name == host);
+        match reached.filter(|listener| is_container(&listener.endpoint.host)) {
+            Some(ListenerSpec { name, endpoint, .. }) => Err(Problem::possible(format!(
+                "that port leads to the listener {name}, which advertises {endpoint}"
+            ))),
+            None => Ok(()),
         }
     }
 
@@ -315,13 +357,17 @@ impl AddressChecker<'_> {
             let host = meant_host.ok_or_else(|| assumed(RUN_TIME_REASON))?;
             route = Route::Arrives(Arrival::at(host, address.port).assuming(RUN_TIME_REASON));
         }
+
+        // `cluster` reports the controllers that are not in the files.
+        let is_absent = meant.is_none() && self.lacks_controllers(from);
+        let is_on_machine = self.network.namespace(from.server.host()) == MACHINE;
         let problem = match route {
             Route::Arrives(arrival) => match self.accept(&arrival, to, protocol) {
                 Ok(()) => return arrival.assumption.map(assumed).map_or(Ok(()), Err),
+                Err(_) if is_absent && (is_on_machine || arrival.assumption.is_some()) => return Ok(()),
                 Err(problem) => problem,
             },
-            // `cluster` reports the controllers that are not in the files.
-            _ if meant.is_none() && self.lacks_controllers(from) => return Ok(()),
+            _ if is_absent => return Ok(()),
             Route::Balanced if matches!(to, Destination::Controller(None)) => return Ok(()),
             Route::Balanced => Problem::certain("that address leads to any of several servers".to_owned()),
             Route::Nowhere(reason) => Problem::certain(reason),

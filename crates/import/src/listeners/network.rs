@@ -53,6 +53,8 @@ pub struct Arrival {
     /// The port after any forwarding.
     pub port: u16,
     pub is_loopback: bool,
+    /// True if the address belongs to the user's machine, which forwards the port.
+    pub is_forwarded: bool,
     /// What must be true outside the files for the connection to end here.
     pub assumption: Option<&'static str>,
 }
@@ -67,6 +69,7 @@ impl Arrival {
             hosts: hosts.into_iter().map(str::to_owned).collect(),
             port,
             is_loopback: false,
+            is_forwarded: false,
             assumption: None,
         }
     }

@@ -62,6 +62,9 @@ fn containers_reach_each_other_by_every_name_that_docker_knows() {
         (&[renamed, (PORTS, "networks: { default: { aliases: [n#] } }")], ""),
         (&[renamed, (PORTS, "links: ['k1:n1', 'k2:n2', 'k3:n3']")], ""),
         (&[("IN://k#", "IN://10.5.0.#"), (PORTS, "networks: { default: { ipv4_address: 10.5.0.# } }")], ""),
+        (&[(PORTS, "networks: ['${NET:-kafka}']")], ""),
+        (&[(PORTS, "networks: ['${NET:?is needed}']")], ""),
+        (&[("ports: ['7003:9094']", "networks: ['${NET:-default}']")], ""),
         (&[("IN://k#", "IN://shop-k#-1")], ""),
         (&[("IN://k#", "IN://k#.shop_default")], ""),
         (&[("IN://k#", "IN://")], ""),
@@ -117,6 +120,8 @@ fn an_address_that_cannot_work_in_docker_is_a_defect_at_its_line() {
         (&[(PORTS, "network_mode: host")], "Defect…only one of them can listen on port 9092"),
         (&[("ports: ['7003:9094']", "network_mode: service:k1")], "Defect…k1 and k3 share their localhost"),
         (&[("'7003:", "'7002:")], "Defect: a.yml:28…both publish port 7002"),
+        (&[("OUT://:9094", "OUT://host.docker.internal:700#")], "Defect…outside its container"),
+        (&[("apache/kafka:4.1.0", "confluentinc/cp-kafka:8.1.0")], "Defect…CLUSTER_ID"),
         (&[("7003:9094", "7003:7003")], "Defect…clients outside Docker cannot reach k3"),
     ];
     check(SERVICE, compose, cases);
@@ -132,8 +137,30 @@ fn what_the_files_do_not_decide_is_no_defect() {
         (&[("apache/", "example/"), ("NAME: IN", "NAME: NONE")], "Difference"),
         (&[(PORTS, computed)], "Difference…the listeners were not checked"),
         (&[(PORTS, &own_address)], ""),
+        (&[("NODE_ID: #", "NODE_ID:")], "Difference…has no value"),
+        (
+            &[("KAFKA_NODE_ID: #", ""), (PORTS, "volumes: ['./run:/etc/kafka/docker/run']")],
+            "Difference…start scripts",
+        ),
+        (&[(PORTS, "hostname: ${HOST#}"), ("IN://k#", "IN://n#")], "Difference…may not reach"),
+        (&[("'700#:", "'${PORT#}:"), ("k#:9092", "host.docker.internal:700#")], "Difference…may not reach"),
+        (&[(PORTS, "profiles: [p#]"), ("IN://k#", "IN://k1")], "Difference"),
+        (&[(PORTS, ""), ("localhost:700#", "localhost:9094")], "Difference…both advertise OUT"),
+        (&[(":9094", ":700#"), ("OUT://:", "OUT://192.168.1.5:")], "Difference…outside its container"),
+        (&[("'700#:", "'800#:")], "Difference…published at port 8001"),
+        (&[("700#:9094", "700#:9092")], "Difference…the listener IN, which advertises k1:9092"),
     ];
     check(SERVICE, compose, cases);
+}
+
+#[test]
+fn the_other_voters_may_run_from_other_files() {
+    let missing = "Difference…2 of 3 voters are not in the files";
+    let cases: &[Case<'_>] = &[
+        (&[(PORTS, "network_mode: host"), (VOTERS, LOCAL_VOTERS), ("C://:9093", "C://:800#")], missing),
+        (&[("700#:9094", "9093:9093"), ("@k", "@10.0.0.")], missing),
+    ];
+    check(SERVICE, |[first, ..]| vec![("a.yml", format!("services:\n{first}"))], cases);
 }
 
 #[test]
