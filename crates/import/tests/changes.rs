@@ -23,8 +23,8 @@ pub fn compose(image: &str, more: &str) -> String {
 
 #[test]
 fn a_sound_cluster_has_its_version_and_no_caveat() {
-    let more =
-        "KAFKA_JMX_PORT: 1, KAFKA_METRIC_REPORTERS: a.B, KAFKA_SSL_KEY_PASSWORD: x, KAFKA_NO_SUCH_THING: 1";
+    let more = "CLUSTER_ID: MkU3OEVBNTcwNTJENDM2Qk, KAFKA_JMX_PORT: 1, \
+                KAFKA_METRIC_REPORTERS: a.B, KAFKA_SSL_KEY_PASSWORD: x, KAFKA_NO_SUCH_THING: 1";
     let result = imported(&[("a.yml", &compose("confluentinc/cp-kafka:7.8.1", more))]).unwrap();
     assert_caveats(&result, &[]);
     assert_eq!(document(&result)["cluster"]["version"], "3.8");
