@@ -170,7 +170,7 @@ fn all_rules_of_a_node_affinity_must_hold() {
 #[test]
 fn keys_of_a_workload_that_are_not_modelled_are_differences() {
     let edits = [
-        ("podManagementPolicy: Parallel", "ordinals: { start: 1 }", "spec.ordinals"),
+        ("replicas: 3", "replicas: 3\n  ordinals: { start: 1 }", "spec.ordinals"),
         ("ClusterFirst", "Default", "dnsPolicy"),
         ("name: data, mountPath", "name: data, readOnly: true, mountPath", "read-only"),
         ("{ name: data }", "{ name: logs }", "does not define it"),
@@ -267,7 +267,63 @@ spec:
 ";
     let defects = |text: &str| document(&imported(&[("k.yaml", text)]).unwrap())["defects"].to_string();
     assert_eq!(defects(text), "null");
+    let advertised =
+        "advertised.listeners=PLAINTEXT://advertised-address-placeholder:9092\n    process.roles";
+    let chart = imported(&[("k.yaml", &text.replace("process.roles", advertised))]).unwrap();
+    assert!(!format!("{:?}", (&chart.caveats, &chart.nodes[0].properties)).contains("-placeholder"));
     assert!(
         defects(&text.replace("out, mountPath: /bitnami", "in, mountPath: /bitnami")).contains("node.id")
     );
+}
+
+#[test]
+fn a_probe_that_keeps_the_quorum_from_forming_is_a_difference() {
+    let edits = [
+        ("Parallel", "OrderedReady", "set podManagementPolicy"),
+        ("Addresses: true", "Addresses: false", "set publishNotReadyAddresses"),
+    ];
+    check_edits(SET, "Difference", &edits);
+
+    let of_controller = SET.replace("Parallel", "OrderedReady").replace("port: 9092", "port: quorum");
+    assert_caveats(&imported(&[("k.yaml", &of_controller)]).unwrap(), &[]);
+}
+
+#[test]
+fn a_command_that_undoes_the_manifest_is_a_difference() {
+    let script = "unset KAFKA_PORT; rm -rf /var/lib/kafka/data/lost+found /tmp/*; /etc/confluent/docker/run & \
+                  kafka-topics --create --topic a; wait";
+    let text = SET
+        .replace("resources: { limits: { memory: 4Gi } }", &format!("command: [sh, -c, '{script}']"))
+        .replace("clusterIP: None", "type: ClusterIP");
+    assert_caveats(&imported(&[("k.yaml", &text)]).unwrap(), &[]);
+
+    let init = "initContainers: [{ image: busybox, command: [sh, -c, 'cd /d; rm -r *'], \
+                volumeMounts: [{ name: data, mountPath: /d }] }]";
+    let edits = [
+        ("unset KAFKA_PORT", "true", "enableServiceLinks"),
+        ("unset KAFKA_PORT", "export KAFKA_PORT=9092", "image exits"),
+        ("lost+found", "*", "delete the server's logs"),
+        ("/data/lost+found", "", "delete the server's logs"),
+        ("dnsPolicy: ClusterFirst", init, "delete the server's logs"),
+        ("run &", "run;", "after the server has stopped"),
+        (script, "tail -f /dev/null", "does not seem to start"),
+        ("; wait", " kafka-topics --create --topic b", "repeated option"),
+        ("; wait", " kafka-topics --list", "second action"),
+        ("wait", "rpk topic create b -r 1", "not followed"),
+        ("wait", "python3 create_topics.py", "not followed"),
+        ("wait", "kafka-features disable --feature eligible.leader.replicas.version", "not followed"),
+        ("wait", "kafka-configs --alter --topic a --add-config retention.ms=1,`more`", "not followed"),
+    ];
+    check_edits(&text, "Difference", &edits);
+}
+
+#[test]
+fn topics_need_the_topic_operator() {
+    let topic = resource("kafka.strimzi.io/v1", "KafkaTopic", "spec: { replicas: 3 }")
+        .replace("other", "a, labels: { strimzi.io/cluster: shop }");
+    let edits = [
+        ("topicOperator", "userOperator", "no topicOperator"),
+        ("topicOperator: {}", "topicOperator: null", "no topicOperator"),
+    ];
+    check_edits(&format!("{STRIMZI}{topic}"), "Difference", &edits);
 }

@@ -114,6 +114,14 @@ impl Container<'_> {
             .configure(server, inventory)?;
         let is_doubtful = script.has_unread_script || inventory.remarks.caveats > earlier_caveats;
         server.listener_rules = Some(vendor.listener_rules(server, &variables, is_doubtful));
+
+        if script.starts_nothing {
+            let reason = "its command does not seem to start Kafka, but the server is taken to run";
+            inventory.remarks.difference(&self.command.start, server.names[0].clone(), reason);
+        }
+        for (pattern, location) in &script.removed {
+            script::check_removal(pattern, location, server, inventory);
+        }
         Ok(())
     }
 }

@@ -135,6 +135,10 @@ impl Vendor {
             _ if value.is_empty() => None,
             (_, name) if name.contains("RACK") && name.ends_with("_COMMAND") => Some(COMMAND_REASON),
             (_, name) if CODE_VARIABLES.contains(&name) => Some(START_REASON),
+            (
+                Vendor::Confluent,
+                "KAFKA_PORT" | "KAFKA_HOST" | "KAFKA_ADVERTISED_PORT" | "KAFKA_ADVERTISED_HOST",
+            ) => Some("Confluent's image exits if this variable is set, but the server is taken to run"),
             (Vendor::Bitnami, name) if BITNAMI_START_VARIABLES.contains(&name) => Some(START_REASON),
             (Vendor::Bitnami, "KAFKA_INITIAL_CONTROLLERS") => {
                 let servers =

@@ -35,8 +35,9 @@ mod walk;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use super::files;
 use super::location::{Location, Passage};
-use super::model::{Inventory, Setting};
+use super::model::{Inventory, Server, Setting};
 pub use content::WrittenFile;
 pub use hooks::{check_hook, may_change_topics};
 use start::Start;
@@ -85,12 +86,32 @@ pub struct Script {
     pub runs_image_script: bool,
     /// True if it runs a script file that is not mounted.
     pub has_unread_script: bool,
+    /// True if it was followed to its end, and ran nothing that could be a server.
+    pub starts_nothing: bool,
+    /// The patterns of the paths that it may pass to `rm`, each with its place.
+    pub removed: BTreeMap<String, Location>,
     /// The files that it writes, by path.
     pub files: BTreeMap<String, WrittenFile>,
     /// The variables of an image that it changes, with the values that the server gets. An unset one is empty.
     pub assignments: Vec<Setting>,
     /// The variables that it refers to.
     pub used_variables: BTreeSet<String>,
+}
+
+/// Adds a difference if a pattern of [`Script::removed`] covers a log directory of a server, or everything in it.
+pub fn check_removal(pattern: &str, location: &Location, server: &Server, inventory: &mut Inventory) {
+    let covers = |dir: &String| {
+        let inside = files::join(&files::join("/", dir), "*");
+        let mut names = inside.split('/');
+        pattern.split('/').all(|part| {
+            let start = part.strip_suffix('*');
+            names.next().is_some_and(|name| start.map_or(name == part, |start| name.starts_with(start)))
+        })
+    };
+    if server.log_dirs().iter().any(covers) {
+        let reason = "may delete the server's logs at each start, which the scenario does not do";
+        inventory.remarks.difference(location, "rm", reason);
+    }
 }
 
 /// Evaluates a command, and adds its topics and remarks to the inventory.
@@ -110,6 +131,7 @@ pub fn run(invocation: Invocation<'_>, inventory: &mut Inventory) -> Script {
     let words =
         Vec::from_iter(entry_point.iter().copied().chain(words.iter().map(String::as_str)).map(Text::from));
 
+    let earlier_caveats = inventory.remarks.caveats;
     let mut interpreter = Interpreter {
         host,
         read_mounted,
@@ -124,6 +146,8 @@ pub fn run(invocation: Invocation<'_>, inventory: &mut Inventory) -> Script {
         last_shell: None,
         assigned_in: BTreeMap::new(),
         has_stray_write: false,
+        is_in_background: false,
+        has_foreground_server: false,
         doubts: BTreeSet::new(),
         has_bearing: words.iter().any(|word| may_have_bearing(&word.to_string())),
         traps: Vec::new(),
@@ -133,6 +157,7 @@ pub fn run(invocation: Invocation<'_>, inventory: &mut Inventory) -> Script {
         depth: 0,
     };
     let end = interpreter.program(&words, false, State { shell: shell.clone(), files, ..State::default() });
+    let may_start = words.is_empty() || interpreter.start.is_some();
     interpreter.finish(&shell, end);
 
     for (location, subject, reason) in interpreter.doubts.iter().filter(|_| interpreter.has_bearing) {
@@ -146,6 +171,8 @@ pub fn run(invocation: Invocation<'_>, inventory: &mut Inventory) -> Script {
             reason,
         );
     }
+    interpreter.result.starts_nothing =
+        !may_start && interpreter.inventory.remarks.caveats == earlier_caveats;
     interpreter.result
 }
 
@@ -166,6 +193,10 @@ struct Interpreter<'a> {
     assigned_in: BTreeMap<String, Rc<ScriptSource>>,
     /// True after a write to a file that may be any properties file.
     has_stray_write: bool,
+    /// True within a command that ends with `&`.
+    is_in_background: bool,
+    /// True after a command that returns only when the server stops.
+    has_foreground_server: bool,
     /// The place, the subject and the reason of each [`Interpreter::doubt`].
     doubts: BTreeSet<(Location, String, String)>,
     /// False for a script that only waits, say, or prepares another application.

@@ -57,6 +57,10 @@ impl Interpreter<'_> {
         if name == "env" {
             return self.env(arguments, is_exec, state);
         }
+        if name == "rm" {
+            let location = self.place_of("rm ");
+            self.result.removed.extend(arguments.iter().map(|path| (state.path(path), location.clone())));
+        }
         if let Some(status) = self.utility(&name, arguments, &mut state) {
             return state.with(status);
         }
@@ -92,6 +96,7 @@ impl Interpreter<'_> {
         let is_image_script = self.is_image_script(first);
         if is_image_script {
             self.result.runs_image_script = true;
+            self.has_foreground_server |= !self.is_in_background && is_among(name, "launch run start-kafka");
             self.note_start(Certainty::KnownScript, &mut state);
         } else if first.suffix().ends_with(".sh") || self.is_provided(first, &state) {
             self.report_unread_script(first);

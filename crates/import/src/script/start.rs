@@ -96,6 +96,7 @@ impl Interpreter<'_> {
         self.result.overrides = overrides;
         self.result.config_file = config_file;
         self.result.starts_server = true;
+        self.has_foreground_server |= !self.is_in_background && !words.iter().any(|word| word.is("-daemon"));
         self.note_start(Certainty::KnownScript, state);
     }
 

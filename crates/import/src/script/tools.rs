@@ -18,6 +18,9 @@ const SWITCHES: &str =
 /// The other options of `kafka-topics --create`.
 const CREATE_OPTIONS: &str =
     "bootstrap-server command-config config partitions replica-assignment replication-factor topic zookeeper";
+/// Commands of other projects that create topics.
+const OTHER_CREATORS: [&str; 5] =
+    ["jikkou apply", "kaf topic create", "kafkactl create topic", "rpk topic create", "topicctl apply"];
 
 impl Interpreter<'_> {
     /// Evaluates one of [`TOOLS`]. Returns `None` for any other program.
@@ -32,6 +35,12 @@ impl Interpreter<'_> {
         let is_lost = match name {
             "kafka-server-start" => {
                 self.start_server(words, state);
+                false
+            }
+            "kafka-topics" if arguments.has("create") && arguments.are_contradictory() => {
+                let location = self.place_of_create().start;
+                let reason = "the tool refuses a second action or a repeated option, so the topic was left out; check for a missing ; or &&";
+                self.inventory.remarks.difference(&location, "kafka-topics --create", reason);
                 false
             }
             _ if has_any("list describe verify generate help version") => false,
@@ -69,6 +78,7 @@ impl Interpreter<'_> {
         }
         let has_bearing = |text: &Text| {
             text.prefix().is_empty()
+                || !text.is_known() && text.to_string().split(',').any(|pair| !pair.contains('='))
                 || ["min.insync.replicas", "unclean.leader"]
                     .iter()
                     .any(|name| text.to_string().contains(name))
@@ -126,6 +136,10 @@ impl Interpreter<'_> {
         if arguments.last("partitions").is_some_and(|count| !count.is_known()) {
             let reason = "the number of partitions is known only at run time, so the default is taken";
             self.inventory.remarks.difference(&topic.location, name, reason);
+        }
+        if self.has_foreground_server && state.has_started {
+            let reason = "taken to exist, but its command runs only after the server has stopped; start the server with &";
+            self.inventory.remarks.difference(&topic.location, topic.name.clone(), reason);
         }
         self.add_topic(topic, state);
     }
@@ -218,6 +232,13 @@ impl Arguments {
         !self.has_unknown_options && self.options.iter().all(is_known)
     }
 
+    /// Returns true if `kafka-topics --create` refuses them, as when YAML has folded two commands into one line.
+    fn are_contradictory(&self) -> bool {
+        let is_repeated = |option: &str| option != "config" && self.all(option).count() > 1;
+        CREATE_OPTIONS.split(' ').any(is_repeated)
+            || ["alter", "delete", "describe", "list"].iter().any(|action| self.has(action))
+    }
+
     fn has(&self, option: &str) -> bool {
         self.last(option).is_some()
     }
@@ -242,6 +263,16 @@ pub fn tool_that_changes_topics(text: &str) -> Option<&'static str> {
         && has_any(&["min.insync.replicas", "unclean.leader", "--add-config-file"])
     {
         return Some("kafka-configs");
+    }
+    if text.contains("kafka-features") && has_any(&["upgrade", "downgrade", "disable"]) {
+        return Some("kafka-features");
+    }
+    if let Some(command) = OTHER_CREATORS.into_iter().find(|command| text.contains(command)) {
+        return Some(command);
+    }
+    let is_topic_program = |word: &str| word.ends_with("topics.py") || word.ends_with("topic.py");
+    if text.split([' ', '\n', ';', '"', '\'']).any(is_topic_program) {
+        return Some("python");
     }
     (text.contains("kafka-reassign-partitions") && text.contains("--execute"))
         .then_some("kafka-reassign-partitions")

@@ -21,7 +21,10 @@ impl Interpreter<'_> {
             let Some(state) = self.proceed(&mut paths, was_conditional) else { break };
             paths.extend(match item.background {
                 true => {
-                    vec![self.subshell(state, |this, state| this.chain(item, state)).with(Status::Success)]
+                    let was_in_background = std::mem::replace(&mut self.is_in_background, true);
+                    let after = self.subshell(state, |this, state| this.chain(item, state));
+                    self.is_in_background = was_in_background;
+                    vec![after.with(Status::Success)]
                 }
                 false => self.chain(item, state),
             });

@@ -1,7 +1,7 @@
 apiVersion: v1
 kind: Service
 metadata: { name: kafka }
-spec: { clusterIP: None, selector: { app: kafka } }
+spec: { clusterIP: None, publishNotReadyAddresses: true, selector: { app: kafka } }
 ---
 apiVersion: apps/v1
 kind: StatefulSet

@@ -88,6 +88,7 @@ fn check_samples(extension: &str, min_edits: usize) {
     let read = |name: &str| fs::read_to_string(folder.join(name)).unwrap();
 
     let mut count = 0;
+    let mut accepted_count = 0;
     let mut unnoticed = Vec::new();
     for name in names.iter().map(String::as_str) {
         let set = SETS.iter().find(|set| set.contains(&name)).map_or(vec![name], |set| set.to_vec());
@@ -109,12 +110,16 @@ fn check_samples(extension: &str, min_edits: usize) {
 
         count += edits.len();
         let accepted = edits.into_iter().filter_map(|edit| Some((import_with(&edit.text).ok()?, edit)));
-        unnoticed.extend(find_unnoticed(name, &before, accepted.collect()));
+        let accepted = Vec::from_iter(accepted);
+        accepted_count += accepted.len();
+        unnoticed.extend(find_unnoticed(name, &before, accepted));
     }
 
-    println!("{count} edits of {} files", names.len());
+    println!("{count} edits of {} files, of which {accepted_count} were imported", names.len());
     assert!(unnoticed.is_empty(), "these edits went unnoticed:\n{}", unnoticed.join("\n"));
     assert!(count >= min_edits, "only {count} edits were checked");
+    // Edits that all broke the syntax would pass without checking anything.
+    assert!(accepted_count >= count / 3, "only {accepted_count} of {count} edited files were imported");
 }
 
 /// Returns a line for each edit that has neither an effect nor a remark.

@@ -78,6 +78,14 @@ pub fn read(
         }
     }
 
+    if let Some(operators) = at(kafka, "spec.entityOperator")
+        && at(operators, "topicOperator").is_none()
+        && resources.iter().any(|it| kind(it) == "KafkaTopic")
+    {
+        let reason = "it has no topicOperator, but the KafkaTopics are taken to be created";
+        inventory.remarks.difference(&operators.location(), "spec.entityOperator", reason);
+    }
+
     let settings = config(kafka, inventory)?;
     let version = version(kafka);
     Cluster { kafka, name, settings, version, others, taken: BTreeSet::new(), inventory }

@@ -1,6 +1,7 @@
 //! StatefulSets and Deployments that run Kafka or ZooKeeper, and Jobs that create topics.
 
 mod keys;
+mod readiness;
 mod storage;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,13 +17,13 @@ use super::placement::{
 };
 use super::policies::{self, EGRESS, INGRESS, ServerPods};
 use super::{MAX_REPLICAS, at, key, kind, list, number, peek, scalars, shares_namespace, text, title};
-use crate::image::{Container, Image, Vendor};
+use crate::image::{Container, Image, Variable, Vendor};
 use crate::listeners::CHECKED_SETTINGS;
 use crate::model::{Inventory, Server, Setting, ZOOKEEPER_REASON};
 use crate::remark::RemarkKind;
-use crate::script::{WrittenFile, check_hook};
+use crate::script::{WrittenFile, check_hook, check_removal};
 use crate::yaml::Node;
-use crate::{ImportError, settings};
+use crate::{ImportError, Location, settings};
 
 /// The size of a ZooKeeper ensemble that the files only name.
 const ASSUMED_ZOOKEEPERS: usize = 3;
@@ -31,6 +32,8 @@ const TOPIC_TOOLS: [&str; 5] = ["topicctl", "jikkou", "julie", "kafka-gitops", "
 /// Parts of the names of images that have "kafka" in them, but are clients.
 const CLIENT_IMAGES: [&str; 9] =
     ["connect", "-ui", "exporter", "rest", "manager", "stream", "consumer", "producer", "registry"];
+/// The host that the init container of Bitnami's chart replaces with the name of its pod.
+const CHART_PLACEHOLDER: &str = "advertised-address-placeholder";
 const HOOKS: [&str; 5] =
     ["startupProbe", "readinessProbe", "livenessProbe", "lifecycle.postStart", "lifecycle.preStop"];
 
@@ -197,6 +200,13 @@ fn no_cluster(resources: &[Rc<Node>]) -> ImportError {
     ImportError::new(resources.first().map(|it| it.location()).unwrap_or_default(), message, help)
 }
 
+/// What the earlier containers of a pod have done to its volumes. Each key is a volume and a path in it.
+#[derive(Default)]
+struct VolumeChanges {
+    written: BTreeMap<(String, String), WrittenFile>,
+    removed: BTreeMap<(String, String), Location>,
+}
+
 struct Workload<'a> {
     resources: &'a [Rc<Node>],
     resource: &'a Rc<Node>,
@@ -214,12 +224,12 @@ impl Workload<'_> {
         let earlier_zookeepers = self.inventory.zookeepers;
         for ordinal in 0..self.replicas {
             let name = format!("{}-{ordinal}", self.name);
-            let mut files = BTreeMap::new();
+            let mut changes = VolumeChanges::default();
             for container in list(self.pod, "initContainers") {
-                self.read_container(&container, &name, true, &mut files)?;
+                self.read_container(&container, &name, true, &mut changes)?;
             }
             for container in list(self.pod, "containers") {
-                self.read_container(&container, &name, false, &mut files)?;
+                self.read_container(&container, &name, false, &mut changes)?;
             }
         }
 
@@ -254,13 +264,12 @@ impl Workload<'_> {
         }
     }
 
-    /// Init containers add to the files `on_volumes`, which are keyed by the volume and the path in it.
     fn read_container(
         &mut self,
         node: &Rc<Node>,
         pod_name: &str,
         is_init: bool,
-        on_volumes: &mut BTreeMap<(String, String), WrittenFile>,
+        changes: &mut VolumeChanges,
     ) -> Result<(), ImportError> {
         let environment = Environment {
             workload: self.resource,
@@ -287,7 +296,7 @@ impl Workload<'_> {
                 .map(|path| (path, file.clone()))
                 .collect::<Vec<_>>()
         };
-        let files = on_volumes.iter().flat_map(visible).collect();
+        let files = changes.written.iter().flat_map(visible).collect();
         match container.kind() {
             Image::ZooKeeper if !is_init => self.add_zookeeper(node, &container),
             Image::Kafka(vendor) if !is_init => {
@@ -302,6 +311,8 @@ impl Workload<'_> {
                     let is_certain = vendor != Vendor::Unknown && words.is_empty() && !is_prepared;
                     check_id(&server, &variables, is_certain, &mut self.inventory.remarks);
                     self.check_image(vendor, &container, &environment);
+                    self.check_removals(&server, changes, &environment);
+                    self.check_readiness(&server, node);
                     self.add_server(server, &environment)?;
                 }
             }
@@ -310,12 +321,13 @@ impl Workload<'_> {
                 self.inventory.remarks.difference(&node.location(), "an init container", reason);
             }
             _ if is_init || container.changes_topics() => {
-                let written = container.run(Some(pod_name), files, self.inventory).files;
-                on_volumes.extend(
-                    written
-                        .into_iter()
-                        .filter_map(|(path, file)| Some((environment.volume_at(&path)?, file))),
-                );
+                let script = container.run(Some(pod_name), files, self.inventory);
+                for (path, file) in script.files {
+                    changes.written.extend(environment.volume_at(&path).zip(Some(file)));
+                }
+                for (path, location) in script.removed {
+                    changes.removed.extend(environment.volume_at(&path).zip(Some(location)));
+                }
             }
             _ => {
                 node.mark_read();
@@ -329,6 +341,14 @@ impl Workload<'_> {
             }
         }
         environment.missing.take().map_or(Ok(()), Err)
+    }
+
+    fn check_removals(&mut self, server: &Server, changes: &VolumeChanges, environment: &Environment<'_>) {
+        for ((volume, path), location) in &changes.removed {
+            for pattern in environment.paths_of(volume, path) {
+                check_removal(&pattern, location, server, self.inventory);
+            }
+        }
     }
 
     /// Adds differences for what reaches a server's image without being among its variables.
@@ -351,10 +371,14 @@ impl Workload<'_> {
                 && shares_namespace(service, self.resource)
         };
         let is_exposed = vendor == Vendor::Confluent
-            && container.words.is_empty()
             && peek(self.pod, "enableServiceLinks") != "false"
             && container.variables.iter().all(|variable| variable.name != "KAFKA_PORT");
-        if let Some(service) = self.resources.iter().find(sets_port).filter(|_| is_exposed) {
+        if let Some(service) = self
+            .resources
+            .iter()
+            .find(sets_port)
+            .filter(|_| is_exposed && passes_on_port(container, environment.pod_name))
+        {
             let reason = "gives later pods the variable KAFKA_PORT, with which Confluent's image exits; set enableServiceLinks: false";
             remarks.difference(&service.location(), title(service), reason);
         }
@@ -452,6 +476,23 @@ impl Workload<'_> {
     }
 }
 
+/// Returns true if the image's script would get a variable `KAFKA_PORT`. Many commands unset it first.
+fn passes_on_port(container: &Container<'_>, host: &str) -> bool {
+    let port = Variable {
+        name: "KAFKA_PORT".to_owned(),
+        value: "tcp://kafka:9092".to_owned(),
+        location: Location::default(),
+    };
+    let variables = &[container.variables, &[port]].concat();
+    let script = Container { variables, ..container.clone() }.run(
+        Some(host),
+        BTreeMap::new(),
+        &mut Inventory::default(),
+    );
+    container.words.is_empty()
+        || script.runs_image_script && script.assignments.iter().all(|it| it.name != "KAFKA_PORT")
+}
+
 /// Returns true if a server has its settings from an init container, and then marks its id and addresses as uncertain.
 /// Such a container usually fills them in with tools of its image, as that of Bitnami's chart does.
 fn allow_for_init_containers(server: &mut Server, environment: &Environment<'_>) -> bool {
@@ -461,6 +502,10 @@ fn allow_for_init_containers(server: &mut Server, environment: &Environment<'_>)
     if let Some(rules) = server.listener_rules.as_mut().filter(|_| is_prepared) {
         rules.is_doubtful = true;
         rules.open_settings.extend(CHECKED_SETTINGS);
+        for setting in server.settings.iter_mut().filter(|it| it.value.contains(CHART_PLACEHOLDER)) {
+            setting.value = setting.value.replace(CHART_PLACEHOLDER, "$(address)");
+            setting.is_computed = true;
+        }
     }
     is_prepared
 }
