@@ -26,7 +26,7 @@ pub struct Inputs<'a> {
     pub chart_version: Option<u32>,
     pub descriptions: Vec<Source<'a>>,
     pub remarks: Remarks,
-    compose: Vec<Source<'a>>,
+    pub compose: Vec<Source<'a>>,
     properties: Vec<Source<'a>>,
     terraform: Vec<Source<'a>>,
     variables: Variables,

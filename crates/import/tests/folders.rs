@@ -89,6 +89,7 @@ fn each_environment_gets_its_own_pools_and_topics_and_the_shared_ones() {
     assert_eq!(names(files), ["dev/kafka.yaml", "prod/kafka.yaml"]);
     assert_same(files, Some("dev/kafka.yaml"), &files[..4]);
     assert_same(files, Some("prod"), &files[3..]);
+    assert_same(files, Some(r".\prod\kafka.yaml"), &files[3..]);
     assert!(matches!(search(files, Some("shop")), Err(FolderError::Choose(_))));
 }
 
@@ -325,4 +326,114 @@ fn what_is_not_supported_is_refused_by_its_name() {
     assert!(
         matches!(search(&[], None), Err(FolderError::Invalid(it)) if it.message.contains("no Kafka cluster"))
     );
+}
+
+fn job(name: &str, container: &str) -> String {
+    let spec = format!("spec: {{ template: {{ spec: {{ containers: [{{ {container} }}] }} }} }}");
+    format!(
+        "apiVersion: batch/v1\nkind: Job\nmetadata: {{ name: {name}, labels: {{ stack: kafka }} }}\n{spec}\n"
+    )
+}
+
+#[test]
+fn every_format_notices_the_same_commands_for_topics() {
+    let strimzi = [KAFKA, &pool(3)].join("---\n");
+    let msk = MSK.replace("var.size", "3");
+    for command in
+        ["rpk topic create a", "kafkactl create topic a", "aws kafka create-topic", "topicctl apply a"]
+    {
+        let container = format!("image: tools, command: [sh, -c, '{command}']");
+        let provisioner = format!("resource \"aws_instance\" \"a\" {{\n  user_data = \"{command}\"\n}}\n");
+        let cases: [&Files<'_>; 4] = [
+            &[("compose.yaml", COMPOSE), ("setup.sh", command)],
+            &[("compose.yaml", &format!("{COMPOSE}  once: {{ {container} }}\n"))],
+            &[("kafka.yaml", &strimzi), ("job.yaml", &job("once", &container))],
+            &[("main.tf", &msk), ("host.tf", &provisioner)],
+        ];
+        for files in cases {
+            let caveats = search(files, None).unwrap().imported.caveats;
+            let (name, text) = files[files.len() - 1];
+            assert!(caveats.len() == 1 && caveats[0].contains(name), "{text}: {caveats:?}");
+        }
+    }
+
+    let program = job("once", "image: python, command: [python, create_topics.py]");
+    let found = search(&[("kafka.yaml", &strimzi), ("job.yaml", &program)], None).unwrap();
+    assert_caveats(&found.imported, &[("Difference", "may create topics")]);
+}
+
+#[test]
+fn the_jobs_policies_and_autoscalers_of_other_programs_are_no_part_of_a_cluster() {
+    let kafka = KAFKA.replace("name: shop", "name: shop, namespace: bus");
+    let files: &Files<'_> = &[
+        ("kafka.yaml", &[kafka, pool(3)].join("---\n")),
+        ("db/job.yaml", &job("clean", "image: postgres, envFrom: [{ secretRef: { name: login } }]")),
+        ("db/kustomization.yaml", "resources: [job.yaml]\nsecretGenerator: [{ name: login }]\n"),
+        (
+            "policy.yaml",
+            "apiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nmetadata: { name: a, namespace: db }\n",
+        ),
+        (
+            "scale.yaml",
+            "apiVersion: keda.sh/v1alpha1\nkind: ScaledObject\nspec: { scaleTargetRef: { name: web } }\n",
+        ),
+    ];
+    let found = search(files, None).unwrap();
+    assert_eq!(found.files, ["kafka.yaml"]);
+    assert_caveats(&found.imported, &[]);
+}
+
+#[test]
+fn a_project_in_several_compose_files_leads_to_the_command_that_joins_them() {
+    let files: &Files<'_> = &[
+        (
+            "kafka.yml",
+            "services:\n  kafka:\n    image: bitnami/kafka:3.9\n    environment: [KAFKA_CFG_ZOOKEEPER_CONNECT=z]\n",
+        ),
+        ("init.yml", &format!("services:\n  init:\n    image: bitnami/kafka:3.9\n    command: {CREATE}\n")),
+        ("z.yml", "services:\n  z:\n    image: zookeeper\n"),
+        ("ui.yml", "services:\n  ui:\n    image: kafbat/kafka-ui\n"),
+    ];
+    let caveats = search(files, None).unwrap().imported.caveats;
+    assert!(caveats.concat().contains("`highwater audit kafka.yml init.yml z.yml`"), "{caveats:?}");
+    assert_eq!(document(&imported(&files[..3]).unwrap())["topics"][0]["name"], "clicks");
+}
+
+#[test]
+fn the_example_of_a_module_leads_to_the_arguments_that_import_it() {
+    let call = "module \"kafka\" {\n  source = \"../..\"\n  size = 3 # brokers\n}\n";
+    let files = [("examples/a/main.tf", call), ("examples/b/main.tf", call), ("main.tf", MSK)];
+    let sources = Vec::from(files.map(|(name, text)| Source { name, text }));
+    let import = |visible: &Files<'_>, cluster: Option<&str>| {
+        let mut folder = Folder::new("examples/a");
+        visible.iter().for_each(|(name, text)| folder.add(name, text.as_bytes()));
+        folder.import(&Options { files: &sources, profiles: &[], cluster })
+    };
+
+    let Err(FolderError::Invalid(error)) = import(&files[..1], None) else { panic!("the module is missing") };
+    assert!(error.help.contains("`examples/a . --cluster .`"), "{error}");
+    for name in [".", "examples/a"] {
+        assert_eq!(import(&files, Some(name)).unwrap().files, ["main.tf", "examples/a/main.tf"]);
+    }
+}
+
+#[test]
+fn a_folder_named_backend_keeps_its_environments() {
+    let files = [
+        ("backend/main.tf", MSK),
+        ("backend/backend.tfvars", "bucket = \"state\"\n"),
+        ("backend/dev.tfvars", "size = 3\n"),
+        ("backend/prod.tfvars", "size = 6\n"),
+    ];
+    assert_eq!(names(&files), ["backend/dev.tfvars", "backend/prod.tfvars"]);
+}
+
+#[test]
+fn a_script_in_utf_16_is_searched() {
+    let script: Vec<u8> = format!("\u{feff}{CREATE}\r\n").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let mut folder = Folder::new("C:/shop");
+    folder.add("C:/shop/compose.yaml", COMPOSE.as_bytes());
+    folder.add("C:/shop/setup.ps1", &script);
+    let found = folder.import(&Options { files: &Vec::new(), profiles: &[], cluster: None }).unwrap();
+    assert_caveats(&found.imported, &[("Difference", "setup.ps1")]);
 }

@@ -13,8 +13,8 @@ use super::servers::{self, ServerSet, may_be_same_namespace};
 use super::{Folder, paths};
 use crate::image::Image;
 use crate::recognise::signs::{self, Sign};
+use crate::recognise::topics::{MANAGER, changes_topics};
 use crate::recognise::{Syntax, at, items, text, texts, unsupported};
-use crate::script::may_change_topics;
 use crate::yaml::Node;
 use crate::{Options, counted};
 
@@ -22,6 +22,8 @@ type Resource = Rc<Node>;
 
 /// The kinds that a workload refers to by their names.
 const REFERENCED: [&str; 4] = ["ConfigMap", "Secret", "PersistentVolumeClaim", "Service"];
+/// Shows that a Job may work on a cluster. The Jobs of a database may have Kafka in a label or a path too.
+static KAFKA_WORK: Sign = Sign::new(r"(?i:topic|bootstrap|broker)|KAFKA_|:909[2-4]");
 static ZOOKEEPER_START: Sign = Sign::new("zookeeper-server-start|zkServer");
 
 struct Manifests<'a> {
@@ -179,7 +181,7 @@ impl<'a> Manifests<'a> {
                 || unsupported::operator(it).is_some()
         };
         let beside = self.all.iter().filter(|it| own.iter().any(|cluster| file(cluster) == file(it)));
-        let actors = self.actors.iter().filter(|it| self.belongs(it, own, clusters));
+        let actors = self.actors.iter().filter(|it| can_act_on(it, own) && self.belongs(it, own, clusters));
         let found: Vec<&Resource> = beside.chain(actors).copied().filter(|it| !is_part(it)).collect();
         let referenced = found.iter().filter(|it| pod(it).is_some()).flat_map(|it| self.referenced(it));
         found.iter().copied().chain(referenced).collect()
@@ -252,17 +254,34 @@ impl<'a> Manifests<'a> {
     }
 
     fn is_actor(&self, resource: &Resource) -> bool {
-        let changes_topics =
-            || has_topic_command(resource) || self.referenced(resource).into_iter().any(has_topic_command);
-        kind(resource) == "NetworkPolicy"
-            || at(resource, "spec.scaleTargetRef").is_some()
-            || pod(resource).is_some() && (kind(resource).ends_with("Job") || changes_topics())
+        if pod(resource).is_none() {
+            return kind(resource) == "NetworkPolicy" || at(resource, "spec.scaleTargetRef").is_some();
+        }
+
+        let parts = [vec![resource], self.referenced(resource)].concat();
+        let images = images(resource);
+        let is_for_kafka = name(resource).contains("kafka")
+            || images
+                .iter()
+                .any(|image| image.contains("kafka") || matches!(Image::from_name(image), Image::Kafka(_)))
+            || parts.iter().flat_map(|it| texts(it)).any(|word| KAFKA_WORK.is_in(word));
+        kind(resource).ends_with("Job") && is_for_kafka
+            || images.iter().any(|image| MANAGER.is_in(image))
+            || parts.into_iter().any(has_topic_command)
     }
 }
 
+/// Returns false for the policy of another namespace, and for the autoscaler of an application.
+fn can_act_on(actor: &Resource, cluster: &[&Resource]) -> bool {
+    if let Some(target) = at(actor, "spec.scaleTargetRef") {
+        return signs::KAFKA.is_in(kind(target))
+            || cluster.iter().any(|it| text(target, "name").starts_with(name(it)));
+    }
+    pod(actor).is_some() || cluster.iter().any(|it| may_be_same_namespace(namespace(actor), namespace(it)))
+}
+
 pub fn has_topic_command(resource: &Resource) -> bool {
-    let words = body(resource).join(" ");
-    signs::TOPIC_CALL.is_in(&words) || signs::KAFKA.is_in(&words) && may_change_topics(&words, &|_| None)
+    changes_topics(&body(resource).join(" "))
 }
 
 /// Returns the texts of a resource outside its metadata.

@@ -64,6 +64,10 @@ impl Folder {
 
         let (index, part) = self.choose(&all, options.cluster)?;
         let chosen = all.remove(index);
+        if let Some(refusal) = chosen.refusal {
+            return Err(FolderError::Invalid(refusal));
+        }
+
         let choice = format!("--cluster {}:", chosen.name);
         self.import_one(chosen, &all, &Options { cluster: part, ..*options }).map_err(|mut error| {
             // A reader knows only the clusters within the chosen files.
@@ -106,9 +110,11 @@ impl Folder {
             found.next().filter(|_| found.next().is_none())
         };
         let by_name = |name: &str| {
-            let path = files::join("", name);
+            // A shell completes a path from the working directory, and on Windows with backslashes.
+            let path = files::join("", &name.replace('\\', "/"));
             only(&|it| it.name == name)
                 .or_else(|| only(&|it| it.label == name || files::relative_to(&it.name, &path).is_some()))
+                .or_else(|| only(&|it| files::relative_to(&it.name, self.short_name(&path)).is_some()))
         };
 
         let chosen = match wanted {
@@ -136,7 +142,6 @@ impl Folder {
         others: &[Candidate<'a>],
         options: &Options<'_>,
     ) -> Result<FolderImport, ImportError> {
-        chosen.refusal.take().map_or(Ok(()), Err)?;
         for file in self.named().filter(|file| matches!(file.content(), Content::Description)) {
             chosen.inputs.descriptions.push(file.source());
             chosen.add_file(&file.name);

@@ -10,9 +10,9 @@ use super::contents::File;
 use super::kubernetes::{cluster_label, has_topic_command, kind, title};
 use super::{Folder, charts, paths};
 use crate::recognise::signs::{self, Sign};
+use crate::recognise::topics::{self, tool_that_changes_topics};
 use crate::recognise::{Content, Syntax, text, unsupported};
 use crate::remark::Remarks;
-use crate::script::may_change_topics;
 use crate::terraform::outline;
 use crate::yaml::Node;
 use crate::{EXPECTED_FILES, ImportError, Location, counted, files, name_list};
@@ -26,6 +26,8 @@ static TOPIC_SETTING: Sign = Sign::new(r"(?i)in.?sync|unclean");
 static SERVER_VARIABLE: Sign =
     Sign::new(r"^[^#\n]*KAFKA_(CFG_)?(DEFAULT_REPLICATION|MIN_INSYNC|OFFSETS_TOPIC|UNCLEAN|CREATE_TOPICS)");
 static TOPIC_COMMAND: Sign = Sign::new(r"^[^#\n]*--(create|alter|execute)([^-\w]|$)");
+static ZOOKEEPER_IMAGE: Sign = Sign::new(r"^ *image:.*zookeeper");
+static ZOOKEEPER_ADDRESS: Sign = Sign::new(r"(?i)^[^#\n]*zookeeper[._]connect\b");
 static CHART_USE: Sign = Sign::new(r#"helm (install|upgrade)(.|\\\r?\n)*kafka|chart *[:=].*kafka["']?\s*$"#);
 
 /// Something that was skipped, although it may bear on a cluster.
@@ -108,7 +110,7 @@ pub fn add_differences(
 ) {
     let all = || others.iter().chain([chosen]);
     let readable = || all().filter(|candidate| candidate.refusal.is_none());
-    let taken_files: BTreeSet<&String> = readable().flat_map(|candidate| &candidate.files).collect();
+    let mut taken_files: BTreeSet<&String> = readable().flat_map(|candidate| &candidate.files).collect();
     let taken_resources: BTreeSet<Location> =
         all().flat_map(|it| &it.inputs.resources).map(|it| it.location()).collect();
     let kafkas: BTreeSet<&str> = all()
@@ -116,6 +118,10 @@ pub fn add_differences(
         .map(|it| it.label.as_str())
         .collect();
 
+    if chosen.platform == Platform::Compose {
+        let companions = report_companions(folder, chosen, &taken_files, remarks);
+        taken_files.extend(companions);
+    }
     for stray in strays(folder).into_iter().filter(|stray| stray.reaches(chosen)) {
         let is_taken = match stray.resource {
             Some(it) if kind(it).starts_with("Kafka") && kafkas.contains(cluster_label(it)) => true,
@@ -131,6 +137,38 @@ pub fn add_differences(
     for (name, reason) in &folder.unread {
         remarks.difference(&Location::file(name), files::name(name), format!("not read: {reason}"));
     }
+}
+
+/// Reports and returns the compose files beside a project that have its ZooKeeper or its topics. Only the user knows
+/// whether they are started with it, as by `docker compose -f zookeeper.yml -f kafka.yml`.
+fn report_companions<'a>(
+    folder: &'a Folder,
+    chosen: &Candidate<'_>,
+    taken: &BTreeSet<&String>,
+    remarks: &mut Remarks,
+) -> Vec<&'a String> {
+    let has =
+        |sign: &Sign| chosen.files.iter().filter_map(|name| folder.file(name)).any(|it| sign.is_in(&it.text));
+    let lacks_zookeeper = has(&ZOOKEEPER_ADDRESS) && !has(&ZOOKEEPER_IMAGE);
+    let mut companions = folder.directly_in(&chosen.folder);
+    companions.retain(|file| {
+        file.mentions_kafka
+            && !taken.contains(&file.name)
+            && matches!(file.content(), Content::Compose(_))
+            && (line_of_topics(folder, file).is_some()
+                || lacks_zookeeper && ZOOKEEPER_IMAGE.is_in(&file.text))
+    });
+
+    let layers = chosen.inputs.compose.iter().map(|source| source.name);
+    let values = folder.named().filter(|file| file.syntax == Some(Syntax::Environment));
+    let all = layers.chain(companions.iter().copied().chain(values).map(|file| file.name.as_str()));
+    let arguments = Vec::from_iter(all.map(quote_argument)).join(" ");
+    let reason =
+        format!("may belong to this cluster; to read the files together, run `highwater audit {arguments}`");
+    for file in &companions {
+        remarks.difference(&Location::line(&file.name, 1), files::name(&file.name), &reason);
+    }
+    companions.into_iter().map(|file| &file.name).collect()
 }
 
 impl Stray<'_> {
@@ -263,12 +301,10 @@ fn line_of_topics(folder: &Folder, file: &File) -> Option<usize> {
         && (signs::TOPIC.is_in(text) || signs::TOPIC.is_in(path))
         && signs::REPLICAS.is_in(text)
         && !signs::SERVER.is_in(text);
-    let command = TOPIC_COMMAND.line_in(text).filter(|_| may_change_topics(text, &|_| None));
+    let command = TOPIC_COMMAND.line_in(text).filter(|_| tool_that_changes_topics(text).is_some());
     command
         .or_else(|| {
-            signs::TOPIC_CALL
-                .line_in(text)
-                .filter(|_| !TEST_CODE.is_in(path) && !has_only_replicated_topics(text))
+            topics::CALL.line_in(text).filter(|_| !TEST_CODE.is_in(path) && !has_only_replicated_topics(text))
         })
         .or_else(|| signs::PARTITIONS.line_in(text).filter(|_| is_list))
 }

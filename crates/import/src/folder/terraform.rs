@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use scenario::text::quote_argument;
+
 use super::candidate::{Candidate, Platform};
 use super::contents::File;
 use super::{Folder, paths};
@@ -81,9 +83,11 @@ fn of_root<'a>(folder: &Folder, root: &str, modules: &Modules<'a>) -> Option<Can
             let is_for_kafka = signs::KAFKA.is_in(files::name(path)) || caller.text.contains("broker");
             !modules.contains_key(path.as_str()) && caller.mentions_kafka && is_for_kafka
         })?;
-        let missing = if missing.is_empty() { "." } else { missing };
-        let message = format!("found a call of the module {missing}, which is not in the folder");
-        let help = format!("pass {missing} too, after the folder");
+        let [first, missing, name] = [folder.root.as_str(), missing.as_str(), folder.short_name(root)]
+            .map(|path| quote_argument(if path.is_empty() { "." } else { path }));
+        let message = format!("found a call of the module in `{missing}`, which is not in the folder");
+        // The module's folder may have further clusters, such as its other examples.
+        let help = format!("pass both folders, with the arguments `{first} {missing} --cluster {name}`");
         return Some(Candidate::refused(
             folder,
             Platform::Cloud,
@@ -119,7 +123,10 @@ fn with_values<'a>(
     }
 
     values.retain(|file| {
-        !plain.files.contains(&file.name) && !folder.short_name(&file.name).contains("backend")
+        // Such a file says where Terraform keeps its state. A folder above the module may have that name too.
+        let is_for_backend =
+            files::between(&plain.folder, &file.name).is_some_and(|path| path.contains("backend"));
+        !plain.files.contains(&file.name) && !is_for_backend
     });
     let (examples, variants): (Vec<&File>, Vec<&File>) =
         values.into_iter().partition(|file| paths::is_example(&file.name));

@@ -4,6 +4,7 @@
 
 pub mod charts;
 pub mod signs;
+pub mod topics;
 pub mod unsupported;
 
 use std::rc::Rc;

@@ -12,7 +12,7 @@ pub struct Sign {
 
 /// The words without which a file is not even parsed, unless its neighbours need it.
 pub static KAFKA: Sign = Sign::new(
-    r"(?i)kafka|zookeeper|redpanda|strimzi|kraft|(\b|_)msk(\b|_)|broker\.id|process\.roles|replication.?factor|insync|--topic|NewTopic|topics?:",
+    r"(?i)kafka|zookeeper|redpanda|strimzi|kraft|(\b|_)msk(\b|_)|broker\.id|process\.roles|replication.?factor|insync|--topic|NewTopic|topics?:|topic create|topicctl|jikkou",
 );
 /// A resource or the settings of a server.
 pub static SERVER: Sign = Sign::new(
@@ -25,10 +25,6 @@ pub static PART: Sign = Sign::new(
 /// A setting that decides what survives a fault.
 pub static DURABILITY: Sign =
     Sign::new(r"(?i)^[^#\n]*(replication.?factor|min.?in.?sync|unclean.?leader|replicaCount)");
-/// A call with which a program, or a tool other than Kafka's own, creates a topic.
-pub static TOPIC_CALL: Sign = Sign::new(
-    r"NewTopic(::new)?\(|TopicBuilder\s*\.|\.(?i:create_?topics)(Async)?\(|rpk topic create|kafkactl create topic|kafka topic create",
-);
 pub static TOPIC: Sign = Sign::new(r"(?i)topic");
 pub static PARTITIONS: Sign = Sign::new(r#"(?i)^[^#\n]*partition(s|.?count)"? *[:=]"#);
 pub static REPLICAS: Sign = Sign::new(r#"(?i)^[^#\n]*(replicas|replication(.?factor)?)"? *[:=]"#);

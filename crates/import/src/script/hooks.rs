@@ -2,8 +2,9 @@
 
 use std::rc::Rc;
 
-use super::{NOT_FOLLOWED, ReadMounted, tool_that_changes_topics};
+use super::{NOT_FOLLOWED, ReadMounted};
 use crate::files;
+use crate::recognise::topics::changes_topics;
 use crate::remark::Remarks;
 use crate::yaml::Node;
 
@@ -22,7 +23,6 @@ pub fn check_hook(words: &[Rc<Node>], name: &str, read_mounted: ReadMounted<'_>,
 /// Returns true if a command, or a mounted script that it names, may create or change topics.
 pub fn may_change_topics(command: &str, read_mounted: ReadMounted<'_>) -> bool {
     let mut scripts = paths(command).filter_map(|path| read_mounted(&path)?.1.ok());
-    let changes_topics = |text: &str| tool_that_changes_topics(text).is_some();
     changes_topics(command) || scripts.any(|text| changes_topics(&text))
 }
 

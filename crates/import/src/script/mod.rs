@@ -44,7 +44,6 @@ use start::Start;
 use state::{Binding, Export, ScriptSource, Shell, State, Status};
 pub use text::{Cause, Text};
 pub use tools::parse_topic_list;
-use tools::tool_that_changes_topics;
 
 const NOT_FOLLOWED: &str = "this command was not followed; add what it does to \"topics\"";
 

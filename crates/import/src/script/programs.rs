@@ -6,8 +6,8 @@ use super::start::{Certainty, is_image_variable};
 use super::state::{Binding, Export, State, Status};
 use super::streams::STDIN;
 use super::text::{Cause, Text, cause_of};
-use super::tools::tool_that_changes_topics;
 use super::{Interpreter, NOT_FOLLOWED, is_among};
+use crate::recognise::topics::{self, changes_topics, tool_that_changes_topics};
 
 const SHELLS: &str = "ash bash dash sh";
 /// Prefixes of Kafka's own scripts, and of those that wait for it.
@@ -174,7 +174,7 @@ impl Interpreter<'_> {
 
     /// Evaluates a command that a program such as `xargs` may run any number of times, with further arguments.
     fn unknown_wrapper(&mut self, name: &str, words: &[Text], state: State) -> State {
-        if tool_that_changes_topics(&Text::join(words, " ").to_string()).is_some() {
+        if changes_topics(&Text::join(words, " ").to_string()) {
             self.difference(name, NOT_FOLLOWED);
             return self.opaque(name, words, state);
         }
@@ -246,8 +246,9 @@ impl Interpreter<'_> {
     fn check_arguments(&mut self, name: &str, words: &[Text], state: &mut State) {
         let command = Text::join(words, " ").to_string();
         let input = state.clone().take_input(STDIN).written_text();
+        let text = format!("{command} {input}");
         if !name.is_empty()
-            && let Some(tool) = tool_that_changes_topics(&format!("{command} {input}"))
+            && let Some(tool) = tool_that_changes_topics(&text).or(topics::CALL.is_in(&text).then_some(name))
         {
             self.difference(tool, NOT_FOLLOWED);
         }

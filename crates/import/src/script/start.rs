@@ -8,8 +8,9 @@ use super::programs::IMAGE_SCRIPT_FOLDERS;
 use super::state::{Shell, State, Stream};
 use super::streams::STDOUT;
 use super::text::{Cause, Text};
-use super::tools::{Arguments, tool_that_changes_topics};
+use super::tools::Arguments;
 use super::{Interpreter, is_among, setting};
+use crate::recognise::topics::changes_topics;
 
 /// Maximum number of assignments that become settings. Kafka has fewer.
 const MAX_ASSIGNMENTS: usize = 500;
@@ -146,7 +147,7 @@ impl Interpreter<'_> {
                 let text = file.written_text().to_string();
                 let assigns =
                     text.split_whitespace().any(|word| word.starts_with("KAFKA_") && word.contains('='));
-                if assigns || path.ends_with(".template") || tool_that_changes_topics(&text).is_some() {
+                if assigns || path.ends_with(".template") || changes_topics(&text) {
                     self.not_modelled(&format!("a change of {path}"));
                 }
             }

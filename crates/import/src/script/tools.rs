@@ -18,9 +18,6 @@ const SWITCHES: &str =
 /// The other options of `kafka-topics --create`.
 const CREATE_OPTIONS: &str =
     "bootstrap-server command-config config partitions replica-assignment replication-factor topic zookeeper";
-/// Commands of other projects that create topics.
-const OTHER_CREATORS: [&str; 5] =
-    ["jikkou apply", "kaf topic create", "kafkactl create topic", "rpk topic create", "topicctl apply"];
 
 impl Interpreter<'_> {
     /// Evaluates one of [`TOOLS`]. Returns `None` for any other program.
@@ -250,32 +247,6 @@ impl Arguments {
     fn last(&self, option: &str) -> Option<&Text> {
         self.all(option).last()
     }
-}
-
-/// Returns the tool with which a text creates topics, or changes what they survive.
-pub fn tool_that_changes_topics(text: &str) -> Option<&'static str> {
-    let has_any = |words: &[&str]| words.iter().any(|word| text.contains(word));
-    // The tool's own name may be hidden in a variable or a function.
-    if text.contains(CREATE) && has_any(&["kafka-topics", "--topic"]) {
-        return Some("kafka-topics");
-    }
-    if has_any(&["kafka-configs", "--alter"])
-        && has_any(&["min.insync.replicas", "unclean.leader", "--add-config-file"])
-    {
-        return Some("kafka-configs");
-    }
-    if text.contains("kafka-features") && has_any(&["upgrade", "downgrade", "disable"]) {
-        return Some("kafka-features");
-    }
-    if let Some(command) = OTHER_CREATORS.into_iter().find(|command| text.contains(command)) {
-        return Some(command);
-    }
-    let is_topic_program = |word: &str| word.ends_with("topics.py") || word.ends_with("topic.py");
-    if text.split([' ', '\n', ';', '"', '\'']).any(is_topic_program) {
-        return Some("python");
-    }
-    (text.contains("kafka-reassign-partitions") && text.contains("--execute"))
-        .then_some("kafka-reassign-partitions")
 }
 
 /// Parses wurstmeister's `KAFKA_CREATE_TOPICS`: comma-separated `NAME:PARTITIONS:REPLICAS[:CLEANUP_POLICY]`.

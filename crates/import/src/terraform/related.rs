@@ -5,21 +5,11 @@ use hcl_edit::structure::Block;
 use super::module::{File, Modules};
 use super::outline::{Purpose, literal, purpose};
 use crate::files;
+use crate::recognise::topics::changes_topics;
 
 const KAFKA_WORDS: [&str; 2] = ["kafka", "msk"];
 /// Words in the source of a module that sets up something around a cluster.
 const SURROUNDINGS: [&str; 3] = ["security-group", "connect", "privatelink"];
-/// Pairs of texts, in lower case, by which a script or a manifest that changes a cluster is recognised.
-const CHANGES: [[&str; 2]; 8] = [
-    ["kafka-topics", "--create"],
-    ["kafka-topics", "--alter"],
-    ["kafka-configs", "--alter"],
-    ["kafka-reassign-partitions", "--execute"],
-    ["aws kafka", "create-topic"],
-    ["aws kafka", "update-cluster-configuration"],
-    ["kafka", "create_topics("],
-    ["kafka.strimzi.io", "kafkatopic"],
-];
 /// The starts of the types of resources that exist to run something.
 const RUNNERS: [&str; 4] = ["null_resource", "terraform_data", "aws_lambda_invocation", "kubernetes_job"];
 const SCRIPT_EXTENSIONS: [&str; 7] = [".sh", ".py", ".tpl", ".tmpl", ".tftpl", ".yaml", ".yml"];
@@ -78,8 +68,7 @@ fn mentions_kafka(text: &str) -> bool {
 }
 
 fn changes_cluster(text: &str) -> bool {
-    let text = text.to_lowercase();
-    CHANGES.iter().any(|pair| pair.iter().all(|part| text.contains(part)))
+    changes_topics(text) || text.contains("kafka.strimzi.io") && text.contains("KafkaTopic")
 }
 
 /// Returns the words of a block that look like the path of a script in the module's folder.

@@ -44,7 +44,7 @@ pub fn import(
 
     walk.folder.import(&Options { files: &disk, profiles, cluster }).map_err(|error| match error {
         FolderError::Invalid(error) => error.to_string(),
-        FolderError::Choose(found) => choices(command, paths, cluster, &found),
+        FolderError::Choose(found) => choices(command, paths, profiles, cluster, &found),
     })
 }
 
@@ -121,8 +121,15 @@ impl Walk<'_> {
 }
 
 /// Returns the error that lists a command for each cluster.
-fn choices(command: &str, paths: &[PathBuf], wanted: Option<&str>, found: &[FoundCluster]) -> String {
-    let arguments = Vec::from_iter(paths.iter().map(|path| quote_path(path))).join(" ");
+fn choices(
+    command: &str,
+    paths: &[PathBuf],
+    profiles: &[String],
+    wanted: Option<&str>,
+    found: &[FoundCluster],
+) -> String {
+    let options = profiles.iter().map(|name| format!("--profile {}", quote_argument(name)));
+    let arguments = Vec::from_iter(paths.iter().map(|path| quote_path(path)).chain(options)).join(" ");
     let problem = match wanted {
         Some(name) => format!("--cluster {name}: this does not name one of the {} clusters", found.len()),
         None => format!("{}: found {} clusters, expected one", paths[0].display(), found.len()),

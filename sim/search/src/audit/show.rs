@@ -242,12 +242,13 @@ impl Summary<'_> {
     }
 
     pub fn verdict(&self) -> String {
-        let (runs, planned) = (self.diagnosis.results.runs, self.planned);
+        let runs = self.diagnosis.results.runs;
+        let planned = counted(self.planned, "run");
         let result = match self.diagnosis.count() {
-            0 if self.is_incomplete() => format!("INCOMPLETE: {runs} of {planned} runs"),
-            0 if self.is_conditional() => format!("CONDITIONAL PASS: {runs} runs"),
-            0 => format!("PASS: {runs} runs"),
-            count => format!("FAIL: {} in {runs} of {planned} runs", counted(count as u64, "finding")),
+            0 if self.is_incomplete() => format!("INCOMPLETE: {runs} of {planned}"),
+            0 if self.is_conditional() => format!("CONDITIONAL PASS: {}", counted(runs, "run")),
+            0 => format!("PASS: {}", counted(runs, "run")),
+            count => format!("FAIL: {} in {runs} of {planned}", counted(count as u64, "finding")),
         };
         let differences = reports::scope::differences(self.audit.scenario.differences.len() as u64);
         [result].into_iter().chain(differences).collect::<Vec<_>>().join("; ")

@@ -20,6 +20,7 @@ use super::{MAX_REPLICAS, at, key, kind, list, number, peek, scalars, shares_nam
 use crate::image::{Container, Image, Variable, Vendor};
 use crate::listeners::CHECKED_SETTINGS;
 use crate::model::{Inventory, Server, Setting, ZOOKEEPER_REASON};
+use crate::recognise::topics::{MANAGER, seems_to_create_topics};
 use crate::remark::RemarkKind;
 use crate::script::{WrittenFile, check_hook, check_removal};
 use crate::yaml::Node;
@@ -27,8 +28,6 @@ use crate::{ImportError, Location, settings};
 
 /// The size of a ZooKeeper ensemble that the files only name.
 const ASSUMED_ZOOKEEPERS: usize = 3;
-/// Parts of the names of images that manage topics by their own files.
-const TOPIC_TOOLS: [&str; 5] = ["topicctl", "jikkou", "julie", "kafka-gitops", "kafkactl"];
 /// Parts of the names of images that have "kafka" in them, but are clients.
 const CLIENT_IMAGES: [&str; 9] =
     ["connect", "-ui", "exporter", "rest", "manager", "stream", "consumer", "producer", "registry"];
@@ -156,8 +155,11 @@ fn judge_omitted(resource: &Rc<Node>, pod: &Rc<Node>) -> (RemarkKind, &'static s
     let has_image = |parts: &[&str]| {
         containers.iter().any(|it| parts.iter().any(|part| peek(it, "image").contains(part)))
     };
-    let is_topic_job = kind(resource).ends_with("Job") && peek(resource, "metadata.name").contains("topic");
-    if is_topic_job || has_image(&TOPIC_TOOLS) {
+    let name = peek(resource, "metadata.name");
+    let is_topic_job = kind(resource).ends_with("Job")
+        && (name.contains("topic") || seems_to_create_topics(name, &scalars(pod).join(" ")));
+
+    if is_topic_job || containers.iter().any(|it| MANAGER.is_in(peek(it, "image"))) {
         (RemarkKind::Difference, "may create topics with a program that is not known, so they are missing")
     } else if kind(resource) == "StatefulSet" && has_image(&["kafka", "{{"]) && !has_image(&CLIENT_IMAGES) {
         (RemarkKind::Difference, "may run Kafka, but its image is not known, so it was omitted")
