@@ -133,6 +133,7 @@ fn a_skipped_file_that_may_bear_on_the_cluster_is_a_difference() {
         ("unlabelled.yaml", clicks.replace("strimzi.io/cluster", "app")),
         ("other/topic.yaml", topic("orders", 1)),
         ("scripts/setup.sh", CREATE.to_owned()),
+        ("scripts/tune.sh", "kafka-configs --alter --topic orders --add-config \"$1\"".to_owned()),
         ("scripts/apply", format!("kubectl apply -f - <<END\n{clicks}END\n")),
         ("Makefile", format!("topics:\n\t{CREATE}\n")),
         ("topics.tf", "resource \"kafka_topic\" \"a\" {}\n".to_owned()),

@@ -10,7 +10,7 @@ use super::contents::File;
 use super::kubernetes::{cluster_label, has_topic_command, kind, title};
 use super::{Folder, charts, paths};
 use crate::recognise::signs::{self, Sign};
-use crate::recognise::topics::{self, tool_that_changes_topics};
+use crate::recognise::topics::{self, changes_topics};
 use crate::recognise::{Content, Syntax, text, unsupported};
 use crate::remark::Remarks;
 use crate::terraform::outline;
@@ -301,7 +301,7 @@ fn line_of_topics(folder: &Folder, file: &File) -> Option<usize> {
         && (signs::TOPIC.is_in(text) || signs::TOPIC.is_in(path))
         && signs::REPLICAS.is_in(text)
         && !signs::SERVER.is_in(text);
-    let command = TOPIC_COMMAND.line_in(text).filter(|_| tool_that_changes_topics(text).is_some());
+    let command = TOPIC_COMMAND.line_in(text).filter(|_| changes_topics(text));
     command
         .or_else(|| {
             topics::CALL.line_in(text).filter(|_| !TEST_CODE.is_in(path) && !has_only_replicated_topics(text))

@@ -10,6 +10,8 @@ pub static CALL: Sign = Sign::new(concat!(
 ));
 /// The image of a program that manages topics by its own files.
 pub static MANAGER: Sign = Sign::new("jikkou|julie|kafka-gitops|kafka-topology-builder|kafkactl|topicctl");
+/// An option of `kafka-configs` whose setting is written out, and not in a variable.
+static NAMED_SETTING: Sign = Sign::new(r#"--(add|delete)-config[\s=\\"']+[A-Za-z]"#);
 /// Words in a command such as `python create_topics.py`.
 static CREATION: Sign = Sign::new("topic create|create[ _-]topic");
 /// The commands by which a container is known to prepare only volumes or certificates.
@@ -18,7 +20,9 @@ static SETUP_WORD: Sign = Sign::new("^(bootstrap|creat(e|ion|or)|init(ializer)?|
 
 /// Returns true if a command, a script or a program creates topics, or changes what they survive.
 pub fn changes_topics(text: &str) -> bool {
-    tool_that_changes_topics(text).is_some() || CALL.is_in(text)
+    let alters_unknown_settings =
+        text.contains("kafka-configs") && text.contains("--alter") && !NAMED_SETTING.is_in(text);
+    tool_that_changes_topics(text).is_some() || alters_unknown_settings || CALL.is_in(text)
 }
 
 /// Returns the tool with which a text creates topics, or changes what they survive.
