@@ -48,7 +48,7 @@ for (const [name, file] of Object.entries(RUNS)) {
 }
 await saveLivePage();
 await page.setViewportSize({ ...SCREEN, width: 1000 });
-await page.goto(pathToFileURL(join(files, "audit/audit/index.html")).href);
+await page.goto(pathToFileURL(join(files, "audit/examples/audit/index.html")).href);
 await save("audit.png");
 await browser.close();
 

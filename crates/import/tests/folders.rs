@@ -358,7 +358,7 @@ fn every_format_notices_the_same_commands_for_topics() {
         }
     }
 
-    let program = job("once", "image: python, command: [python, create_topics.py]");
+    let program = job("once", "image: node, command: [node, create-topics.js]");
     let found = search(&[("kafka.yaml", &strimzi), ("job.yaml", &program)], None).unwrap();
     assert_caveats(&found.imported, &[("Difference", "may create topics")]);
 }
