@@ -188,7 +188,7 @@ fn no_cluster(resources: &[Rc<Node>]) -> ImportError {
         containers.find_map(|it| Some(key(&it, "image")).filter(|image| image.value.contains("kafka")))
     {
         let message = format!(
-            "the image {} is not known, and the files have no settings of a server for it",
+            "the files do not have the settings with which the image {} starts a server",
             image.value
         );
         let help = "import the server.properties that it starts with, or read the running cluster with --bootstrap-server";
