@@ -16,6 +16,8 @@ pub struct ProgramReport {
     pub warnings: Vec<ProgramWarning>,
     /// The most telling errors that it or its results commands printed. Not a part of the JSON report.
     pub errors: Vec<String>,
+    /// True if it has asked for something that the brokers lack, such as share groups. Not a part of the JSON report.
+    pub needs_missing_feature: bool,
     /// The different crashes of its instances, in the order of their first occurrence.
     pub crashes: Vec<Crash>,
     /// The names and versions in its ApiVersions requests, such as `sarama v1.46.2`, sorted. Some libraries give none.

@@ -20,6 +20,11 @@ pub struct Release {
     /// True if a broker leaves the number of replicas of an automatically created topic to the controller, unless
     /// its own file sets it (KIP-1211).
     pub controller_has_default_replicas: bool,
+    /// True if a voter asks for pre-votes before it raises the quorum's epoch (KIP-996).
+    pub has_pre_vote: bool,
+    /// True if the controller keeps sessions in a `BrokerHeartbeatTracker`: a hash map that includes fenced brokers, and
+    /// is searched periodically. Otherwise only an unfenced broker has a session, and is fenced as soon as that expires.
+    pub has_heartbeat_tracker: bool,
     /// The defaults of node settings that differ from the newest release's.
     defaults: &'static [(&'static str, &'static str)],
 }
@@ -44,12 +49,21 @@ const V3_7: Release = Release {
     features: &[],
     elects_uncleanly: false,
     controller_has_default_replicas: false,
+    has_pre_vote: false,
+    has_heartbeat_tracker: false,
     defaults: DEFAULTS_OF_3,
 };
 const V3_8: Release = Release { number: (3, 8), metadata_version: 20, ..V3_7 };
 const V3_9: Release = Release { number: (3, 9), metadata_version: 21, elects_uncleanly: true, ..V3_8 };
-const V4_0: Release =
-    Release { number: (4, 0), metadata_version: 25, features: &[GROUP, TRANSACTION], defaults: &[], ..V3_9 };
+const V4_0: Release = Release {
+    number: (4, 0),
+    metadata_version: 25,
+    features: &[GROUP, TRANSACTION],
+    has_pre_vote: true,
+    has_heartbeat_tracker: true,
+    defaults: &[],
+    ..V3_9
+};
 const V4_1: Release =
     Release { number: (4, 1), metadata_version: 27, features: &[ELR, GROUP, TRANSACTION], ..V4_0 };
 const V4_2: Release = Release {

@@ -65,8 +65,8 @@ impl State {
         let existing = self.image.broker(id);
         let is_amendment = existing.is_some_and(|b| b.incarnation_id == request.incarnation_id);
         if let Some(existing) = existing.filter(|_| !is_amendment) {
-            // The previous incarnation's session stays valid until it times out, even after a clean shutdown
-            // or fencing. A broker that restarts sooner retries until then.
+            // Since 4.0, the previous incarnation's session stays valid until it times out, even after a clean
+            // shutdown or fencing. A broker that restarts sooner retries until then.
             if self.heartbeats.has_valid_session(id, existing.epoch, env.now.mono) {
                 let message = "Another broker is registered with that broker id. If the broker was recently restarted \
                             this should self-resolve once the heartbeat manager expires the broker's session.";
@@ -317,7 +317,7 @@ impl State {
     /// Fences one broker whose session has expired, or returns `None` if there is no such session. The broker
     /// may already be fenced or unregistered.
     pub fn fence_one_stale_broker(&mut self, env: &Env<'_>) -> Option<ControllerResult> {
-        let (id, epoch) = self.heartbeats.remove_one_expired(env.now.mono)?;
+        let (id, epoch) = self.heartbeats.remove_one_expired(env.now.mono, env.rng)?;
         let mut records = Vec::new();
         if self.image.broker(id).is_some_and(|b| b.epoch == epoch) {
             self.fence_records(env, id, &mut records);

@@ -5,8 +5,13 @@
 //! broker, so that time without a controller does not get brokers fenced. Follows `BrokerHeartbeatManager`
 //! and `BrokerHeartbeatTracker`.
 
+use rand_core::Rng as _;
 use wire::sans_io::{Instant, Nanos};
 use wire::sorted::{SortedMap, SortedSet};
+
+use crate::Rng;
+use crate::config::Release;
+use crate::hash::hash_of;
 
 /// State of a broker as tracked by the active controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,6 +60,7 @@ impl BrokerState {
 #[derive(Clone, Debug)]
 pub struct HeartbeatManager {
     session_timeout: Nanos,
+    release: &'static Release,
     brokers: SortedMap<i32, BrokerState>,
     /// Time of the last contact, by broker id and epoch.
     contacts: SortedMap<(i32, i64), Instant>,
@@ -63,9 +69,10 @@ pub struct HeartbeatManager {
 }
 
 impl HeartbeatManager {
-    pub fn new(session_timeout: Nanos) -> HeartbeatManager {
+    pub fn new(session_timeout: Nanos, release: &'static Release) -> HeartbeatManager {
         HeartbeatManager {
             session_timeout,
+            release,
             brokers: SortedMap::new(),
             contacts: SortedMap::new(),
             active: SortedSet::new(),
@@ -89,11 +96,33 @@ impl HeartbeatManager {
 
     /// Removes one expired session and returns its broker id and epoch. Sessions expire one at a time, so
     /// that each fencing is applied before the next.
-    pub fn remove_one_expired(&mut self, now: Instant) -> Option<(i32, i64)> {
-        let expired = self.contacts.iter().find(|(_, at)| self.is_expired(**at, now));
-        let key = *expired?.0;
+    ///
+    /// The order of two fencings decides which broker stays eligible to lead. Kafka takes it from a hash map, before 4.0
+    /// only among sessions of the same age. Here the hash is salted from `rng`, so that seeds reach every order.
+    pub fn remove_one_expired(&mut self, now: Instant, rng: &Rng) -> Option<(i32, i64)> {
+        let expired = || self.contacts.iter().filter(|(_, at)| self.is_expired(**at, now));
+        let is_unfenced = |(id, _): (i32, i64)| self.brokers.get(&id).is_some_and(|broker| !broker.fenced);
+        let mut key = *expired().next()?.0;
+
+        if is_unfenced(key) {
+            // Drawing from a copy leaves the node's other random numbers as they are.
+            let salt = rng.clone().next_u64();
+            let is_oldest_first = !self.release.has_heartbeat_tracker;
+            let unfenced = expired().filter(|(key, _)| is_unfenced(**key));
+            key = *unfenced
+                .min_by_key(|(key, at)| (is_oldest_first.then_some(**at), hash_of(&(salt, **key))))?
+                .0;
+        }
         self.contacts.remove(&key);
         Some(key)
+    }
+
+    /// Returns the first instant at which a session has expired, if this release sets a timer for it.
+    pub fn expiry_timer(&self) -> Option<Instant> {
+        if self.release.has_heartbeat_tracker {
+            return None;
+        }
+        self.contacts.values().min().map(|oldest| *oldest + self.session_timeout + Nanos(1))
     }
 
     fn is_expired(&self, last_contact: Instant, now: Instant) -> bool {
@@ -121,6 +150,9 @@ impl HeartbeatManager {
         }
         if state.is_active() {
             self.active.insert((metadata_offset, broker));
+        }
+        if fenced && !self.release.has_heartbeat_tracker {
+            self.contacts.retain(|(id, _), _| *id != broker);
         }
     }
 
@@ -196,13 +228,15 @@ impl HeartbeatManager {
 mod tests {
     use super::*;
     use BrokerControlState::{ControlledShutdown, Fenced, ShutdownNow, Unfenced};
+    use alloc::vec::Vec;
+    use rand_core::SeedableRng as _;
 
     fn at(ms: u64) -> Instant {
         Instant(0).plus_millis(ms)
     }
 
     fn manager() -> HeartbeatManager {
-        HeartbeatManager::new(Nanos::from_millis(9000))
+        HeartbeatManager::new(Nanos::from_millis(9000), Release::NEWEST)
     }
 
     fn heartbeat_at(metadata_offset: i64, want_fence: bool, want_shut_down: bool) -> Heartbeat {
@@ -212,15 +246,37 @@ mod tests {
     #[test]
     fn sessions_expire_one_at_a_time() {
         let mut m = manager();
+        let rng = Rng::seed_from_u64(1);
         m.touch_session(1, 10, at(0));
         m.touch_session(2, 11, at(100));
         m.touch_session(3, 12, at(5000));
-        assert_eq!(m.remove_one_expired(at(9000)), None, "a session is still valid at its deadline");
-        assert_eq!(m.remove_one_expired(at(9200)), Some((1, 10)));
-        assert_eq!(m.remove_one_expired(at(9200)), Some((2, 11)));
-        assert_eq!(m.remove_one_expired(at(9200)), None);
+        assert_eq!(m.remove_one_expired(at(9000), &rng), None, "a session is still valid at its deadline");
+        assert_eq!(m.remove_one_expired(at(9200), &rng), Some((1, 10)));
+        assert_eq!(m.remove_one_expired(at(9200), &rng), Some((2, 11)));
+        assert_eq!(m.remove_one_expired(at(9200), &rng), None);
         assert!(m.has_valid_session(3, 12, at(9200)));
         assert!(!m.has_valid_session(3, 13, at(9200)), "the session belongs to another incarnation");
+    }
+
+    /// Returns the orders in which seeds fence the brokers 1 to 3, given the times of their last heartbeats.
+    fn fencing_orders(version: (u32, u32), contacts_ms: [u64; 3]) -> Vec<[i32; 3]> {
+        let order = |seed| {
+            let mut m = HeartbeatManager::new(Nanos::from_millis(9000), Release::nearest(version));
+            for (broker, ms) in (1..).zip(contacts_ms) {
+                m.register(broker, false);
+                m.touch_session(broker, 10 + i64::from(broker), at(ms));
+            }
+            let rng = Rng::seed_from_u64(seed);
+            core::array::from_fn(|_| m.remove_one_expired(at(9900), &rng).unwrap().0)
+        };
+        (0..100).map(order).collect::<SortedSet<[i32; 3]>>().into_iter().collect()
+    }
+
+    #[test]
+    fn seeds_reach_every_order_of_fencing_that_kafka_has() {
+        assert_eq!(fencing_orders((4, 0), [200, 0, 100]).len(), 6);
+        assert_eq!(fencing_orders((3, 9), [200, 0, 100]), [[2, 3, 1]]);
+        assert_eq!(fencing_orders((3, 9), [200, 0, 0]), [[2, 3, 1], [3, 2, 1]]);
     }
 
     #[test]

@@ -332,7 +332,9 @@ impl Controller {
             let fenced = active.state.fence_one_stale_broker(env);
             // Fence one broker at a time, but check for the next one soon.
             let delay = if fenced.is_some() { IMMEDIATE_RETRY_DELAY } else { fence_period(config) };
-            active.tasks.fence_stale_broker = now + delay;
+            let expiry = active.state.heartbeats.expiry_timer();
+            active.tasks.fence_stale_broker =
+                expiry.map_or(now + delay, |at| at.clamp(now + Nanos(1), now + delay));
             fenced
         });
         self.run_task(ctx, log, |active, env| {

@@ -97,7 +97,7 @@ impl State {
         config: &NodeConfig,
         now: Instant,
     ) -> State {
-        let mut heartbeats = HeartbeatManager::new(config.controller.session_timeout);
+        let mut heartbeats = HeartbeatManager::new(config.controller.session_timeout, config.release);
         for broker in image.brokers.values() {
             heartbeats.register(broker.id, broker.fenced);
             if !broker.fenced {

@@ -62,6 +62,8 @@ pub struct RaftConfig {
     pub fetch_max_bytes: i32,
     /// `controller.quorum.fetch.snapshot.max.bytes`.
     pub fetch_snapshot_max_bytes: i32,
+    /// False before Kafka 4.0.
+    pub has_pre_vote: bool,
     pub mutants: Mutants,
 }
 
@@ -103,6 +105,7 @@ impl RaftConfig {
             append_linger: config.quorum.append_linger,
             fetch_max_bytes: config.quorum.fetch_max_bytes,
             fetch_snapshot_max_bytes: config.quorum.fetch_snapshot_max_bytes,
+            has_pre_vote: config.release.has_pre_vote,
             mutants: config.mutants,
         }
     }

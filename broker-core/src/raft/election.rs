@@ -2,6 +2,7 @@
 //! responses (KIP-595, KIP-996).
 
 use alloc::format;
+use rand_core::Rng as _;
 use wire::batch::control_batch;
 use wire::error::ErrorCode;
 use wire::records::MetadataRecord;
@@ -14,6 +15,10 @@ use super::{Api, AppendError, AppendedAt, Io, METADATA_VERSION, Raft};
 use crate::event::{Event, ResignReason};
 use crate::mutant::Mutant;
 use crate::net::RaftCall;
+
+/// The unit of a candidate's backoff without pre-vote, and how often its range doubles at most, as in Kafka 3.9.
+const ELECTION_BACKOFF_UNIT_MS: u64 = 100;
+const MAX_BACKOFF_DOUBLINGS: u32 = 20;
 
 /// Result of the handling that all responses share.
 enum CommonHandling {
@@ -125,7 +130,7 @@ impl Raft {
             Role::Prospective { .. } if won => self.become_candidate(io),
             Role::Prospective { .. } if lost => self.lose_pre_vote(io),
             Role::Candidate { .. } if won => self.become_leader(io),
-            _ => {} // a candidate that lost waits out its election timeout
+            _ => {} // `poll_candidate` handles a lost election
         }
         true
     }
@@ -306,7 +311,7 @@ impl Raft {
             return false;
         }
         if election_deadline.is_some_and(|at| io.now.mono >= at) {
-            self.become_prospective(io);
+            self.start_election(io);
             return true;
         }
         self.fetch_from_any_peer(io);
@@ -328,17 +333,41 @@ impl Raft {
     }
 
     pub(super) fn poll_candidate(&mut self, io: &mut Io<'_>) -> bool {
-        let Role::Candidate { deadline, election } = &self.quorum.role else { return false };
+        let Role::Candidate { deadline, election, .. } = &self.quorum.role else { return false };
         if election.is_granted() {
             self.become_leader(io); // the only voter, or one that starts with its own vote
             return true;
         }
-        if self.shutdown.is_none() && io.now.mono >= *deadline {
-            self.become_prospective(io);
-            return true;
+
+        if self.shutdown.is_none() {
+            let has_timed_out = io.now.mono >= *deadline;
+            if !self.config.has_pre_vote && (has_timed_out || election.is_rejected()) {
+                return self.poll_election_backoff(io);
+            }
+            if has_timed_out {
+                self.start_election(io);
+                return true;
+            }
         }
         self.send_vote_requests(io, false);
         false
+    }
+
+    /// Without pre-vote, a candidate that has failed waits for a random time, and then tries the next epoch
+    /// (`binaryExponentialElectionBackoffMs`).
+    fn poll_election_backoff(&mut self, io: &mut Io<'_>) -> bool {
+        let Role::Candidate { retries, backoff_until, .. } = &mut self.quorum.role else { return false };
+        let until = *backoff_until.get_or_insert_with(|| {
+            let units = io.rng.next_u64() % (2 << MAX_BACKOFF_DOUBLINGS.min(*retries));
+            let max_ms = self.config.election_backoff_max.as_millis();
+            io.now.mono.plus_millis(max_ms.min(units * ELECTION_BACKOFF_UNIT_MS))
+        });
+        if io.now.mono < until {
+            return false;
+        }
+
+        self.become_candidate(io);
+        true
     }
 
     pub(super) fn poll_leader(&mut self, io: &mut Io<'_>) -> bool {
@@ -380,8 +409,11 @@ impl Raft {
             return false;
         };
         if self.shutdown.is_none() && io.now.mono >= *deadline {
-            let epoch = self.quorum.epoch() + 1;
-            self.become_unattached(io, epoch, None);
+            if self.config.has_pre_vote || !self.quorum.is_voter() {
+                self.become_unattached(io, self.quorum.epoch() + 1, None);
+            } else {
+                self.become_candidate(io);
+            }
             return true;
         }
         let end = EndQuorumEpoch {
@@ -434,7 +466,11 @@ impl Raft {
 
 /// Role transitions and their side effects.
 impl Raft {
-    fn become_prospective(&mut self, io: &mut Io<'_>) {
+    fn start_election(&mut self, io: &mut Io<'_>) {
+        if !self.config.has_pre_vote {
+            return self.become_candidate(io);
+        }
+
         self.quorum.transition_to_prospective(io.now.mono, io.rng);
         self.after_transition(io);
         if self.config.mutants.has(Mutant::PreVoteLeftOut) {
@@ -478,11 +514,11 @@ impl Raft {
         self.after_transition(io);
     }
 
-    /// Handles a follower's fetch timeout. A voter starts a pre-vote; an observer looks for a leader, and
+    /// Handles a follower's fetch timeout. A voter starts an election; an observer looks for a leader, and
     /// follows the same one again if it still leads.
     pub(super) fn on_fetch_timeout(&mut self, io: &mut Io<'_>) {
         if self.quorum.is_voter() {
-            self.become_prospective(io);
+            self.start_election(io);
         } else {
             let (epoch, leader) = (self.quorum.epoch(), self.quorum.leader());
             self.become_unattached(io, epoch, leader);

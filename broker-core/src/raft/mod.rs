@@ -177,6 +177,7 @@ impl Raft {
         let timeouts = (config.election_timeout, config.fetch_timeout);
         let mut quorum = QuorumState::start(local, voters, timeouts, stored, log.last_epoch(), now.mono, rng);
         quorum.mutants = config.mutants;
+        quorum.has_pre_vote = config.has_pre_vote;
         if quorum.is_only_voter() && quorum.role.kind() != RaftRole::Candidate {
             quorum.transition_to_prospective(now.mono, rng); // no other voter to wait for
         }

@@ -258,6 +258,7 @@ impl Raft {
         }
         let own = match &self.quorum.role {
             Role::Unattached { election_deadline, .. } => *election_deadline,
+            Role::Candidate { backoff_until: Some(until), .. } => Some(*until),
             Role::Prospective { deadline, .. }
             | Role::Candidate { deadline, .. }
             | Role::Resigned { deadline, .. } => Some(*deadline),

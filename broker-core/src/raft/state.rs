@@ -9,6 +9,8 @@
 //! Resigned    → Unattached (next epoch after the election timeout) | Follower (higher epoch)
 //! ```
 //!
+//! Before Kafka 4.0 there is no pre-vote: each timeout leads straight to Candidate, that of a Candidate after a backoff.
+//!
 //! The only voter of a quorum starts an election immediately at startup, whatever its previous role.
 //! Observers are always Unattached or Follower. The epoch never decreases, a replica votes for at most one
 //! replica per epoch, and a leader grants no votes. A change of epoch, leader or vote marks the state dirty:
@@ -108,6 +110,10 @@ pub(super) enum Role {
     Candidate {
         election: EpochElection,
         deadline: Instant,
+        /// The elections that directly preceded this one. Always 0 with pre-vote.
+        retries: u32,
+        /// Without pre-vote: the start of the next election, once this one has failed.
+        backoff_until: Option<Instant>,
     },
     Leader(Box<LeaderState>),
     Follower {
@@ -155,6 +161,7 @@ pub(super) struct QuorumState {
     /// True if the epoch, leader or vote has changed since it was last written.
     pub(super) dirty: bool,
     pub(super) mutants: Mutants,
+    pub(super) has_pre_vote: bool,
     election_timeout: Nanos,
     fetch_timeout: Nanos,
 }
@@ -185,6 +192,7 @@ impl QuorumState {
             high_watermark: None,
             dirty: true,
             mutants: Mutants::NONE,
+            has_pre_vote: true,
             election_timeout,
             fetch_timeout,
         };
@@ -200,7 +208,7 @@ impl QuorumState {
         } else if stored.voted.is_some_and(|voted| voted.matches(local)) && state.is_voter() {
             state.voted = stored.voted;
             let election = EpochElection::new(state.voters.last(), local.id);
-            Role::Candidate { election, deadline: election_deadline }
+            Role::Candidate { election, deadline: election_deadline, retries: 0, backoff_until: None }
         } else if let Some(leader) = stored.leader.filter(|id| state.voters.last().node(*id).is_some()) {
             state.voted = stored.voted;
             state.new_follower(leader, now)
@@ -318,6 +326,7 @@ impl QuorumState {
         let fresh = now + self.random_election_timeout(rng);
         let election_deadline = match &self.role {
             _ if !self.is_voter() => None,
+            Role::Resigned { .. } if !self.has_pre_vote => Some(fresh),
             Role::Candidate { deadline, .. } | Role::Resigned { deadline, .. } => Some(*deadline),
             Role::Unattached { election_deadline, .. } => Some(election_deadline.unwrap_or(fresh)),
             Role::Prospective { deadline, election, .. } if !election.is_rejected() => Some(*deadline),
@@ -360,19 +369,21 @@ impl QuorumState {
         self.role = Role::Prospective { leader, election, deadline };
     }
 
-    /// Starts an election in the next epoch after winning the pre-vote.
+    /// Starts an election in the next epoch, after winning the pre-vote if there is one.
     pub(super) fn transition_to_candidate(&mut self, now: Instant, rng: &mut Rng) {
         assert!(self.is_voter(), "an observer must not become a candidate");
         assert!(
-            matches!(self.role, Role::Prospective { .. }),
-            "only a Prospective becomes a candidate, not {:?}",
+            matches!(self.role, Role::Prospective { .. }) || !self.has_pre_vote && !self.is_leader(),
+            "{:?} must not become a candidate",
             self.role.kind()
         );
+
+        let retries = if let Role::Candidate { retries, .. } = self.role { retries + 1 } else { 0 };
         let deadline = now + self.random_election_timeout(rng);
         self.enter_epoch(self.epoch + 1);
         self.voted = Some(self.local);
         let election = EpochElection::new(self.voters.last(), self.local.id);
-        self.role = Role::Candidate { election, deadline };
+        self.role = Role::Candidate { election, deadline, retries, backoff_until: None };
     }
 
     /// Becomes the leader. The high watermark is unknown until a majority has a record of this epoch: only

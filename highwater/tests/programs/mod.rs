@@ -353,6 +353,18 @@ fn tls_is_named_before_any_failure_and_is_only_a_warning_without_one() {
 }
 
 #[test]
+fn share_groups_are_named_when_a_program_or_a_tool_needs_them() {
+    let script = "echo The cluster does not support the share group protocol. >&2; exit 1";
+    let report = Project::of(json!({ "command": ["sh", "-c", script] })).run("", 1);
+    let reason = report["why"].as_str().unwrap();
+    assert!(reason.starts_with("app needs share groups") && reason.contains("--kafka 4.3.1"), "{reason}");
+
+    let project = Project::new(json!({}), json!([{ "command": "kafka-share-groups.sh --list" }]));
+    let refusal = text(&project.highwater("run service/s.json"));
+    assert!(refusal.contains("lack share groups"), "{refusal}");
+}
+
+#[test]
 fn a_full_temporary_disk_is_not_the_fault_of_the_program() {
     let on_small_disk = |project: &Project, command: &str| {
         let script = format!("mount -t tmpfs -o size=64k,nr_inodes=32 none tmp && {command}");

@@ -75,7 +75,7 @@ checkers! {
     /// A new leader of the quorum must not commit older records until it commits a record of its own epoch.
     OwnEpochFirst = "OwnEpochFirst",
     /// A controller must not request votes until it has received a pre-vote, which is a trial vote that
-    /// changes no epoch.
+    /// changes no epoch. This applies from Kafka 4.0 on.
     PreVoteBeforeVote = "PreVoteBeforeVote",
     /// Two batches of metadata records with the same offset and epoch must be identical.
     MetadataLogMatching = "MetadataLogMatching",

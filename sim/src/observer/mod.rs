@@ -23,6 +23,7 @@ pub(crate) mod liveness_probes;
 pub mod logs;
 pub(crate) mod mirror_routes;
 pub(crate) mod mirrors;
+mod missing_feature;
 pub mod missing_file;
 pub mod narrator;
 mod node_events;

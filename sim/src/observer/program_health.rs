@@ -18,6 +18,7 @@ use world::{ProcEvent, ProgramEvent, SimEvent, SimEventKind, SimTime, World};
 use super::crashes::{Crashes, Exit, LastErrors, fault_signal};
 use super::dependencies::Dependencies;
 use super::last_error::LastError;
+use super::missing_feature::FeatureUse;
 use super::missing_file::{self, MissingFile};
 use super::program_output::{Output, Quote, readable};
 
@@ -91,6 +92,7 @@ struct Health {
     lines: u64,
     bytes: u64,
     notices: Vec<Notice>,
+    features: FeatureUse,
     /// What the schema registry has refused or not checked.
     registry_problems: SortedSet<String>,
 }
@@ -149,6 +151,7 @@ impl ProgramHealth {
                 is_dependency: scenario.is_dependency(client),
                 needs: program.needs.clone(),
                 is_builtin: program.builtin.is_some(),
+                features: FeatureUse::new(scenario.distribution().is_some()),
                 ..Health::default()
             };
             health.processes.extend(client.processes().into_iter().map(|name| (name, initial.clone())));
@@ -165,6 +168,7 @@ impl ProgramHealth {
     pub(crate) fn record(&mut self, name: &str, event: &SimEvent, world: Option<&World>) {
         let Some(health) = self.processes.get_mut(name) else { return };
         self.dependencies.record(name, event);
+        health.features.record(&event.kind);
         if let Some((kind, line)) = health.output.record(&event.kind) {
             health.last_errors.record(event.at, kind, line);
             health.last_error.record(event.at, kind, line);
@@ -293,11 +297,14 @@ impl ProgramHealth {
             .flat_map(|(name, health)| [health.warnings(name), self.missing_servers(name, health)].concat())
     }
 
-    /// Returns the warning about the first process that has tried TLS with a broker.
-    pub(crate) fn tls_warning(&self) -> Option<String> {
-        let notice = Notice::TlsToBroker;
-        let (name, _) = self.processes.iter().find(|(_, health)| health.notices.contains(&notice))?;
-        Some(format!("{name} {notice}"))
+    /// Returns a warning for each instance of a program that has asked for TLS, or another feature that the brokers lack.
+    pub(crate) fn missing_features(&self, client: &str) -> Vec<String> {
+        let warning = |(name, health): (&String, &Health)| match health.notices.contains(&Notice::TlsToBroker)
+        {
+            true => Some(format!("{name} {}", Notice::TlsToBroker)),
+            false => health.features.missing().map(|feature| format!("{name} {feature}")),
+        };
+        self.processes.iter().filter(|(_, health)| health.client == client).filter_map(warning).collect()
     }
 
     /// Describes the addresses that a process has tried, and at whose ports no program has ever listened.
@@ -468,6 +475,7 @@ impl Health {
     fn warnings(&self, name: &str) -> Vec<String> {
         let mut warnings: Vec<String> =
             self.notices.iter().map(|notice| format!("{name} {notice}")).collect();
+        warnings.extend(self.features.missing().map(|feature| format!("{name} {feature}")));
         warnings.extend(self.registry_problems.iter().map(|problem| format!("{name} {problem}")));
         warnings
     }

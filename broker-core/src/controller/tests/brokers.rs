@@ -7,6 +7,7 @@ use wire::Uuid;
 use wire::messages::*;
 
 use super::harness::{Cluster, directory};
+use crate::config::Release;
 use crate::event::{ChangeReason, Event, FenceReason};
 
 #[test]
@@ -67,6 +68,24 @@ fn new_incarnation_is_rejected_until_the_old_session_expires() {
 }
 
 #[test]
+fn before_4_0_a_session_ends_with_the_shutdown_or_exactly_at_its_timeout() {
+    let mut cluster = Cluster::with_brokers(2, &[]);
+    cluster.config.release = Release::nearest((3, 9));
+    cluster.resign();
+    cluster.activate(2);
+
+    cluster.stop(1, &[2]);
+    assert!(cluster.register(1, -1).is_ok());
+
+    cluster.advance(300);
+    cluster.heartbeat(2, |_| {});
+    cluster.advance(9_000);
+    assert_eq!(cluster.register(2, -1), Err(ErrorCode::DUPLICATE_BROKER_REGISTRATION));
+    cluster.advance(1);
+    assert!(cluster.committed.broker(2).unwrap().fenced);
+}
+
+#[test]
 fn same_incarnation_registers_again_with_the_same_epoch() {
     let mut cluster = Cluster::with_brokers(1, &[]);
     let incarnation = cluster.committed.broker(1).unwrap().incarnation_id;
@@ -120,18 +139,33 @@ fn brokers_that_die_together_are_fenced_one_after_the_other() {
     let mut cluster = Cluster::with_brokers(3, &[]);
     cluster.topic("t", &[&[1, 2, 3]], "min.insync.replicas=2");
     cluster.advance(11_000);
+    let fenced = cluster.events.iter().filter_map(|event| match event {
+        Event::BrokerFenced { broker, .. } => Some(*broker),
+        _ => None,
+    });
+    let [first, second, last] = fenced.collect::<Vec<_>>()[..] else { panic!("{:?}", cluster.events) };
+
+    // The lowest id that is left leads, and each fencing of a leader starts an epoch.
+    let epoch = i32::from(first == 1) + i32::from(second < last) + 1;
     // The last two are in the ELR, and the last leader is in the last known ELR.
-    assert_eq!(cluster.show("t", 0), "leader -1 epoch 3 isr [] elr [2,3] last [3]");
+    let elr = alloc::format!("{},{}", second.min(last), second.max(last));
+    assert_eq!(
+        cluster.show("t", 0),
+        alloc::format!("leader -1 epoch {epoch} isr [] elr [{elr}] last [{last}]")
+    );
     assert!(cluster.committed.brokers.values().all(|b| b.fenced));
 
     // The brokers restart after kill -9. No replica is eligible any more, so the last known leader is
     // elected.
-    for id in [1, 2] {
+    for id in [first, second] {
         cluster.start(id);
         assert_eq!(cluster.partition("t", 0).leader, -1, "broker {id} is not the last known leader");
     }
-    cluster.start(3);
-    assert_eq!(cluster.show("t", 0), "leader 3 epoch 4 isr [3] elr [] last []");
+    cluster.start(last);
+    assert_eq!(
+        cluster.show("t", 0),
+        alloc::format!("leader {last} epoch {} isr [{last}] elr [] last []", epoch + 1)
+    );
     assert_eq!(cluster.partition("t", 0).leader_recovery_state.value(), 1);
 }
 

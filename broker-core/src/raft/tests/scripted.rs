@@ -145,6 +145,27 @@ fn a_follower_that_was_cut_off_does_not_depose_the_leader() {
 }
 
 #[test]
+fn without_pre_vote_a_follower_that_was_cut_off_forces_an_election() {
+    let mut cluster = Cluster::new(6, 3, 0);
+    cluster.has_pre_vote = false;
+    cluster.start_all();
+    cluster.run_until("the first leader", secs(10), Cluster::has_converged);
+    let leader = cluster.leader().unwrap();
+    let follower = other_node(&cluster, &[leader]);
+
+    // An election times out after 1.5 s on average, and the backoff soon reaches its limit of 1 s.
+    cluster.isolate(follower);
+    cluster.run_for(secs(60));
+    let epoch = cluster.raft(follower).epoch();
+    let elections = epoch - cluster.raft(leader).epoch();
+    assert!((22..=28).contains(&elections), "{elections} elections");
+
+    cluster.cut.clear();
+    cluster.run_for(secs(10));
+    assert!(cluster.has_converged() && cluster.raft(leader).epoch() >= epoch);
+}
+
+#[test]
 fn nothing_is_committed_without_a_majority() {
     let (mut cluster, leader) = converged_cluster(7, 3, 0);
     let others: Vec<i32> = (1..=3).filter(|id| *id != leader).collect();

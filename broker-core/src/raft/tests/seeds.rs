@@ -61,10 +61,11 @@ impl Drop for SeedGuard {
     }
 }
 
-fn run(seed: u64) {
+fn run(seed: u64, has_pre_vote: bool) {
     let _named = SeedGuard(seed);
     let voters = if seed.is_multiple_of(4) { 5 } else { 3 };
     let mut cluster = Cluster::new(seed, voters, 1 + (seed % 2) as i32);
+    cluster.has_pre_vote = has_pre_vote;
     let slow = cluster.rng.next_u64() % 3 * 5_000;
     cluster.chaos = Chaos {
         latency_us: (100, 1 + cluster.rng.next_u64() % 30_000),
@@ -114,7 +115,14 @@ fn quorum_is_safe_under_faults_and_live_after_healing() {
         None => (0, 150),
     };
     for seed in from..to {
-        run(seed);
+        run(seed, true);
+    }
+}
+
+#[test]
+fn quorum_without_pre_vote_is_safe_and_live_too() {
+    for seed in 0..50 {
+        run(seed, false);
     }
 }
 

@@ -24,6 +24,11 @@ pub fn advice(run: &Run) -> Vec<String> {
         let quoted: String = errors.take(MAX_QUOTED_LINES).map(|line| format!("\n  | {line}")).collect();
         advice.extend((!quoted.is_empty()).then(|| format!("{name} printed:{quoted}")));
     }
+    // The reason has the remedy, and any other advice would blame the options.
+    if run.setup.reference.is_some() && run.program().is_some_and(|program| program.needs_missing_feature) {
+        return advice;
+    }
+
     advice.extend(run.help.clone());
     advice.extend(crate::reference::advice_on_field(run));
     advice.extend(run.setup.options.dependencies.advice(&run.episodes));

@@ -10,6 +10,7 @@ pub(crate) mod one_vote_per_epoch;
 pub(crate) mod own_epoch_first;
 pub(crate) mod pre_vote_before_vote;
 
+use broker_core::config::Release;
 use broker_core::event::{Event, RaftRole};
 
 use crate::{Observation, Subject, Violation};
@@ -27,6 +28,8 @@ pub struct Quorum {
     leaders: Leaders,
     votes: Votes,
     pre_votes: PreVotes,
+    /// True for a release before KIP-996.
+    lacks_pre_vote: bool,
     leader_epochs: LeaderEpochs,
     batches: Batches,
     committed: Committed,
@@ -35,6 +38,10 @@ pub struct Quorum {
 }
 
 impl Quorum {
+    pub fn new(release: &Release) -> Quorum {
+        Quorum { lacks_pre_vote: !release.has_pre_vote, ..Quorum::default() }
+    }
+
     /// Handles an event of a node.
     pub fn on_event(&mut self, node: i32, event: &Event) {
         match event {
@@ -70,7 +77,7 @@ impl Quorum {
                 let observation = self.votes.granted(node, *epoch, *candidate);
                 self.report(observation);
                 let without_pre_vote = self.pre_votes.vote(node, *epoch, *candidate);
-                self.report(without_pre_vote);
+                self.report(without_pre_vote.filter(|_| !self.lacks_pre_vote));
             }
             Event::VoteGranted { epoch, candidate, pre_vote: true } => {
                 self.pre_votes.pre_vote(*epoch, *candidate)

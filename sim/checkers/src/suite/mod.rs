@@ -168,7 +168,7 @@ impl Checkers {
             earlier: EarlierFindings::default(),
             replicas: Replicas::default(),
             incarnations: Incarnations::default(),
-            quorum: Quorum::default(),
+            quorum: Quorum::new(scenario.cluster.release),
             groups: Groups::from_scenario(scenario),
             settings: Settings::from_scenario(scenario),
             topology: Topology::from_scenario(scenario),

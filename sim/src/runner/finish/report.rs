@@ -54,6 +54,7 @@ impl ScenarioRunner {
         }
         self.add_crashes(&mut programs);
         for (client, program) in &mut programs {
+            program.needs_missing_feature = !self.observer.programs.missing_features(client).is_empty();
             program.snapshots = self.stalls_of(client, result);
             self.observer.liveness_probes.report(client, program, &|at| self.observer.seconds(at));
         }
@@ -114,17 +115,24 @@ impl ScenarioRunner {
             // The causes come from the inner state of nodes, and would take these for dead.
             report.outages.iter_mut().for_each(|outage| outage.phases.clear());
             report.warnings.extend(crate::runner::environment::apache::warnings(world));
+            report
+                .warnings
+                .extend(crate::runner::environment::releases::ignored_settings(world, &self.scenario));
+            report.warnings.extend(crate::runner::environment::apache_settings::warnings(scenario));
         }
-        self.lead_with_tls(&mut report);
+        self.lead_with_missing_feature(&mut report);
         report.scope = self.scope(&report);
         scenario.secrets.hide_in_report(&mut report);
         report
     }
 
-    /// Moves the warning about TLS to the front of a failed run's reason. A client that needs TLS cannot work at all,
-    /// so whatever else has failed is probably a consequence.
-    fn lead_with_tls(&self, report: &mut RunReport) {
-        let Some(warning) = self.observer.programs.tls_warning() else { return };
+    /// Moves the warning about a missing feature, such as TLS, to the front of a failed run's reason. A client that needs
+    /// the feature cannot work at all, so whatever else has failed is probably a consequence.
+    fn lead_with_missing_feature(&self, report: &mut RunReport) {
+        let programs = self.scenario.programs();
+        let mut warnings =
+            programs.flat_map(|(client, _)| self.observer.programs.missing_features(&client.name));
+        let Some(warning) = warnings.next() else { return };
         let Some(reason) = report.reason.as_mut().filter(|_| report.verdict != Verdict::Crash) else {
             return;
         };

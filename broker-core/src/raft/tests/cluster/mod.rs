@@ -131,6 +131,7 @@ pub(super) struct Cluster {
     /// Interval of the leader's appends in milliseconds: minimum and maximum jitter.
     pub(super) append_every: Option<(u64, u64)>,
     pub(super) history: History,
+    pub(super) has_pre_vote: bool,
     pub(super) adjust: fn(&mut RaftConfig),
     /// True if the voters are in the log instead of the configuration (kraft.version 1).
     dynamic: bool,
@@ -166,6 +167,7 @@ impl Cluster {
             next_name: 0,
             append_every: None,
             history: History::default(),
+            has_pre_vote: true,
             adjust: |_| {},
             dynamic: false,
             responses: Vec::new(),
@@ -245,6 +247,7 @@ impl Cluster {
             append_linger: Nanos::from_millis(25),
             fetch_max_bytes: 1 << 20,
             fetch_snapshot_max_bytes: 1 << 20,
+            has_pre_vote: self.has_pre_vote,
             mutants: Mutants::NONE,
         };
         (self.adjust)(&mut config);

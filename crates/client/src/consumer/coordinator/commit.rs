@@ -266,7 +266,8 @@ impl Consumer {
                 committed_leader_epoch: offset.leader_epoch.unwrap_or(-1),
                 committed_metadata: Some(Cow::Owned(offset.metadata.clone())),
             };
-            if let Some(topic) = topics.iter_mut().find(|topic| *topic.name == *partition.topic) {
+            // Offsets come sorted, so a known topic is the last one.
+            if let Some(topic) = topics.iter_mut().rfind(|topic| *topic.name == *partition.topic) {
                 topic.partitions.push(committed);
                 continue;
             }

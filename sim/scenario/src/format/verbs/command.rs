@@ -347,7 +347,17 @@ fn tool_line(value: &Tree) -> Result<CommandLine, Diagnostic> {
         return Ok(line);
     }
     let diagnostic = value.error(format!("there is no tool \"{}\"", words[0]));
-    Err(diagnostic.suggest(&words[0], &tools()))
+    let feature = match words[0].as_str() {
+        "kafka-streams-groups" => "streams groups",
+        "kafka-share-groups"
+        | "kafka-console-share-consumer"
+        | "kafka-share-consumer-perf-test"
+        | "kafka-verifiable-share-consumer" => "share groups",
+        name => return Err(diagnostic.suggest(name, &tools())),
+    };
+    Err(diagnostic.help(format!(
+        "Highwater's brokers and tools lack {feature}; use a client of the kind \"program\", and --kafka 4.3.1"
+    )))
 }
 
 fn patterns(tree: Option<&Tree>) -> Result<Vec<Pattern>, Diagnostic> {
