@@ -4,14 +4,13 @@ use std::fmt::Write;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use ::apache::compare::{self, Comparison, Options};
+use ::apache::compare::{self, Comparison, Options, ReleaseRun, Tolerances};
 use ::apache::release::Source;
 use clap::{ArgGroup, Args};
-use scenario::{Scenario, ScenarioFile};
+use scenario::{Checker, Scenario, ScenarioFile};
 use search::sweep::pool;
 use sim::runner::RunOptions;
 use sim::runner::handle::Handle;
-use world::ObservedNodes;
 
 use super::changes::{SET_HELP, warn_of_overrides};
 use super::programs::Permission;
@@ -45,7 +44,7 @@ pub struct CompareArgs {
     overrides: Vec<String>,
     #[command(flatten)]
     programs: Permission,
-    /// Write the scenario as it was compared, with fixed replicas and faults, for `highwater run`
+    /// Write the scenario as it was compared, with fixed replicas, waits and faults, for `highwater run`
     #[arg(long, value_name = "FILE")]
     save: Option<PathBuf>,
     /// The number of runs at once [default: one for each core]
@@ -59,31 +58,45 @@ pub struct CompareArgs {
 pub fn compare(args: &CompareArgs) -> Result<u8, String> {
     let file = args.programs.grant(load(&args.scenario)?);
     files::check(&[args.scenario.as_path()], &[("--save", args.save.as_ref())])?;
-    warn_of_overrides(&super::apply(&file, args.variant.as_deref(), &args.overrides)?);
+    let original = super::apply(&file, args.variant.as_deref(), &args.overrides)?;
+    warn_of_overrides(&original);
+    check(&original, &file)?;
+
     let handle = Arc::new(Handle::default());
     let first_run = RunOptions { handle: Some(handle.clone()), ..RunOptions::of_seed(args.seed) };
     let fix = || compare::fix(&file, args.variant.as_deref(), &args.overrides, &first_run);
     let fixed = wait::for_run(&handle, args.json, fix).map_err(|error| error.to_string())?;
+    let on_core = fixed.variant(None).map_err(|error| error.to_string())?;
+    if let Some(path) = &args.save {
+        super::write::scenario(path, &fixed.text)
+            .map_err(|error| format!("error: {} cannot be written: {error}", path.display()))?;
+    }
+
     let homes = args.kafka_home.iter().cloned().map(Source::Home);
     let sources: Vec<Source> = homes.chain(args.kafka.iter().cloned().map(Source::Maven)).collect();
     let mut releases = Vec::new();
     for source in &sources {
-        let nodes = match apache::load(source) {
+        let nodes = match apache::load(source, &[]) {
             Ok(release) => release.nodes(),
             Err((INTERRUPTED, _)) => return Ok(INTERRUPTED),
             Err((_, error)) => return Err(error),
         };
-        check(&file, &fixed.file, &nodes)?;
-        releases.push(nodes);
+        check(&Scenario { observed_nodes: Some(nodes.clone()), ..original.clone() }, &file)?;
+        let on_release = Scenario { observed_nodes: Some(nodes), ..on_core.clone() };
+        check(&on_release, &fixed)
+            .map_err(|error| format!("{error}\n  = note: these lines are those of the file of --save"))?;
+        releases.push(on_release);
     }
-    if let Some(path) = &args.save {
-        super::write::scenario(path, &fixed.file.text)
-            .map_err(|error| format!("error: {} cannot be written: {error}", path.display()))?;
-    }
+
     let threads = pool::threads(args.jobs).map_err(|error| format!("error: {error}"))?;
-    let options = Options { seed: args.seed, max_seeds: args.core_seeds, handle: handle.clone() };
+    let options = Options {
+        seed: args.seed,
+        seed_of_releases: args.seed,
+        max_seeds: args.core_seeds,
+        handle: handle.clone(),
+    };
     let result = wait::for_run(&handle, args.json, || {
-        threads.install(|| compare::compare(&fixed, &releases, &options))
+        threads.install(|| compare::compare(&on_core, &releases, &options))
     });
     let Some(comparison) = result.map_err(|error| format!("error: {error}"))? else { return Ok(INTERRUPTED) };
     match args.json {
@@ -93,32 +106,36 @@ pub fn compare(args: &CompareArgs) -> Result<u8, String> {
     Ok(if comparison.differences.is_empty() { 0 } else { DIFFERS })
 }
 
-/// Checks the fixed scenario. The error points into the user's file, unless it is about a fault that chaos has drawn.
-fn check(original: &ScenarioFile, fixed: &ScenarioFile, nodes: &ObservedNodes) -> Result<(), String> {
-    let check = |file: &ScenarioFile| {
-        let scenario = file.variant(None).map_err(|error| error.to_string())?;
-        let scenario = Scenario { observed_nodes: Some(nodes.clone()), ..scenario };
-        apache::check(&scenario, file).map_err(|error| error.to_string())
-    };
-    let Err(in_fixed) = check(fixed) else { return Ok(()) };
-    match check(original) {
-        Err(in_original) if in_original.lines().next() == in_fixed.lines().next() => Err(in_original),
-        _ => Err(format!(
-            "{in_fixed}\n  = note: these lines are those of the scenario after its variant, --set and chaos were applied"
-        )),
-    }
+/// Checks that the nodes of one side support the scenario.
+fn check(scenario: &Scenario, file: &ScenarioFile) -> Result<(), String> {
+    sim::runner::environment::apache::check(scenario, &file.text).map_err(|mut problem| {
+        // The advice to choose other nodes is for commands that have only one side.
+        if problem.help.as_ref().is_some_and(|help| help.contains("--kafka")) {
+            problem =
+                problem.help("both sides of a comparison must support it: remove it, or use `highwater run`");
+        }
+        apache::refusal(&problem, file).to_string()
+    })
 }
 
 fn render(comparison: &Comparison) -> String {
-    let Comparison { scenario, seed, core_seeds, core, releases, differences, not_compared } = comparison;
+    let Comparison { scenario, seed, core, releases, differences, .. } = comparison;
     let name = |version: &str| format!("Kafka {version}");
     let width =
         releases.iter().map(|release| name(&release.version).len()).fold("Highwater".len(), usize::max);
+
     let mut text = format!("{scenario}, seed {seed}\n");
-    let runs = releases.iter().map(|release| (name(&release.version), &release.run));
-    for (name, run) in [("Highwater".to_owned(), core)].into_iter().chain(runs) {
+    let runs = releases.iter().map(|release| (name(&release.version), &release.run, release.matching_seed));
+    for (name, run, matching_seed) in [("Highwater".to_owned(), core, None)].into_iter().chain(runs) {
         let _ = writeln!(text, "  {name:width$}  {}: {}", run.verdict, run.summary);
+        for step in &run.failed_steps {
+            let _ = writeln!(text, "  {:width$}    failed: {step}", "");
+        }
+        if let Some(other) = matching_seed.filter(|other| other != seed) {
+            let _ = writeln!(text, "  {:width$}    Highwater has such a result with seed {other}", "");
+        }
     }
+
     for difference in differences {
         let _ = writeln!(text, "\n{}\n  {:width$}  {}", difference.subject, "Highwater", difference.core);
         for observed in &difference.releases {
@@ -126,15 +143,43 @@ fn render(comparison: &Comparison) -> String {
             let _ = writeln!(text, "{mark} {:width$}  {}", name(&observed.version), observed.value);
         }
     }
-    let _ = writeln!(text, "\nNot compared: {}.", not_compared.join(", "));
-    let seeds = if *core_seeds == 1 { "1 seed".to_owned() } else { format!("{core_seeds} seeds") };
-    for release in releases {
-        let result = match release.differences {
-            0 => "SAME".to_owned(),
-            1 => "DIFFERS in 1 outcome".to_owned(),
-            count => format!("DIFFERS in {count} outcomes"),
-        };
-        let _ = writeln!(text, "{}: {result} (against {seeds} of Highwater)", name(&release.version));
+    [text, limits(comparison), results(comparison)].join("\n")
+}
+
+fn limits(comparison: &Comparison) -> String {
+    let is_checker = |part: &&str| Checker::NEED_INNER_STATE.iter().any(|checker| checker.name() == *part);
+    let (checkers, parts): (Vec<_>, Vec<_>) =
+        comparison.not_compared.iter().map(String::as_str).partition(is_checker);
+    let Tolerances { fencing_seconds, client_seconds, group_seconds, messages: _ } = comparison.tolerances;
+    format!(
+        "Not compared:\n  {}\n  the checkers {}\nTolerances from the timers: {fencing_seconds:.1} s for fencing, \
+         {client_seconds:.1} s for clients, {group_seconds:.1} s for groups\n",
+        parts.join("\n  "),
+        checkers.join(", ")
+    )
+}
+
+fn results(comparison: &Comparison) -> String {
+    let result = |differences: usize| match differences {
+        0 => "SAME".to_owned(),
+        1 => "DIFFERS in 1 outcome".to_owned(),
+        count => format!("DIFFERS in {count} outcomes"),
+    };
+    let seeds = match comparison.core_seeds {
+        1 => "1 seed".to_owned(),
+        count => format!("{count} seeds"),
+    };
+
+    let mut text = String::new();
+    for pair in &comparison.between_releases {
+        let [first, second] = &pair.versions;
+        let _ = writeln!(text, "Kafka {first} against Kafka {second}: {}", result(pair.subjects.len()));
+        text.extend(pair.subjects.iter().map(|subject| format!("  {subject}\n")));
+    }
+    for ReleaseRun { version, differences, undecided, .. } in &comparison.releases {
+        let open = if *undecided > 0 { format!(", with {undecided} undecided") } else { String::new() };
+        let _ =
+            writeln!(text, "Kafka {version}: {}{open} (against {seeds} of Highwater)", result(*differences));
     }
     text
 }

@@ -2,6 +2,7 @@
 
 use history::film::Film;
 use history::film::format::Kind;
+use reports::StepReport;
 use scenario::{LoadError, ScenarioFile};
 use serde_json::{Value, json};
 use sim::runner::steps::chaos::{self, ScheduleError};
@@ -17,26 +18,26 @@ pub enum FixError {
     Schedule(#[from] ScheduleError),
 }
 
-/// A scenario in which nothing is left to chance that Kafka would choose differently.
-pub struct Fixed {
-    pub file: ScenarioFile,
-    /// True if a step had `covered`.
-    pub was_covered: bool,
-}
-
-/// Returns a file without variants, with the choices of one run of the core: the values of `swarm`, the faults of
-/// `chaos`, and the replicas of the declared topics. `covered` is removed, since Kafka does not show what it needs.
+/// Returns a file without variants, with the choices of one run of the core: the values of `swarm`, the lengths of
+/// waits, the faults of `chaos`, and the replicas of the declared topics.
 pub fn fix(
     file: &ScenarioFile,
     variant: Option<&str>,
     overrides: &[String],
     options: &RunOptions,
-) -> Result<Fixed, FixError> {
-    let options = RunOptions { film: true, ignore_failed_expectations: true, ..options.clone() };
-    let outcome = runner::run(&file.with_overrides(variant, overrides)?, &options)?;
-    let document = chaos::with_drawn_options(&file.document(variant, overrides)?, &outcome.report);
+) -> Result<ScenarioFile, FixError> {
+    // The run is of this document, because a variant's steps have other indexes in the file.
+    let document = file.document(variant, overrides)?;
+    let options =
+        RunOptions { film: true, ignore_failed_expectations: true, draws_for_kafka: true, ..options.clone() };
+    let outcome = runner::run(&with_document(file, &document)?.variant(None)?, &options)?;
+
+    let mut document = chaos::with_drawn_options(&document, &outcome.report);
+    if let Some(steps) = document.get_mut("steps") {
+        fix_waits(steps, &mut durations(&outcome.report.steps));
+    }
     let mut document = chaos::fixed(&document, &outcome.report.schedule)?;
-    let was_covered = remove_covered(&mut document["steps"]);
+
     let film = outcome.film.expect("the run was filmed");
     if let Some(topics) = document.get_mut("topics") {
         assign_replicas(topics, None, &film);
@@ -46,22 +47,38 @@ pub fn fix(
             assign_replicas(topics, Some(name), &film);
         }
     }
-    let text = serde_json::to_string_pretty(&document).expect("a JSON value always serializes");
-    let mut fixed = scenario::parse_generated(&file.path, text + "\n")?;
-    fixed.program_host.clone_from(&file.program_host);
-    Ok(Fixed { file: fixed, was_covered })
+    Ok(with_document(file, &document)?)
 }
 
-/// Returns whether there was any.
-fn remove_covered(steps: &mut Value) -> bool {
-    let mut found = false;
-    for step in steps.as_array_mut().into_iter().flatten().filter_map(Value::as_object_mut) {
-        found |= step.shift_remove("covered").is_some();
-        if let Some(repeated) = step.get_mut("repeat").and_then(|repeat| repeat.get_mut("steps")) {
-            found |= remove_covered(repeated);
+fn with_document(file: &ScenarioFile, document: &Value) -> Result<ScenarioFile, LoadError> {
+    let text = serde_json::to_string_pretty(document).expect("a JSON value always serializes");
+    let mut changed = scenario::parse_generated(&file.path, text + "\n")?;
+    changed.program_host.clone_from(&file.program_host);
+    Ok(changed)
+}
+
+/// Returns the nanoseconds that each step took, or `None` if it has failed or was not reached.
+fn durations(steps: &[StepReport]) -> impl Iterator<Item = Option<u64>> {
+    let starts = std::iter::once(0.0).chain(steps.iter().map(|step| step.at_seconds));
+    steps.iter().zip(starts).map(|(step, start)| {
+        (step.held == Some(true)).then(|| ((step.at_seconds - start) * 1e9).round() as u64)
+    })
+}
+
+/// Replaces the range of each `wait` by the time that it took. In a `repeat`, the first round decides.
+fn fix_waits(steps: &mut Value, durations: &mut impl Iterator<Item = Option<u64>>) {
+    for step in steps.as_array_mut().into_iter().flatten() {
+        if let Some(repeat) = step.get_mut("repeat") {
+            let targets = repeat["each"].as_array().map(|each| each.len() as u64);
+            for _ in 0..targets.or(repeat["times"].as_u64()).unwrap_or(0) {
+                fix_waits(&mut repeat["steps"], durations);
+            }
+        } else if let Some(nanos) = durations.next().flatten()
+            && step["wait"].as_str().is_some_and(|wait| wait.contains(".."))
+        {
+            step["wait"] = json!(format!("{nanos}ns"));
         }
     }
-    found
 }
 
 fn assign_replicas(topics: &mut Value, cluster: Option<&str>, film: &Film) {

@@ -3,11 +3,18 @@
 //! One seed does not give the same history on both, because elections and timers draw differently. So Kafka runs once,
 //! the core runs with many seeds, and an outcome of Kafka differs only if none of them has it. More seeds can only
 //! remove a difference, so they end as soon as none is left.
+//!
+//! `report`, `film` and `output` reduce a run to its `outcomes`. `seeds` judges those, with the `tolerances`.
 
+mod film;
 mod fixing;
 mod outcomes;
+mod output;
+mod report;
+mod seeds;
+mod tolerances;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use rayon::prelude::*;
@@ -16,10 +23,11 @@ use scenario::Scenario;
 use serde::Serialize;
 use sim::runner::handle::Handle;
 use sim::runner::{self, RunError, RunOptions};
-use world::ObservedNodes;
 
-pub use fixing::{FixError, Fixed, fix};
-use outcomes::{CoreOutcomes, Outcomes};
+pub use fixing::{FixError, fix};
+use outcomes::{Outcomes, Subject};
+use seeds::{Mismatch, Seeds};
+pub use tolerances::Tolerances;
 
 /// The result of a comparison. The names of the fields are those of its JSON.
 #[derive(Clone, Debug, Serialize)]
@@ -32,7 +40,10 @@ pub struct Comparison {
     pub core: Run,
     pub releases: Vec<ReleaseRun>,
     pub differences: Vec<Difference>,
-    /// Such as checkers that cannot judge Kafka, and partitions that too few seeds have placed on the same brokers.
+    /// Each pair of releases.
+    pub between_releases: Vec<ReleasePair>,
+    pub tolerances: Tolerances,
+    /// Subjects that the seeds cannot decide, parts of the report, and checkers that cannot judge Kafka.
     pub not_compared: Vec<String>,
 }
 
@@ -41,6 +52,7 @@ pub struct Run {
     pub verdict: &'static str,
     pub summary: String,
     pub digest: String,
+    pub failed_steps: Vec<String>,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -49,6 +61,17 @@ pub struct ReleaseRun {
     #[serde(flatten)]
     pub run: Run,
     pub differences: usize,
+    /// The number of subjects that the seeds can neither confirm nor refute.
+    pub undecided: usize,
+    /// The first seed of the core with the same verdict, failed steps and kinds of harm.
+    pub matching_seed: Option<u64>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub struct ReleasePair {
+    pub versions: [String; 2],
+    /// Those subjects of [`Comparison::differences`] in which the two differ from each other.
+    pub subjects: Vec<String>,
 }
 
 /// Something in which at least one release differs from the core.
@@ -69,42 +92,68 @@ pub struct Observed {
 }
 
 pub struct Options {
+    /// The first seed of the core.
     pub seed: u64,
+    pub seed_of_releases: u64,
     /// The most seeds of the core.
     pub max_seeds: u64,
     pub handle: Arc<Handle>,
 }
 
-/// Compares the outcomes of a scenario. The runs use the current thread pool. Returns `None` if it is interrupted.
+/// The run of a release, and where it is unlike the seeds so far.
+struct JudgedRun {
+    report: RunReport,
+    outcomes: Outcomes,
+    mismatches: BTreeMap<Subject, Mismatch>,
+}
+
+impl JudgedRun {
+    fn version(&self) -> String {
+        self.report.scope.kafka_version.clone().unwrap_or_default()
+    }
+
+    fn differs_in(&self, subject: &Subject) -> bool {
+        self.mismatches.get(subject) == Some(&Mismatch::Differs)
+    }
+
+    fn differences(&self) -> impl Iterator<Item = &Subject> {
+        self.mismatches.keys().filter(|subject| self.differs_in(subject))
+    }
+}
+
+/// Compares a scenario from [`fix`] with the same scenario on other nodes. The runs use the current thread pool.
+/// Returns `None` if it is interrupted.
 pub fn compare(
-    fixed: &Fixed,
-    releases: &[ObservedNodes],
+    on_core: &Scenario,
+    on_releases: &[Scenario],
     options: &Options,
 ) -> Result<Option<Comparison>, RunError> {
-    let on_core = fixed.file.variant(None).expect("a parsed file is valid without a variant");
-    let on = |nodes: &ObservedNodes| Scenario { observed_nodes: Some(nodes.clone()), ..on_core.clone() };
-    let run_release = |nodes: &ObservedNodes| run(&on(nodes), options.seed, options);
-    let of_releases: Vec<(RunReport, Outcomes)> =
-        releases.par_iter().map(run_release).collect::<Result<_, _>>()?;
-    let (first, outcomes) = run(&on_core, options.seed, options)?;
-    let mut core = CoreOutcomes::new(outcomes);
-    let is_open = |core: &CoreOutcomes| {
-        let mut all = of_releases.iter().map(|(_, outcomes)| outcomes);
-        all.any(|outcomes| !core.differences(outcomes).is_empty() || core.unplaced(outcomes).next().is_some())
+    let (first, outcomes) = run(on_core, options.seed, options)?;
+    let mut core = Seeds { runs: vec![outcomes], tolerances: Tolerances::of(on_core, &first) };
+    let run_release = |scenario| {
+        let (report, outcomes) = run(scenario, options.seed_of_releases, options)?;
+        Ok(JudgedRun { mismatches: core.mismatches(&outcomes), report, outcomes })
     };
-    while core.seeds() < options.max_seeds && is_open(&core) && !options.handle.is_stopped() {
+    let mut releases: Vec<JudgedRun> =
+        on_releases.par_iter().map(run_release).collect::<Result<_, RunError>>()?;
+
+    while !options.handle.is_stopped() {
+        let seeds = core.runs.len() as u64;
+        if seeds >= options.max_seeds || releases.iter().all(|release| release.mismatches.is_empty()) {
+            return Ok(Some(summarize(&first, &core, &releases)));
+        }
+
         // The batches do not depend on the number of threads, and so neither does the result.
-        let batch = core.seeds()..(2 * core.seeds()).min(options.max_seeds);
+        let batch = seeds..(2 * seeds).min(options.max_seeds);
         let run_core = |index: u64| {
-            run(&on_core, options.seed.wrapping_add(index), options).map(|(_, outcomes)| outcomes)
+            run(on_core, options.seed.wrapping_add(index), options).map(|(_, outcomes)| outcomes)
         };
-        core.extend(batch.into_par_iter().map(run_core).collect::<Result<Vec<_>, _>>()?);
+        core.runs.extend(batch.into_par_iter().map(run_core).collect::<Result<Vec<_>, _>>()?);
+        for release in &mut releases {
+            release.mismatches = core.mismatches(&release.outcomes);
+        }
     }
-    let mut comparison = summarize(&first, &core, &of_releases);
-    if fixed.was_covered {
-        comparison.not_compared.insert(0, "\"covered\", which was removed from the steps".to_owned());
-    }
-    Ok((!options.handle.is_stopped()).then_some(comparison))
+    Ok(None)
 }
 
 fn run(scenario: &Scenario, seed: u64, options: &Options) -> Result<(RunReport, Outcomes), RunError> {
@@ -112,55 +161,96 @@ fn run(scenario: &Scenario, seed: u64, options: &Options) -> Result<(RunReport, 
     let handle = Some(options.handle.clone());
     let run =
         RunOptions { film: true, ignore_failed_expectations: true, handle, ..RunOptions::of_seed(seed) };
-    let mut outcome = runner::run(scenario, &run)?;
-    let outcomes = Outcomes::of(&outcome);
-    if outcome.report.verdict == Verdict::Pass && outcomes.has_failed_expectation() {
-        outcome.report.verdict = Verdict::Expectation;
-    }
+    let outcome = runner::run(scenario, &run)?;
+
+    let mut outcomes = Outcomes::default();
+    outcomes.add_film(outcome.film.as_ref().expect("the run was filmed"), scenario);
+    outcomes.add_report(&outcome.report);
+    outcomes.add_final_checks(&outcome);
     Ok((outcome.report, outcomes))
 }
 
-fn summarize(first: &RunReport, core: &CoreOutcomes, of_releases: &[(RunReport, Outcomes)]) -> Comparison {
-    let version = |report: &RunReport| report.scope.kafka_version.clone().unwrap_or_default();
-    let run = |report: &RunReport| Run {
-        verdict: report.verdict.name(),
-        summary: report.counts().summary(&report.scope.idle),
-        digest: report.digest.clone(),
+impl Run {
+    fn of(report: &RunReport, outcomes: &Outcomes) -> Run {
+        let has_ignored_failure = report.verdict == Verdict::Pass && !outcomes.failed_steps.is_empty();
+        let verdict = if has_ignored_failure { Verdict::Expectation } else { report.verdict };
+        Run {
+            verdict: verdict.name(),
+            summary: report.counts().summary(&report.scope.idle),
+            digest: report.digest.clone(),
+            failed_steps: outcomes.failed_steps.clone(),
+        }
+    }
+}
+
+fn summarize(first: &RunReport, core: &Seeds, releases: &[JudgedRun]) -> Comparison {
+    let release_run = |release: &JudgedRun| ReleaseRun {
+        version: release.version(),
+        run: Run::of(&release.report, &release.outcomes),
+        differences: release.differences().count(),
+        undecided: release.mismatches.len() - release.differences().count(),
+        matching_seed: core
+            .with_result_of(&release.outcomes)
+            .map(|index| first.seed.wrapping_add(index as u64)),
     };
-    let found: Vec<BTreeMap<_, String>> =
-        of_releases.iter().map(|(_, outcomes)| core.differences(outcomes)).collect();
-    let subjects: BTreeMap<_, &String> = found.iter().flatten().collect();
-    let difference = |(subject, on_core): (&outcomes::Subject, &String)| Difference {
-        subject: subject.to_string(),
-        core: on_core.clone(),
-        releases: (of_releases.iter().zip(&found))
-            .map(|((report, outcomes), found)| Observed {
-                version: version(report),
-                value: outcomes.describe(subject),
-                differs: found.contains_key(subject),
-            })
-            .collect(),
-    };
-    let skipped = scenario::Checker::NEED_INNER_STATE.map(|checker| checker.name().to_owned());
-    let mut unplaced: Vec<String> =
-        of_releases.iter().flat_map(|(_, outcomes)| core.unplaced(outcomes)).collect();
-    unplaced.sort();
-    unplaced.dedup();
-    let ends_early = of_releases.iter().any(|(_, outcomes)| outcomes.has_skipped_final_checks());
-    let final_checks = ends_early.then(|| "the checks after the first failed one of \"finally\"".to_owned());
+    let subjects = BTreeSet::from_iter(releases.iter().flat_map(JudgedRun::differences));
     Comparison {
         scenario: first.scenario.clone(),
         seed: first.seed,
-        core_seeds: core.seeds(),
-        core: run(first),
-        releases: (of_releases.iter().zip(&found))
-            .map(|((report, _), found)| ReleaseRun {
-                version: version(report),
-                run: run(report),
-                differences: found.len(),
-            })
-            .collect(),
-        differences: subjects.into_iter().map(difference).collect(),
-        not_compared: final_checks.into_iter().chain(unplaced).chain(skipped).collect(),
+        core_seeds: core.runs.len() as u64,
+        core: Run::of(first, &core.runs[0]),
+        releases: releases.iter().map(release_run).collect(),
+        differences: subjects.into_iter().map(|subject| difference(subject, core, releases)).collect(),
+        between_releases: pairs(core, releases),
+        tolerances: core.tolerances,
+        not_compared: not_compared(core, releases),
     }
+}
+
+fn difference(subject: &Subject, core: &Seeds, releases: &[JudgedRun]) -> Difference {
+    let differing = releases.iter().find(|release| release.differs_in(subject)).expect("a release differs");
+    let observed = |release: &JudgedRun| Observed {
+        version: release.version(),
+        value: core.describe(subject, &release.outcomes),
+        differs: release.differs_in(subject),
+    };
+    Difference {
+        subject: subject.name.clone(),
+        core: core.describe_seeds(subject, &differing.outcomes),
+        releases: releases.iter().map(observed).collect(),
+    }
+}
+
+/// Each release runs once, so only the seeds tell what is chance. Two values that are both like the seeds are equal.
+fn pairs(core: &Seeds, releases: &[JudgedRun]) -> Vec<ReleasePair> {
+    let mut pairs = Vec::new();
+    for (index, first) in releases.iter().enumerate() {
+        for second in &releases[index + 1..] {
+            let mut subjects = BTreeSet::from_iter(first.differences().chain(second.differences()));
+            subjects.retain(|subject| core.separates(subject, &first.outcomes, &second.outcomes));
+            pairs.push(ReleasePair {
+                versions: [first.version(), second.version()],
+                subjects: subjects.into_iter().map(|subject| subject.name.clone()).collect(),
+            });
+        }
+    }
+    pairs
+}
+
+fn not_compared(core: &Seeds, releases: &[JudgedRun]) -> Vec<String> {
+    let mismatches = BTreeSet::from_iter(releases.iter().flat_map(|release| &release.mismatches));
+    let undecided = mismatches.into_iter().filter_map(|(subject, mismatch)| {
+        let reason = match mismatch {
+            Mismatch::Differs => return None,
+            Mismatch::FewPeers => "too few seeds are comparable",
+            Mismatch::Erratic => "the seeds vary too much",
+            Mismatch::NoValue => "Kafka's run has no value",
+        };
+        Some(format!("{} ({reason})", subject.name))
+    });
+
+    let runs = releases.iter().map(|release| &release.outcomes).chain(core.runs.first());
+    let left_out = BTreeSet::from_iter(runs.flat_map(|run| run.left_out.iter().copied()));
+    let checkers = scenario::Checker::NEED_INNER_STATE.map(|checker| checker.name());
+    undecided.chain(left_out.into_iter().chain(checkers).map(str::to_owned)).collect()
 }
