@@ -85,7 +85,9 @@ impl Error {
 
     pub(crate) fn from_run(error: &RunError, command: &str) -> Error {
         let kind = match error {
-            RunError::NeedsMadsim => return Error::new(ErrorKind::Invalid, format!("error: {error}")),
+            RunError::NeedsMadsim | RunError::MissingRelease(_) => {
+                return Error::new(ErrorKind::Invalid, format!("error: {error}"));
+            }
             RunError::Crash(Crash::Assertion(_)) => ErrorKind::Internal,
             _ => ErrorKind::Invalid,
         };

@@ -56,6 +56,7 @@ mod test_cluster;
 mod test_command;
 mod ui;
 mod up;
+mod upgrade;
 mod verdicts;
 #[cfg(unix)]
 mod whole_files;

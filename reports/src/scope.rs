@@ -17,12 +17,28 @@ pub struct Scope {
     pub applied_verbs: BTreeSet<&'static str>,
     pub unapplied_faults: Vec<UnappliedFault>,
     pub idle: Vec<IdleClient>,
-    /// The release of Apache Kafka that the simulated nodes ran, unless they were Highwater's.
+    /// The release of Apache Kafka on which the simulated nodes began, unless they were Highwater's.
     pub kafka_version: Option<String>,
+    /// The other releases that nodes ran, in the order of their first use.
+    pub later_kafka_versions: Vec<String>,
+    /// The file names of the jars that were added to each release.
+    pub kafka_jars: Vec<String>,
     /// The checkers that cannot judge such nodes.
     pub skipped_checkers: Vec<&'static str>,
     /// The scenario's differences from the real cluster, including the defects that only that one has.
     pub differences: Vec<String>,
+}
+
+impl Scope {
+    /// Returns a text such as `3.9.1 and 4.3.1 with policy.jar`, unless the nodes were Highwater's.
+    pub fn kafka_releases(&self) -> Option<String> {
+        let mut versions = vec![self.kafka_version.as_deref()?];
+        versions.extend(self.later_kafka_versions.iter().map(String::as_str));
+
+        let versions = versions.join(" and ");
+        let jars = self.kafka_jars.join(" and ");
+        Some(if jars.is_empty() { versions } else { format!("{versions} with {jars}") })
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -254,9 +270,9 @@ impl RunReport {
     /// Returns the text beside the verdict.
     pub fn summary(&self) -> String {
         let counts = self.counts().summary(&self.scope.idle);
-        match (&self.scope.kafka_version, self.scope.skipped_checkers.len()) {
-            (Some(version), skipped) => {
-                format!("{counts}; on Apache Kafka {version}, without {skipped} checkers")
+        match (self.scope.kafka_releases(), self.scope.skipped_checkers.len()) {
+            (Some(releases), skipped) => {
+                format!("{counts}; on Apache Kafka {releases}, without {skipped} checkers")
             }
             (None, _) => counts,
         }

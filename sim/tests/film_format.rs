@@ -21,6 +21,8 @@ fn film_of(lab: &str) -> Value {
     search::explain::explain(&scenario, &options, &outcome.findings, &mut outcome.report, false).unwrap();
     // A run on Apache Kafka needs Java, and its film differs only in this.
     outcome.report.scope.kafka_version = (lab == "unclean-election").then(|| "4.3.1".to_owned());
+    outcome.report.scope.later_kafka_versions = vec!["3.9.1".to_owned()];
+    outcome.report.scope.kafka_jars = vec!["policy.jar".to_owned()];
     let about = FilmMetadata {
         program: "test",
         scenario: &scenario,

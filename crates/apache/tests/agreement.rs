@@ -270,8 +270,11 @@ fn run(seed: u64) -> (Vec<String>, BTreeMap<&'static str, usize>) {
     let events = Arc::new(Mutex::new(Events::default()));
     let recorder = Recorder { observer: PassiveObserver::default(), events: events.clone() };
     let mut file = scenario::parse(Path::new("chaos.json"), include_str!("chaos.json").to_owned()).unwrap();
-    file.observed_nodes =
-        Some(ObservedNodes { distribution: None, new_observer: Arc::new(move || recorder.box_clone()) });
+    file.observed_nodes = Some(ObservedNodes {
+        distribution: None,
+        later_distributions: Vec::new(),
+        new_observer: Arc::new(move || recorder.box_clone()),
+    });
     let report = runner::run(&file.variant(None).unwrap(), &RunOptions::of_seed(seed)).unwrap().report;
     let mut agreed = BTreeMap::new();
     let events = &mut *events.lock().unwrap();
@@ -288,13 +291,16 @@ fn run(seed: u64) -> (Vec<String>, BTreeMap<&'static str, usize>) {
     (problems.into_iter().map(|problem| format!("seed {seed}: {problem}")).collect(), agreed)
 }
 
-#[test]
-fn derived_events_agree_with_the_true_ones() {
+fn seeds() -> std::ops::RangeInclusive<u64> {
     let seeds =
         std::env::var_os("OBSERVER_SEEDS").map_or("1..12".to_owned(), |seeds| seeds.into_string().unwrap());
     let (first, last) = seeds.split_once("..").unwrap();
-    let results: Vec<_> =
-        (first.parse::<u64>().unwrap()..=last.parse().unwrap()).into_par_iter().map(run).collect();
+    first.parse().unwrap()..=last.parse().unwrap()
+}
+
+#[test]
+fn derived_events_agree_with_the_true_ones() {
+    let results: Vec<_> = seeds().into_par_iter().map(run).collect();
     let mut agreed = BTreeMap::<&str, usize>::new();
     results
         .iter()
@@ -308,4 +314,31 @@ fn derived_events_agree_with_the_true_ones() {
     {
         assert!(agreed[kind] > 0, "{kind}");
     }
+}
+
+#[test]
+fn chaos_keeps_its_promises_with_what_the_observer_shows() {
+    let mut file = scenario::parse(Path::new("chaos.json"), include_str!("chaos.json").to_owned()).unwrap();
+    let new_observer = Arc::new(|| PassiveObserver::default().box_clone());
+    file.observed_nodes =
+        Some(ObservedNodes { distribution: None, later_distributions: Vec::new(), new_observer });
+    let chaos = r#"{ "for": "25s", "every": "200ms..1s", "swarm": false, "keep": { "quorum": true, "min_isr": true } }"#;
+    let scenario = file.with_overrides(None, &[format!("/steps/1/chaos={chaos}")]).unwrap();
+
+    let mut covered_losses = 0;
+    for seed in seeds() {
+        let options = RunOptions { draws_for_kafka: true, ..RunOptions::of_seed(seed) };
+        let report = runner::run(&scenario, &options).unwrap().report;
+        assert_eq!(report.verdict, Verdict::Pass, "seed {seed}: {:?}", report.reason);
+        assert_eq!(
+            report.warnings.iter().find(|text| text.contains("should have kept")),
+            None,
+            "seed {seed}"
+        );
+
+        let steps = format!("{:?}", report.schedule);
+        assert!(!steps.contains("disk"), "seed {seed}: {steps}");
+        covered_losses += steps.matches("covered").count();
+    }
+    assert!(covered_losses >= 10, "{covered_losses}");
 }

@@ -59,6 +59,7 @@ impl Capabilities for NodeKind {
             }
             DiskFaults | DiskReplacement => "faults cannot be injected into the disks of real nodes",
             SettingChanges => "real nodes keep the settings of their first start",
+            ReleaseChanges => "real nodes keep the release of their first start",
             Addresses => "real nodes keep the address of their first start",
             LateNodes => "all real nodes start together: stop this one in the first step instead",
             CpuLimit => "programs run natively, and their processor time is not measured",

@@ -1,5 +1,6 @@
-//! `--kafka-home` and `--kafka`: the release of Apache Kafka that simulated nodes run.
+//! `--kafka-home` and `--kafka`: the releases of Apache Kafka that simulated nodes run.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -8,21 +9,29 @@ use apache::release::{Context, Release, ReleaseError, Source};
 use scenario::diagnostic::Diagnostic;
 use scenario::fragment::Place;
 use scenario::text::quote_path;
-use scenario::{Scenario, ScenarioFile};
+use scenario::{Implementation, Scenario, ScenarioFile};
 use sim::runner::handle::Handle;
+use world::ObservedNodes;
+use world::program::node::Distribution;
 
 use super::{out, programs, wait};
 use crate::{Error, ErrorKind};
 
-/// The options of the commands that run one release.
-#[derive(clap::Args, Debug)]
+/// The options of the commands that can run their nodes as Apache Kafka.
+#[derive(clap::Args, Debug, Default)]
 pub struct KafkaArgs {
     /// Run the nodes as the Apache Kafka that is installed in DIR (needs Java)
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", group = "first_release")]
     pub kafka_home: Option<PathBuf>,
     /// Run the nodes as this version of Apache Kafka, such as 3.9.1, which Maven fetches once (needs Java)
-    #[arg(long, value_name = "VERSION", conflicts_with = "kafka_home")]
+    #[arg(long, value_name = "VERSION", group = "first_release")]
     pub kafka: Option<String>,
+    /// Put this jar before Apache Kafka's own, for a plugin or a patched class; can be repeated
+    #[arg(long, value_name = "FILE", requires = "first_release")]
+    pub kafka_jar: Vec<PathBuf>,
+    /// Take a version that a step names from the installation in DIR, and none from Maven; can be repeated
+    #[arg(long, value_name = "DIR", requires = "first_release")]
+    pub later_kafka_home: Vec<PathBuf>,
 }
 
 impl KafkaArgs {
@@ -30,9 +39,79 @@ impl KafkaArgs {
         self.kafka_home.clone().map(Source::Home).or_else(|| self.kafka.clone().map(Source::Maven))
     }
 
-    /// Returns the option as it was given, with a leading space, or an empty string.
+    pub fn implementation(&self) -> Implementation {
+        if self.source().is_some() { Implementation::Kafka } else { Implementation::Core }
+    }
+
+    /// Loads the release for a command that writes its own scenarios, in which no step names another.
+    pub fn only_release(&self) -> Result<Option<ObservedNodes>, String> {
+        if !self.later_kafka_home.is_empty() {
+            return Err("error: this command runs only one release\n  = help: leave out --later-kafka-home"
+                .to_owned());
+        }
+        let release = self.source().map(|source| load(&source, &self.kafka_jar)).transpose();
+        Ok(release.map_err(|(_, error)| error)?.map(|release| release.nodes()))
+    }
+
+    /// Loads all releases that a file needs. Returns `None` if the nodes are Highwater's.
+    pub fn nodes(&self, file: &ScenarioFile) -> Result<Option<ObservedNodes>, (u8, String)> {
+        self.nodes_with(file, &[])
+    }
+
+    /// Like [`Self::nodes`], for a file whose steps `--set` may change.
+    pub fn nodes_with(
+        &self,
+        file: &ScenarioFile,
+        overrides: &[String],
+    ) -> Result<Option<ObservedNodes>, (u8, String)> {
+        let Some(source) = self.source() else { return Ok(None) };
+        let first = load(&source, &self.kafka_jar)?;
+
+        let mut nodes = first.nodes();
+        let later = self.later_sources(first.version(), file.kafka_versions(overrides));
+        for source in later.map_err(|error| (super::USAGE, format!("error: {error}")))? {
+            nodes.later_distributions.push(Arc::new(load(&source, &self.kafka_jar)?));
+        }
+        Ok(Some(nodes))
+    }
+
+    /// Returns the sources of the `versions` that steps name, except the `first` one of the nodes.
+    fn later_sources(&self, first: &str, mut versions: BTreeSet<String>) -> Result<Vec<Source>, String> {
+        versions.remove(first);
+        if self.later_kafka_home.is_empty() {
+            return Ok(versions.into_iter().map(Source::Maven).collect());
+        }
+
+        let mut homes = BTreeMap::new();
+        for home in &self.later_kafka_home {
+            let not_a_home = || live::KafkaError::NotKafkaHome(home.clone()).to_string();
+            let version = live::installed_version(home).ok_or_else(not_a_home)?;
+            if version == first || homes.contains_key(&version) {
+                return Err(format!(
+                    "{} is a second source of Apache Kafka {version}\n  = help: steps choose a release by its \
+                     version, so give each version once",
+                    home.display()
+                ));
+            }
+            homes.insert(version, Source::Home(home.clone()));
+        }
+
+        let installed = Vec::from_iter(homes.keys().map(String::as_str)).join(", ");
+        let missing = |version: &str| {
+            format!(
+                "a step needs Apache Kafka {version}, but --later-kafka-home has only {installed}\n  = help: change \
+                 the step, or add an installation of {version}"
+            )
+        };
+        versions.iter().map(|version| homes.remove(version).ok_or_else(|| missing(version))).collect()
+    }
+
+    /// Returns the options as they were given, each with a leading space.
     pub fn arguments(&self) -> String {
-        self.source().as_ref().map_or_else(String::new, argument)
+        let homes =
+            self.later_kafka_home.iter().map(|home| format!(" --later-kafka-home {}", quote_path(home)));
+        let jars = self.kafka_jar.iter().map(|jar| format!(" --kafka-jar {}", quote_path(jar)));
+        self.source().iter().map(argument).chain(homes).chain(jars).collect()
     }
 }
 
@@ -45,11 +124,11 @@ pub fn argument(source: &Source) -> String {
 }
 
 /// Loads a release, and says on standard error what takes long. The error has the exit code.
-pub fn load(source: &Source) -> Result<Release, (u8, String)> {
+pub fn load(source: &Source, added_jars: &[PathBuf]) -> Result<Release, (u8, String)> {
     let handle = Arc::new(Handle::default());
     let load = || {
         let supervisor = programs::host(Path::new(".")).supervisor.clone();
-        Release::load(source, &Context { supervisor, handle: &handle, announce: &out::eprintln })
+        Release::load(source, added_jars, &Context { supervisor, handle: &handle, announce: &out::eprintln })
     };
     wait::for_run(&handle, true, load).map_err(|error| match error {
         ReleaseError::Interrupted => (super::INTERRUPTED, "interrupted".to_owned()),

@@ -234,8 +234,7 @@ fn replay(args: &AuditArgs, audit: &Audit, fault: &Fault) -> Result<u8, String> 
         out::plain(&file.text);
         return Ok(0);
     }
-    let release = args.kafka.source().as_ref().map(apache::load).transpose().map_err(|(_, error)| error)?;
-    file.observed_nodes = release.map(|release| release.nodes());
+    file.observed_nodes = args.kafka.nodes(&file).map_err(|(_, error)| error)?;
     let seed = args.seeds.bounds().0;
     let reproduce = format!(
         "{} --seeds {seed}..{seed} --replay {}{}",

@@ -3,16 +3,17 @@
 //! A record is a text file with one JSON value per line, each preceded by its CRC-32C so that corruption can
 //! be traced to a line. `highwater replay` repeats the run and reports where it diverges.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
-use apache::release::Release;
 use serde_json::{Value, json};
-use world::program::node::Distribution;
+use world::ObservedNodes;
 
-use scenario::{LoadError, ScenarioFile};
+use scenario::ScenarioFile;
 use world::digest::{Checkpoint, DigestTrail};
 use world::time::SimTime;
 
+use super::apache::KafkaArgs;
 use super::programs::Permission;
 
 /// Version of the file format.
@@ -38,17 +39,30 @@ pub struct Record {
     pub trail: DigestTrail,
 }
 
-/// Identifies a release. A record does not say where it is, since a file must not choose what is executed.
+/// Identifies the releases of a run. A record does not say where they are, since a file must not choose what is executed.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct RecordedKafka {
     pub version: String,
     /// A hash of the jars and the JDK.
     pub fingerprint: String,
+    /// The file names of `--kafka-jar`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub jars: Vec<String>,
+    /// The fingerprints of the other releases that steps name, by version.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub later: BTreeMap<String, String>,
 }
 
 impl RecordedKafka {
-    pub fn of(release: &Release) -> RecordedKafka {
-        RecordedKafka { version: release.version().to_owned(), fingerprint: release.fingerprint().to_owned() }
+    pub fn of(nodes: &ObservedNodes) -> Option<RecordedKafka> {
+        let first = nodes.distribution.as_ref()?;
+        let later = nodes.later_distributions.iter();
+        Some(RecordedKafka {
+            version: first.version().to_owned(),
+            fingerprint: first.fingerprint().to_owned(),
+            jars: first.added_jars().to_vec(),
+            later: later.map(|it| (it.version().to_owned(), it.fingerprint().to_owned())).collect(),
+        })
     }
 }
 
@@ -61,9 +75,12 @@ pub fn build() -> String {
 }
 
 impl Record {
-    /// Parses the recorded scenario. Its programs run in the recorded folder or, if that is gone, beside the recorded path.
-    pub fn scenario_file(&self, permission: Permission) -> Result<ScenarioFile, LoadError> {
-        let file = scenario::parse(self.path.as_ref(), self.text.clone())?;
+    /// Parses the recorded scenario, and loads its releases. Its programs run in the recorded folder or, if that is gone,
+    /// beside the recorded path.
+    pub fn scenario_file(&self, permission: Permission, kafka: &KafkaArgs) -> Result<ScenarioFile, String> {
+        let parsed = scenario::parse_for(self.path.as_ref(), self.text.clone(), kafka.implementation());
+        let mut file = parsed.map_err(|error| error.to_string())?;
+        file.observed_nodes = kafka.nodes_with(&file, &self.overrides).map_err(|(_, error)| error)?;
         Ok(match self.dir.as_deref().map(Path::new).filter(|dir| dir.is_dir()) {
             Some(dir) => permission.grant_in(file, dir),
             None => permission.grant(file),
@@ -173,7 +190,12 @@ mod tests {
             variant: Some("v".into()),
             overrides: vec!["/a=1".into()],
             seed: 7,
-            kafka: Some(RecordedKafka { version: "4.3.1".into(), fingerprint: "0a".into() }),
+            kafka: Some(RecordedKafka {
+                version: "4.3.1".into(),
+                fingerprint: "0a".into(),
+                jars: vec!["a.jar".into()],
+                later: [("3.9.1".into(), "0b".into())].into(),
+            }),
             trail: DigestTrail { checkpoints: vec![checkpoint], end: "b3ff".into() },
         }
     }

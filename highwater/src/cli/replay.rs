@@ -63,31 +63,36 @@ pub fn read(path: &Path) -> Result<Record, String> {
     Record::parse(&text).map_err(|error| format!("error: {shown}: {error}\n{REMEDY}"))
 }
 
+/// Fails if the recorded nodes were Apache Kafka's, and the options name no release.
+pub fn require_kafka(record: &Record, path: &Path, kafka: &KafkaArgs) -> Result<(), String> {
+    if let (None, Some(RecordedKafka { version, jars, .. })) = (kafka.source(), &record.kafka) {
+        let jars: String = jars.iter().map(|jar| format!(", and --kafka-jar {jar}")).collect();
+        return Err(format!(
+            "error: {} is a run on Apache Kafka {version}\n  = help: add --kafka {version}, or --kafka-home DIR{jars}",
+            path.display()
+        ));
+    }
+    Ok(())
+}
+
 /// Runs a record again. The exit code is 5 if this build wrote the record and the run differs; otherwise it is that of the
 /// run's verdict.
 pub fn replay(args: &ReplayArgs) -> Result<u8, String> {
     let record = read(&args.record)?;
-    let release = match (args.kafka.source().as_ref().map(apache::load), &record.kafka) {
-        (Some(Err((super::INTERRUPTED, _))), _) => return Ok(super::INTERRUPTED),
-        (Some(loaded), _) => Some(loaded.map_err(|(_, error)| error)?),
-        (None, None) => None,
-        (None, Some(RecordedKafka { version, .. })) => {
-            return Err(format!(
-                "error: {} is a run on Apache Kafka {version}\n  = help: add --kafka {version}, or --kafka-home DIR",
-                args.record.display()
-            ));
-        }
-    };
+    require_kafka(&record, &args.record, &args.kafka)?;
+    let file = record.scenario_file(args.programs, &args.kafka)?;
+
     let recorded_with = describe_build(&record.build, record.kafka.as_ref());
-    let build = describe_build(&super::record::build(), release.as_ref().map(RecordedKafka::of).as_ref());
+    let build = describe_build(
+        &super::record::build(),
+        file.observed_nodes.as_ref().and_then(RecordedKafka::of).as_ref(),
+    );
     let same_build = build == recorded_with;
     if !same_build {
         super::out::eprintln(&format!(
             "Another build wrote this record. Running its scenario and seed with this build.\n  record: {recorded_with}\n  now:    {build}"
         ));
     }
-    let mut file = record.scenario_file(args.programs).map_err(|error| error.to_string())?;
-    file.observed_nodes = release.map(|release| release.nodes());
     let scenario = file
         .with_overrides(record.variant.as_deref(), &record.overrides)
         .map_err(|error| error.to_string())?;
@@ -140,10 +145,8 @@ pub fn replay(args: &ReplayArgs) -> Result<u8, String> {
 }
 
 fn describe_build(build: &str, kafka: Option<&RecordedKafka>) -> String {
-    match kafka {
-        Some(RecordedKafka { version, fingerprint }) => {
-            format!("{build} with Apache Kafka {version} (jars and JDK {fingerprint})")
-        }
-        None => build.to_owned(),
-    }
+    let Some(kafka) = kafka else { return build.to_owned() };
+    let releases = [(&kafka.version, &kafka.fingerprint)].into_iter().chain(&kafka.later);
+    let releases = releases.map(|(version, fingerprint)| format!("{version} (jars and JDK {fingerprint})"));
+    format!("{build} with Apache Kafka {}", Vec::from_iter(releases).join(" and "))
 }

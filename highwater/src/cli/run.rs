@@ -4,7 +4,6 @@ use std::fmt::Write;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use ::apache::release::Release;
 use clap::Args;
 use reports::terminal::Verbosity;
 use reports::{Answer, RunReport, Unproved, Verdict};
@@ -22,7 +21,7 @@ use super::{files, film, load_file, out, record, wait};
 use crate::{Error, ErrorKind, source};
 use render::svg;
 use scenario::text::quote_path;
-use scenario::{Scenario, ScenarioFile};
+use scenario::{Implementation, Scenario, ScenarioFile};
 use search::Effort;
 use service_test::saved_failure::{SavedFailure, Timing};
 use sim::runner::handle::Handle;
@@ -143,7 +142,6 @@ struct PreparedRun {
     scenario: Scenario,
     overrides: Vec<String>,
     failure: Option<SavedFailure>,
-    release: Option<Release>,
     seed: u64,
     /// Identifies the run in the folder of `--keep-disks`.
     mark: String,
@@ -171,7 +169,7 @@ fn run_in_timing(args: &RunArgs, retrial: Option<&Retrial>) -> Result<u8, Abort>
     let report = &mut outcome.report;
     match (&run.failure, retrial) {
         (_, Some(retrial)) => report.warnings.push(retrial.note.clone()),
-        (Some(failure), None) if *seed == failure.seed && is_unchanged(args) => {
+        (Some(failure), None) if *seed == failure.seed && is_unchanged(args, failure) => {
             match saved_failure::retry(failure, file, scenario, report, &handle)? {
                 Some(Retrial { is_interrupted: true, .. }) => return Err(Abort::Interrupted),
                 Some(retrial @ Retrial { timing: Some(_), .. }) => {
@@ -200,7 +198,9 @@ fn run_in_timing(args: &RunArgs, retrial: Option<&Retrial>) -> Result<u8, Abort>
 fn prepare(args: &RunArgs, timing: Option<&Timing>) -> Result<PreparedRun, Abort> {
     let mut changes = args.changes.clone();
     changes.overrides.extend(timing.and_then(|timing| timing.delay.clone()));
-    let file = args.changes.programs.grant(load_file(&args.scenario)?);
+    // Real nodes are set up from the settings as the core reads them, also if they are Apache Kafka's.
+    let implementation = if args.live.live { Implementation::Core } else { args.kafka.implementation() };
+    let mut file = args.changes.programs.grant(load_file(&args.scenario, implementation)?);
     let (mut scenario, overrides) = changes.apply(&file, args.variant.as_deref(), &changes.overrides)?;
 
     let failure = SavedFailure::of(&scenario)
@@ -220,14 +220,16 @@ fn prepare(args: &RunArgs, timing: Option<&Timing>) -> Result<PreparedRun, Abort
         live::check(args, &scenario, &file)?;
     }
 
-    let release = args.kafka.source().filter(|_| !args.live.live).as_ref().map(apache::load).transpose()?;
-    scenario.observed_nodes = release.as_ref().map(Release::nodes);
+    if !args.live.live {
+        file.observed_nodes = args.kafka.nodes_with(&file, &overrides)?;
+        scenario.observed_nodes.clone_from(&file.observed_nodes);
+    }
     if let Ok(drawn) = scenario.drawn(seed) {
         apache::check(&drawn, &file)?;
     }
 
     let reproduce = reproduce(args, &changes, &scenario, seed);
-    Ok(PreparedRun { file, scenario, overrides, failure, release, seed, mark, reproduce })
+    Ok(PreparedRun { file, scenario, overrides, failure, seed, mark, reproduce })
 }
 
 fn simulate(args: &RunArgs, run: &PreparedRun, handle: &Arc<Handle>) -> Result<Outcome, Abort> {
@@ -247,7 +249,7 @@ fn simulate(args: &RunArgs, run: &PreparedRun, handle: &Arc<Handle>) -> Result<O
         film: args.film.is_some()
             || args.html.is_some()
             || args.svg.is_some()
-            || run.release.is_some() && !args.json,
+            || run.scenario.distribution().is_some() && !args.json,
         frame_bytes: args.pcap.is_some(),
         reproduce: run.reproduce.clone(),
         handle: Some(handle.clone()),
@@ -260,13 +262,13 @@ fn simulate(args: &RunArgs, run: &PreparedRun, handle: &Arc<Handle>) -> Result<O
 }
 
 /// Returns true if the options leave the scenario as its file has it, and allow further runs.
-fn is_unchanged(args: &RunArgs) -> bool {
+fn is_unchanged(args: &RunArgs, failure: &SavedFailure) -> bool {
     let Changes { overrides, mutants, .. } = &args.changes;
     overrides.is_empty()
         && mutants.is_empty()
         && args.variant.is_none()
         && args.keep_disks.is_none()
-        && args.kafka.source().is_none()
+        && args.kafka.source().is_some() == failure.was_on_kafka()
         && args.experiment.arguments().is_empty()
 }
 
@@ -383,7 +385,7 @@ fn record_of(args: &RunArgs, run: &PreparedRun, outcome: &Outcome) -> record::Re
         variant: args.variant.clone(),
         overrides: run.overrides.clone(),
         seed: outcome.report.seed,
-        kafka: run.release.as_ref().map(record::RecordedKafka::of),
+        kafka: run.scenario.observed_nodes.as_ref().and_then(record::RecordedKafka::of),
         trail: outcome.trail.clone(),
     }
 }

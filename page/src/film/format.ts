@@ -58,7 +58,12 @@ export interface Film extends FilmDetails {
     readonly text: string;
   };
   /** Present only if the nodes were Apache Kafka. */
-  readonly kafka?: { readonly version: string; readonly skipped_checkers: readonly string[] };
+  readonly kafka?: {
+    readonly version: string;
+    readonly later_versions?: readonly string[];
+    readonly jars?: readonly string[];
+    readonly skipped_checkers: readonly string[];
+  };
   readonly digest: string;
   readonly verdict: string;
   readonly why?: string | null;

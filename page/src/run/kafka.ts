@@ -8,7 +8,11 @@ export function isKafkaFilm(text: string): boolean {
 }
 
 export function nodesOf({ film }: Run): string {
-  return film.kafka === undefined ? "Highwater's own nodes" : `Apache Kafka ${film.kafka.version}`;
+  if (film.kafka === undefined) return "Highwater's own nodes";
+
+  const { version, later_versions = [], jars } = film.kafka;
+  const releases = `Apache Kafka ${[version, ...later_versions].join(" and ")}`;
+  return jars === undefined ? releases : `${releases} with ${jars.join(" and ")}`;
 }
 
 /** Returns the option that selects the run's release, quoted for a shell and with a leading space, or "". */

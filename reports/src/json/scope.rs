@@ -115,11 +115,20 @@ pub(super) fn faults(scope: &Scope) -> Faults<'_> {
 #[derive(Serialize)]
 pub(super) struct Kafka<'a> {
     version: &'a str,
+    #[serde(skip_serializing_if = "<[String]>::is_empty")]
+    later_versions: &'a [String],
+    #[serde(skip_serializing_if = "<[String]>::is_empty")]
+    jars: &'a [String],
     skipped_checkers: &'a [&'static str],
 }
 
 pub(super) fn kafka(scope: &Scope) -> Option<Kafka<'_>> {
-    Some(Kafka { version: scope.kafka_version.as_deref()?, skipped_checkers: &scope.skipped_checkers })
+    Some(Kafka {
+        version: scope.kafka_version.as_deref()?,
+        later_versions: &scope.later_kafka_versions,
+        jars: &scope.kafka_jars,
+        skipped_checkers: &scope.skipped_checkers,
+    })
 }
 
 pub(super) fn idle(scope: &Scope) -> Vec<Idle<'_>> {

@@ -1,11 +1,11 @@
 //! Loads a scenario file, validates it with all its variants, and applies overrides.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::Scenario;
 use crate::diagnostic::Diagnostic;
 use crate::format::build::{self, Timing};
 use crate::format::program::ProgramHost;
@@ -18,6 +18,7 @@ use crate::secrets::Secrets;
 use crate::syntax::nearest;
 use crate::syntax::tree::{self, Tree};
 use crate::text::{self, ReadError};
+use crate::{Implementation, Scenario};
 
 /// Default help for an invalid `--set`.
 const OVERRIDE_HELP: &str = "use a JSON pointer into the scenario file, and write the value as in the file";
@@ -31,6 +32,7 @@ pub struct ScenarioFile {
     pub path: PathBuf,
     pub text: String,
     root: Tree,
+    implementation: Implementation,
     /// Those of the scenario without a variant. Most variants have the same, so they are not parsed again.
     node_configs: Arc<NodeConfigs>,
     /// Names of the variants, in file order.
@@ -68,6 +70,11 @@ pub enum LoadError {
 
 /// Reads a scenario file, and the files of values and schemas that it names, and validates it with all its variants.
 pub fn load(path: &Path) -> Result<ScenarioFile, LoadError> {
+    load_for(path, Implementation::Core)
+}
+
+/// Like [`load`], for either kind of nodes.
+pub fn load_for(path: &Path, implementation: Implementation) -> Result<ScenarioFile, LoadError> {
     let text = text::read(path).map_err(|e| LoadError::Unreadable {
         path: format!("{}{}", path.display(), e.position_suffix()),
         help: match e {
@@ -80,7 +87,7 @@ pub fn load(path: &Path) -> Result<ScenarioFile, LoadError> {
     let text =
         crate::format::value_templates::inline_files(path, &text).map_err(|e| invalid(path, &text, e))?;
     let text = format::record_schemas::inline_files(path, &text).map_err(|e| invalid(path, &text, e))?;
-    parse(path, text)
+    parse_for(path, text, implementation)
 }
 
 fn invalid(path: &Path, text: &str, diagnostic: Diagnostic) -> LoadError {
@@ -113,23 +120,47 @@ fn all_invalid(path: &Path, text: &str, errors: Errors) -> LoadError {
 
 /// Parses the text of a scenario file and validates it with all its variants. An error lists all mistakes.
 pub fn parse(path: &Path, text: String) -> Result<ScenarioFile, LoadError> {
-    let mut file = ScenarioFile::unvalidated(path, text)?;
+    parse_for(path, text, Implementation::Core)
+}
+
+/// Like [`parse`], for either kind of nodes.
+pub fn parse_for(
+    path: &Path,
+    text: String,
+    implementation: Implementation,
+) -> Result<ScenarioFile, LoadError> {
+    let mut file = ScenarioFile::unvalidated(path, text, implementation)?;
     let Err(first) = file.validate() else { return Ok(file) };
     let read = |root: &Tree, variant: Option<&str>, timing: Timing| {
         file.finish_with_configs(root, variant, timing).map(|(scenario, _)| scenario.warnings)
     };
-    Err(all_invalid(path, &file.text, Errors::all(&file.root, first, &read)))
+    Err(all_invalid(path, &file.text, Errors::all(&file.root, first, implementation, &read)))
 }
 
 /// Like [`parse`], but stops at the first mistake. That is faster for a caller that tries many invalid texts.
 pub fn parse_generated(path: &Path, text: String) -> Result<ScenarioFile, LoadError> {
-    let mut file = ScenarioFile::unvalidated(path, text)?;
+    parse_generated_on(path, text, None)
+}
+
+/// Like [`parse_generated`], for a scenario that runs on Apache Kafka's nodes if any are given.
+pub fn parse_generated_on(
+    path: &Path,
+    text: String,
+    kafka: Option<&world::ObservedNodes>,
+) -> Result<ScenarioFile, LoadError> {
+    let implementation = if kafka.is_some() { Implementation::Kafka } else { Implementation::Core };
+    let mut file = ScenarioFile::unvalidated(path, text, implementation)?;
+    file.observed_nodes = kafka.cloned();
     file.validate().map_err(|error| file.invalid(error))?;
     Ok(file)
 }
 
 impl ScenarioFile {
-    fn unvalidated(path: &Path, text: String) -> Result<ScenarioFile, LoadError> {
+    fn unvalidated(
+        path: &Path,
+        text: String,
+        implementation: Implementation,
+    ) -> Result<ScenarioFile, LoadError> {
         let name =
             path.file_stem().map_or_else(|| "scenario".to_owned(), |s| s.to_string_lossy().into_owned());
         let root = tree::parse(&text).map_err(|error| invalid(path, &text, error))?;
@@ -140,6 +171,7 @@ impl ScenarioFile {
             path: path.to_owned(),
             text,
             root,
+            implementation,
             node_configs: Arc::default(),
             variants,
             program_host: None,
@@ -196,6 +228,14 @@ impl ScenarioFile {
         Ok(Scenario { secrets, override_warnings, ..scenario })
     }
 
+    /// Returns the versions of Apache Kafka that steps name after these overrides, in any variant and with any seed.
+    pub fn kafka_versions(&self, overrides: &[String]) -> BTreeSet<String> {
+        let variants = self.variants.iter().map(|name| Some(name.as_str())).chain([None]);
+        // An override need not fit every variant. Its error is reported if that variant is chosen.
+        let roots = variants.filter_map(|variant| self.overridden_tree(variant, overrides).ok());
+        roots.flat_map(|root| format::kafka_versions::in_file(&root)).collect()
+    }
+
     fn secrets<'a>(&'a self, more: impl IntoIterator<Item = &'a String>) -> Secrets {
         Secrets::of(&more.into_iter().chain([&self.text]).map(String::as_str).collect::<Vec<_>>())
     }
@@ -224,14 +264,17 @@ impl ScenarioFile {
         Ok(document)
     }
 
-    /// Returns a hash that identifies this scenario with its overrides. Comments and the file name do not
-    /// affect it.
+    /// Returns a hash that identifies this scenario with its overrides and its releases of Apache Kafka. Comments and
+    /// the file name do not affect it.
     pub fn fingerprint(&self, overrides: &[String]) -> String {
-        let json = serde_json::json!([self.root.to_json(), overrides]).to_string();
+        let mut json = serde_json::json!([self.root.to_json(), overrides]).to_string();
+        let releases = self.observed_nodes.iter().flat_map(world::ObservedNodes::distributions);
+        json.extend(releases.map(|release| release.fingerprint()));
         format!("{:016x}", xxh3_64(json.as_bytes()))
     }
 
-    fn invalid(&self, diagnostic: Diagnostic) -> LoadError {
+    /// Returns the error for a place in this file.
+    pub fn invalid(&self, diagnostic: Diagnostic) -> LoadError {
         invalid(&self.path, &self.text, diagnostic)
     }
 
@@ -318,7 +361,15 @@ impl ScenarioFile {
         timing: Timing,
     ) -> Result<(Scenario, NodeConfigs), Diagnostic> {
         let mut configs = NodeConfigs::default();
-        let mut scenario = build::scenario(root, &self.name, &self.text, variant, &self.variants, timing)?;
+        let mut scenario = build::scenario(
+            root,
+            &self.name,
+            &self.text,
+            variant,
+            &self.variants,
+            timing,
+            self.implementation,
+        )?;
         if let Some(about) = self.about_of(variant) {
             scenario.about = Some(about);
         }

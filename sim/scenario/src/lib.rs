@@ -36,7 +36,9 @@ pub mod origin;
 pub use checker_names::{Checker, HISTORY_ANOMALIES};
 pub use diagnostic::Diagnostic;
 pub use event_names::event_names;
-pub use file::{LoadError, ScenarioFile, load, parse, parse_generated};
+pub use file::{
+    LoadError, ScenarioFile, load, load_for, parse, parse_for, parse_generated, parse_generated_on,
+};
 pub use format::acls::Authorization;
 pub use format::addresses::advertise;
 pub use format::attack::Attack;
@@ -44,13 +46,14 @@ pub use format::builtin;
 pub use format::caveats::Caveat;
 pub use format::clusters::{ClusterId, ClusterLink, Placement};
 pub use format::end::{ExpectedViolation, ExpectedViolations, Finally};
+pub use format::kafka_versions::parse_kafka_version;
 pub use format::mirror::MirrorSpec;
 pub use format::model::*;
 pub use format::names::{LAB, RESERVED, Target};
 pub use format::overrides::SettingOwner;
 pub use format::placement::MoveError;
 pub use format::program;
-pub use format::properties::{BROKER_PORT, CONTROLLER_PORT, node_config};
+pub use format::properties::{BROKER_PORT, CONTROLLER_PORT, node_config, parse_node_config};
 pub use format::security::{ADMIN_USER, BROKER_USER, NODE_USER, Security, UserLogin};
 pub use format::setting_changes::SettingChanges;
 pub use format::step::{Step, parse_step};

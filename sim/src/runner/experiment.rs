@@ -72,9 +72,9 @@ impl ExecutedStep {
         self.cause.step.as_ref().expect("the cause of an executed step is that step")
     }
 
-    /// Returns true for a `start` that also changes settings or an address. Omitting it leaves the plain start.
+    /// Returns true for a `start` that also changes settings, an address or a release. Omitting it leaves the plain start.
     pub fn reconfigures(&self) -> bool {
-        self.step.setting_changes.is_some() || self.step.address.is_some()
+        self.step.reconfigures()
     }
 }
 
@@ -235,7 +235,7 @@ impl ScenarioRunner {
     fn omit(&mut self, now: SimTime, executed: &ExecutedStep) -> Option<Step> {
         if executed.reconfigures() {
             self.add_remark(now, executed, format!("left out: the changes of {}", executed.cause.text));
-            return Some(Step { setting_changes: None, address: None, ..executed.step.clone() });
+            return Some(executed.step.without_reconfiguration());
         }
 
         self.add_remark(now, executed, format!("left out: {}", executed.cause.text));

@@ -88,6 +88,8 @@ pub struct RunOptions {
     pub time_limit: Option<Duration>,
     /// Continues after steps and final expectations that do not hold.
     pub ignore_failed_expectations: bool,
+    /// Makes chaos draw only faults that Apache Kafka's nodes can have, although the nodes are Highwater's.
+    pub draws_for_kafka: bool,
     /// Omits some steps of an earlier run.
     pub experiment: Option<experiment::Experiment>,
     /// Turns all checkers off, so that a benchmark can measure their cost.
@@ -179,6 +181,8 @@ pub enum RunError {
     Server { name: String, error: servers::ServerError },
     #[error(transparent)]
     Node(#[from] apache::NodeDidNotStart),
+    #[error("{0}\n  = help: {help}", help = .0.help())]
+    MissingRelease(#[from] environment::releases::MissingRelease),
     #[error(transparent)]
     Dependency(#[from] startup::dependencies::NotReady),
     /// The disks could not be written to [`RunOptions::keep_disks`].
@@ -195,6 +199,7 @@ pub enum RunError {
 pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunError> {
     let mut scenario = drawn(scenario, options)?;
     scenario.check_programs_allowed()?;
+    environment::releases::check(&scenario, &scenario.steps)?;
     scenario.limit = options.time_limit.map_or(scenario.limit, |limit| limit.min(scenario.limit));
     let scenario = Arc::new(scenario);
     let mut runner = ScenarioRunner::with_options(scenario.clone(), options);
@@ -291,7 +296,12 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
 
 /// Returns the scenario with the values that the seed draws for its `swarm`. Without one, it is returned unchanged.
 pub fn drawn(scenario: &Scenario, options: &RunOptions) -> Result<Scenario, RunError> {
-    scenario.drawn(options.seed).map_err(|problem| RunError::InvalidDraw { seed: options.seed, problem })
+    let invalid = |problem| RunError::InvalidDraw { seed: options.seed, problem };
+    let drawn = scenario.drawn(options.seed).map_err(invalid)?;
+    if scenario.swarm.is_some() {
+        apache::check(&drawn, "").map_err(invalid)?;
+    }
+    Ok(drawn)
 }
 
 /// Returns a stopwatch that always reads 0, since `std` has no clock in a browser.

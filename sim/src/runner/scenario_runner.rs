@@ -100,10 +100,12 @@ pub struct ScenarioRunner {
     pub(super) commands: u32,
     /// The steps that chaos executed.
     pub(super) schedule: Vec<Scheduled>,
-    /// The breaches of chaos's `keep`. Each one is a bug in chaos or in the core.
+    /// The breaches of chaos's `keep`. Each one is a bug in chaos or in the nodes. Also the kinds that were left out.
     pub(super) chaos_warnings: Vec<String>,
     /// The number of `chaos` steps that have ended.
     pub(super) chaos_count: u32,
+    /// Whether chaos draws only faults that Apache Kafka's nodes can have.
+    pub(super) draws_for_kafka: bool,
     /// Whether chaos generated the current step.
     pub(super) in_chaos: bool,
     /// A message for each client that unexpectedly made no progress.
@@ -111,6 +113,8 @@ pub struct ScenarioRunner {
     pub(super) max_clock_skew: u64,
     /// The edits of the settings of nodes by `start` steps, in order.
     pub(super) setting_changes: Vec<(String, scenario::SettingChanges)>,
+    /// The releases of Apache Kafka on which steps have started nodes, other than the first one.
+    pub(super) later_kafka_versions: Vec<String>,
     /// The latest address of each node that a `start` step has given one.
     pub(super) addresses: SortedMap<String, String>,
     /// The nodes that start later, and that no step has started yet.
@@ -167,10 +171,12 @@ impl ScenarioRunner {
             schedule: Vec::new(),
             chaos_warnings: Vec::new(),
             chaos_count: 0,
+            draws_for_kafka: false,
             in_chaos: false,
             stalled_clients: Vec::new(),
             max_clock_skew: 0,
             setting_changes: Vec::new(),
+            later_kafka_versions: Vec::new(),
             damaged: SortedSet::new(),
         }
     }
@@ -181,6 +187,7 @@ impl ScenarioRunner {
         let mut runner = ScenarioRunner::new(scenario, options.seed);
         runner.handle.clone_from(&options.handle);
         runner.replay.experiment.clone_from(&options.experiment);
+        runner.draws_for_kafka = options.draws_for_kafka || runner.scenario.distribution().is_some();
         runner.takes_census = options.census;
         runner.snapshots.stacks_at = options.stacks_at;
         runner.ignore_failed_expectations = options.ignore_failed_expectations;

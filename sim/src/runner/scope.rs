@@ -35,6 +35,8 @@ impl ScenarioRunner {
         let mut scope = self.observer.fault_scope();
         scope.kafka_version =
             self.scenario.distribution().map(|distribution| distribution.version().to_owned());
+        scope.later_kafka_versions.clone_from(&self.later_kafka_versions);
+        scope.kafka_jars = self.scenario.distribution().map_or_else(Vec::new, |it| it.added_jars().to_vec());
         scope.skipped_checkers =
             self.scenario.skipped_checkers().iter().map(|checker| checker.name()).collect();
         let caveats = self.scenario.defects.iter().chain(&self.scenario.differences);

@@ -24,7 +24,12 @@ pub enum ReleaseError {
         "--kafka needs Maven, and `mvn` was not found\n  = help: install it, or name an installation with --kafka-home"
     )]
     NoMaven,
-    #[error("Maven cannot fetch Apache Kafka {version}: {output}")]
+    #[error("{} is not a complete jar\n  = help: `jar cf FILE -C DIR .` packs a folder of classes", .0.display())]
+    NotAJar(PathBuf),
+    #[error(
+        "Maven cannot fetch Apache Kafka {version}: {output}\n  = help: check the version and Maven's settings.xml, or \
+         name an installation with --kafka-home, or with --later-kafka-home for the version of a step"
+    )]
     Maven { version: String, output: String },
     /// `output` is in the words of Kafka or the JVM.
     #[error("Apache Kafka {version} fails to {action}: {output}")]

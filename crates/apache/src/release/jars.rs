@@ -11,6 +11,10 @@ use super::java::Java;
 
 const OLDEST_VERSION: [u32; 2] = [3, 7];
 
+/// The "end of central directory record" of a ZIP archive.
+const ZIP_END_SIGNATURE: &[u8] = b"PK\x05\x06";
+const ZIP_END_LEN: usize = 22;
+
 /// Changes whenever the same jars need another entry in the cache.
 const CACHE_FORMAT: &str = "2";
 
@@ -74,27 +78,39 @@ const LOGGING: [Logging; 4] = [
 
 pub struct Jars {
     pub version: String,
-    libs: PathBuf,
-    /// Sorted.
-    names: Vec<String>,
+    /// The name of each jar in the cache, and its original, in the order of the class path.
+    files: Vec<(String, PathBuf)>,
     logging: &'static Logging,
 }
 
 /// Fails unless a text is a version that the simulator runs.
 pub fn check_version(version: &str) -> Result<(), ReleaseError> {
-    // A vendor's or a candidate's version has a suffix, such as `-rc1`.
-    let (numbers, suffix) = version.split_once('-').unwrap_or((version, ""));
-    let numbers: Option<Vec<u32>> = numbers.split('.').map(|number| number.parse().ok()).collect();
-    match numbers.as_deref().filter(|_| suffix.chars().all(|c| c.is_ascii_alphanumeric() || ".-".contains(c)))
-    {
-        Some(&[major, minor, _, ..]) if [major, minor] >= OLDEST_VERSION => Ok(()),
-        Some(&[_, _, _, ..]) => Err(ReleaseError::TooOld(version.to_owned())),
-        _ => Err(ReleaseError::NotAVersion(version.to_owned())),
+    match scenario::parse_kafka_version(version) {
+        Some(number) if number >= OLDEST_VERSION => Ok(()),
+        Some(_) => Err(ReleaseError::TooOld(version.to_owned())),
+        None => Err(ReleaseError::NotAVersion(version.to_owned())),
     }
 }
 
+/// Fails unless a file is a complete ZIP archive. The JVM would skip any other file of its class path in silence.
+pub fn check_added(path: &Path) -> Result<(), ReleaseError> {
+    let not_a_jar = || ReleaseError::NotAJar(path.to_owned());
+    if !fs::metadata(path).map_err(at(path))?.is_file() {
+        return Err(not_a_jar());
+    }
+
+    let content = fs::read(path).map_err(at(path))?;
+    // The last record ends with the length of a comment, which fills the rest of the file.
+    let is_last_record = |(comment_len, record): (u16, &[u8])| {
+        record.starts_with(ZIP_END_SIGNATURE) && record.ends_with(&comment_len.to_le_bytes())
+    };
+    let is_complete = (0..=u16::MAX).zip(content.windows(ZIP_END_LEN).rev()).any(is_last_record);
+    if is_complete { Ok(()) } else { Err(not_a_jar()) }
+}
+
 impl Jars {
-    pub fn find(home: &Path) -> Result<Jars, ReleaseError> {
+    /// Returns the `added` jars, followed by those of an installation.
+    pub fn find(home: &Path, added: &[PathBuf]) -> Result<Jars, ReleaseError> {
         let version =
             live::installed_version(home).ok_or_else(|| KafkaError::NotKafkaHome(home.to_owned()))?;
         check_version(&version)?;
@@ -109,7 +125,12 @@ impl Jars {
         names.retain(|name| name.ends_with(".jar") && !unused.iter().any(|prefix| name.starts_with(prefix)));
         names.retain(|name| !name.ends_with("-sources.jar") && !name.ends_with("-javadoc.jar"));
         names.sort();
-        Ok(Jars { version, libs, names, logging })
+
+        // The user's names may collide or contain a colon, and must not change a run.
+        let added =
+            added.iter().enumerate().map(|(index, path)| (format!("added-{index}.jar"), path.clone()));
+        let files = added.chain(names.iter().map(|name| (name.clone(), libs.join(name)))).collect();
+        Ok(Jars { version, files, logging })
     }
 
     pub fn fingerprint(&self, java: &Java) -> Result<String, ReleaseError> {
@@ -117,8 +138,8 @@ impl Jars {
         hasher.update(
             format!("{CACHE_FORMAT}\n{}\n{}\n", java.identity, self.java_options().join(" ")).as_bytes(),
         );
-        for path in self.names.iter().map(|name| self.libs.join(name)) {
-            hasher.update(&fs::read(&path).map_err(at(&path))?);
+        for (_, path) in &self.files {
+            hasher.update(&fs::read(path).map_err(at(path))?);
         }
         Ok(hasher.finalize().to_hex()[..16].to_owned())
     }
@@ -127,8 +148,8 @@ impl Jars {
     pub fn copy_to(&self, dir: &Path) -> Result<(), ReleaseError> {
         let libs = dir.join("libs");
         fs::create_dir(&libs).map_err(at(&libs))?;
-        for name in &self.names {
-            fs::copy(self.libs.join(name), libs.join(name)).map_err(at(&libs.join(name)))?;
+        for (name, original) in &self.files {
+            fs::copy(original, libs.join(name)).map_err(at(&libs.join(name)))?;
         }
         self.set_times(dir)
     }
@@ -136,7 +157,7 @@ impl Jars {
     /// Gives the copies a fixed time. The JVM validates its archive by it, and a copy of the cache would have another.
     pub fn set_times(&self, dir: &Path) -> Result<(), ReleaseError> {
         let time = UNIX_EPOCH + Duration::from_secs(1_000_000_000);
-        for path in self.names.iter().map(|name| dir.join("libs").join(name)) {
+        for path in self.files.iter().map(|(name, _)| dir.join("libs").join(name)) {
             let file = fs::File::open(&path).map_err(at(&path))?;
             if file.metadata().and_then(|it| it.modified()).map_err(at(&path))? != time {
                 file.set_modified(time).map_err(at(&path))?;
@@ -148,7 +169,7 @@ impl Jars {
     /// Returns the options of a JVM whose working directory has the copies. An archive of classes is valid only for the
     /// class path with which it was made, and this one is the same wherever that directory is.
     pub fn java_options(&self) -> Vec<String> {
-        let class_path: Vec<String> = self.names.iter().map(|name| format!("libs/{name}")).collect();
+        let class_path: Vec<String> = self.files.iter().map(|(name, _)| format!("libs/{name}")).collect();
         let logging = self.logging.options.iter().map(|option| (*option).to_owned());
         logging.chain(["-cp".to_owned(), class_path.join(":")]).collect()
     }
@@ -172,18 +193,34 @@ mod tests {
     }
 
     #[test]
-    fn one_logging_library_is_used() {
+    fn the_class_path_has_added_jars_first_and_one_logging_library() {
         let home = tempfile::tempdir().unwrap();
         fs::create_dir(home.path().join("libs")).unwrap();
         let add = |name: &str| fs::write(home.path().join("libs").join(name), "").unwrap();
         ["kafka_2.12-3.9.1.jar", "kafka_2.12-3.9.1-sources.jar", "connect-api-3.9.1.jar", "README"]
             .into_iter()
             .for_each(add);
-        assert!(matches!(Jars::find(home.path()), Err(ReleaseError::NoLogging(_))));
+        assert!(matches!(Jars::find(home.path(), &[]), Err(ReleaseError::NoLogging(_))));
         ["log4j-slf4j-impl-2.25.4.jar", "slf4j-reload4j-1.7.36.jar"].into_iter().for_each(add);
+
+        let jars = Jars::find(home.path(), &["z:z.jar".into(), "connect-mine.jar".into()]).unwrap();
         assert_eq!(
-            Jars::find(home.path()).unwrap().names,
-            ["kafka_2.12-3.9.1.jar", "slf4j-reload4j-1.7.36.jar"]
+            jars.java_options().last().unwrap(),
+            "libs/added-0.jar:libs/added-1.jar:libs/kafka_2.12-3.9.1.jar:libs/slf4j-reload4j-1.7.36.jar"
         );
+    }
+
+    #[test]
+    fn an_added_jar_is_a_complete_archive() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("a.jar");
+        assert!(matches!(check_added(&path), Err(ReleaseError::Io { .. })));
+        assert!(matches!(check_added(dir.path()), Err(ReleaseError::NotAJar(_))));
+
+        let with_comment = [&b"PK\x05\x06"[..], &[0; 16], b"\x02\x00hi"].concat();
+        for length in 0..=with_comment.len() {
+            fs::write(&path, &with_comment[..length]).unwrap();
+            assert_eq!(check_added(&path).is_ok(), length == with_comment.len(), "{length} bytes");
+        }
     }
 }

@@ -5,32 +5,60 @@ use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::process::Command;
 
+use wire::security::HIDDEN;
+
 use super::error::{ReleaseError, at};
 use super::{Context, cache, jars, tools};
+
+/// With only the plugin's prefix, Maven reports every failure of the network as "No plugin found for prefix".
+const GOAL: &str = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies";
+
+const MAX_QUOTED_LINES: usize = 8;
 
 /// Returns a directory whose `libs` has the jars of a version.
 pub fn fetch(version: &str, context: &Context<'_>) -> Result<PathBuf, ReleaseError> {
     jars::check_version(version)?;
-    cache::entry(&format!("jars-{version}"), |dir| {
+    cache::entry(&format!("jars-{version}"), context.announce, |dir| {
         (context.announce)(&format!("fetching Apache Kafka {version} with Maven"));
         let pom = dir.join("pom.xml");
         fs::write(&pom, project(version)).map_err(at(&pom))?;
         let mut command = Command::new("mvn");
-        command.args(["--batch-mode", "--quiet", "dependency:copy-dependencies", "-DoutputDirectory=libs"]);
+        command.args(["--batch-mode", "--quiet", GOAL, "-DoutputDirectory=libs"]);
         let output = match tools::run_natively(command.current_dir(dir), context) {
             Err(ReleaseError::Io { error, .. }) if error.kind() == ErrorKind::NotFound => {
                 return Err(ReleaseError::NoMaven);
             }
             other => other?,
         };
-        output.map_err(|text| {
-            let first_error = text.lines().find_map(|line| Some(line.split_once("[ERROR] ")?.1));
-            ReleaseError::Maven {
-                version: version.to_owned(),
-                output: first_error.unwrap_or(text.trim()).to_owned(),
-            }
-        })
+        output.map_err(|text| ReleaseError::Maven { version: version.to_owned(), output: reason(&text) })
     })
+}
+
+/// Returns the reason of a failure from Maven's output, without its general advice and without passwords.
+fn reason(output: &str) -> String {
+    let output = output.split_once("-> [Help").map_or(output, |(errors, _)| errors);
+    let errors = output.find("[ERROR]").map_or(output, |start| &output[start..]);
+    // After "(position:", the XML parser quotes settings.xml.
+    let lines = errors.lines().map(|line| line.split_once("(position:").map_or(line, |(problem, _)| problem));
+
+    let words = lines.take(MAX_QUOTED_LINES).flat_map(str::split_whitespace);
+    let words = words.filter(|word| !["[ERROR]", "[FATAL]"].contains(word) && !word.starts_with('\x1b'));
+    let text = Vec::from_iter(words.map(without_credentials)).join(" ");
+    if text.is_empty() {
+        "it has printed no reason".to_owned()
+    } else {
+        scenario::secrets::hide(&text).into_owned()
+    }
+}
+
+/// Hides the user, the password and the query of a URL. It may be malformed, which can be why Maven has failed.
+fn without_credentials(word: &str) -> String {
+    let Some((scheme, rest)) = word.split_once("://") else { return word.to_owned() };
+    let rest = rest.rsplit_once('@').map_or(rest.to_owned(), |(_, place)| format!("{HIDDEN}@{place}"));
+    match rest.split_once('?') {
+        Some((place, _)) => format!("{scheme}://{place}?{HIDDEN}"),
+        None => format!("{scheme}://{rest}"),
+    }
 }
 
 fn project(version: &str) -> String {
@@ -49,4 +77,34 @@ fn project(version: &str) -> String {
          <version>1</version><packaging>pom</packaging><dependencies>{}</dependencies></project>\n",
         dependencies.concat()
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reason_has_all_its_lines_and_no_advice() {
+        let output = "WARNING: old\n\x1b[0m[ERROR] Plugin p could not be resolved:\n[ERROR] \tCannot access central in \
+                      offline mode\n[ERROR] -> [Help 1]\n[ERROR] \n[ERROR] Re-run Maven using the -X switch\n";
+        assert_eq!(reason(output), "Plugin p could not be resolved: Cannot access central in offline mode");
+        assert_eq!(reason("JAVA_HOME is not defined\n"), "JAVA_HOME is not defined");
+    }
+
+    #[test]
+    fn a_reason_has_no_password() {
+        for quoted in [
+            "(http://ann:hunter2@localhost/m2): failed for http://ann:hunter2@localhost/m2/a.pom",
+            "(http://ann:a/b@?hunter2@localhost/m2)",
+            "(http://hunter2:x-oauth-basic@localhost/m2)",
+            "(http://localhost/m2?sig=hunter2)",
+            "localhost (position: TEXT seen ...<password>hunter2</pasword>... @1:70)",
+        ] {
+            let text = reason(&format!("[ERROR] {quoted}\n[ERROR] status: 401"));
+            assert!(
+                !text.contains("hunter2") && text.contains("localhost") && text.ends_with("401"),
+                "{text}"
+            );
+        }
+    }
 }

@@ -76,6 +76,7 @@ type Template = Vec<(String, Bytes)>;
 pub struct Release {
     version: String,
     fingerprint: String,
+    added_jars: Vec<String>,
     java: PathBuf,
     /// Its working directory is that of the release in the cache.
     host: Arc<ProgramHost>,
@@ -90,20 +91,29 @@ pub struct Release {
 
 impl Release {
     /// Returns a release from the cache. If it is not there yet, that takes about half a minute.
-    pub fn load(source: &Source, context: &Context<'_>) -> Result<Release, ReleaseError> {
+    /// `added_jars` come before Kafka's own in the class path.
+    pub fn load(
+        source: &Source,
+        added_jars: &[PathBuf],
+        context: &Context<'_>,
+    ) -> Result<Release, ReleaseError> {
         if !supervisor::SUPPORTED {
             return Err(ReleaseError::Platform);
         }
+        added_jars.iter().try_for_each(|path| jars::check_added(path))?;
+        let file_name = |path: &PathBuf| path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+
         let home = match source {
             Source::Home(home) => home.clone(),
             Source::Maven(version) => maven::fetch(version, context)?,
         };
-        let jars = Jars::find(&home)?;
+        let jars = Jars::find(&home, added_jars)?;
         let java = Java::find()?;
         let fingerprint = jars.fingerprint(&java)?;
         let release_in = |dir: &Path| Release {
             version: jars.version.clone(),
             fingerprint: fingerprint.clone(),
+            added_jars: added_jars.iter().map(file_name).collect(),
             java: java.executable.clone(),
             host: Arc::new(ProgramHost {
                 supervisor: context.supervisor.clone(),
@@ -116,7 +126,7 @@ impl Release {
             settings: BTreeSet::new(),
             is_warming_up: false,
         };
-        let dir = cache::entry(&format!("{}-{fingerprint}", jars.version), |dir| {
+        let dir = cache::entry(&format!("{}-{fingerprint}", jars.version), context.announce, |dir| {
             (context.announce)(&format!("preparing Apache Kafka {} for the simulator, once", jars.version));
             prepare::fill(release_in(dir), &jars, context)
         })?;
@@ -124,15 +134,14 @@ impl Release {
         prepare::read(release_in(&dir))
     }
 
-    /// Returns a hash of the jars and the JDK. A seed repeats a run only with the same one.
-    pub fn fingerprint(&self) -> &str {
-        &self.fingerprint
-    }
-
     /// Returns what makes a scenario run on this release.
     pub fn nodes(&self) -> ObservedNodes {
         let new_observer = Arc::new(|| Box::new(PassiveObserver::default()) as _);
-        ObservedNodes { distribution: Some(Arc::new(self.clone())), new_observer }
+        ObservedNodes {
+            distribution: Some(Arc::new(self.clone())),
+            later_distributions: Vec::new(),
+            new_observer,
+        }
     }
 
     fn dir(&self) -> &Path {
@@ -155,6 +164,14 @@ fn data_dirs(config: &NodeConfig) -> BTreeSet<&String> {
 impl Distribution for Release {
     fn version(&self) -> &str {
         &self.version
+    }
+
+    fn fingerprint(&self) -> &str {
+        &self.fingerprint
+    }
+
+    fn added_jars(&self) -> &[String] {
+        &self.added_jars
     }
 
     fn has_setting(&self, name: &str) -> bool {

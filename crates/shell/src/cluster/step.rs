@@ -199,6 +199,7 @@ impl SessionStep {
             placement,
             setting_changes,
             address: None,
+            kafka_version: None,
             cluster_id: None,
             covered,
         }

@@ -17,6 +17,7 @@ pub(crate) mod dependencies;
 pub(crate) mod end;
 mod http;
 pub mod ids;
+pub(crate) mod kafka_versions;
 pub mod liveness;
 pub(crate) mod mirror;
 pub(crate) mod model;

@@ -35,8 +35,22 @@ pub struct Step {
     pub setting_changes: Option<Box<crate::SettingChanges>>,
     /// `address` of a `start` step.
     pub address: Option<String>,
+    /// `kafka` of a `start` or `roll` step.
+    pub kafka_version: Option<String>,
     /// `cluster_id` of a `wipe` step.
     pub cluster_id: Option<String>,
+}
+
+impl Step {
+    /// Returns true if the step starts nodes with other settings, another address or another release.
+    pub fn reconfigures(&self) -> bool {
+        self.setting_changes.is_some() || self.address.is_some() || self.kafka_version.is_some()
+    }
+
+    /// Returns the step without those changes.
+    pub fn without_reconfiguration(&self) -> Step {
+        Step { setting_changes: None, address: None, kafka_version: None, ..self.clone() }
+    }
 }
 
 pub(crate) static STEP: Schema = Schema::Object(&Object {
@@ -46,7 +60,7 @@ pub(crate) static STEP: Schema = Schema::Object(&Object {
           run in order.",
     fields: &KEYS,
 });
-static KEYS: [Field; 68] = keys(VERB_KEYS, &COMMON);
+static KEYS: [Field; 69] = keys(VERB_KEYS, &COMMON);
 
 /// Keys that every step accepts.
 pub(crate) const COMMON: [Field; 7] = [
@@ -123,6 +137,7 @@ pub(crate) fn step(
     let placement = placement::of_step(tree, &mut verb, names)?;
     let setting_changes = super::setting_changes::of_step(tree, &verb, names)?;
     let address = super::addresses::of_step(tree, &verb, names)?;
+    let kafka_version = super::kafka_versions::of_step(tree, &verb, names)?;
     let alias = text("as");
     if let Some(name) = &alias {
         names.check_not_a_cluster(name, tree.required("as")?)?;
@@ -141,6 +156,7 @@ pub(crate) fn step(
         placement,
         setting_changes,
         address,
+        kafka_version,
         cluster_id: tree.optional("cluster_id", super::verbs::cluster_id)?,
         covered: tree.field("covered").and_then(Tree::boolean).unwrap_or(false),
     })

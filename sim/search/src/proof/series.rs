@@ -76,6 +76,7 @@ fn kind_of_fault(executed: &ExecutedStep, scenario: &Scenario) -> ProofStepKind 
         changes.extend(settings.unset.iter().map(|name| format!("no {name}")));
     }
     changes.extend(executed.step.address.iter().map(|address| format!("address {address}")));
+    changes.extend(executed.step.kafka_version.iter().map(|version| format!("Apache Kafka {version}")));
 
     let changes: Vec<_> = changes.iter().map(|change| scenario.secrets.hide(change)).collect();
     ProofStepKind::Changes(changes.join(", "))

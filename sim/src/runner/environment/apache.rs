@@ -2,8 +2,8 @@
 
 use std::fmt::Write;
 
+use scenario::Scenario;
 use scenario::diagnostic::Diagnostic;
-use scenario::{Scenario, Step, Verb};
 use supervisor::protocol::Notice;
 use world::{ProcState, SimTime, World};
 
@@ -43,8 +43,6 @@ pub const OBSERVABLE_EVENTS: [&str; 30] = [
     "VoteGranted",
 ];
 
-const DIR_SETTINGS: [&str; 3] = ["log.dir", "log.dirs", "metadata.log.dir"];
-
 /// The width of the time with which each line of a node's log begins, with the space after it.
 pub const LOG_PREFIX_CHARS: usize = 12;
 
@@ -62,18 +60,15 @@ impl Capabilities for ApacheNodes {
             DiskFaults => {
                 "the disks of Apache Kafka's nodes can lose power or be replaced, but have no other faults or limits"
             }
-            Chaos => {
-                "chaos chooses faults by the inner state of nodes; `highwater compare` turns it into steps"
-            }
-            CoveredLoss => "\"covered\" needs the inner state of nodes",
             InnerNodeEvents => "the frames and files of Apache Kafka's nodes do not show this event",
             InnerCheckers => "this checker needs the inner state of nodes, which Apache Kafka's do not show",
             NamedClusters | Programs | BuiltinPrograms | Dependencies | ResultCommands | BrokerAddresses
             | ThreadDelays | LivenessProbes | Cut | Jam | ConnectionReset | FixedLatency | LinkModel
             | LinksBetweenNodes | LinksBetweenPrograms | NameResolution | Intercepts | WriteIntercepts
-            | SignalsToReceiver | PowerLoss | DiskReplacement | ClockFaults | SettingChanges | Addresses
-            | LateNodes | BrokersLeftDown | CpuLimit | RollWithKill | LogEndOffsets | RebalanceCounts
-            | NodeEvents | Outages | DeletionCauses => return Ok(()),
+            | SignalsToReceiver | PowerLoss | DiskReplacement | ClockFaults | SettingChanges
+            | ReleaseChanges | Addresses | LateNodes | BrokersLeftDown | CpuLimit | RollWithKill
+            | LogEndOffsets | RebalanceCounts | NodeEvents | Outages | Chaos | CoveredLoss
+            | DeletionCauses => return Ok(()),
         }))
     }
 }
@@ -81,46 +76,36 @@ impl Capabilities for ApacheNodes {
 /// Checks that the release of Apache Kafka on which a scenario runs, if any, supports it. The diagnostic points into
 /// `text`, the content of the scenario's file.
 pub fn check(scenario: &Scenario, text: &str) -> Result<(), Diagnostic> {
-    let Some(distribution) = scenario.distribution() else { return Ok(()) };
+    super::releases::check(scenario, &scenario.steps).map_err(|missing| missing.diagnostic(text))?;
+    if scenario.distribution().is_none() {
+        return Ok(());
+    }
+
     let on_core = "Highwater's own nodes support it: leave out --kafka and --kafka-home";
     capabilities::check(scenario, &ApacheNodes).map_err(|feature| feature.diagnostic(text).help(on_core))?;
-    let of_clusters = scenario.clusters().flat_map(|cluster| &cluster.config);
-    let of_nodes = scenario.all_nodes().flat_map(|node| &node.config);
-    for (name, value) in of_clusters.chain(of_nodes).chain(changed_settings(&scenario.steps)) {
-        let refusal = |problem: String| Diagnostic::new(capabilities::span_of_key(text, 0, name), problem);
-        // Kafka ignores a setting that it does not know, so the run would test something else.
-        if !distribution.has_setting(name) {
-            let problem = format!("Apache Kafka {} has no setting \"{name}\"", distribution.version());
-            return Err(refusal(problem).help("remove it, or use the name that it has in this version"));
-        }
-        if let Some(dir) =
-            value.split(',').find(|dir| DIR_SETTINGS.contains(&name.as_str()) && !is_plain_dir(dir))
-        {
-            let problem = format!("Apache Kafka's nodes cannot have the directory \"{dir}\"");
-            return Err(refusal(problem).help("give a path without . and .., such as /data"));
-        }
-    }
-    Ok(())
+    super::apache_settings::check(scenario, text)
 }
 
-/// Returns whether a path has one spelling, stays on the node's disk, and hides nothing that a JVM needs.
-fn is_plain_dir(path: &str) -> bool {
-    let names: Vec<&str> = path.trim().trim_matches('/').split('/').collect();
-    let is_system = matches!(names[..], ["etc" | "lib" | "lib64" | "usr"] | ["dev" | "proc" | "sys", ..]);
-    !is_system
-        && !names[0].starts_with("highwater-")
-        && names.iter().all(|name| !["", ".", ".."].contains(name))
+/// Returns the scenario of a generated file, if its nodes support it.
+pub fn checked_scenario(file: &scenario::ScenarioFile) -> Result<Scenario, scenario::LoadError> {
+    let scenario = file.variant(None)?;
+    check(&scenario, &file.text).map_err(|problem| file.invalid(problem))?;
+    Ok(scenario)
 }
 
-fn changed_settings(steps: &[Step]) -> Vec<(&String, &String)> {
-    let mut settings = Vec::new();
-    for step in steps {
-        settings.extend(step.setting_changes.iter().flat_map(|changes| &changes.set));
-        if let Verb::Repeat(repeat) = &step.verb {
-            settings.extend(changed_settings(&repeat.steps));
-        }
-    }
-    settings
+/// Returns the sentence that limits a verdict on many runs, unless their nodes were Highwater's.
+pub fn scope_note(nodes: Option<&world::ObservedNodes>) -> Option<String> {
+    let first = nodes?.distribution.as_ref()?;
+    let scope = reports::scope::Scope {
+        kafka_version: Some(first.version().to_owned()),
+        later_kafka_versions: nodes?.later_distributions.iter().map(|it| it.version().to_owned()).collect(),
+        kafka_jars: first.added_jars().to_vec(),
+        ..reports::scope::Scope::default()
+    };
+
+    let releases = scope.kafka_releases()?;
+    let skipped = scenario::Checker::NEED_INNER_STATE.len();
+    Some(format!("The nodes were those of Apache Kafka {releases}, so {skipped} checkers did not run."))
 }
 
 /// A node of Apache Kafka has ended before the scenario began.

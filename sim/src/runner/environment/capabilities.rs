@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use scenario::diagnostic::Diagnostic;
 use scenario::{
-    BOOTSTRAP_SERVERS, Client, ClientKind, Cluster, Expect, ExpectField, ExpectedViolation,
+    BOOTSTRAP_SERVERS, ChaosKind, Client, ClientKind, Cluster, Expect, ExpectField, ExpectedViolation,
     ExpectedViolations, LAB, LinkSettings, Matcher, RollUntil, Scenario, Step, Subject, Target, Verb,
 };
 use world::intercept::{Action, Victim};
@@ -62,6 +62,8 @@ pub enum Capability {
     ClockFaults,
     /// `start` or `roll` with `config` or `unset`.
     SettingChanges,
+    /// `start` or `roll` with `kafka`.
+    ReleaseChanges,
     /// The key `address`.
     Addresses,
     /// Nodes with `"start": "later"`.
@@ -92,6 +94,16 @@ pub struct Unsupported(pub &'static str);
 /// The features of an environment. They are known before it is started.
 pub trait Capabilities {
     fn supports(&self, capability: Capability) -> Result<(), Unsupported>;
+
+    /// Returns whether chaos can draw a kind of fault.
+    fn supports_fault(&self, kind: ChaosKind) -> Result<(), Unsupported> {
+        self.supports(match kind {
+            ChaosKind::Disk | ChaosKind::BitFlip | ChaosKind::LostSync => Capability::DiskFaults,
+            ChaosKind::Hostile => Capability::HostileClients,
+            ChaosKind::Voters => Capability::DynamicQuorum,
+            _ => Capability::Chaos,
+        })
+    }
 }
 
 /// A part of a scenario that an environment does not support.
@@ -123,11 +135,16 @@ impl UnsupportedFeature {
     pub fn diagnostic(&self, text: &str) -> Diagnostic {
         let start = match self.origin {
             Origin::File => 0,
-            Origin::Step(line) => text.split_inclusive('\n').take(line.saturating_sub(1)).map(str::len).sum(),
+            Origin::Step(line) => start_of_line(text, line),
             Origin::Finally => text.find("\"finally\"").unwrap_or(0),
         };
         Diagnostic::new(span_of_key(text, start, &self.key), self.reason.0)
     }
+}
+
+/// Returns the offset of a line, which is counted from 1.
+pub(super) fn start_of_line(text: &str, line: usize) -> usize {
+    text.split_inclusive('\n').take(line.saturating_sub(1)).map(str::len).sum()
 }
 
 /// Returns the span of the first `key` after `start`. An override may have added the key: then it is the rest of the line.
@@ -293,11 +310,21 @@ impl Check<'_> {
             Verb::Wipe(_) | Verb::Snapshot(_) | Verb::Restore(_) => require(Capability::DiskReplacement)?,
             Verb::Disk(_) => require(Capability::DiskFaults)?,
             Verb::Clock(_) => require(Capability::ClockFaults)?,
-            Verb::Chaos(_) => require(Capability::Chaos)?,
+            Verb::Chaos(chaos) => {
+                require(Capability::Chaos)?;
+                // Chaos leaves out the unsupported kinds, so one is enough.
+                let kinds = chaos.faults.iter().map(|(kind, _)| self.environment.supports_fault(*kind));
+                if let Some(Err(reason)) = kinds.reduce(Result::or) {
+                    return Err(UnsupportedFeature { key: "faults".to_owned(), origin, reason });
+                }
+            }
         }
         if let Some(changes) = &step.setting_changes {
             let key = if changes.set.is_empty() { "unset" } else { "config" };
             self.require(Capability::SettingChanges, origin, key)?;
+        }
+        if step.kafka_version.is_some() {
+            self.require(Capability::ReleaseChanges, origin, "kafka")?;
         }
         if step.address.is_some() {
             self.require(Capability::Addresses, origin, "address")?;

@@ -4,9 +4,11 @@
 //! the cluster without changing it. Neither interprets steps: that is the job of [`ScenarioRunner`].
 
 pub mod apache;
+pub(super) mod apache_settings;
 pub mod capabilities;
 #[cfg(madsim)]
 mod functions;
+pub mod releases;
 pub(super) mod simulated;
 pub mod view;
 

@@ -35,7 +35,13 @@ impl Capabilities for Simulation {
         let world = self.world();
         let is_apache =
             world.has_observed_nodes() && world.procs().any(|proc| world.distribution_of(proc).is_some());
-        if is_apache { ApacheNodes.supports(capability) } else { Ok(()) }
+        match capability {
+            _ if is_apache => ApacheNodes.supports(capability),
+            Capability::ReleaseChanges => {
+                Err(Unsupported("Highwater's own nodes cannot change their release"))
+            }
+            _ => Ok(()),
+        }
     }
 }
 
@@ -153,7 +159,8 @@ impl Environment for Simulation {
         let login = runner.scenario.cluster.security.as_ref().and_then(|it| it.login(scenario::ADMIN_USER));
         let scenario = runner.scenario.clone();
         let acls = scenario.cluster.declared_acls();
-        let maker = TopicCreator::new(acls.cloned(), &runner.scenario.topics, broker, login.cloned());
+        let topics = super::apache_settings::topics(&scenario);
+        let maker = TopicCreator::new(acls.cloned(), &topics, broker, login.cloned());
         let proc = self.add_process(ProcSpec {
             name: runner.scenario.cluster.host_name("topic-maker"),
             host: LAB.to_owned(),

@@ -178,16 +178,18 @@ impl ScenarioRunner {
     ) -> Result<(), RunFailure> {
         let scenario = self.scenario.clone();
         let mut started = Vec::new();
-        let action = match &step.placement {
-            Some(placement) => format!("start against {}:", scenario.cluster_by_id(placement.cluster).name),
-            None => {
-                step.address.as_ref().map_or("start".to_owned(), |address| format!("start at {address}:"))
+        let action = match (&step.placement, &step.address, &step.kafka_version) {
+            (Some(placement), ..) => {
+                format!("start against {}:", scenario.cluster_by_id(placement.cluster).name)
             }
+            (None, Some(address), Some(version)) => format!("start on Apache Kafka {version} at {address}:"),
+            (None, Some(address), None) => format!("start at {address}:"),
+            (None, None, Some(version)) => format!("start on Apache Kafka {version}:"),
+            (None, None, None) => "start".to_owned(),
         };
         // A scenario cannot know which broker an intercept has killed.
-        let starts_only_those_down = matches!(targets, [Target::Name(name)] if name == "brokers")
-            && step.setting_changes.is_none()
-            && step.address.is_none();
+        let starts_only_those_down =
+            matches!(targets, [Target::Name(name)] if name == "brokers") && !step.reconfigures();
         for name in self.resolve_step(env.probe(), step, &action, targets, report)? {
             let alive = env.probe().process(&name).is_some_and(|proc| env.probe().is_alive(proc));
             let client = scenario.clients.iter().find(|client| client.processes().contains(&name));
@@ -205,7 +207,7 @@ impl ScenarioRunner {
                 env.deliver_events(self);
                 self.move_process(&name, placement)?;
             }
-            if step.setting_changes.is_some() || step.address.is_some() {
+            if step.reconfigures() {
                 self.reconfigure(simulator(env, Capability::SettingChanges)?.world_mut(), &name, step)?;
             }
             self.not_joined.remove(&name);

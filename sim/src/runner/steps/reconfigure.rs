@@ -1,15 +1,14 @@
-//! Starts nodes with edited settings or another address.
+//! Starts nodes with edited settings, another address or another release.
 
 use std::sync::Arc;
 
-use broker_core::config::NodeConfig;
 use scenario::mutants;
 use scenario::{LAB, NodeDef, SettingChanges, Step, advertise, node_config};
 use wire::sorted::SortedMap;
 use world::World;
 
 use crate::build;
-use crate::runner::environment::ProcessAction;
+use crate::runner::environment::{ProcessAction, releases};
 use crate::runner::target::process_named;
 use crate::runner::{RunFailure, ScenarioRunner, TargetError};
 
@@ -31,7 +30,7 @@ impl ScenarioRunner {
         Some(settings)
     }
 
-    /// Applies `config`, `unset` and `address` of a step to a node that is down.
+    /// Applies `config`, `unset`, `address` and `kafka` of a step to a node that is down.
     pub(crate) fn reconfigure(
         &mut self,
         world: &mut World,
@@ -41,6 +40,8 @@ impl ScenarioRunner {
         let proc = process_named(world, name)?;
         let running = |error| RunFailure::in_verb("start", error);
         ProcessAction::Start.check(name, world.state(proc)).map_err(running)?;
+        let release = releases::of_step(&self.scenario, step).map_err(RunFailure::expectation)?.cloned();
+
         let before = (self.setting_changes.len(), self.addresses.clone());
         let changes = step.setting_changes.as_deref().cloned().unwrap_or_default();
         self.setting_changes.push((name.to_owned(), changes.clone()));
@@ -53,6 +54,15 @@ impl ScenarioRunner {
         }
         if let Some(address) = &step.address {
             world.set_address(world.host_of(proc), address);
+        }
+
+        if let Some(release) = release {
+            let version = release.version().to_owned();
+            world.set_distribution(proc, release).map_err(|error| RunFailure::in_verb("start", error))?;
+            let is_first = self.scenario.distribution().is_some_and(|first| first.version() == version);
+            if !is_first && !self.later_kafka_versions.contains(&version) {
+                self.later_kafka_versions.push(version);
+            }
         }
         Ok(())
     }
@@ -70,7 +80,7 @@ impl ScenarioRunner {
         let invalid = |error| {
             RunFailure::in_verb("start", format!("{name} does not start with these settings: {error}"))
         };
-        let mut config = NodeConfig::parse(&settings).map_err(invalid)?;
+        let mut config = scenario::parse_node_config(&settings, cluster.implementation).map_err(invalid)?;
         config.mutants = mutants::node_mutants(&cluster.mutants);
         config.release = cluster.release;
         let (cluster, node) =

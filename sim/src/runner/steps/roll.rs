@@ -39,17 +39,16 @@ impl ScenarioRunner {
         name: &str,
     ) -> Result<(), RunFailure> {
         let target = || vec![Target::Name(name.to_owned())];
-        let part = |verb| Step { verb, note: None, alias: None, setting_changes: None, ..step.clone() };
+        let part = |verb| Step { verb, note: None, alias: None, ..step.clone() };
         self.observer.forget_warnings();
         // A process that is down already is only started.
         if env.probe().process(name).is_some_and(|proc| env.probe().is_alive(proc)) {
             let end = if roll.kills { Verb::Kill(target()) } else { Verb::Stop(target(), true) };
-            self.execute(env, &part(end), &mut StepReport::default()).await?;
+            self.execute(env, &part(end).without_reconfiguration(), &mut StepReport::default()).await?;
         }
         self.observer.restarts.cancel(name);
         self.run_for(env, roll.down.0)?;
-        let start = Step { setting_changes: step.setting_changes.clone(), ..part(Verb::Start(target())) };
-        self.execute(env, &start, &mut StepReport::default()).await
+        self.execute(env, &part(Verb::Start(target())), &mut StepReport::default()).await
     }
 
     /// Waits until a restarted node has reached the state at which the roll continues.

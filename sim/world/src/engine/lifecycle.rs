@@ -85,6 +85,8 @@ impl World {
         if let Some((distribution, config)) = self.distribution_of(ProcId(p)).zip(self.node_config(ProcId(p)))
         {
             let spec = Arc::new(distribution.program(config));
+            let launch = (distribution.version().to_owned(), config.clone());
+            self.procs[p as usize].log.get_or_insert_default().launches.push(launch);
             return self.open_program(p, spec).map(Ok);
         }
         let World { procs, hosts, chunks, queue, digest, now, spec, net, .. } = self;

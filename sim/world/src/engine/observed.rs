@@ -58,15 +58,26 @@ impl Clone for Box<dyn ClusterObserver> {
 /// The request to run a scenario on observed nodes. It is no part of a scenario file.
 #[derive(Clone)]
 pub struct ObservedNodes {
-    /// `None` for Highwater's own nodes.
+    /// The release on which the nodes begin, or `None` for Highwater's own nodes.
     pub distribution: Option<Arc<dyn Distribution>>,
+    /// The other releases, on which steps can start a node.
+    pub later_distributions: Vec<Arc<dyn Distribution>>,
     /// Creates the observer of a cluster.
     pub new_observer: Arc<dyn Fn() -> Box<dyn ClusterObserver> + Send + Sync>,
 }
 
+impl ObservedNodes {
+    /// Returns all releases, beginning with the one on which the nodes begin.
+    pub fn distributions(&self) -> impl Iterator<Item = &Arc<dyn Distribution>> {
+        self.distribution.iter().chain(&self.later_distributions)
+    }
+}
+
 impl fmt::Debug for ObservedNodes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("ObservedNodes").field(&self.distribution.as_ref().map(|it| it.version())).finish()
+        f.debug_tuple("ObservedNodes")
+            .field(&Vec::from_iter(self.distributions().map(|it| it.version())))
+            .finish()
     }
 }
 

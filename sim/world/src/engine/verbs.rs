@@ -9,6 +9,7 @@ use bytes::Bytes;
 
 use super::World;
 use super::process::{InboxItem, ProcState, ProcessFactory};
+use super::program::node::Distribution;
 use crate::ProcId;
 use crate::SimTime;
 use crate::digest::ItemKind;
@@ -212,6 +213,20 @@ impl World {
         self.digest_verb(id.0, "reconfigure");
         if let ProcessFactory::Node(setup) = &mut self.procs[id.0 as usize].spec.factory {
             setup.config = config;
+        }
+        Ok(())
+    }
+
+    /// Replaces the release of a node of Apache Kafka that is down. Its disk stays as it is.
+    pub fn set_distribution(
+        &mut self,
+        id: ProcId,
+        distribution: std::sync::Arc<dyn Distribution>,
+    ) -> Result<(), VerbError> {
+        self.check_can_start(id)?;
+        self.digest_verb(id.0, &format!("kafka {}", distribution.version()));
+        if let ProcessFactory::Node(setup) = &mut self.procs[id.0 as usize].spec.factory {
+            setup.distribution = Some(distribution);
         }
         Ok(())
     }

@@ -270,7 +270,7 @@ pub(crate) const fn keys<const ALL: usize>(verbs: [Field; 28], common: &[Field])
         &show::EXTRA_KEYS,
         &processes::EXTRA_KEYS,
         &roll::EXTRA_KEYS,
-        &[COVERED, disks::CLUSTER_ID, super::addresses::STEP_KEY],
+        &[COVERED, disks::CLUSTER_ID, super::addresses::STEP_KEY, super::kafka_versions::STEP_KEY],
         &super::placement::STEP_KEYS,
         &super::setting_changes::STEP_KEYS,
     ];

@@ -92,7 +92,7 @@ pub(super) static START: VerbSpec = VerbSpec {
         TARGETS,
         "Starts nodes or clients that are down. `\"brokers\"` starts every broker that is down.",
     ),
-    extra_keys: &["cluster", "topics", "config", "unset", "address"],
+    extra_keys: &["cluster", "topics", "config", "unset", "address", "kafka"],
     parse: |verb, names| Ok(Verb::Start(targets(verb.value, names)?)),
 };
 

@@ -14,7 +14,7 @@ pub(super) static ROLL: VerbSpec = VerbSpec {
         TARGETS,
         "Does a rolling restart: it restarts nodes, or the instances of a client, one after the other.",
     ),
-    extra_keys: &["until", "signal", "down", "gap", "within", "config", "unset"],
+    extra_keys: &["until", "signal", "down", "gap", "within", "config", "unset", "kafka"],
     parse: |verb, names| Ok(Verb::Roll(Box::new(roll(verb, names)?))),
 };
 

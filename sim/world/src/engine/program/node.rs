@@ -4,6 +4,7 @@
 //! process's changes. So power losses, wipes and snapshots are those of every other node.
 
 use std::fs::File;
+use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use broker_core::config::NodeConfig;
@@ -26,6 +27,12 @@ const TERMINATED: i32 = 128 + 15;
 pub trait Distribution: Send + Sync {
     /// Returns a version such as `3.9.1`.
     fn version(&self) -> &str;
+
+    /// Returns a hash of the jars and the JDK. A seed repeats a run only with the same one.
+    fn fingerprint(&self) -> &str;
+
+    /// Returns the file names of the user's jars, which come before Kafka's in the class path.
+    fn added_jars(&self) -> &[String];
 
     /// Returns whether this release has a setting of nodes.
     fn has_setting(&self, name: &str) -> bool;
@@ -54,6 +61,8 @@ pub struct NodeLog {
     pub lines: Vec<LogLine>,
     /// The limits of the supervisor that the node has met.
     pub notices: Vec<Notice>,
+    /// The version and the settings of each process.
+    pub launches: Vec<(String, Arc<NodeConfig>)>,
 }
 
 impl World {
