@@ -205,6 +205,25 @@ def digests(entries: dict[str, Entry]) -> dict[str, str]:
     return {name: digest((entry.kind, hashlib.sha256(entry.data).hexdigest())) for name, entry in sorted(entries.items())}
 
 
+def kafka_paths(options: list[str], files: list[str]) -> tuple[list[str], list[str]]:
+    """Returns the options with paths of Apache Kafka that are valid in a shard's directory, and the jars to send."""
+    homes = ("--kafka-home", "--later-kafka-home")
+    words: list[str] = []
+    for word in options:
+        words += word.split("=", 1) if word.partition("=")[0] in (*homes, "--kafka-jar") else [word]
+
+    jars = []
+    for index in range(1, len(words)):
+        if words[index - 1] == "--kafka-jar":
+            words[index] = os.path.relpath(words[index])
+            jars.append(words[index])
+        elif words[index - 1] in homes:
+            home = pathlib.PurePath(os.path.abspath(words[index]))
+            is_sent = any(home.is_relative_to(os.path.abspath(file)) for file in files)
+            words[index] = os.path.relpath(home) if is_sent else str(home)
+    return words, jars
+
+
 def prepare(args: argparse.Namespace) -> Job:
     if args.test:
         implied = [name for name in ("highwater.args", "highwater-accepted.json") if os.path.isfile(name)]
@@ -212,9 +231,10 @@ def prepare(args: argparse.Namespace) -> Job:
     else:
         implied = scenario_files(args.scenario)
         subject = ["sweep", os.path.relpath(args.scenario) if implied else args.scenario]
-    entries, cwd = pack([*args.files, *implied], args.out)
+    options, jars = kafka_paths(args.options, args.files)
+    entries, cwd = pack([*args.files, *implied, *jars], args.out)
     folder = os.path.join(args.work_dir, f"highwater-fleet-{digest(digests(entries))}") if args.files or args.test else None
-    return Job([args.highwater, *subject, *args.options], args.program, entries, cwd, folder)
+    return Job([args.highwater, *subject, *options], args.program, entries, cwd, folder)
 
 
 def arguments(words: list[str]) -> argparse.Namespace:

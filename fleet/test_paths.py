@@ -134,6 +134,18 @@ def a_test_runs_its_program_in_one_folder_on_all_machines(place: Place) -> None:
     place.refuses("the file rate.txt has changed", *words)
 
 
+def shards_find_apache_kafka_and_get_its_added_jars(place: Place) -> None:
+    place.binary = place.root / "fake"
+    place.write(str(place.binary), f"#!{sys.executable}{FAKE}", 0o755)
+    place.write("plugin.jar", "classes")
+    place.write("kafka/libs/kafka.jar", "")
+    options = ["--", "--kafka-home=kafka", "--kafka-jar", str(place.cwd / "plugin.jar"), "--", "cat", "plugin.jar"]
+    for own, home in [([], str(place.cwd / "kafka")), (["--files", "kafka", "--out", "other"], "kafka")]:
+        part = json.loads(place.fleet("--test", *own, *options).stdout)["parts"][0]
+        assert part["words"][1:5] == ["--kafka-home", home, "--kafka-jar", "plugin.jar"], part
+        assert part["printed"] == "classes", part
+
+
 def what_cannot_be_sent_is_refused(place: Place) -> None:
     with open(place.cwd / "large", "wb") as file:
         file.truncate(257 << 20)
@@ -169,6 +181,7 @@ def main() -> None:
         relative_and_absolute_paths_leave_no_file_behind,
         a_sweep_gets_its_values_and_resumes_only_if_nothing_has_changed,
         a_test_runs_its_program_in_one_folder_on_all_machines,
+        shards_find_apache_kafka_and_get_its_added_jars,
         what_cannot_be_sent_is_refused,
         unpacking_stays_in_its_folder_and_may_happen_in_parallel,
     ):

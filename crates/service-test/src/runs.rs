@@ -13,8 +13,10 @@ use search::shrink::CandidateRun;
 use search::sweep::failures::FailureKind;
 use search::sweep::pool::{self, PoolError, StopReason};
 use serde_json::Value;
+use sim::runner::environment::apache;
 use sim::runner::handle::Handle;
 use sim::runner::{self, CensusEntry, RunError, RunFailure, RunOptions};
+use world::ObservedNodes;
 
 use crate::faults::FaultKind;
 use crate::faults::episode::{Episode, Fault};
@@ -34,6 +36,8 @@ pub struct Executor {
     build: Arc<str>,
     /// The options that all runs on real nodes share; `None` for the simulator.
     live: Option<live::Options>,
+    /// Set if the simulated nodes are Apache Kafka's.
+    kafka: Option<ObservedNodes>,
     handle: Arc<Handle>,
     /// Returns true once there is no time left for shrinking.
     is_overdue: Arc<dyn Fn() -> bool + Send + Sync>,
@@ -300,6 +304,7 @@ impl Executor {
         host: Arc<ProgramHost>,
         build: &str,
         live: Option<live::Options>,
+        kafka: Option<ObservedNodes>,
         budget: Option<f64>,
     ) -> Executor {
         let elapsed = runner::stopwatch();
@@ -307,6 +312,7 @@ impl Executor {
             host,
             build: build.into(),
             live,
+            kafka,
             handle: Arc::default(),
             is_overdue: Arc::new(move || budget.is_some_and(|budget| elapsed() >= budget + SHRINKING_GRACE)),
             cancelled: RwLock::new(false),
@@ -319,6 +325,7 @@ impl Executor {
             host: self.host.clone(),
             build: self.build.clone(),
             live: self.live.clone(),
+            kafka: self.kafka.clone(),
             handle: Arc::default(),
             is_overdue: self.is_overdue.clone(),
             cancelled: RwLock::new(false),
@@ -339,9 +346,9 @@ impl Executor {
     }
 
     pub fn parse(&self, path: &Path, text: String) -> Result<(ScenarioFile, Scenario), ExecuteError> {
-        let mut file = scenario::parse_generated(path, text)?;
+        let mut file = scenario::parse_generated_on(path, text, self.kafka.as_ref())?;
         file.program_host = Some(self.host.clone());
-        let scenario = file.variant(None)?;
+        let scenario = apache::checked_scenario(&file)?;
         Ok((file, scenario))
     }
 

@@ -11,20 +11,23 @@ use reports::Verdict;
 use reports::plain::counted;
 use reports::terminal::{Verbosity, WIDTH};
 
-use super::shrink::shrink_generated;
+use super::apache::KafkaArgs;
+use super::shrink::{KAFKA_BUDGET, Origin, shrink_generated};
 use super::sweep::{DEFAULT_SEEDS, Seeds, parse_budget, parse_seeds};
 use super::verbosity::VerbosityArgs;
 use super::{INTERRUPTED, json};
 use scenario::text::quote_path;
-use search::explore::findings::{self, Finding, Findings, Run};
-use search::explore::name;
+use search::explore::findings::{self, ExploreError, Finding, Findings, Run};
 use search::explore::size::LARGE;
+use search::explore::{self, kafka};
 use search::shrink::{Limits, Progress};
 use search::sweep::failures::SeedList;
 use search::sweep::pool::{self, StopReason};
 use search::sweep::show::{MAX_SEED_RANGES, Status};
 use search::sweep::totals::severity;
 use sim::runner;
+use sim::runner::environment::apache::scope_note;
+use world::ObservedNodes;
 
 /// Options of `highwater explore`.
 #[derive(Args, Debug)]
@@ -45,13 +48,58 @@ pub struct ExploreArgs {
     #[arg(long, value_name = "DIR", alias = "write")]
     pub out: Option<PathBuf>,
     /// Total real time for shrinking failures; the results go to the --out directory or the current one
+    /// [default: 60s, or 30m on Apache Kafka]
     #[arg(long, value_name = "TIME", value_parser = parse_budget, default_value = "60s")]
+    #[arg(default_value_ifs = KAFKA_BUDGET, hide_default_value = true)]
     pub shrink_budget: f64,
     /// Do not shrink failures
     #[arg(long, conflicts_with = "shrink_budget")]
     pub no_shrink: bool,
     #[command(flatten)]
     pub verbosity: VerbosityArgs,
+    #[command(flatten)]
+    pub kafka: KafkaArgs,
+}
+
+/// Runs and names the scenarios of an exploration, for its kind of nodes.
+#[derive(Clone)]
+struct Explorer {
+    kafka: Option<ObservedNodes>,
+    /// The options that select the release, with a leading space.
+    arguments: String,
+    /// Where scenarios are written.
+    dir: PathBuf,
+}
+
+impl Explorer {
+    fn new(args: &ExploreArgs) -> Result<Explorer, String> {
+        let kafka = args.kafka.only_release()?;
+        Ok(Explorer { kafka, arguments: args.kafka.arguments(), dir: args.out.clone().unwrap_or_default() })
+    }
+
+    fn run(&self, seed: u64) -> Result<Run, ExploreError> {
+        let Some(nodes) = &self.kafka else { return findings::run(seed) };
+        let again = format!("highwater explore --seeds {seed}..{seed}{}", self.arguments);
+        findings::run_generated(kafka::generate(seed, nodes), seed, again)
+    }
+
+    fn name(&self, seed: u64) -> String {
+        if self.kafka.is_some() { kafka::name(seed) } else { explore::name(seed) }
+    }
+
+    fn path(&self, seed: u64) -> PathBuf {
+        self.dir.join(self.name(seed) + ".json")
+    }
+
+    /// Returns the command that repeats a failed run. On Apache Kafka it needs a file: to find a scenario's last steps
+    /// from its name would take a second run.
+    fn reproduce(&self, seed: u64) -> String {
+        if self.kafka.is_some() { self.command(&self.path(seed), seed) } else { findings::reproduce(seed) }
+    }
+
+    fn command(&self, path: &Path, seed: u64) -> String {
+        format!("highwater run {} --seed {seed}{}", quote_path(path), self.arguments)
+    }
 }
 
 /// Running totals of an exploration.
@@ -76,18 +124,21 @@ struct Totals {
 
 /// Generates and runs scenarios. On ^C, reports the results so far.
 pub fn explore(args: &ExploreArgs) -> Result<u8, String> {
+    let explorer = Explorer::new(args)?;
     let mut out = Outputs::open(args)?;
+
+    let worker = explorer.clone();
     let (first, last) = args.seeds.bounds();
     let (count, elapsed) = ((last - first).saturating_add(1), runner::stopwatch());
     let (mut totals, mut failed) = (Totals::default(), None);
     let ended = pool::run(
         count,
-        move |number| findings::run(first + number),
+        move |number| worker.run(first + number),
         args.jobs,
         args.budget,
         |run| {
             totals.add(&run);
-            match out.write_run(&run) {
+            match out.write_run(&explorer, &run) {
                 Ok(()) => ControlFlow::Continue(()),
                 Err(why) => {
                     failed = Some(why);
@@ -98,18 +149,24 @@ pub fn explore(args: &ExploreArgs) -> Result<u8, String> {
     );
     failed.map_or(Ok(()), Err)?;
     let ended = ended.map_err(|error| error.to_string())?;
-    let statistics = totals.statistics(count, elapsed());
+
+    // Outages on Apache Kafka have no causes.
+    let outages = if explorer.kafka.is_none() { totals.outages() } else { String::new() };
+    let statistics = outages + &totals.statistics(count, elapsed());
     let findings = totals.findings.all();
     for (cause, found) in &findings {
-        let shrunk = shrink_finding(args, found, findings.len());
+        let shrunk = shrink_finding(args, &explorer, found, findings.len());
         if args.verbosity.quiet {
-            super::print(&format!("{}\n", findings::reproduce(found.first.seed)));
+            super::print(&format!("{}\n", explorer.reproduce(found.first.seed)));
         } else {
-            super::print(&format!("{}{shrunk}\n", describe_finding(cause, found)));
+            super::print(&format!("{}{shrunk}\n", describe_finding(&explorer, cause, found)));
         }
     }
     if args.verbosity.level() == Verbosity::Verbose {
         super::print(&statistics);
+    }
+    if let Some(note) = scope_note(explorer.kafka.as_ref()) {
+        super::print(&format!("{note}\n"));
     }
     super::print(&totals.footer(count, ended));
     match ended {
@@ -119,7 +176,7 @@ pub fn explore(args: &ExploreArgs) -> Result<u8, String> {
 }
 
 /// Describes a finding, with the command that reproduces it.
-fn describe_finding(cause: &str, found: &Finding) -> String {
+fn describe_finding(explorer: &Explorer, cause: &str, found: &Finding) -> String {
     let mut page = String::new();
     let seeds = SeedList::from_iter(found.seeds.iter().copied()).describe(MAX_SEED_RANGES);
     let _ = writeln!(page, "{seeds}: {}", found.first.verdict.name());
@@ -128,23 +185,32 @@ fn describe_finding(cause: &str, found: &Finding) -> String {
             let _ = writeln!(page, "  {line}");
         }
     }
-    let _ = writeln!(page, "  {}", findings::reproduce(found.first.seed));
+    let _ = writeln!(page, "  {}", explorer.reproduce(found.first.seed));
     page
 }
 
 /// Shrinks a finding within its share of the budget and describes the result. `findings` is their total
 /// number.
-fn shrink_finding(args: &ExploreArgs, found: &Finding, findings: usize) -> String {
+fn shrink_finding(args: &ExploreArgs, explorer: &Explorer, found: &Finding, findings: usize) -> String {
     if args.no_shrink || pool::interrupted() {
         return String::new();
     }
     let seed = found.first.seed;
-    let path = args.out.clone().unwrap_or_default().join(name(seed) + "-shrunk.json");
+    let origin = Origin {
+        name: explorer.name(seed),
+        document: serde_json::from_str(&found.text).expect("a generated scenario is valid JSON"),
+        seed,
+        reproduce: explorer.reproduce(seed),
+        program_host: None,
+        kafka: explorer.kafka.clone(),
+    };
+
+    let path = explorer.dir.join(explorer.name(seed) + "-shrunk.json");
     let limits = Limits { seconds: args.shrink_budget / findings as f64, jobs: args.jobs };
-    match shrink_generated(seed, &found.text, &path, limits) {
+    match shrink_generated(&origin, &path, limits) {
         Ok(Progress { steps, nodes, clients, .. }) => format!(
-            "  shrunk (steps: {steps}, nodes: {nodes}, clients: {clients}):\n  highwater run {} --seed {seed}\n",
-            quote_path(&path)
+            "  shrunk (steps: {steps}, nodes: {nodes}, clients: {clients}):\n  {}\n",
+            explorer.command(&path, seed)
         ),
         Err(error) => format!(
             "  not shrunk: {}\n",
@@ -210,7 +276,7 @@ impl Totals {
     }
 
     fn statistics(&self, planned: u64, wall: f64) -> String {
-        let mut page = self.outages() + &self.shares();
+        let mut page = self.shares();
         let verdicts: Vec<String> =
             self.verdicts.iter().map(|(v, count)| format!("{count} {}", v.name())).collect();
         let stalled = match self.stalled {
@@ -255,7 +321,7 @@ impl Totals {
 /// The destinations of `--jsonl` and `--out`.
 struct Outputs {
     lines: Option<(PathBuf, BufWriter<File>)>,
-    dir: Option<PathBuf>,
+    saves_all: bool,
 }
 
 impl Outputs {
@@ -269,18 +335,18 @@ impl Outputs {
             }
             None => None,
         };
-        Ok(Outputs { lines, dir: args.out.clone() })
+        Ok(Outputs { lines, saves_all: args.out.is_some() })
     }
 
-    fn write_run(&mut self, run: &Run) -> Result<(), String> {
+    fn write_run(&mut self, explorer: &Explorer, run: &Run) -> Result<(), String> {
         let seed = run.summary.seed;
-        if let Some(dir) = &self.dir {
-            let path = dir.join(name(seed) + ".json");
+        if self.saves_all || explorer.kafka.is_some() && run.cause.is_some() {
+            let path = explorer.path(seed);
             super::write::scenario(&path, &run.text).map_err(|e| cannot_write(&path, &e))?;
         }
         let Some((path, lines)) = &mut self.lines else { return Ok(()) };
-        let line =
-            reports::plain::escape_workflow_commands_in_json(&json::to_line(&json::ExploreRun::new(run)));
+        let line = json::to_line(&json::ExploreRun::new(run, explorer.reproduce(seed)));
+        let line = reports::plain::escape_workflow_commands_in_json(&line);
         writeln!(lines, "{line}").and_then(|()| lines.flush()).map_err(|e| cannot_write(path, &e))
     }
 }
@@ -325,8 +391,10 @@ mod tests {
             shrink_budget: 600.0,
             no_shrink: false,
             verbosity: VerbosityArgs::default(),
+            kafka: KafkaArgs::default(),
         };
-        let output = shrink_finding(&args, &found, 1);
+        let explorer = Explorer::new(&args).unwrap();
+        let output = shrink_finding(&args, &explorer, &found, 1);
         assert!(
             output.contains("clients: 0") && output.contains("explore-7-shrunk.json --seed 7"),
             "{output}"
@@ -335,6 +403,6 @@ mod tests {
         let again =
             attempt(&serde_json::from_slice(&small).unwrap(), &Target::of_seed(7), None).unwrap().report;
         assert!(again.verdict == report.verdict && again.verdict != Verdict::Pass);
-        assert_eq!(shrink_finding(&ExploreArgs { no_shrink: true, ..args }, &found, 1), "");
+        assert_eq!(shrink_finding(&ExploreArgs { no_shrink: true, ..args }, &explorer, &found, 1), "");
     }
 }

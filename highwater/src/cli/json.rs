@@ -1,7 +1,7 @@
 //! The JSON documents of `check`, `explore` and `shrink`. Users' scripts read them, so keys are only ever added.
 
 use jepsen::{Case, History, KeyName, Verdict};
-use search::explore::findings::{self, Run};
+use search::explore::findings::Run;
 use search::shrink::Progress;
 use serde::Serialize;
 use serde_json::Value;
@@ -112,7 +112,7 @@ struct ExploreViolation<'a> {
 }
 
 impl<'a> ExploreRun<'a> {
-    pub fn new(run: &'a Run) -> Self {
+    pub fn new(run: &'a Run, reproduce: String) -> Self {
         let summary = &run.summary;
         let violations = summary.violations.iter().map(|violation| ExploreViolation {
             name: &violation.name,
@@ -132,7 +132,7 @@ impl<'a> ExploreRun<'a> {
             waived_expectations: run.waived_expectations.iter().copied().collect(),
             long_outages: run.long_outages,
             unexplained_outages: &run.unexplained_outages,
-            reproduce: run.cause.as_ref().map(|_| findings::reproduce(summary.seed)),
+            reproduce: run.cause.as_ref().map(|_| reproduce),
         }
     }
 }

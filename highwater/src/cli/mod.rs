@@ -63,7 +63,7 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
-use scenario::{LoadError, Scenario, ScenarioFile};
+use scenario::{Implementation, LoadError, Scenario, ScenarioFile};
 
 use self::file_kind::FileKind;
 use crate::{Error, ErrorKind, source};
@@ -358,20 +358,33 @@ fn print(text: &str) -> u8 {
 /// Prints why nothing was run to standard error, and returns the usage exit code.
 fn usage_error(message: &str) -> u8 {
     out::eprintln(message);
-    USAGE
+    // ^C makes an error of what it cuts short, such as the preparation of Apache Kafka.
+    if search::sweep::pool::interrupted() { INTERRUPTED } else { USAGE }
 }
 
 /// Loads a scenario from a file or by its built-in name.
 fn load(path: &Path) -> Result<ScenarioFile, String> {
-    load_file(path).map_err(|error| error.message)
+    load_file(path, Implementation::Core).map_err(|error| error.message)
+}
+
+/// Loads a scenario for the nodes that the options choose, with the releases that it needs after `overrides`.
+fn load_with_nodes(
+    path: &Path,
+    kafka: &apache::KafkaArgs,
+    overrides: &[String],
+) -> Result<ScenarioFile, Error> {
+    let mut file = load_file(path, kafka.implementation())?;
+    file.observed_nodes =
+        kafka.nodes_with(&file, overrides).map_err(|(_, error)| Error::new(ErrorKind::Invalid, error))?;
+    Ok(file)
 }
 
 /// Like [`load`], but the error keeps its line, for CI annotations.
-fn load_file(path: &Path) -> Result<ScenarioFile, Error> {
-    let result = match scenario::load(path) {
+fn load_file(path: &Path, implementation: Implementation) -> Result<ScenarioFile, Error> {
+    let result = match scenario::load_for(path, implementation) {
         Err(LoadError::Unreadable { .. }) if !path.exists() => match source::by_name(&path.to_string_lossy())
         {
-            Some((path, text)) => scenario::parse(&PathBuf::from(path), text),
+            Some((path, text)) => scenario::parse_for(&PathBuf::from(path), text, implementation),
             None => return Err(Error::new(ErrorKind::Unreadable, unknown_scenario(path))),
         },
         other => other,

@@ -21,8 +21,9 @@ pub struct Retrial {
 
 /// Returns the note for a run that the user has changed, and that has passed.
 pub fn note_on_other_run(failure: &SavedFailure) -> String {
+    let nodes = if failure.was_on_kafka() { " on Apache Kafka" } else { "" };
     format!(
-        "This is not the run for which the file was saved. To see whether its {} is fixed, run it with --seed {} and \
+        "This is not the run for which the file was saved. To see whether its {} is fixed, run it{nodes} with --seed {} and \
          without other changes.",
         failure.finding, failure.seed
     )

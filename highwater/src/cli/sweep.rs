@@ -12,6 +12,7 @@ use reports::ci::{Suite, invalid_scenario_suite};
 use reports::plain::escape_workflow_commands_in_json;
 use serde_json::{Value, json};
 
+use super::apache::KafkaArgs;
 use super::changes::Changes;
 use super::ci::CiArgs;
 use super::pages::{self, Page};
@@ -49,6 +50,8 @@ pub struct SweepArgs {
     pub variant: Option<String>,
     #[command(flatten)]
     pub changes: Changes,
+    #[command(flatten)]
+    pub kafka: KafkaArgs,
     /// Run with each of several values for a key; if repeated, with every combination
     #[arg(long, value_name = "POINTER=V1,V2", value_parser = plan::parse_axis)]
     pub matrix: Vec<(String, Vec<String>)>,

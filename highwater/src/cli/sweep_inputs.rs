@@ -14,7 +14,7 @@ use sim::runner::RunError;
 use super::file_kind::FileKind;
 use super::files::portable_path;
 use super::sweep::SweepArgs;
-use super::{load_file, out};
+use super::{apache, load_with_nodes, out};
 use crate::{Error, ErrorKind};
 
 /// The errors of a sweep that cannot start, each with the file or folder that has it.
@@ -101,7 +101,8 @@ pub fn load(args: &SweepArgs, inputs: &Inputs) -> Result<(Vec<ScenarioFile>, Pla
     let mut cases = Vec::new();
     let mut refusals = Refusals::new();
     for path in &inputs.paths {
-        let loaded = load_file(path).map(|file| args.changes.programs.grant(file)).and_then(|file| {
+        let file = load_with_nodes(path, &args.kafka, &args.changes.overrides);
+        let loaded = file.map(|file| args.changes.programs.grant(file)).and_then(|file| {
             let own =
                 if is_single { cases_of(args, &file) } else { member_cases(args, &file, path, files.len()) };
             Ok((own?, file))
@@ -110,6 +111,13 @@ pub fn load(args: &SweepArgs, inputs: &Inputs) -> Result<(Vec<ScenarioFile>, Pla
             Ok((own, file)) => {
                 cases.extend(own);
                 files.push(file);
+            }
+            // A release that cannot be loaded would fail in the same way for every file.
+            Err(error)
+                if args.kafka.source().is_some()
+                    && refusals.iter().any(|(_, known)| known.message == error.message) =>
+            {
+                break;
             }
             Err(error) => refusals.push((path.clone(), error)),
         }
@@ -142,11 +150,12 @@ fn cases_of(args: &SweepArgs, file: &ScenarioFile) -> Result<Vec<Case>, Error> {
     let mutants: String =
         changes.mutants.iter().map(|name| format!(" --mutant {}", quote_argument(name))).collect();
     let apply = |variant: Option<&str>, set: &[String]| {
-        changes.apply(file, variant, set).map(|(scenario, _)| scenario)
+        let (scenario, _) = changes.apply(file, variant, set)?;
+        apache::check(&scenario, file).map(|()| scenario)
     };
     let variants = plan::variants(file, args.variant.as_deref());
-    let cases =
-        plan::cases(&variants, &changes.overrides, &args.matrix, &(mutants + changes.loss_flag()), apply)?;
+    let arguments = mutants + changes.loss_flag() + &args.kafka.arguments();
+    let cases = plan::cases(&variants, &changes.overrides, &args.matrix, &arguments, apply)?;
 
     let mut names = BTreeSet::new();
     match cases.iter().map(Case::name).find(|name| !names.insert(name.clone())) {

@@ -50,7 +50,7 @@ pub enum BuildError {
 
 /// Returns a node's configuration, with the scenario's mutants and release.
 fn parsed_config(scenario: &Scenario, node: &NodeDef) -> Result<NodeConfig, BuildError> {
-    let parsed = NodeConfig::parse(&node_config(scenario, node));
+    let parsed = scenario::parse_node_config(&node_config(scenario, node), scenario.cluster.implementation);
     let mut config = parsed.map_err(|error| BuildError::Config { node: node.name.clone(), error })?;
     config.mutants = mutants::node_mutants(&scenario.cluster.mutants);
     config.release = scenario.cluster.release;
@@ -262,8 +262,9 @@ pub(crate) fn broker_endpoints(scenario: &Scenario, selects: impl Fn(&NodeDef) -
         if !given(&scenario.cluster.config) && !given(&node.config) {
             return BROKER_PORT;
         }
-        let config = NodeConfig::parse(&node_config(scenario, node))
-            .expect("the node configuration was validated when the scenario was loaded");
+        let config =
+            scenario::parse_node_config(&node_config(scenario, node), scenario.cluster.implementation)
+                .expect("the node configuration was validated when the scenario was loaded");
         let listener_name = config.listener_name(Listener::Broker).to_owned();
         config.listeners.iter().find(|l| l.name == listener_name).map_or(BROKER_PORT, |l| l.endpoint.port)
     };

@@ -127,6 +127,11 @@ fn require(steps: &mut [Value]) {
 }
 
 impl SavedFailure {
+    /// Returns whether the nodes of the failed run were Apache Kafka's.
+    pub fn was_on_kafka(&self) -> bool {
+        self.surroundings.has_kafka()
+    }
+
     /// Returns `None` if the scenario is no saved failure. An error says what is wrong with the key.
     pub fn of(scenario: &Scenario) -> Result<Option<SavedFailure>, String> {
         let parse = |value| {

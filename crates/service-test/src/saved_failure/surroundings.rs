@@ -9,6 +9,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 /// A larger file is known by its size alone.
 const MAX_HASHED_BYTES: u64 = 256 << 20;
+const KAFKA: &str = "Apache Kafka";
 
 /// A short hash for each name. It keeps the folder and the values of variables out of a file that will be committed.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -18,6 +19,9 @@ impl Surroundings {
     pub fn of(scenario: &Scenario, build: &str) -> Surroundings {
         let mut all = Surroundings::default();
         all.add("Highwater's build", build.as_bytes());
+        if let Some(release) = scenario.distribution() {
+            all.add(KAFKA, release.fingerprint().as_bytes());
+        }
         let Some(host) = &scenario.program_host else { return all };
 
         all.add("the folder", host.working_dir.as_os_str().as_encoded_bytes());
@@ -33,6 +37,10 @@ impl Surroundings {
             }
         }
         all
+    }
+
+    pub fn has_kafka(&self) -> bool {
+        self.0.contains_key(KAFKA)
     }
 
     fn add(&mut self, name: &str, content: &[u8]) {

@@ -51,6 +51,14 @@ impl<'a, 'b> Gate<'a, 'b> {
                 )),
                 None => {
                     failure.check(&setup, &session.test.executor).map_err(Stop::Error)?;
+                    if failure.record.was_on_kafka()
+                        && session.test.plan.cases[0].scenario.distribution().is_none()
+                    {
+                        let path = failure.path.display();
+                        session.test.results.notes.push(format!(
+                            "{path} failed on Apache Kafka, and may need --kafka to fail again."
+                        ));
+                    }
                     kept.push(failure);
                 }
             }

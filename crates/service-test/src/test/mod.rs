@@ -66,6 +66,13 @@ pub struct TeamFiles {
     pub accepted: Vec<Entry>,
 }
 
+/// The release of Apache Kafka on which a test runs.
+pub struct KafkaChoice {
+    pub nodes: world::ObservedNodes,
+    /// The options of `highwater run` that select it, with a leading space.
+    pub arguments: String,
+}
+
 /// A test in progress. Its errors are complete messages for the user.
 pub struct Test {
     pub schedule: Schedule,
@@ -99,16 +106,22 @@ impl Test {
         given: GivenOptions,
         schedule: Schedule,
         host: Arc<ProgramHost>,
+        kafka: Option<KafkaChoice>,
         build: &str,
     ) -> Result<Test, String> {
         let setup = Setup::new(&given).map_err(|error| format!("error: {error}"))?;
         let seeds = schedule.seeds(&setup);
-        let executor = Executor::new(host, build, given.live.then(live::Options::default), schedule.budget);
+        let nodes = kafka.as_ref().map(|kafka| kafka.nodes.clone());
+        let mut results = Results::default();
+        results.notes.extend(sim::runner::environment::apache::scope_note(nodes.as_ref()));
+        let executor =
+            Executor::new(host, build, given.live.then(live::Options::default), nodes, schedule.budget);
         let (file, scenario) = executor
             .load(&setup.options.file_name(seeds.0), &setup.document(&setup.named_episodes(seeds.0)))
             .map_err(|error| format!("error: {error}"))?;
 
-        let arguments = format!("{}{}", scenario.allow_flag(), if given.live { " --live" } else { "" });
+        let mut arguments = format!("{}{}", scenario.allow_flag(), if given.live { " --live" } else { "" });
+        arguments.extend(kafka.map(|kafka| kafka.arguments));
         let case = Case {
             member: None,
             scenario: Arc::new(scenario),
@@ -138,7 +151,7 @@ impl Test {
             setup,
             executor,
             plan,
-            results: Results::default(),
+            results,
             team: TeamFiles::default(),
             gate_runs: 0,
         })

@@ -7,6 +7,7 @@ use clap::{ArgMatches, Args, Command, FromArgMatches};
 use scenario::program::InputFilter;
 
 use super::arg_groups::{ConnectionArgs, DependencyArgs, HttpArgs, InputArgs, SchemaArgs};
+use crate::cli::apache::KafkaArgs;
 use crate::cli::ci::CiArgs;
 use crate::cli::spelling;
 use crate::cli::sweep::{Seeds, parse_budget, parse_seeds, parse_shard};
@@ -145,14 +146,16 @@ pub struct TestArgs {
     #[arg(
         long,
         value_name = "SEED",
-        conflicts_with_all = ["seeds", "jobs", "budget", "keep_going", "shard", "merge", "live", "html", "json", "jsonl", "junit", "sarif", "github", "verbose", "quiet"]
+        conflicts_with_all = ["seeds", "jobs", "budget", "keep_going", "shard", "merge", "live", "KafkaArgs", "html", "json", "jsonl", "junit", "sarif", "github", "verbose", "quiet"]
     )]
     pub print: Option<u64>,
     /// Run on real nodes on this machine, in real time
     ///
     /// A failure is not shrunk, and a seed repeats the faults but not their timing.
-    #[arg(long, conflicts_with = "html")]
+    #[arg(long, conflicts_with_all = ["html", "KafkaArgs"])]
     pub live: bool,
+    #[command(flatten)]
+    pub kafka: KafkaArgs,
     /// Number of parallel runs, of which at most 16 are used [default: the number of cores; with --live, 1]
     #[arg(long, value_name = "N")]
     pub jobs: Option<usize>,

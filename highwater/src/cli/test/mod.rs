@@ -23,7 +23,7 @@ pub use args::LazyTestArgs;
 use args::TestArgs;
 use progress::Progress;
 use service_test::setup::Setup;
-use service_test::test::{Schedule, TeamFiles, Test};
+use service_test::test::{KafkaChoice, Schedule, TeamFiles, Test};
 use summary::Summary;
 
 /// Tests a program over many seeds. On ^C, reports the results so far.
@@ -82,7 +82,9 @@ fn prepare(args: &TestArgs) -> Result<Test, String> {
         shard: args.shard.or((!args.merge.is_empty()).then_some((1, 1))),
         keep_going: args.keep_going,
     };
-    Test::new(given, schedule, programs::host(Path::new(".")), &record::build())
+    let kafka =
+        args.kafka.only_release()?.map(|nodes| KafkaChoice { nodes, arguments: args.kafka.arguments() });
+    Test::new(given, schedule, programs::host(Path::new(".")), kafka, &record::build())
 }
 
 /// Runs a test or merges its shards, writes the reports, and returns the exit code.

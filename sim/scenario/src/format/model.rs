@@ -64,9 +64,18 @@ pub struct Scenario {
     pub functions: SortedMap<String, world::program::function::Function>,
 }
 
+/// The kind of nodes for which settings are validated. The caller chooses it, and not the file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Implementation {
+    Core,
+    /// The limits of the core do not apply. The names of node settings are checked once the release is loaded.
+    Kafka,
+}
+
 #[derive(Clone, Debug, PartialEq)]
 pub struct Cluster {
     pub id: ClusterId,
+    pub implementation: Implementation,
     /// The key in `clusters`; empty for the short form `cluster`.
     pub name: String,
     /// The release that Highwater's own nodes behave as.

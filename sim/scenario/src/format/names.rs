@@ -14,7 +14,7 @@ use crate::syntax::nearest::{nearest, suggestion};
 use crate::syntax::read;
 use crate::syntax::schema::{Object, ObjectId, Schema, opt};
 use crate::syntax::tree::Tree;
-use crate::{Client, Cluster, ClusterId, Topic};
+use crate::{Client, Cluster, ClusterId, Implementation, Topic};
 
 /// The host on which commands and the final reader run.
 pub const LAB: &str = "lab";
@@ -107,6 +107,7 @@ pub const RESERVED: [&str; 9] =
 pub(crate) struct Names<'a> {
     /// The named clusters. It is empty for the short form.
     pub clusters: Vec<Cluster>,
+    pub implementation: Implementation,
     pub nodes: Vec<String>,
     pub brokers: Vec<String>,
     /// The racks of all nodes, with and without the prefix of their cluster.
@@ -149,6 +150,7 @@ impl<'a> Names<'a> {
         let nodes =
             || clusters.clone().flat_map(|cluster| cluster.nodes.iter().map(move |node| (cluster, node)));
         Names {
+            implementation: clusters.clone().next().expect("a scenario has a cluster").implementation,
             clusters: clusters.clone().filter(|cluster| !cluster.name.is_empty()).cloned().collect(),
             nodes: nodes().map(|(_, n)| n.name.clone()).collect(),
             brokers: nodes().filter(|(_, n)| n.broker).map(|(_, n)| n.name.clone()).collect(),

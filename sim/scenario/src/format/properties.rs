@@ -1,8 +1,9 @@
 //! Generates the equivalent of a node's `server.properties`.
 
+use broker_core::config::{ConfigError, NodeConfig, STANDARD_AUTHORIZER, node_key, without_listener_prefix};
 use wire::sorted::SortedMap;
 
-use crate::{BOOTSTRAP_SERVERS, LOG_DIR, NodeDef, Scenario};
+use crate::{BOOTSTRAP_SERVERS, Implementation, LOG_DIR, NodeDef, Scenario};
 
 pub use world::net::BROKER_PORT;
 /// The port of every controller listener.
@@ -72,4 +73,25 @@ pub fn node_config(scenario: &Scenario, node: &NodeDef) -> SortedMap<String, Str
         crate::advertise(&mut config, &node.name, address);
     }
     config
+}
+
+/// Parses a node's `server.properties`. What only Apache Kafka understands is kept in [`NodeConfig::given`], unparsed.
+pub fn parse_node_config(
+    given: &SortedMap<String, String>,
+    implementation: Implementation,
+) -> Result<NodeConfig, ConfigError> {
+    if implementation == Implementation::Core {
+        return NodeConfig::parse(given);
+    }
+
+    let mut understood = given.clone();
+    understood.retain(|name, value| match name.as_str() {
+        "authorizer.class.name" => value.trim() == STANDARD_AUTHORIZER,
+        _ => node_key(without_listener_prefix(name)).is_some(),
+    });
+    let mut config = NodeConfig::parse(&understood)?;
+    for (name, value) in given {
+        config.given.insert(name.clone(), value.clone());
+    }
+    Ok(config)
 }

@@ -4,11 +4,11 @@ use wire::sorted::SortedMap;
 
 use super::names::{Names, only_nodes};
 use super::settings::{ConfigScope, settings};
-use crate::Verb;
 use crate::diagnostic::Diagnostic;
 use crate::syntax::read;
 use crate::syntax::schema::{Field, Schema, opt};
 use crate::syntax::tree::Tree;
+use crate::{Implementation, Verb};
 
 pub(crate) const STEP_KEYS: [Field; 2] = [
     opt(
@@ -63,11 +63,12 @@ pub(crate) fn of_step(
     names: &Names<'_>,
 ) -> Result<Option<Box<SettingChanges>>, Diagnostic> {
     let (config, unset) = (tree.field("config"), tree.field("unset").map_or(&[][..], Tree::one_or_many));
-    let mut changes = SettingChanges { set: settings(config, ConfigScope::Node)?, unset: Vec::new() };
+    let mut changes =
+        SettingChanges { set: settings(config, ConfigScope::Node, names.implementation)?, unset: Vec::new() };
     let mut named: Vec<_> = config.iter().flat_map(|c| c.entries()).map(|e| (&*e.key, &e.key_span)).collect();
     for item in unset {
         let name = read::text(item)?;
-        if broker_core::config::node_key(name).is_none() {
+        if names.implementation == Implementation::Core && broker_core::config::node_key(name).is_none() {
             return Err(item.error(format!("unknown broker setting \"{name}\"")));
         }
         named.push((name, &item.span));

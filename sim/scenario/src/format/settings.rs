@@ -1,5 +1,5 @@
 //! Validates the Kafka settings in a scenario. It rejects unknown names, invalid values, conflicting node
-//! settings, and settings that have an effect in Kafka but none here.
+//! settings, and settings that have an effect in Kafka but none on the nodes that will run.
 //!
 //! A conflict within a client's configuration, such as `acks=1` with idempotence, is reported at the
 //! offending setting.
@@ -21,7 +21,10 @@ use crate::syntax::nearest::nearest;
 use crate::syntax::read;
 use crate::syntax::schema::ObjectId;
 use crate::syntax::tree::{Entry, Tree};
-use crate::{Client, Commit, NodeDef, Scenario, node_config};
+use crate::{Client, Commit, Implementation, NodeDef, Scenario, node_config, parse_node_config};
+
+/// The settings that can turn TLS on. It would hide the frames of any kind of node from the simulator.
+const PROTOCOL_SETTINGS: [&str; 2] = ["listener.security.protocol.map", "security.inter.broker.protocol"];
 
 /// The component that a `config` object configures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,20 +69,26 @@ impl ConfigScope {
 pub(crate) fn settings(
     tree: Option<&Tree>,
     scope: ConfigScope,
+    implementation: Implementation,
 ) -> Result<SortedMap<String, String>, Diagnostic> {
     let mut settings = SortedMap::new();
     for entry in tree.map_or(&[][..], Tree::entries) {
-        settings.insert(entry.key.clone(), setting(entry, scope)?);
+        settings.insert(entry.key.clone(), setting(entry, scope, implementation)?);
     }
     Ok(settings)
 }
 
 /// Validates one setting and returns its value.
-pub(crate) fn setting(entry: &Entry, scope: ConfigScope) -> Result<String, Diagnostic> {
+pub(crate) fn setting(
+    entry: &Entry,
+    scope: ConfigScope,
+    implementation: Implementation,
+) -> Result<String, Diagnostic> {
     let value = read::protocol_string(&entry.value)?;
     match scope {
+        ConfigScope::Node if implementation == Implementation::Kafka => kafka_node(entry, &value)?,
         ConfigScope::Node => node(entry, &value)?,
-        ConfigScope::Topic => topic(entry, &value)?,
+        ConfigScope::Topic => topic(entry, &value, implementation)?,
         // The runner handles `bootstrap.servers` itself.
         ConfigScope::Client(_) | ConfigScope::ProducerAndConsumer if entry.key == "bootstrap.servers" => {}
         ConfigScope::Client(_) | ConfigScope::ProducerAndConsumer
@@ -115,13 +124,34 @@ fn node(entry: &Entry, value: &str) -> Result<(), Diagnostic> {
         reject_if_ineffective(entry, real_node_reason(&entry.key, value))?;
     }
     key.parse(value).map_err(|e| entry.value.error(e.to_string()))?;
-    reject_if_ineffective(entry, unsupported_reason(false, &entry.key, value))
+    let result = reject_if_ineffective(entry, unsupported_reason(false, &entry.key, value));
+    if PROTOCOL_SETTINGS.contains(&base) { result } else { result.map_err(suggest_kafka) }
 }
 
-fn topic(entry: &Entry, value: &str) -> Result<(), Diagnostic> {
+fn kafka_node(entry: &Entry, value: &str) -> Result<(), Diagnostic> {
+    if PROTOCOL_SETTINGS.contains(&entry.key.as_str()) {
+        return node(entry, value);
+    }
+    // Another release or a plugin may have this setting.
+    let Some(key) = node_key(without_listener_prefix(&entry.key)) else { return Ok(()) };
+    key.parse(value).map(drop).map_err(|e| entry.value.error(e.to_string()))
+}
+
+fn topic(entry: &Entry, value: &str, implementation: Implementation) -> Result<(), Diagnostic> {
+    // A release that no longer has the setting refuses to create the topic.
+    if implementation == Implementation::Kafka && removed_setting_hint(&entry.key).is_some() {
+        return Ok(());
+    }
+
     topic_key(&entry.key).ok_or_else(|| unknown(entry, "topic", TOPIC_KEYS.iter().map(|k| k.name)))?;
     validate_topic(&entry.key, value).map_err(|message| entry.value.error(message))?;
-    reject_if_ineffective(entry, unsupported_reason(true, &entry.key, value))
+    let missing =
+        unsupported_reason(true, &entry.key, value).filter(|_| implementation == Implementation::Core);
+    reject_if_ineffective(entry, missing).map_err(suggest_kafka)
+}
+
+fn suggest_kafka(error: Diagnostic) -> Diagnostic {
+    error.help("remove it, or use Apache Kafka's nodes, as in `highwater run --kafka VERSION`")
 }
 
 fn reject_if_ineffective(entry: &Entry, missing: Option<&str>) -> Result<(), Diagnostic> {
@@ -144,10 +174,11 @@ impl NodeConfigs {
         &self,
         node: &NodeDef,
         given: &SortedMap<String, String>,
+        implementation: Implementation,
     ) -> Result<Arc<NodeConfig>, ConfigError> {
         match self.0.get(&node.name).filter(|(known, _)| known == given) {
             Some((_, config)) => Ok(config.clone()),
-            None => NodeConfig::parse(given).map(Arc::new),
+            None => parse_node_config(given, implementation).map(Arc::new),
         }
     }
 }
@@ -160,6 +191,7 @@ pub(crate) fn check_combined(
     known: &NodeConfigs,
     checked: &mut NodeConfigs,
 ) -> Result<(), Diagnostic> {
+    let implementation = scenario.cluster.implementation;
     let mut controller = None;
     for node in &scenario.cluster.nodes {
         let given = node_config(scenario, node);
@@ -169,7 +201,7 @@ pub(crate) fn check_combined(
             let text = "\"security\" determines the protocol of every listener";
             return Err(map.error(text).help("remove this setting"));
         }
-        let config = known.parse(node, &given).map_err(|error| {
+        let config = known.parse(node, &given, implementation).map_err(|error| {
             let settings = match error {
                 ConfigError::Conflict { settings, .. } => settings,
                 _ => &[],
@@ -191,8 +223,13 @@ pub(crate) fn check_combined(
     let Some(config) = controller else { return Ok(()) };
     for (tree, topic) in root.field("topics").map_or(&[][..], Tree::one_or_many).iter().zip(&scenario.topics)
     {
+        // Kafka itself decides whether it has tiered storage.
+        let judged = topic
+            .config
+            .iter()
+            .filter(|(name, _)| implementation == Implementation::Core || *name != "remote.storage.enable");
         let overrides: Overrides =
-            topic.config.iter().map(|(name, value)| (name.as_str().into(), value.as_str().into())).collect();
+            judged.map(|(name, value)| (name.as_str().into(), value.as_str().into())).collect();
         let span = tree.field("config").unwrap_or(tree).span.clone();
         validate_topic_values(&config, &overrides).map_err(|message| Diagnostic::new(span, message))?;
     }

@@ -77,6 +77,7 @@ pub(crate) fn swarm(
                 scenario.variant.as_deref(),
                 variants,
                 Timing::Checked,
+                scenario.cluster.implementation,
             )?;
         }
         parameters.push(Parameter { pointer: entry.key.clone(), values });
@@ -125,6 +126,7 @@ impl Scenario {
             swarm.variant.as_deref(),
             &swarm.variants,
             Timing::Checked,
+            self.cluster.implementation,
         )?;
         let (program_host, functions) = (self.program_host.clone(), self.functions.clone());
         Ok(Scenario {

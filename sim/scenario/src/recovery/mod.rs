@@ -12,6 +12,7 @@
 mod damage;
 mod shape;
 
+use crate::Implementation;
 use crate::diagnostic::Diagnostic;
 use crate::format::build::Timing;
 use crate::format::{SCENARIO, overrides};
@@ -43,9 +44,14 @@ impl Errors {
     }
 
     /// Returns `first`, the error with which the readers have rejected `original`, and all independent ones.
-    pub fn all(original: &Tree, first: Diagnostic, read: Reader<'_>) -> Errors {
+    pub fn all(
+        original: &Tree,
+        first: Diagnostic,
+        implementation: Implementation,
+        read: Reader<'_>,
+    ) -> Errors {
         let (mut errors, mut damage, mut root) = (Errors::one(first), Damage::default(), original.clone());
-        if shape::repair(&SCENARIO, &mut root, &mut errors, &mut damage) {
+        if shape::repair(&SCENARIO, &mut root, implementation, &mut errors, &mut damage) {
             errors.read_repeatedly(root.clone(), None, damage.clone(), read);
             for variant in root.field("variants").map_or(&[][..], Tree::entries) {
                 if errors.is_cut_short {
@@ -59,7 +65,7 @@ impl Errors {
                         errors.add(error);
                     }
                 } else if !damage.has_shifted_list
-                    && shape::repair(&SCENARIO, &mut changed, &mut errors, &mut damage)
+                    && shape::repair(&SCENARIO, &mut changed, implementation, &mut errors, &mut damage)
                 {
                     errors.read_repeatedly(changed, Some(&variant.key), damage, read);
                 }

@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use super::Errors;
 use super::damage::Damage;
+use crate::Implementation;
 use crate::format::advice::advise;
 use crate::format::settings::{ConfigScope, setting};
 use crate::format::step::verb_words;
@@ -12,10 +13,16 @@ use crate::syntax::schema::{Object, ObjectId, Schema};
 use crate::syntax::tree::{Entry, Kind, Tree};
 
 /// Reports these errors, and makes `root` match the schema. Returns false if that is not possible.
-pub(super) fn repair(schema: &Schema, root: &mut Tree, errors: &mut Errors, damage: &mut Damage) -> bool {
+pub(super) fn repair(
+    schema: &Schema,
+    root: &mut Tree,
+    implementation: Implementation,
+    errors: &mut Errors,
+    damage: &mut Damage,
+) -> bool {
     // Advice on a key depends on its neighbours, which the repair may remove.
     let original = root.clone();
-    let is_repaired = Repair { errors, damage }.value(schema, root, &[]);
+    let is_repaired = Repair { implementation, errors, damage }.value(schema, root, &[]);
 
     for error in &mut errors.list {
         advise(schema, &original, error);
@@ -25,6 +32,7 @@ pub(super) fn repair(schema: &Schema, root: &mut Tree, errors: &mut Errors, dama
 
 /// In its methods, `keys` lead to the value, and the result says whether to keep it.
 struct Repair<'a> {
+    implementation: Implementation,
     errors: &'a mut Errors,
     damage: &'a mut Damage,
 }
@@ -134,7 +142,9 @@ impl Repair<'_> {
     fn settings(&mut self, scope: ConfigScope, config: &mut Tree, keys: &[&str]) {
         let Kind::Map(entries) = &mut config.kind else { return };
         entries.retain(|entry| {
-            let Some(Err(error)) = (!self.errors.is_cut_short).then(|| setting(entry, scope)) else {
+            let Some(Err(error)) =
+                (!self.errors.is_cut_short).then(|| setting(entry, scope, self.implementation))
+            else {
                 return true;
             };
             self.errors.add(error);

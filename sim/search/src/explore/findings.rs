@@ -7,7 +7,7 @@ use sim::runner::{self, RunError, RunFailure, RunOptions};
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::liveness::{ExecutedSteps, LivenessPhase};
-use super::{generate, name};
+use super::{GeneratedScenario, generate, name};
 use crate::shrink::{CandidateRun, Goal, write};
 use crate::sweep::summary::RunSummary;
 
@@ -39,22 +39,28 @@ const SILENT_CLIENT: &str = "a client got nothing through";
 
 /// A generated scenario that cannot be run.
 #[derive(Debug, thiserror::Error)]
-#[error("error: the scenario generated from seed {seed} cannot be run: {source}\n  = help: {}", reproduce(*seed))]
+#[error("error: the scenario generated from seed {seed} cannot be run: {source}\n  = help: {reproduce}")]
 pub struct ExploreError {
     pub seed: u64,
-    pub source: RunError,
+    pub source: Box<RunError>,
+    /// The command that repeats the run.
+    pub reproduce: String,
 }
 
 /// Generates a seed's scenario and runs it, including the liveness phase.
 pub fn run(seed: u64) -> Result<Run, ExploreError> {
-    let mut generated = generate(seed);
+    run_generated(generate(seed), seed, reproduce(seed))
+}
+
+/// Runs a generated scenario, including the liveness phase. `reproduce` is the command that repeats this.
+pub fn run_generated(
+    mut generated: GeneratedScenario,
+    seed: u64,
+    reproduce: String,
+) -> Result<Run, ExploreError> {
     let written = ExecutedSteps::default();
     let liveness = Arc::new(Mutex::new(LivenessPhase::new(&generated, written.clone())));
-    let options = RunOptions {
-        reproduce: reproduce(seed),
-        script: Some(liveness.clone()),
-        ..RunOptions::of_seed(seed)
-    };
+    let options = RunOptions { reproduce, script: Some(liveness.clone()), ..RunOptions::of_seed(seed) };
     let (mut exempt_findings, mut waived_expectations) = (SortedSet::new(), SortedSet::new());
     let (mut partitions_per_broker, mut long_outages, mut unexplained_outages) = (0, 0, Vec::new());
     let (summary, cause) = match runner::run(&generated.scenario, &options) {
@@ -67,8 +73,10 @@ pub fn run(seed: u64) -> Result<Run, ExploreError> {
             partitions_per_broker = liveness.partitions_per_broker;
             let long = outcome.report.outages.iter().filter(|outage| outage.seconds() > LONG_OUTAGE_SECONDS);
             long_outages = long.clone().count() as u64;
+            // No outage on Apache Kafka has causes.
+            let has_causes = generated.scenario.observed_nodes.is_none();
             unexplained_outages
-                .extend(long.filter(|outage| !outage.is_explained()).map(describe_unexplained));
+                .extend(long.filter(|outage| has_causes && !outage.is_explained()).map(describe_unexplained));
             let only_lacks_progress = outcome.only_lacks_progress;
             let tried = CandidateRun::from(outcome);
             // Random settings do not guarantee that every client can make progress.
@@ -79,7 +87,9 @@ pub fn run(seed: u64) -> Result<Run, ExploreError> {
             let reason = crash.to_string();
             (RunSummary::failed(0, seed, Verdict::Crash, reason.clone()), Some(normalize(&reason)))
         }
-        Err(source) => return Err(ExploreError { seed, source }),
+        Err(source) => {
+            return Err(ExploreError { seed, source: Box::new(source), reproduce: options.reproduce });
+        }
     };
     let steps =
         generated.document["steps"].as_array_mut().expect("a generated scenario has an array of steps");

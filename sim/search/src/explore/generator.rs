@@ -57,6 +57,7 @@ pub struct ScenarioGenerator {
     pub auto_create: bool,
     /// True if the liveness phase includes an idle period of many minutes.
     pub idle_period: bool,
+    pub allows_hostile_clients: bool,
     /// The `cleanup.policy` of topics that have none of their own.
     pub cleanup: String,
     /// The topics that exist from the start.
@@ -105,6 +106,7 @@ impl ScenarioGenerator {
             controllers,
             dynamic_quorum,
             auto_create,
+            allows_hostile_clients: true,
             cleanup: String::new(),
             topics: Vec::new(),
             clients: Vec::new(),
@@ -268,6 +270,7 @@ impl ScenarioGenerator {
         let is_allowed = |kind: &&str| {
             !scenario::format::runs_executable(kind)
                 && !matches!(*kind, "function" | "mirror")
+                && (self.allows_hostile_clients || *kind != "hostile")
                 && (self.topics.len() > 1 || *kind != "transactional")
         };
         // Transactional clients have the most complex interaction with the cluster, so they get a higher

@@ -185,7 +185,7 @@ impl LivenessPhase {
                 ProcState::Down | ProcState::Halted => self.add(json!({ "start": name })),
                 ProcState::Paused => self.add(json!({ "resume": name })),
                 // An offline log directory comes back only with a new process.
-                _ if view.world.node(proc).is_some_and(|node| node.has_offline_log_dir()) => {
+                _ if view.world.node_view(proc).is_some_and(|node| node.has_offline_log_dir()) => {
                     self.add(json!({ "kill": name }));
                     self.add(json!({ "start": name }));
                 }

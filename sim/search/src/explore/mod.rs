@@ -17,6 +17,7 @@ pub mod excuse;
 pub(crate) mod feasibility;
 pub mod findings;
 pub mod generator;
+pub mod kafka;
 pub mod liveness;
 pub mod mirrored;
 pub mod prune_invalid;
@@ -44,14 +45,16 @@ pub struct GeneratedScenario {
 
 /// Generates a seed's scenario. The result is deterministic.
 pub fn generate(seed: u64) -> GeneratedScenario {
-    let mut generated = generate_mirrored(seed).unwrap_or_else(|| {
-        // A retry uses another seed, far from the range that users sweep.
-        (0..)
-            .find_map(|attempt: u64| try_generate(seed ^ attempt << 48))
-            .expect("some attempt generates a valid scenario")
-    });
+    let mut generated = generate_mirrored(seed).unwrap_or_else(|| first_valid(seed, try_generate));
     generated.scenario.name = name(seed);
     generated
+}
+
+fn first_valid(seed: u64, try_generate: impl Fn(u64) -> Option<GeneratedScenario>) -> GeneratedScenario {
+    // A retry uses another seed, far from the range that users sweep.
+    (0..)
+        .find_map(|attempt: u64| try_generate(seed ^ attempt << 48))
+        .expect("some attempt generates a valid scenario")
 }
 
 /// Returns the name of a seed's scenario.
@@ -76,6 +79,15 @@ fn generate_mirrored(seed: u64) -> Option<GeneratedScenario> {
 
 fn try_generate(seed: u64) -> Option<GeneratedScenario> {
     let mut generator = ScenarioGenerator::new(seed);
+    let (mut document, mut scenario) = draw_document(seed, &mut generator)?;
+    if acls::secure(seed, &mut generator, &mut document) {
+        (document, scenario) = prune_invalid::prune(document)?;
+    }
+    Some(GeneratedScenario { document, scenario, idle_period: generator.idle_period })
+}
+
+/// Draws a valid scenario with one cluster and without users.
+fn draw_document(seed: u64, generator: &mut ScenarioGenerator) -> Option<(Value, Scenario)> {
     let mut file = Map::new();
     file.insert("title".to_owned(), json!("Drawn by explore"));
     file.insert("cluster".to_owned(), generator.cluster()?);
@@ -91,10 +103,7 @@ fn try_generate(seed: u64) -> Option<GeneratedScenario> {
     if feasibility::correct(&mut document, &scenario) {
         (document, scenario) = prune_invalid::prune(document)?;
     }
-    if acls::secure(seed, &mut generator, &mut document) {
-        (document, scenario) = prune_invalid::prune(document)?;
-    }
-    Some(GeneratedScenario { document, scenario, idle_period: generator.idle_period })
+    Some((document, scenario))
 }
 
 #[cfg(test)]

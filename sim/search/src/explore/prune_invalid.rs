@@ -6,6 +6,8 @@
 use scenario::tree::{self, Kind, Tree};
 use scenario::{LoadError, Scenario};
 use serde_json::Value;
+use sim::runner::environment::apache;
+use world::ObservedNodes;
 
 use crate::shrink::write;
 
@@ -13,11 +15,16 @@ use crate::shrink::write;
 const MAX_REMOVALS: usize = 200;
 
 /// Returns the pruned document and its scenario; `None` if it cannot be made valid.
-pub(crate) fn prune(mut document: Value) -> Option<(Value, Scenario)> {
+pub(crate) fn prune(document: Value) -> Option<(Value, Scenario)> {
+    prune_on(document, None)
+}
+
+/// Like [`prune`], and also removes what a release of Apache Kafka does not support.
+pub(crate) fn prune_on(mut document: Value, kafka: Option<&ObservedNodes>) -> Option<(Value, Scenario)> {
     for _ in 0..MAX_REMOVALS {
         let text = write::text(&document);
-        let file = scenario::parse_generated("drawn.json".as_ref(), text.clone());
-        match file.and_then(|file| file.variant(None)) {
+        let file = scenario::parse_generated_on("drawn.json".as_ref(), text.clone(), kafka);
+        match file.and_then(|file| apache::checked_scenario(&file)) {
             Ok(scenario) => return Some((document, scenario)),
             Err(LoadError::Invalid { diagnostic, .. }) => {
                 let root = tree::parse(&text).expect("the text was serialized from a JSON value");

@@ -8,6 +8,7 @@ use reports::{RunReport, Verdict};
 use scenario::program::ProgramHost;
 use scenario::{Duration, LoadError, Scenario, VerbKind};
 use serde_json::{Value, json};
+use sim::runner::environment::apache;
 use sim::runner::{self, RunError, RunOptions};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -22,12 +23,14 @@ use crate::sweep::pool::interrupted;
 pub struct Target {
     pub seed: u64,
     pub program_host: Option<Arc<ProgramHost>>,
+    /// Set if the nodes are Apache Kafka's.
+    pub kafka: Option<world::ObservedNodes>,
 }
 
 impl Target {
     /// Returns the target for a scenario without programs.
     pub fn of_seed(seed: u64) -> Target {
-        Target { seed, program_host: None }
+        Target { seed, program_host: None, kafka: None }
     }
 }
 
@@ -94,9 +97,10 @@ pub fn attempt(
 }
 
 fn parse(document: &Value, target: &Target) -> Result<Scenario, LoadError> {
-    let mut file = scenario::parse_generated("shrunk.json".as_ref(), document.to_string())?;
+    let mut file =
+        scenario::parse_generated_on("shrunk.json".as_ref(), document.to_string(), target.kafka.as_ref())?;
     file.program_host.clone_from(&target.program_host);
-    file.variant(None)
+    apache::checked_scenario(&file)
 }
 
 /// Shrinks a scenario whose run reproduces `goal`. Returns `None` if the failure disappears once the steps

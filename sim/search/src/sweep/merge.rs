@@ -67,7 +67,7 @@ impl BadLine {
     fn help(&self) -> &'static str {
         match self {
             BadLine::Invalid(LineError::OtherScenario) => {
-                "give --merge the scenario and the options with which all parts were made"
+                "give --merge the scenario and the options with which all parts were made; on Apache Kafka, also use the same jars and JDK"
             }
             BadLine::BuildsDiffer { .. } => "run all parts with the same build (highwater --version)",
             BadLine::Io(_) | BadLine::NotUtf8(_) | BadLine::Truncated | BadLine::Invalid(_) => RUN_AGAIN,

@@ -8,6 +8,7 @@ use reports::ci::{Case as CiCase, Failure, Outcome, SKIPPED_WARNING, Suite};
 use reports::plain::{counted, thousands};
 use reports::terminal::{Verbosity, WIDTH};
 use scenario::event_names;
+use sim::runner::environment::apache;
 
 use super::failures::FailureKind;
 use super::plan::{Plan, Skipped};
@@ -320,6 +321,9 @@ fn speed_and_digest(page: &mut String, totals: &SweepTotals, info: &SweepInfo) {
 pub fn scope(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> Vec<String> {
     let mut lines = Vec::new();
     lines.extend(info.stop_reason().filter(|_| totals.runs < info.planned).map(str::to_owned));
+    lines.extend(
+        plan.cases.first().and_then(|case| apache::scope_note(case.scenario.observed_nodes.as_ref())),
+    );
     lines.extend(summary_of_counts(totals));
     lines.extend(allowed(totals));
 

@@ -290,11 +290,6 @@ impl World {
         self.procs[proc.0 as usize].exit_code
     }
 
-    /// Like [`World::node`], but also for a node that is observed. This is for choosing faults, and not for judging.
-    pub fn own_node(&self, proc: ProcId) -> Option<&Node> {
-        self.procs[proc.0 as usize].slot.own_node()
-    }
-
     /// Returns the state of one of Highwater's nodes, if it is running. [`World::node_view`] serves all kinds.
     pub fn node(&self, proc: ProcId) -> Option<&Node> {
         match &self.procs[proc.0 as usize].slot {

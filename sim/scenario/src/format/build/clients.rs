@@ -101,7 +101,7 @@ fn client(name: &str, kind: &str, tree: &Tree, clusters: &[Cluster]) -> Result<C
     };
     let scope =
         if kind == "transactional" { ConfigScope::ProducerAndConsumer } else { ConfigScope::Client(scope) };
-    let config = settings(tree.field("config"), scope)?;
+    let config = settings(tree.field("config"), scope, crate::Implementation::Core)?;
     let kind = match kind {
         "producer" => ClientKind::Producer {
             topic: read::string(tree.required("topic")?)?,

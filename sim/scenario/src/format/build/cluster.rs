@@ -12,13 +12,20 @@ use crate::format::values::link_settings;
 use crate::mutants::Mutant;
 use crate::syntax::read;
 use crate::syntax::tree::{Kind, Tree};
-use crate::{BOOTSTRAP_SERVERS, Cluster, ClusterId, Duration, DurationRange, HostCost, NodeDef};
+use crate::{
+    BOOTSTRAP_SERVERS, Cluster, ClusterId, Duration, DurationRange, HostCost, Implementation, NodeDef,
+};
 
 const UNIQUE_IDS: &str =
     "ids must be unique across brokers and controllers; for both roles, give the broker \"controller\": true";
 
 /// `name` is empty for the short form.
-pub(super) fn cluster(tree: &Tree, id: ClusterId, name: &str) -> Result<Cluster, Diagnostic> {
+pub(super) fn cluster(
+    tree: &Tree,
+    id: ClusterId,
+    name: &str,
+    implementation: Implementation,
+) -> Result<Cluster, Diagnostic> {
     let combined = tree.field("controllers").and_then(Tree::text) == Some("combined");
     let brokers = node_list(tree.required("brokers")?, 1)?;
     let mut nodes: Vec<NodeDef> = Vec::new();
@@ -36,6 +43,7 @@ pub(super) fn cluster(tree: &Tree, id: ClusterId, name: &str) -> Result<Cluster,
             def,
             true,
             is_controller.and_then(Tree::boolean).unwrap_or(combined),
+            implementation,
         )?;
     }
     if !combined {
@@ -45,7 +53,7 @@ pub(super) fn cluster(tree: &Tree, id: ClusterId, name: &str) -> Result<Cluster,
             None => vec![(101, tree.span.clone(), None)],
         };
         for (id, span, def) in controllers {
-            push_node(&mut nodes, id, span, def, false, true)?;
+            push_node(&mut nodes, id, span, def, false, true, implementation)?;
         }
     }
     nodes.sort_by_key(|n| n.id);
@@ -60,11 +68,12 @@ pub(super) fn cluster(tree: &Tree, id: ClusterId, name: &str) -> Result<Cluster,
             return Err(tree.error_at_start(format!("the cluster has no {role}, expected at least one")));
         }
     }
-    let config = settings(tree.field("config"), ConfigScope::Node)?;
+    let config = settings(tree.field("config"), ConfigScope::Node, implementation)?;
     check_voters(tree, &nodes, &config)?;
     check_initial_nodes(tree, &nodes)?;
     Ok(Cluster {
         id,
+        implementation,
         name: name.to_owned(),
         release: version(tree)?.map_or(Release::NEWEST, Release::nearest),
         nodes,
@@ -158,6 +167,7 @@ fn push_node(
     def: Option<&Tree>,
     broker: bool,
     controller: bool,
+    implementation: Implementation,
 ) -> Result<(), Diagnostic> {
     let name = if broker { format!("broker-{id}") } else { format!("controller-{id}") };
     if let Some(other) = nodes.iter().find(|n| n.id == id) {
@@ -181,7 +191,7 @@ fn push_node(
         rack: def.and_then(|d| d.field("rack")).map(read::protocol_string).transpose()?,
         zone: def.and_then(|d| d.field("zone")).map(read::string).transpose()?,
         is_ephemeral: def.and_then(|d| d.field("storage")).and_then(Tree::text) == Some("ephemeral"),
-        config: settings(def.and_then(|d| d.field("config")), ConfigScope::Node)?,
+        config: settings(def.and_then(|d| d.field("config")), ConfigScope::Node, implementation)?,
         starts_later: def.and_then(|d| d.field("start")).and_then(Tree::text) == Some("later"),
         restart: def.and_then(|d| d.field("restart")).map(restart_delay).transpose()?,
         address: def.and_then(|d| d.field("address")).map(read::string).transpose()?,

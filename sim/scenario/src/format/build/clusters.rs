@@ -8,24 +8,27 @@ use crate::format::names::RESERVED;
 use crate::format::placement::cluster_named;
 use crate::format::values::link_settings;
 use crate::syntax::tree::{Entry, Kind, Tree};
-use crate::{Cluster, ClusterId, ClusterLink, Topic};
+use crate::{Cluster, ClusterId, ClusterLink, Implementation, Topic};
 
 const MAX_CLUSTERS: usize = 16;
 const MAX_NAME_LEN: usize = 32;
 
 /// Returns at least one cluster, and the topics of each.
-pub(super) fn clusters(root: &Tree) -> Result<(Vec<Cluster>, Vec<Vec<Topic>>), Diagnostic> {
+pub(super) fn clusters(
+    root: &Tree,
+    implementation: Implementation,
+) -> Result<(Vec<Cluster>, Vec<Vec<Topic>>), Diagnostic> {
     match (root.field("cluster"), root.field("clusters")) {
         (Some(tree), None) => {
             if let Some(span) = key_span(tree, "topics") {
                 return Err(Diagnostic::new(span, "\"cluster\" has no \"topics\" of its own")
                     .help("move them to the top of the file, or use \"clusters\""));
             }
-            let cluster = cluster::cluster(tree, ClusterId::FIRST, "")?;
+            let cluster = cluster::cluster(tree, ClusterId::FIRST, "", implementation)?;
             let topics = topics(root, &cluster)?;
             Ok((vec![cluster], vec![topics]))
         }
-        (None, Some(tree)) => named_clusters(root, tree),
+        (None, Some(tree)) => named_clusters(root, tree, implementation),
         (Some(_), Some(tree)) => Err(Diagnostic::new(
             key_span(root, "clusters").unwrap_or(tree.span.clone()),
             "found both \"cluster\" and \"clusters\", expected one of them",
@@ -41,7 +44,11 @@ fn key_span(tree: &Tree, key: &str) -> Option<std::ops::Range<usize>> {
     tree.entries().iter().find(|entry| entry.key == key).map(|entry| entry.key_span.clone())
 }
 
-fn named_clusters(root: &Tree, tree: &Tree) -> Result<(Vec<Cluster>, Vec<Vec<Topic>>), Diagnostic> {
+fn named_clusters(
+    root: &Tree,
+    tree: &Tree,
+    implementation: Implementation,
+) -> Result<(Vec<Cluster>, Vec<Vec<Topic>>), Diagnostic> {
     if let Some(span) = key_span(root, "topics") {
         return Err(Diagnostic::new(span, "these topics belong to no cluster")
             .help("with \"clusters\", each cluster has its own \"topics\""));
@@ -54,7 +61,7 @@ fn named_clusters(root: &Tree, tree: &Tree) -> Result<(Vec<Cluster>, Vec<Vec<Top
     let (mut clusters, mut all_topics) = (Vec::new(), Vec::new());
     for (index, entry) in (0..).zip(entries) {
         check_name(entry)?;
-        let cluster = cluster::cluster(&entry.value, ClusterId(index), &entry.key)?;
+        let cluster = cluster::cluster(&entry.value, ClusterId(index), &entry.key, implementation)?;
         all_topics.push(topics(&entry.value, &cluster)?);
         clusters.push(cluster);
     }

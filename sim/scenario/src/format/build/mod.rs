@@ -20,7 +20,7 @@ use crate::diagnostic::Diagnostic;
 use crate::syntax::nearest::nearest;
 use crate::syntax::read;
 use crate::syntax::tree::Tree;
-use crate::{Caveat, Duration, Scenario};
+use crate::{Caveat, Duration, Implementation, Scenario};
 pub(crate) use clusters::short_forms;
 pub(crate) use topics::{check_topic_name, topics};
 
@@ -40,8 +40,9 @@ pub(crate) fn scenario(
     variant: Option<&str>,
     variants: &[String],
     timing: Timing,
+    implementation: Implementation,
 ) -> Result<Scenario, Diagnostic> {
-    let (clusters, topics) = clusters::clusters(root)?;
+    let (clusters, topics) = clusters::clusters(root, implementation)?;
     let links = clusters::links(root, &clusters)?;
     let mut clients = clients::clients(root, &clusters)?;
     let schemas = super::record_schemas::resolve(root, &mut clients)?;

@@ -50,7 +50,7 @@ pub(crate) fn topics(root: &Tree, cluster: &Cluster) -> Result<Vec<Topic>, Diagn
             },
             replication_factor: factor as i16,
             assignment,
-            config: settings(tree.field("config"), ConfigScope::Topic)?,
+            config: settings(tree.field("config"), ConfigScope::Topic, cluster.implementation)?,
             name,
         });
     }

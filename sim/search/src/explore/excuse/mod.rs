@@ -26,6 +26,7 @@
 
 mod lag;
 
+use broker_core::config::Dynamic;
 use broker_core::coordinator::GROUP_TOPIC;
 use scenario::{Client, ClientKind, Commit};
 use sim::observer::group_history::GroupHistory;
@@ -318,11 +319,14 @@ fn stability_exemption(group: &str, view: &SimView<'_>) -> Option<LivenessExempt
 /// Returns whether a topic is compacted now, whatever the scenario declared.
 fn is_compacted(topic: &str, view: &SimView<'_>) -> bool {
     let cluster = &view.runner.observer.cluster;
-    let leader_log = |index: i32| {
-        let leader = cluster.nodes.get(&view.partition(topic, index)?.leader)?;
-        view.world.node(*leader)?.replicas()?.partition(topic, index)?.log
+    let on_leader = |index: i32| {
+        let id = view.partition(topic, index)?.leader;
+        let leader = *cluster.nodes.get(&id)?;
+        let node = view.world.node_view(leader).filter(|node| node.log(topic, index).is_some())?;
+        let overrides = Dynamic::for_topic(&node.image().configs, id, topic);
+        Some(view.world.node_config(leader)?.topic_value(overrides, "cleanup.policy").contains("compact"))
     };
-    view.partitions(topic).into_iter().find_map(leader_log).is_some_and(|log| log.config().compact)
+    view.partitions(topic).into_iter().find_map(on_leader).unwrap_or(false)
 }
 
 /// Returns true if a producer writes messages without keys to the topic, or to a topic that is copied into

@@ -19,15 +19,19 @@
 //! Chaos is not responsible for what was already broken: a fault is rejected only if it makes something
 //! worse. Chaos never destroys a disk that may hold the last copy of a record. If an ISR is already too
 //! small, that includes the replicas that left it last.
+//!
+//! Apache Kafka's nodes show their metadata and the ends of their logs, but not how long a follower has lagged. Their
+//! followers count as caught up when a fault begins, which holds unless one has lagged for half of the allowed time.
 
+use broker_core::event::PartitionState;
 use broker_core::metadata::MetadataImage;
-use broker_core::node::{Node, NodeState};
+use broker_core::node::NodeState;
 use broker_core::raft::{Raft, ReplicaKey};
 use broker_core::replica::ReplicaView;
 use scenario::Keep;
 use wire::sans_io::Instant;
 use wire::sorted::{SortedMap, SortedSet};
-use world::{ProcState, World};
+use world::{NodeView, ProcState, World};
 
 use crate::runner::ScenarioRunner;
 
@@ -201,14 +205,14 @@ pub(crate) fn fenced_after(runner: &ScenarioRunner) -> u64 {
 /// Returns the newest metadata image of any running node.
 pub(crate) fn newest_image<'a>(runner: &ScenarioRunner, world: &'a World) -> Option<&'a MetadataImage> {
     let nodes = runner.scenario.cluster.nodes.iter();
-    let images = nodes.filter_map(|n| Some(world.own_node(world.proc(&n.name)?)?.image()));
+    let images = nodes.filter_map(|n| Some(world.node_view(world.proc(&n.name)?)?.image()));
     images.max_by_key(|image| image.offset)
 }
 
 /// Returns the most advanced Raft state of any node. The voter set can change, and this node has the latest.
 pub(crate) fn latest_raft<'a>(runner: &ScenarioRunner, world: &'a World) -> Option<&'a Raft> {
     let nodes = runner.scenario.cluster.nodes.iter();
-    let rafts = nodes.filter_map(|n| Some(world.own_node(world.proc(&n.name)?)?.raft()));
+    let rafts = nodes.filter_map(|n| Some(world.node(world.proc(&n.name)?)?.raft()));
     rafts.max_by_key(|raft| (raft.epoch(), raft.log_end_offset()))
 }
 
@@ -235,6 +239,25 @@ struct MergedView {
 }
 
 impl MergedView {
+    /// Returns what the files and frames of observed nodes show. The committed ISR stands in for the leader's.
+    fn observed(
+        runner: &ScenarioRunner,
+        world: &World,
+        (topic, number): (&str, i32),
+        state: &PartitionState,
+    ) -> MergedView {
+        let mut view = MergedView::default();
+        for (id, proc) in &runner.observer.cluster.nodes {
+            let Some(log) = world.node_view(*proc).and_then(|node| node.log(topic, number)) else { continue };
+            view.log_end_offsets.insert(*id, log.end);
+            if log.leads_in == Some(state.leader_epoch) {
+                view.leader_state =
+                    Some((state.leader_epoch, log.high_watermark, state.isr.iter().copied().collect()));
+            }
+        }
+        view
+    }
+
     /// Merges in one node's view of the partition.
     fn merge(&mut self, node: i32, view: &ReplicaView<'_>, now: Instant) {
         let Some(log) = view.log else { return };
@@ -268,13 +291,15 @@ pub(crate) fn cluster_health(
         ..ClusterHealth::default()
     };
     let mut known: SortedMap<(i32, &str), MergedView> = SortedMap::new();
-    let rafts = || nodes.iter().filter_map(|n| Some(world.own_node(world.proc(&n.name)?)?.raft()));
+    let rafts = || nodes.iter().filter_map(|n| Some(world.node(world.proc(&n.name)?)?.raft()));
     let committed = rafts().filter_map(|raft| raft.high_watermark()).max();
+    // The image of an observed node has all records that the node knows to be committed.
+    let committed = if world.has_observed_nodes() { image.map(|image| image.offset + 1) } else { committed };
     let latest = latest_raft(runner, world);
     for def in nodes {
         let proc = world.proc(&def.name).expect("every node of the scenario has a process");
         let runs = world.state(proc) == ProcState::Running;
-        let node = world.own_node(proc).filter(|_| runs);
+        let node = world.node_view(proc).filter(|_| runs);
         if def.broker {
             let fenced = image.and_then(|i| i.broker(def.id)).is_none_or(|b| b.fenced);
             let healthy = node.is_some_and(|n| n.state() == NodeState::Running) && !fenced;
@@ -282,15 +307,15 @@ pub(crate) fn cluster_health(
         }
         if latest.map_or(def.voter, |raft| raft.voters().node(def.id).is_some()) {
             // With a different directory id, the node is a different replica and has no vote.
-            let votes = |n: &Node| {
-                let key = ReplicaKey::new(def.id, n.raft().directory_id());
-                latest.is_none_or(|raft| raft.voters().is_voter(key))
+            let votes = |directory| {
+                latest.is_none_or(|raft| raft.voters().is_voter(ReplicaKey::new(def.id, directory)))
             };
+            let member = node.map(NodeView::quorum_member);
             let healthy =
-                node.is_some_and(|n| votes(n) && n.raft().log_end_offset() >= committed.unwrap_or(0));
+                member.is_some_and(|it| votes(it.directory_id) && it.log_end >= committed.unwrap_or(0));
             health.voters.insert(def.id, healthy);
         }
-        let replicas = node.and_then(|n| n.replicas());
+        let replicas = world.node(proc).filter(|_| runs).and_then(|n| n.replicas());
         for view in replicas.into_iter().flat_map(|r| r.partitions()) {
             known.entry((view.partition, view.topic)).or_default().merge(def.id, &view, world.now().mono());
         }
@@ -303,7 +328,10 @@ pub(crate) fn cluster_health(
         if let Some(registered) = registered {
             members.retain(|m| !registered.removing_replicas.contains(m));
         }
-        let known = known.get_mut(&(*number, topic.as_str())).map(std::mem::take).unwrap_or_default();
+        let known = match world.has_observed_nodes() {
+            true => MergedView::observed(runner, world, (topic, *number), state),
+            false => known.get_mut(&(*number, topic.as_str())).map(std::mem::take).unwrap_or_default(),
+        };
         if let Some((epoch, high_watermark, isr)) = known.leader_state
             && epoch == state.leader_epoch
         {

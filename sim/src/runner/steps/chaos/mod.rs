@@ -23,6 +23,8 @@ use wire::sans_io::Nanos;
 use wire::sorted::{SortedMap, SortedSet};
 use world::{ProcState, SimTime, Simulation, World};
 
+use crate::runner::environment::apache::ApacheNodes;
+use crate::runner::environment::capabilities::Capabilities;
 use crate::runner::{RunFailure, ScenarioRunner};
 use draw::{Candidate, Draw, Recovery};
 use keep::{ClusterHealth, FaultImpact};
@@ -101,6 +103,9 @@ pub async fn play(
     step: &Step,
     chaos: &Chaos,
 ) -> Result<(), RunFailure> {
+    let for_kafka = runner.draws_for_kafka.then(|| limited_to_kafka(runner, chaos)).transpose()?;
+    let chaos = for_kafka.as_ref().unwrap_or(chaos);
+
     runner.log_step(sim.world().now(), step, format!("chaos for {}", chaos.span));
     let now = sim.world().now();
     let runs =
@@ -140,6 +145,23 @@ pub async fn play(
     runner.chaos_count += 1;
     runner.chaos_warnings.extend(nemesis.monitors.into_iter().flat_map(|monitor| monitor.violations));
     result
+}
+
+/// Leaves out the kinds of faults that Apache Kafka's nodes cannot have, and names them in a warning.
+fn limited_to_kafka(runner: &mut ScenarioRunner, chaos: &Chaos) -> Result<Chaos, RunFailure> {
+    let (faults, lacking): (Vec<_>, Vec<_>) =
+        chaos.faults.iter().copied().partition(|(kind, _)| ApacheNodes.supports_fault(*kind).is_ok());
+    if faults.is_empty() {
+        return Err(RunFailure::in_verb("chaos", "Apache Kafka's nodes support none of its kinds of faults"));
+    }
+
+    let names: Vec<&str> = lacking.iter().map(|(kind, _)| kind.word()).collect();
+    let warning =
+        format!("chaos left out the faults that Apache Kafka's nodes do not support: {}", names.join(", "));
+    if !names.is_empty() && !runner.chaos_warnings.contains(&warning) {
+        runner.chaos_warnings.push(warning);
+    }
+    Ok(Chaos { faults, ..chaos.clone() })
 }
 
 impl Nemesis<'_> {
