@@ -6,6 +6,7 @@ use std::path::Path;
 
 use apache::compare::{self, Comparison, Options};
 use rayon::prelude::*;
+use reports::{StepReport, VerbKind};
 use scenario::{Scenario, ScenarioFile};
 use serde_json::{Value, json};
 use sim::runner::RunOptions;
@@ -108,7 +109,7 @@ fn planted_in_replication() {
         ],
     });
     let planted = [
-        ("min-isr-ignored", "latency of shop"),
+        ("min-isr-ignored", "last error of shop"),
         ("unclean-although-disabled", "ELR of t-0"),
         ("/cluster/version=\"3.9\"", "ELR of t-0"),
     ];
@@ -241,4 +242,20 @@ fn the_waits_and_faults_of_a_variant_are_fixed() {
         |step: &Value| scenario::units::duration(step["wait"].as_str().unwrap()).unwrap().0 / 1_000_000_000;
     assert_eq!(seconds(&steps[1]["repeat"]["steps"][0]), 1);
     assert_eq!(seconds(steps.as_array().unwrap().last().unwrap()), 3);
+}
+
+#[test]
+fn a_start_of_chaos_waits_for_a_slower_shutdown() {
+    let document = json!({
+        "cluster": cluster(2, json!(1)),
+        "steps": [{ "chaos": { "for": "8s", "every": "1s", "swarm": false, "faults": { "stop": 1 }, "keep": { "quorum": true } } }],
+    });
+    let fixed = fix(&parse(document.to_string()), None, 1);
+    let slow = fixed.with_overrides(None, &[r#"/cluster/host={"fsync":"300ms"}"#.to_owned()]).unwrap();
+    let steps = sim::runner::run(&slow, &RunOptions::of_seed(1)).unwrap().report.steps;
+
+    assert!(steps.iter().all(|step| step.held == Some(true)), "{steps:#?}");
+    let has_waited =
+        |pair: &[StepReport]| pair[1].verb == VerbKind::Expect && pair[1].at_seconds > pair[0].at_seconds;
+    assert!(steps.windows(2).any(has_waited), "{}", fixed.text);
 }

@@ -1,12 +1,17 @@
 //! Fixes what a scenario leaves to chance, and what Apache Kafka would choose differently than the core.
 
+use std::collections::BTreeSet;
+
 use history::film::Film;
 use history::film::format::Kind;
-use reports::StepReport;
-use scenario::{LoadError, ScenarioFile};
+use reports::{ScheduledStep, StepReport};
+use scenario::{LoadError, Scenario, ScenarioFile};
 use serde_json::{Value, json};
 use sim::runner::steps::chaos::{self, ScheduleError};
 use sim::runner::{self, RunError, RunOptions};
+
+/// Kafka gives up a controlled shutdown after five minutes.
+const LONGEST_SHUTDOWN: &str = "6m";
 
 #[derive(Debug, thiserror::Error)]
 pub enum FixError {
@@ -36,7 +41,8 @@ pub fn fix(
     if let Some(steps) = document.get_mut("steps") {
         fix_waits(steps, &mut durations(&outcome.report.steps));
     }
-    let mut document = chaos::fixed(&document, &outcome.report.schedule)?;
+    let drawn = with_document(file, &document)?.variant(None)?;
+    let mut document = chaos::fixed(&document, &awaiting_stops(&outcome.report.schedule, &drawn))?;
 
     let film = outcome.film.expect("the run was filmed");
     if let Some(topics) = document.get_mut("topics") {
@@ -79,6 +85,30 @@ fn fix_waits(steps: &mut Value, durations: &mut impl Iterator<Item = Option<u64>
             step["wait"] = json!(format!("{nanos}ns"));
         }
     }
+}
+
+/// Chaos starts a node only if it has seen the node's shutdown end. In another run that may take a moment longer, and
+/// the start would fail. So this adds a step that waits for the end.
+fn awaiting_stops(schedule: &[ScheduledStep], scenario: &Scenario) -> Vec<ScheduledStep> {
+    let mut stopping = BTreeSet::new();
+    let mut steps = Vec::new();
+    for scheduled in schedule {
+        let is_node = |name: &&str| scenario.all_nodes().any(|node| node.name == *name);
+        let node_of = |verb: &str| scheduled.step[verb].as_str().filter(is_node);
+
+        stopping.extend(node_of("stop"));
+        if let Some(node) = node_of("kill") {
+            stopping.remove(node);
+        }
+        if let Some(node) = node_of("start")
+            && stopping.remove(node)
+        {
+            let step = json!({ "expect": { "node": node, "state": { "not": "stopping" } }, "within": LONGEST_SHUTDOWN });
+            steps.push(ScheduledStep { step, ..*scheduled });
+        }
+        steps.push(scheduled.clone());
+    }
+    steps
 }
 
 fn assign_replicas(topics: &mut Value, cluster: Option<&str>, film: &Film) {
