@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use apache::release::{Context, Release, ReleaseError, Source};
 use scenario::diagnostic::Diagnostic;
@@ -68,7 +68,17 @@ impl KafkaArgs {
         let first = load(&source, &self.kafka_jar)?;
 
         let mut nodes = first.nodes();
-        let later = self.later_sources(first.version(), file.kafka_versions(overrides));
+        let versions = file.kafka_versions(overrides);
+        let expects_change = !versions.is_empty() || !self.later_kafka_home.is_empty();
+        if expects_change && versions.iter().all(|version| version == first.version()) {
+            out::eprintln(&format!(
+                "warning: no node changes its release: all begin on Apache Kafka {}, and no step of {} names another",
+                first.version(),
+                file.path.display()
+            ));
+        }
+
+        let later = self.later_sources(first.version(), versions);
         for source in later.map_err(|error| (super::USAGE, format!("error: {error}")))? {
             nodes.later_distributions.push(Arc::new(load(&source, &self.kafka_jar)?));
         }
@@ -123,8 +133,24 @@ pub fn argument(source: &Source) -> String {
     }
 }
 
-/// Loads a release, and says on standard error what takes long. The error has the exit code.
-pub fn load(source: &Source, added_jars: &[PathBuf]) -> Result<Release, (u8, String)> {
+/// A release, or an exit code with its message.
+type Loaded = Result<Release, (u8, String)>;
+
+/// Loads a release, and says on standard error what takes long.
+pub fn load(source: &Source, added_jars: &[PathBuf]) -> Loaded {
+    // Loading hashes all jars, and a sweep asks once for each of its files.
+    static LOADED: Mutex<Vec<(Source, Vec<PathBuf>, Loaded)>> = Mutex::new(Vec::new());
+
+    let mut loaded = LOADED.lock().expect("no earlier load has panicked");
+    if let Some((.., result)) = loaded.iter().find(|(known, jars, _)| known == source && jars == added_jars) {
+        return result.clone();
+    }
+    let result = load_anew(source, added_jars);
+    loaded.push((source.clone(), added_jars.to_vec(), result.clone()));
+    result
+}
+
+fn load_anew(source: &Source, added_jars: &[PathBuf]) -> Loaded {
     let handle = Arc::new(Handle::default());
     let load = || {
         let supervisor = programs::host(Path::new(".")).supervisor.clone();

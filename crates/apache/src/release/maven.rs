@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io::ErrorKind;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use wire::security::HIDDEN;
@@ -18,31 +18,46 @@ const MAX_QUOTED_LINES: usize = 8;
 /// Returns a directory whose `libs` has the jars of a version.
 pub fn fetch(version: &str, context: &Context<'_>) -> Result<PathBuf, ReleaseError> {
     jars::check_version(version)?;
-    cache::entry(&format!("jars-{version}"), context.announce, |dir| {
-        (context.announce)(&format!("fetching Apache Kafka {version} with Maven"));
-        let pom = dir.join("pom.xml");
-        fs::write(&pom, project(version)).map_err(at(&pom))?;
-        let mut command = Command::new("mvn");
-        command.args(["--batch-mode", "--quiet", GOAL, "-DoutputDirectory=libs"]);
-        let output = match tools::run_natively(command.current_dir(dir), context) {
-            Err(ReleaseError::Io { error, .. }) if error.kind() == ErrorKind::NotFound => {
-                return Err(ReleaseError::NoMaven);
-            }
-            other => other?,
-        };
-        output.map_err(|text| ReleaseError::Maven { version: version.to_owned(), output: reason(&text) })
-    })
+    let name = format!("jars-{version}");
+    match cache::entry(&name, context.announce, |dir| download(version, dir, context)) {
+        // A machine that is offline must not lose the jars that an earlier Highwater has fetched.
+        Err(error @ (ReleaseError::NoMaven | ReleaseError::Maven { .. })) => {
+            let earlier = cache::unchecked_entry(&name).filter(|dir| jars::Jars::find(dir, &[]).is_ok());
+            let Some(dir) = earlier else { return Err(error) };
+            (context.announce)(&format!("warning: using {} unchecked: {error}", dir.display()));
+            Ok(dir)
+        }
+        other => other,
+    }
+}
+
+fn download(version: &str, dir: &Path, context: &Context<'_>) -> Result<(), ReleaseError> {
+    (context.announce)(&format!("fetching Apache Kafka {version} with Maven"));
+    let pom = dir.join("pom.xml");
+    fs::write(&pom, project(version)).map_err(at(&pom))?;
+
+    let mut command = Command::new("mvn");
+    command.args(["--batch-mode", "--quiet", GOAL, "-DoutputDirectory=libs"]);
+    let output = match tools::run_natively(command.current_dir(dir), context) {
+        Err(ReleaseError::Io { error, .. }) if error.kind() == ErrorKind::NotFound => {
+            return Err(ReleaseError::NoMaven);
+        }
+        other => other?,
+    };
+    output.map_err(|text| ReleaseError::Maven { version: version.to_owned(), output: reason(&text) })
 }
 
 /// Returns the reason of a failure from Maven's output, without its general advice and without passwords.
 fn reason(output: &str) -> String {
-    let output = output.split_once("-> [Help").map_or(output, |(errors, _)| errors);
+    // Maven resets the terminal's colours even in batch mode.
+    let output = output.replace("\x1b[0m", "");
+    let output = output.split_once("-> [Help").map_or(output.as_str(), |(errors, _)| errors);
     let errors = output.find("[ERROR]").map_or(output, |start| &output[start..]);
     // After "(position:", the XML parser quotes settings.xml.
     let lines = errors.lines().map(|line| line.split_once("(position:").map_or(line, |(problem, _)| problem));
 
     let words = lines.take(MAX_QUOTED_LINES).flat_map(str::split_whitespace);
-    let words = words.filter(|word| !["[ERROR]", "[FATAL]"].contains(word) && !word.starts_with('\x1b'));
+    let words = words.filter(|word| !["[ERROR]", "[FATAL]"].contains(word));
     let text = Vec::from_iter(words.map(without_credentials)).join(" ");
     if text.is_empty() {
         "it has printed no reason".to_owned()
@@ -88,7 +103,7 @@ mod tests {
         let output = "WARNING: old\n\x1b[0m[ERROR] Plugin p could not be resolved:\n[ERROR] \tCannot access central in \
                       offline mode\n[ERROR] -> [Help 1]\n[ERROR] \n[ERROR] Re-run Maven using the -X switch\n";
         assert_eq!(reason(output), "Plugin p could not be resolved: Cannot access central in offline mode");
-        assert_eq!(reason("JAVA_HOME is not defined\n"), "JAVA_HOME is not defined");
+        assert_eq!(reason("\x1b[0mJAVA_HOME is not defined\n"), "JAVA_HOME is not defined");
     }
 
     #[test]

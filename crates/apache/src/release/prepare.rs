@@ -57,8 +57,16 @@ fn write(path: &Path, content: &str) -> Result<(), ReleaseError> {
     fs::write(path, content).map_err(at(path))
 }
 
+/// Returns the version with any added jars, since those may be the cause of a failure.
+fn described(release: &Release) -> String {
+    match release.added_jars.as_slice() {
+        [] => release.version.clone(),
+        jars => format!("{} with {}", release.version, jars.join(" and ")),
+    }
+}
+
 fn failure(release: &Release, action: &'static str, output: &str) -> ReleaseError {
-    ReleaseError::Failed { version: release.version.clone(), action, output: log::last_error(output) }
+    ReleaseError::Failed { version: described(release), action, output: log::last_error(output) }
 }
 
 /// Formats a directory for a node with this role.
@@ -124,7 +132,7 @@ fn warm_up(release: Release, context: &Context<'_>) -> Result<(), ReleaseError> 
     let disks = tempfile::tempdir_in(release.dir()).map_err(at(release.dir()))?;
     let (keep_disks, handle) = (Some(disks.path().to_owned()), Some(context.handle.clone()));
     let failed = |output: String| ReleaseError::Failed {
-        version: release.version.clone(),
+        version: described(&release),
         action: "run a small cluster",
         output,
     };
