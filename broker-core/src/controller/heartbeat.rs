@@ -104,6 +104,7 @@ impl HeartbeatManager {
         let is_unfenced = |(id, _): (i32, i64)| self.brokers.get(&id).is_some_and(|broker| !broker.fenced);
         let mut key = *expired().next()?.0;
 
+        // The expiry of a fenced broker changes no partition, so its turn is not drawn.
         if is_unfenced(key) {
             // Drawing from a copy leaves the node's other random numbers as they are.
             let salt = rng.clone().next_u64();

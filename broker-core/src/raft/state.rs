@@ -373,7 +373,7 @@ impl QuorumState {
     pub(super) fn transition_to_candidate(&mut self, now: Instant, rng: &mut Rng) {
         assert!(self.is_voter(), "an observer must not become a candidate");
         assert!(
-            matches!(self.role, Role::Prospective { .. }) || !self.has_pre_vote && !self.is_leader(),
+            matches!(self.role, Role::Prospective { .. }) || (!self.has_pre_vote && !self.is_leader()),
             "{:?} must not become a candidate",
             self.role.kind()
         );

@@ -36,7 +36,7 @@ pub(super) enum MissingFeature {
 #[derive(Clone, Debug, Default)]
 pub(super) struct FeatureUse {
     wanted: Option<MissingFeature>,
-    /// True once a request has shown that the brokers have both kinds of group, or if they are Apache Kafka's.
+    /// True if the brokers are not Highwater's, as the caller knows or a heartbeat of such a group shows.
     has_groups: bool,
     has_accepted_mechanism: bool,
 }
@@ -99,11 +99,18 @@ fn unsupported_mechanism(handshake: &Rope) -> Option<MissingFeature> {
 /// Continues a sentence that begins with the name of the process.
 impl fmt::Display for MissingFeature {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        const ON_KAFKA: &str = "which Highwater's brokers lack. Run it on Apache Kafka with --kafka 4.3.1";
+        const LACKED: &str = "which Highwater's brokers lack";
         match self {
-            MissingFeature::ShareGroups => write!(f, "needs share groups, {ON_KAFKA}"),
+            // `highwater test` cannot follow such inputs, and Kafka wants three replicas of the groups' state.
+            MissingFeature::ShareGroups => write!(
+                f,
+                "needs share groups, {LACKED}. Use `highwater run` with --kafka 4.3.1 and at least three brokers"
+            ),
             MissingFeature::StreamsGroups => {
-                write!(f, "needs streams groups, {ON_KAFKA}, or give it group.protocol=classic")
+                write!(
+                    f,
+                    "needs streams groups, {LACKED}. Add --kafka 4.3.1, or give it group.protocol=classic"
+                )
             }
             MissingFeature::SaslMechanism(name) => write!(
                 f,
