@@ -195,11 +195,11 @@ fn the_version_decides_whose_minimum_counts() {
 
 #[test]
 fn a_difference_prevents_a_plain_pass_in_every_format_and_in_the_saved_scenario() {
-    let dir = strimzi("3.5.1", SOUND, &[pool(3, "broker", CLAIM)]);
+    let dir = strimzi("3.5.1", SOUND, &[]);
     let text = std::fs::read_to_string(dir.path().join("k.yaml")).unwrap();
     std::fs::write(
         dir.path().join("k.yaml"),
-        text.replace("spec: { kafka", "spec: { zookeeper: { replicas: 3 }, kafka"),
+        text.replace("kafka: {", &format!("zookeeper: {{ replicas: 3 }}, kafka: {{ replicas: 3, {CLAIM},")),
     )
     .unwrap();
     assert!(highwater(dir.path(), "import k.yaml --out saved.json").status.success());
