@@ -367,18 +367,6 @@ fn load(path: &Path) -> Result<ScenarioFile, String> {
     load_file(path, Implementation::Core).map_err(|error| error.message)
 }
 
-/// Loads a scenario for the nodes that the options choose, with the releases that it needs after `overrides`.
-fn load_with_nodes(
-    path: &Path,
-    kafka: &apache::KafkaArgs,
-    overrides: &[String],
-) -> Result<ScenarioFile, Error> {
-    let mut file = load_file(path, kafka.implementation())?;
-    file.observed_nodes =
-        kafka.nodes_with(&file, overrides).map_err(|(_, error)| Error::new(ErrorKind::Invalid, error))?;
-    Ok(file)
-}
-
 /// Like [`load`], but the error keeps its line, for CI annotations.
 fn load_file(path: &Path, implementation: Implementation) -> Result<ScenarioFile, Error> {
     let result = match scenario::load_for(path, implementation) {

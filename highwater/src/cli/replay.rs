@@ -82,17 +82,7 @@ pub fn replay(args: &ReplayArgs) -> Result<u8, String> {
     require_kafka(&record, &args.record, &args.kafka)?;
     let file = record.scenario_file(args.programs, &args.kafka)?;
 
-    let recorded_with = describe_build(&record.build, record.kafka.as_ref());
-    let build = describe_build(
-        &super::record::build(),
-        file.observed_nodes.as_ref().and_then(RecordedKafka::of).as_ref(),
-    );
-    let same_build = build == recorded_with;
-    if !same_build {
-        super::out::eprintln(&format!(
-            "Another build wrote this record. Running its scenario and seed with this build.\n  record: {recorded_with}\n  now:    {build}"
-        ));
-    }
+    let same_build = compare_builds(&record, &file);
     let scenario = file
         .with_overrides(record.variant.as_deref(), &record.overrides)
         .map_err(|error| error.to_string())?;
@@ -142,6 +132,22 @@ pub fn replay(args: &ReplayArgs) -> Result<u8, String> {
         ));
     }
     Ok(outcome.report.verdict.exit_code())
+}
+
+/// Returns whether a file runs with the build and the releases of its record, and says on standard error if not.
+pub fn compare_builds(record: &Record, file: &scenario::ScenarioFile) -> bool {
+    let recorded_with = describe_build(&record.build, record.kafka.as_ref());
+    let build = describe_build(
+        &super::record::build(),
+        file.observed_nodes.as_ref().and_then(RecordedKafka::of).as_ref(),
+    );
+    let same_build = build == recorded_with;
+    if !same_build {
+        super::out::eprintln(&format!(
+            "Another build wrote this record. Running its scenario and seed with this build.\n  record: {recorded_with}\n  now:    {build}"
+        ));
+    }
+    same_build
 }
 
 fn describe_build(build: &str, kafka: Option<&RecordedKafka>) -> String {

@@ -16,7 +16,7 @@ use super::changes::{Changes, warn_of_overrides};
 use super::file_kind::FileKind;
 use super::record::Record;
 use super::sweep::parse_budget;
-use super::{INTERRUPTED, files, json, load_with_nodes, out, programs, replay};
+use super::{INTERRUPTED, files, json, load_file, out, programs, replay};
 use scenario::program::ProgramHost;
 use scenario::text::quote_path;
 use search::shrink::{self, Goal, Limits, Progress, Shrunk, Target, reduce};
@@ -140,6 +140,10 @@ fn origin(args: &ShrinkArgs) -> Result<Origin, String> {
         let record: Record = replay::read(&args.what)?;
         replay::require_kafka(&record, &args.what, &args.kafka)?;
         let file = record.scenario_file(args.changes.programs, &args.kafka)?;
+        if record.kafka.is_some() {
+            replay::compare_builds(&record, &file);
+        }
+
         let overrides = args.changes.with_loss_rule(&record.overrides);
         let document = file.document(record.variant.as_deref(), &overrides).map_err(|e| e.to_string())?;
         let reproduce =
@@ -154,12 +158,14 @@ fn origin(args: &ShrinkArgs) -> Result<Origin, String> {
         });
     }
 
-    let file =
-        load_with_nodes(&args.what, &args.kafka, &args.changes.overrides).map_err(|error| error.message)?;
-    let file = args.changes.programs.grant(file);
+    let file = load_file(&args.what, args.kafka.implementation()).map_err(|error| error.message)?;
+    let mut file = args.changes.programs.grant(file);
     let seed = args.seed.ok_or_else(|| {
         format!("error: {shown} is a scenario, so a seed is required\n  = help: add --seed N, as in the command that reproduces the run")
     })?;
+    file.observed_nodes =
+        args.kafka.nodes_with(&file, &args.changes.overrides).map_err(|(_, error)| error)?;
+
     let applied = args.changes.apply(&file, args.variant.as_deref(), &args.changes.overrides);
     let (scenario, overrides) = applied.map_err(|error| error.to_string())?;
     apache::check(&scenario, &file).map_err(|error| error.message)?;

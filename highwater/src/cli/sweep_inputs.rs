@@ -14,7 +14,7 @@ use sim::runner::RunError;
 use super::file_kind::FileKind;
 use super::files::portable_path;
 use super::sweep::SweepArgs;
-use super::{apache, load_with_nodes, out};
+use super::{apache, load_file, out};
 use crate::{Error, ErrorKind};
 
 /// The errors of a sweep that cannot start, each with the file or folder that has it.
@@ -101,8 +101,7 @@ pub fn load(args: &SweepArgs, inputs: &Inputs) -> Result<(Vec<ScenarioFile>, Pla
     let mut cases = Vec::new();
     let mut refusals = Refusals::new();
     for path in &inputs.paths {
-        let file = load_with_nodes(path, &args.kafka, &args.changes.overrides);
-        let loaded = file.map(|file| args.changes.programs.grant(file)).and_then(|file| {
+        let loaded = load_with_nodes(args, path).and_then(|file| {
             let own =
                 if is_single { cases_of(args, &file) } else { member_cases(args, &file, path, files.len()) };
             Ok((own?, file))
@@ -137,6 +136,14 @@ pub fn load(args: &SweepArgs, inputs: &Inputs) -> Result<(Vec<ScenarioFile>, Pla
         skipped: inputs.skipped.clone(),
     };
     Ok((files, plan))
+}
+
+/// Loads a scenario for the nodes that the options choose.
+fn load_with_nodes(args: &SweepArgs, path: &Path) -> Result<ScenarioFile, Error> {
+    let mut file = args.changes.programs.grant(load_file(path, args.kafka.implementation())?);
+    let nodes = args.kafka.nodes_with(&file, &args.changes.overrides);
+    file.observed_nodes = nodes.map_err(|(_, error)| Error::new(ErrorKind::Invalid, error))?;
+    Ok(file)
 }
 
 fn fingerprint(args: &SweepArgs, file: &ScenarioFile) -> String {

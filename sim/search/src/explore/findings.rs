@@ -2,8 +2,9 @@
 
 use std::sync::{Arc, Mutex};
 
-use reports::{OutageReport, Verdict};
+use reports::{OutageReport, RunReport, Verdict};
 use sim::runner::{self, RunError, RunFailure, RunOptions};
+use wire::ErrorCode;
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::liveness::{ExecutedSteps, LivenessPhase};
@@ -69,7 +70,8 @@ pub fn run_generated(
             exempt_findings
                 .extend(outcome.findings.iter().filter_map(|found| Some(found.exemption_kind?.label())));
             waived_expectations = liveness.waived.clone();
-            waived_expectations.extend(outcome.only_lacks_progress.then_some(SILENT_CLIENT));
+            let only_lacks_progress = outcome.only_lacks_progress && !has_exception_of_kafka(&outcome.report);
+            waived_expectations.extend(only_lacks_progress.then_some(SILENT_CLIENT));
             partitions_per_broker = liveness.partitions_per_broker;
             let long = outcome.report.outages.iter().filter(|outage| outage.seconds() > LONG_OUTAGE_SECONDS);
             long_outages = long.clone().count() as u64;
@@ -77,7 +79,6 @@ pub fn run_generated(
             let has_causes = generated.scenario.observed_nodes.is_none();
             unexplained_outages
                 .extend(long.filter(|outage| has_causes && !outage.is_explained()).map(describe_unexplained));
-            let only_lacks_progress = outcome.only_lacks_progress;
             let tried = CandidateRun::from(outcome);
             // Random settings do not guarantee that every client can make progress.
             let cause = if only_lacks_progress { None } else { cause(&tried) };
@@ -105,6 +106,12 @@ pub fn run_generated(
         long_outages,
         unexplained_outages,
     })
+}
+
+/// Returns whether a client's last error stands for an unexpected exception in Apache Kafka, which no setting excuses.
+fn has_exception_of_kafka(report: &RunReport) -> bool {
+    let mut errors = report.clients.values().filter_map(|client| client.last_error.as_deref());
+    report.scope.kafka_version.is_some() && errors.any(|name| name == ErrorCode::UNKNOWN_SERVER_ERROR.name())
 }
 
 /// Describes an outage with the longest of its chains that has no end.

@@ -40,7 +40,7 @@ pub struct RunSummary {
     pub states: Sketch,
     /// The line of the scenario file at which a failure is reported.
     pub source_line: usize,
-    /// The first line of each warning of a run with programs, such as that it may not repeat.
+    /// The first line of each warning of a run with programs or on Apache Kafka, such as that it may not repeat.
     pub warnings: BTreeSet<String>,
     /// The kinds of faults that took effect.
     pub faults: BTreeSet<String>,
@@ -138,7 +138,8 @@ impl RunSummary {
             at_seconds: v.at_seconds,
             count: v.count,
         });
-        let warnings = report.warnings.iter().filter(|_| !report.programs.is_empty());
+        let has_processes = !report.programs.is_empty() || report.scope.kafka_version.is_some();
+        let warnings = report.warnings.iter().filter(|_| has_processes);
         RunSummary {
             case,
             seed: report.seed,
