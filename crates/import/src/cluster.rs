@@ -230,12 +230,17 @@ fn check_cluster_ids(servers: &[Server], uses_zookeeper: bool, remarks: &mut Rem
 
 /// Only one server can lock a log directory.
 fn check_volumes(servers: &[Server], remarks: &mut Remarks) {
-    let mut used = BTreeSet::new();
-    for server in
-        servers.iter().filter(|server| server.log_volume.as_ref().is_some_and(|volume| !used.insert(volume)))
-    {
-        let reason = "another server has its logs in the same directory of the same volume, so this one does not start";
-        remarks.defect(&server.location, &server.names[0], reason);
+    for (index, server) in servers.iter().enumerate().filter(|(_, it)| it.log_volume.is_some()) {
+        let Some(other) = servers[..index].iter().find(|it| it.log_volume == server.log_volume) else {
+            continue;
+        };
+        if server.has_uncertain_volume || other.has_uncertain_volume {
+            let reason = "a variable in its volume is not set, and without it another server has the same log directory; pass the file that sets it";
+            remarks.difference(&server.location, &server.names[0], reason);
+        } else {
+            let reason = "another server has its logs in the same directory of the same volume, so this one does not start";
+            remarks.defect(&server.location, &server.names[0], reason);
+        }
     }
 }
 

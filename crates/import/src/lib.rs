@@ -49,6 +49,7 @@ pub use compose::{Mount, MountSource, Project, Role, Service};
 pub use damage::PartitionState;
 pub use files::{Files, implied_values, override_file};
 pub use folder::{Folder, FolderError, FolderImport, FoundCluster};
+pub use listeners::ListenerEntry;
 pub use location::Location;
 pub use model::ServerAlias;
 pub use origins::Origins;

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use scenario::origin::Item;
 
 use crate::Location;
-use crate::listeners::{ListenerRules, Network};
+use crate::listeners::{ListenerEntry, ListenerRules, Network};
 use crate::remark::Remarks;
 
 /// Kafka's default for `log.dir`.
@@ -149,6 +149,8 @@ pub struct Server {
     pub is_ephemeral: bool,
     /// The volume and the path in it at which its logs are, if other servers could reach that.
     pub log_volume: Option<String>,
+    /// True if an unset variable is a part of that volume.
+    pub has_uncertain_volume: bool,
     /// True if only its id is known, so that an absent setting need not have Kafka's default.
     pub has_unknown_settings: bool,
     pub spelling: Spelling,
@@ -210,19 +212,17 @@ impl Server {
     /// Returns the client addresses from the settings and the container's ports.
     pub fn addresses(&self) -> Vec<String> {
         let controllers = self.value("controller.listener.names").unwrap_or("CONTROLLER");
+        let is_for_clients = |it: &ListenerEntry| controllers.split(',').all(|name| name.trim() != it.name);
+
         let mut all: Vec<String> = Vec::new();
         let host = self.names.first().filter(|_| self.service.is_some()).map_or("localhost", String::as_str);
         let listeners = self.value("advertised.listeners").or(self.value("listeners"));
-        for listener in listeners.unwrap_or_default().split(',') {
-            let Some((name, address)) = listener.trim().split_once("://") else { continue };
-            if controllers.split(',').any(|c| c.trim() == name) {
-                continue;
-            }
-            all.push(match address.strip_prefix(':') {
-                // Kafka defaults to its host name, which for a container is the service name.
-                Some(port) => format!("{host}:{port}"),
-                None => address.to_owned(),
-            });
+        for ListenerEntry { address, .. } in
+            ListenerEntry::all_in(listeners.unwrap_or_default()).filter(is_for_clients)
+        {
+            // Kafka defaults to its host name, which for a container is the service name.
+            let host = if address.host.is_empty() { host } else { &address.host };
+            all.push(format!("{host}:{}", address.port));
         }
         if listeners.is_none() && self.service.is_none() {
             all.push(format!("localhost:{}", self.value("port").unwrap_or("9092")));
@@ -232,17 +232,12 @@ impl Server {
         }
         // A container may publish other ports as well, such as that of JMX.
         let named = [self.value("listeners"), self.value("advertised.listeners")];
-        let named: Vec<&str> =
-            named.into_iter().flatten().flat_map(|list| list.split(',')).map(str::trim).collect();
-        let for_clients = |container_port: &u16| {
-            let matches_port = |listener: &&str| {
-                let name = listener.split("://").next().unwrap_or_default();
-                listener.ends_with(&format!(":{container_port}"))
-                    && !controllers.split(',').any(|c| c.trim() == name)
-            };
-            if named.is_empty() { *container_port == 9092 } else { named.iter().any(matches_port) }
-        };
-        for (host_port, _) in self.ports.iter().filter(|(_, container_port)| for_clients(container_port)) {
+        let named = named.into_iter().flatten().flat_map(ListenerEntry::all_in);
+        let mut client_ports = Vec::from_iter(named.filter(is_for_clients).map(|it| it.address.port));
+        client_ports.extend(listeners.is_none().then_some(9092));
+        for (host_port, _) in
+            self.ports.iter().filter(|(_, container_port)| client_ports.contains(container_port))
+        {
             all.push(format!("localhost:{host_port}"));
         }
         let mut seen = BTreeSet::new();

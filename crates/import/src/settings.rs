@@ -203,8 +203,23 @@ fn misspelt_setting(name: &str) -> Option<&'static str> {
     if node_key(name).is_some() || removed_setting_hint(name).is_some() {
         return None;
     }
-    let meant = nearest(name, DURABILITY_SETTINGS)?;
+    let meant = nearest(name, DURABILITY_SETTINGS).filter(|meant| has_similar_words(name, meant))?;
     nearest(name, NODE_KEYS.iter().map(|key| key.name)).filter(|best| *best == meant)
+}
+
+/// Returns true if the words in which two names differ are mistyped, shortened or left out, and not other words.
+fn has_similar_words(name: &str, meant: &str) -> bool {
+    let own_words = |one: &str, other: &str| -> String {
+        one.split('.').filter(|word| other.split('.').all(|it| it != *word)).collect()
+    };
+    let written = own_words(name, meant);
+    let right = own_words(meant, name);
+    // Kafka itself has both words for the same thing.
+    let is_synonym = written.replace("insync", "isr") == right.replace("insync", "isr");
+    is_synonym
+        || written.contains(&right)
+        || right.contains(&written)
+        || nearest(&written, [right.as_str()]).is_some()
 }
 
 /// Returns true if a server's listeners are known to be plain, and only an ACL could admit anonymous users.

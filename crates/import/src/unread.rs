@@ -35,12 +35,24 @@ pub fn report_key(
 
 /// Adds a remark for each part of a tree that was not read. The tree must come from [`Node::unread_copy`].
 pub fn report_tree(prefix: &str, root: &Node, table: &[Harmless], remarks: &mut Remarks) {
-    Walk { prefix, table, remarks, path: Vec::new() }.children(root);
+    report_tree_with_defaults(prefix, root, table, |_| false, remarks);
+}
+
+/// As [`report_tree`], for a format in which some empty values mean the same as an absent key.
+pub fn report_tree_with_defaults(
+    prefix: &str,
+    root: &Node,
+    table: &[Harmless],
+    is_default: fn(&Node) -> bool,
+    remarks: &mut Remarks,
+) {
+    Walk { prefix, table, is_default, remarks, path: Vec::new() }.children(root);
 }
 
 struct Walk<'a> {
     prefix: &'a str,
     table: &'a [Harmless],
+    is_default: fn(&Node) -> bool,
     remarks: &'a mut Remarks,
     path: Vec<&'a str>,
 }
@@ -52,6 +64,9 @@ impl<'a> Walk<'a> {
             && patterns(self.table).any(|(pattern, _)| depth(pattern) > path.len() && agrees(pattern, path));
         if node.has_read_value() || may_have_harmless_keys {
             self.children(node);
+        } else if (self.is_default)(node) {
+            let subject = format!("{}{}", self.prefix, path.join("."));
+            self.remarks.harmless(location, subject, "empty, which is taken to mean the default");
         } else {
             report_key(self.prefix, path, location, self.table, self.remarks);
         }

@@ -438,3 +438,15 @@ fn a_script_in_utf_16_is_searched() {
     let found = folder.import(&Options { files: &Vec::new(), profiles: &[], cluster: None }).unwrap();
     assert_caveats(&found.imported, &[("Difference", "setup.ps1")]);
 }
+
+#[test]
+fn an_overlay_with_an_unread_key_is_a_cluster_of_its_own() {
+    let with = |overlay| [("compose.yaml", COMPOSE), ("compose.prod.yaml", overlay)];
+    let unread = with("services:\n  kafka:\n    volumes_from: [other]\n");
+    assert_eq!(names(&unread), ["compose.prod.yaml", "compose.yaml"]);
+    let chosen = search(&unread, Some("compose.prod.yaml")).unwrap();
+    assert_caveats(&chosen.imported, &[("Difference", "volumes_from")]);
+
+    let harmless = with("services:\n  kafka:\n    restart: always\n");
+    assert_caveats(&search(&harmless, None).unwrap().imported, &[]);
+}

@@ -307,12 +307,12 @@ fn a_command_that_undoes_the_manifest_is_a_difference() {
         ("dnsPolicy: ClusterFirst", init, "delete the server's logs"),
         ("run &", "run;", "after the server has stopped"),
         (script, "tail -f /dev/null", "does not seem to start"),
-        ("; wait", " kafka-topics --create --topic b", "repeated option"),
-        ("; wait", " kafka-topics --list", "second action"),
-        ("wait", "rpk topic create b -r 1", "not followed"),
-        ("wait", "python3 create_topics.py", "not followed"),
-        ("wait", "kafka-features disable --feature eligible.leader.replicas.version", "not followed"),
-        ("wait", "kafka-configs --alter --topic a --add-config retention.ms=1,`more`", "not followed"),
+        ("; wait", " kafka-topics --create --topic b; wait", "repeated option"),
+        ("; wait", " kafka-topics --list; wait", "second action"),
+        ("wait", "rpk topic create b -r 1; wait", "not followed"),
+        ("wait", "python3 create_topics.py; wait", "not followed"),
+        ("wait", "kafka-features disable --feature eligible.leader.replicas.version; wait", "not followed"),
+        ("wait", "kafka-configs --alter --topic a --add-config retention.ms=1,`more`; wait", "not followed"),
     ];
     check_edits(&text, "Difference", &edits);
 }
@@ -326,4 +326,68 @@ fn topics_need_the_topic_operator() {
         ("topicOperator: {}", "topicOperator: null", "no topicOperator"),
     ];
     check_edits(&format!("{STRIMZI}{topic}"), "Difference", &edits);
+}
+
+#[test]
+fn an_empty_value_is_a_difference_where_it_is_not_the_default() {
+    let probe = "readinessProbe: { timeoutSeconds: 5 }";
+    let edits = [
+        (probe, "rack: {}", "rack.topologyKey"),
+        (probe, "tieredStorage: {}", "tieredStorage"),
+        ("persistent-claim", "''", "storage.type"),
+        ("type: persistent-claim,", "", "storage.type"),
+    ];
+    check_edits(STRIMZI, "Difference", &edits);
+    check_edits(HELM, "Difference", &[("replicaCount: 3", "replicaCount:", "null removes")]);
+
+    for (text, key) in [
+        (STRIMZI.replace(probe, "tieredStorage: null"), "tieredStorage"),
+        (HELM.replace("hostNetwork: false", "initContainers: []"), "initContainers"),
+        (SET.replace("dnsPolicy: ClusterFirst", "overhead: {}"), "overhead"),
+    ] {
+        let result = imported(&[("k.yaml", &text)]).unwrap();
+        assert_caveats(&result, &[]);
+        assert!(result.remarks.iter().any(|it| it.subject.ends_with(key)), "{key}");
+    }
+}
+
+#[test]
+fn a_topic_tool_among_the_values_is_a_difference() {
+    for resource in ["{ kind: Pod, image: streamthoughts/jikkou }", "{ kind: Job, name: topics }"] {
+        let extra = format!("extraDeploy: [{resource}]\nmetrics:");
+        check_edits(HELM, "Difference", &[("metrics:", &extra, "extraDeploy")]);
+    }
+}
+
+#[test]
+fn a_hook_that_deletes_the_logs_is_a_difference() {
+    for (sample, key, dir) in
+        [(SET, "lifecycle", "/var/lib/kafka"), (HELM, "lifecycleHooks", "/bitnami/kafka")]
+    {
+        let removing = |files: &str| {
+            let hook =
+                format!("{key}: {{ preStop: {{ exec: {{ command: [sh, -c, 'rm -r {dir}/{files}'] }} }} }}");
+            imported(&[("k.yaml", &sample.replace("resources: { limits: { memory: 4Gi } }", &hook))]).unwrap()
+        };
+        assert_caveats(&removing("data/*"), &[("Difference", "may delete")]);
+        assert_caveats(&removing("data/lost+found"), &[]);
+    }
+}
+
+#[test]
+fn a_selector_must_match_its_pods() {
+    check_edits(
+        SET,
+        "Difference",
+        &[("matchLabels: { app: kafka", "matchLabels: { app: web", "spec.selector")],
+    );
+}
+
+#[test]
+fn the_folder_of_the_logs_must_outlast_the_pod() {
+    let text = SET.replace("mountPath:", "subPathExpr: $(POD), mountPath:")
+        + "            - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }\n";
+    assert_caveats(&imported(&[("k.yaml", &text)]).unwrap(), &[]);
+    let edits = ["metadata.uid", "status.podIP"].map(|field| ("metadata.name", field, "subPathExpr"));
+    check_edits(&text, "Difference", &edits);
 }

@@ -257,3 +257,33 @@ fn a_variable_that_is_not_exported_is_no_setting() {
         assert_eq!(has_setting(&in_full(script, "", "")), expected, "{script}");
     }
 }
+
+#[test]
+fn a_server_must_be_reached_and_keep_its_variables_and_its_container() {
+    for (sound, broken) in [
+        ("sudo -E -u kafka RUN", "sudo -u kafka RUN"),
+        ("sudo chown kafka /data; su kafka -c RUN", "su - kafka -c RUN"),
+        ("sleep infinity & RUN", "sleep infinity; RUN"),
+        ("RUN & tail -f /dev/null", "tail -f /dev/null; RUN"),
+        ("RUN & wait $!", "RUN &"),
+        ("RUN & while kill -0 $!; do sleep 1; done", "RUN & until nc -z k1 9092; do sleep 1; done"),
+        ("RUN & while true; do sleep 1; done", "RUN & sleep 5; kafka-topics --list"),
+        ("set -u; echo ${ZONE:-} $KAFKA_HOME; RUN", "set -u; echo $ZONE; RUN"),
+    ] {
+        assert_eq!(imported_value(sound, "").as_deref(), Some("1"), "{sound}");
+        assert_eq!(imported_value(broken, ""), None, "{broken}");
+    }
+}
+
+#[test]
+fn a_request_that_creates_a_topic_is_a_difference() {
+    for (script, differences) in [
+        ("curl -X POST rest/v3/clusters/$ID/topics -d @a.json", 1),
+        ("U=rest/v3/clusters/a/topics; wget --post-file a.json $U", 1),
+        ("curl -f rest/v3/clusters/a/topics", 0),
+        ("curl -d @message.json rest/topics/a", 0),
+        ("curl -X POST connect/connectors -d @a.json", 0),
+    ] {
+        assert_eq!(factors(script).1, differences, "{script}");
+    }
+}

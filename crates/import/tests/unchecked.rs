@@ -45,6 +45,7 @@ fn what_is_not_checked_of_a_server_is_a_difference() {
         ("enviroment: { KAFKA_MIN_INSYNC_REPLICAS: 2 }", "enviroment: not read"),
         ("environment: [{ KAFKA_MIN_INSYNC_REPLICAS: 2 }]", "environment.-: not read"),
         ("deploy: { mode: global }", "deploy.mode: not read"),
+        ("pre_stop: [{ command: rm -rf /tmp /var/lib/kafka }]", "may delete"),
         ("volumes_from: [orders]", "volumes_from: not read"),
         ("volumes: ['./run:/etc/confluent/docker/run']", "start scripts"),
         ("ports: ['1000-2000:1000-2000']", "only the first 100 ports"),
@@ -183,5 +184,26 @@ fn unknown_parts_of_a_description_are_differences() {
             caveats.iter().any(|line| line.starts_with("Difference") && line.contains(part)),
             "{caveats:?}"
         );
+    }
+}
+
+#[test]
+fn another_word_is_no_misspelling() {
+    let with = |name: &str| imported(&[("server.properties", &format!("{SERVER}{name}=1\n"))]).unwrap();
+    let is_misspelt = |name: &str| with(name).caveats.iter().any(|it| it.contains("did you mean"));
+    for name in ["broker.name", "broker.role", "auto.remove.topics.enable"] {
+        assert!(!is_misspelt(name), "{name}");
+    }
+    for name in ["broker.rakc", "min.in.sync.replicas", "min.isr.replicas", "unclean.leader.election"] {
+        assert!(is_misspelt(name), "{name}");
+    }
+}
+
+#[test]
+fn a_shared_directory_is_no_defect_if_a_variable_may_set_it_apart() {
+    for (source, kind) in [("./data/${N}", "Difference"), ("./data", "Defect"), ("${PWD}/data", "Defect")] {
+        let volumes = format!("volumes: ['{source}:/data', './${{M}}:/other']\n    image:");
+        let text = crate::changes::compose("apache/kafka:4.1.0", "KAFKA_LOG_DIRS: /data");
+        assert_caveats(&compose(&text.replace("image:", &volumes), &[]), &[(kind, "directory")]);
     }
 }

@@ -1,5 +1,7 @@
 //! Decides what a service's containers are to Kafka, and adds their servers and topics to the inventory.
 
+use std::rc::Rc;
+
 use scenario::origin::Item;
 
 use super::load::Definition;
@@ -74,10 +76,14 @@ impl Container<'_> {
         self.inventory.remarks.add(kind, &self.definition.node.location(), service.name.clone(), reason);
     }
 
+    fn hook_commands(&self) -> Vec<Rc<Node>> {
+        let hooks = ["post_start", "pre_stop"].iter().filter_map(|key| self.definition.node.field(key));
+        hooks.flat_map(Node::items).filter_map(|hook| hook.field("command").cloned()).collect()
+    }
+
     fn check_hooks(&mut self, read_mounted: ReadMounted<'_>) {
         let node = &self.definition.node;
-        let hooks = ["post_start", "pre_stop"].iter().filter_map(|key| node.field(key)).flat_map(Node::items);
-        let commands = hooks.filter_map(|hook| hook.field("command").cloned());
+        let commands = self.hook_commands().into_iter();
         for command in
             commands.chain(node.field("healthcheck").and_then(|check| check.field("test").cloned()))
         {
@@ -194,6 +200,12 @@ impl Container<'_> {
         server.ports = service.ports.clone();
         container.configure(vendor, script, &mut server, self.inventory)?;
         self.drop_unresolved(&mut server);
+
+        for command in self.hook_commands() {
+            let words = Vec::from_iter(command.items().iter().map(|word| word.interpolated(&mut self.gaps)));
+            let hook = image::Container { words: &words, command: command.passage(), ..container.clone() };
+            hook.check_as_hook(&server.log_dirs(), &mut self.inventory.remarks);
+        }
 
         if let Some(folder) = self.definition.node.field("working_dir")
             && let Some(file) = &script.config_file

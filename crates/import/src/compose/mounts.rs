@@ -45,7 +45,10 @@ impl ServerMounts<'_> {
                     .keys
                     .push((Item::Storage, Setting::new(&format!("the volume for {first}"), "", &location)));
             }
-            Backing::Volume(path) if !is_private => server.log_volume = Some(path),
+            Backing::Volume(path) if !is_private => {
+                server.has_uncertain_volume = self.lacks_variable(&path, &first);
+                server.log_volume = Some(path);
+            }
             Backing::Volume(_) | Backing::Container => {}
         }
 
@@ -56,6 +59,23 @@ impl ServerMounts<'_> {
                 inventory.remarks.difference(&server.location, dir, reason);
             }
         }
+    }
+
+    /// Returns true if an unset variable has dropped out of the `path` at which a directory is stored.
+    fn lacks_variable(&self, path: &str, dir: &str) -> bool {
+        // One at the start keeps its name in the path.
+        let is_lost = |name: &String| name != "PWD" && !path.contains(&format!("${{{name}}}"));
+        let has_dir = |target: &str| {
+            target.starts_with('/') && files::relative_to(dir, &files::join("/", target)).is_some()
+        };
+        self.items("volumes").iter().any(|item| {
+            let [source, target] = ["source", "target"]
+                .map(|key| item.field(key).unwrap_or(item).interpolation(&mut Remarks::default()));
+            let name = source.text.split(':').next().unwrap_or_default();
+            let is_unset = source.missing.iter().any(is_lost)
+                || self.definition.volumes.iter().any(|it| it.key == name && it.node.has_unset_variable());
+            is_unset && target.text.split(':').any(has_dir)
+        })
     }
 
     /// Follows the innermost mount that has a directory.

@@ -1,5 +1,7 @@
 //! Finds the compose projects that run Kafka. Only the reader knows which do, so each project is read on trial.
 
+use std::collections::BTreeSet;
+
 use super::candidate::{Candidate, Platform};
 use super::contents::File;
 use super::{Folder, paths};
@@ -7,7 +9,7 @@ use crate::model::Inventory;
 use crate::recognise::signs::{self, Sign};
 use crate::recognise::{Content, Syntax, at};
 use crate::yaml::Entry;
-use crate::{ImportError, Options, counted, files, override_file};
+use crate::{ImportError, Options, RemarkKind, counted, files, override_file};
 
 static REFERENCE: Sign = Sign::new(r"^include:|^ +extends:");
 /// Shows that a project which cannot be read would run Kafka.
@@ -37,7 +39,7 @@ pub fn candidates<'a>(folder: &'a Folder, options: &Options<'_>) -> Vec<Candidat
 
         let is_cluster = match (&trial.result, base) {
             (Ok(inventory), _) if inventory.servers.is_empty() => false,
-            (Ok(_), Some(base)) => trial.essence() != Trial::new(folder, &[base], options).essence(),
+            (Ok(_), Some(base)) => trial.changes(&Trial::new(folder, &[base], options)),
             (Ok(_), None) => true,
             (Err(_), _) => {
                 layers.iter().any(|it| signs::SERVER.is_in(&it.text) || KAFKA_SERVICE.is_in(&it.text))
@@ -84,6 +86,17 @@ impl<'a> Trial<'a> {
     fn essence(&self) -> Option<String> {
         let Inventory { servers, topics, zookeepers, .. } = self.result.as_ref().ok()?;
         Some(format!("{servers:?} {topics:?} {zookeepers}"))
+    }
+
+    /// Returns true if this overlay changes the cluster of its base, or has something unread that may.
+    fn changes(&self, base: &Trial<'_>) -> bool {
+        self.essence() != base.essence() || !self.caveats().is_subset(&base.caveats())
+    }
+
+    /// Returns the subject and the reason of each difference and defect.
+    fn caveats(&self) -> BTreeSet<(&String, &String)> {
+        let remarks = self.result.iter().flat_map(|inventory| &inventory.remarks.list);
+        remarks.filter(|it| it.kind != RemarkKind::Harmless).map(|it| (&it.subject, &it.reason)).collect()
     }
 
     /// Returns true if `part` is only there for this project to `include` or extend.

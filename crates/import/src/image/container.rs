@@ -6,6 +6,7 @@ use super::startup::Startup;
 use super::{Image, Variable, Vendor};
 use crate::location::Passage;
 use crate::model::{Inventory, Server};
+use crate::remark::Remarks;
 use crate::script::{self, Cause, Invocation, ReadMounted, Script, Text, WrittenFile, may_change_topics};
 use crate::{ImportError, Location};
 
@@ -74,6 +75,13 @@ impl Container<'_> {
         script::run(invocation, inventory)
     }
 
+    /// Adds a difference if the command, which is that of a hook, may delete a server's logs.
+    pub fn check_as_hook(&self, log_dirs: &[String], remarks: &mut Remarks) {
+        for (pattern, location) in self.run(None, BTreeMap::new(), &mut Inventory::default()).removed {
+            script::check_removal(&pattern, &location, log_dirs, remarks);
+        }
+    }
+
     /// Returns true if the command, or a mounted script that it names, may create or change topics.
     pub fn changes_topics(&self) -> bool {
         may_change_topics(&self.words.join(" "), self.read_mounted)
@@ -120,7 +128,7 @@ impl Container<'_> {
             inventory.remarks.difference(&self.command.start, server.names[0].clone(), reason);
         }
         for (pattern, location) in &script.removed {
-            script::check_removal(pattern, location, server, inventory);
+            script::check_removal(pattern, location, &server.log_dirs(), &mut inventory.remarks);
         }
         Ok(())
     }

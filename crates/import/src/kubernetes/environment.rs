@@ -105,6 +105,12 @@ impl Environment<'_> {
         Some((mount, rest))
     }
 
+    /// Returns the `subPathExpr` of a mount, with the fields of the pod that it uses, such as `$(metadata.name)`.
+    pub fn sub_path_fields(&self, mount: &Rc<Node>) -> String {
+        let any_pod = Environment { pod_name: "$(metadata.name)", missing: None.into(), ..*self };
+        expand(peek(mount, "subPathExpr"), &any_pod.variables().unwrap_or_default())
+    }
+
     /// Returns the optional ConfigMaps that would supply variables, but are not in the files.
     pub fn absent_config_maps(&self) -> Vec<Setting> {
         let sources = list(self.container, "envFrom");

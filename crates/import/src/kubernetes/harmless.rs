@@ -2,10 +2,10 @@
 
 use std::rc::Rc;
 
-use super::{at, peek};
+use super::{at, peek, scalars};
 use crate::remark::Remarks;
-use crate::unread::{Harmless, report_tree};
-use crate::yaml::{Entry, Node, Value};
+use crate::unread::{Harmless, report_tree_with_defaults};
+use crate::yaml::{Node, Value};
 
 pub const LABEL_REASON: &str = "names or describes objects of Kubernetes";
 pub const MONITORING_REASON: &str = "serves logging or monitoring";
@@ -72,9 +72,10 @@ pub fn report(root: &Rc<Node>, path: &str, tables: &[&[Harmless]], remarks: &mut
     // A single value in place of a map is left to the report on its parent.
     let Some(node) = at(root, path).filter(|node| !matches!(node.value, Value::Text(_))) else { return };
     let prefix = if path.is_empty() { String::new() } else { format!("{path}.") };
-    if let Some(written) = without_empty_values(node) {
-        report_tree(&prefix, &written, &tables.concat(), remarks);
-    }
+    // To Strimzi, `{}` turns a feature on. Its templates hold the types of Kubernetes itself.
+    let is_strict = peek(root, "apiVersion").starts_with("kafka.strimzi.io/") && !path.contains("template");
+    let is_default = if is_strict { is_absent } else { is_empty };
+    report_tree_with_defaults(&prefix, node, &tables.concat(), is_default, remarks);
     node.mark_read();
 }
 
@@ -112,18 +113,14 @@ pub fn accept_cluster_dns(pod: &Rc<Node>) {
 
 /// Returns the node at `path`, unless all its values are empty.
 pub fn written<'a>(root: &'a Rc<Node>, path: &str) -> Option<&'a Rc<Node>> {
-    at(root, path).filter(|node| without_empty_values(node).is_some())
+    at(root, path).filter(|node| !is_empty(node))
 }
 
 /// A chart's default values and exported resources list many keys only to leave them empty.
-fn without_empty_values(node: &Rc<Node>) -> Option<Rc<Node>> {
-    let prune = |entry: &Entry| Some(Entry { node: without_empty_values(&entry.node)?, ..entry.clone() });
-    let value = match &node.value {
-        Value::Null => return None,
-        Value::Text(text) => return (!text.is_empty()).then(|| node.clone()),
-        Value::List(items) => Value::List(items.iter().filter_map(without_empty_values).collect()),
-        Value::Map(entries) => Value::Map(entries.iter().filter_map(prune).collect()),
-    };
-    let rest = Rc::new(Node { value, ..Node::clone(node) });
-    (!rest.items().is_empty() || !rest.entries().is_empty()).then_some(rest)
+fn is_empty(node: &Node) -> bool {
+    scalars(node).iter().all(|text| text.is_empty())
+}
+
+fn is_absent(node: &Node) -> bool {
+    matches!(node.value, Value::Null | Value::List(_)) && is_empty(node)
 }

@@ -15,6 +15,7 @@ use std::rc::Rc;
 
 pub use placement::place_spread_pods;
 
+use super::location::Passage;
 use super::model::{Inventory, Server, Setting};
 use super::remark::Remarks;
 use super::yaml::{Node, Value};
@@ -198,6 +199,13 @@ fn scalars(node: &Node) -> Vec<&str> {
         Value::List(items) => items.iter().flat_map(|item| scalars(item)).collect(),
         Value::Map(entries) => entries.iter().flat_map(|entry| scalars(&entry.node)).collect(),
     }
+}
+
+/// Returns the words and the place of each command in a container's `lifecycle`.
+fn hook_commands(lifecycle: Option<&Rc<Node>>) -> Vec<(Vec<String>, Passage)> {
+    let hooks = lifecycle.into_iter().flat_map(|all| all.entries());
+    let commands = hooks.filter_map(|hook| at(&hook.node, "exec.command"));
+    commands.map(|it| (scalars(it).into_iter().map(str::to_owned).collect(), it.passage())).collect()
 }
 
 /// Creates the server of a pod.

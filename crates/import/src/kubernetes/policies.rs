@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use super::{at, group, kind, list, peek, shares_namespace, title};
+use crate::listeners::ListenerEntry;
 use crate::model::Server;
 use crate::remark::Remarks;
 use crate::yaml::Node;
@@ -57,12 +58,10 @@ pub fn check(resources: &[Rc<Node>], pods: &ServerPods, direction: &Direction, r
 /// Returns the ports of a server's listeners for other brokers and for the quorum.
 pub fn internal_ports(server: &Server) -> Vec<u16> {
     let between_brokers = server.value("inter.broker.listener.name").unwrap_or("PLAINTEXT");
-    let port = |listener: &str| {
-        let (name, address) = listener.trim().split_once("://")?;
-        let is_internal = name == between_brokers || server.value("controller.listener.names") == Some(name);
-        address.rsplit(':').next()?.parse().ok().filter(|_| is_internal)
-    };
-    server.value("listeners").unwrap_or_default().split(',').filter_map(port).collect()
+    let is_internal =
+        |name: &str| name == between_brokers || server.value("controller.listener.names") == Some(name);
+    let all = ListenerEntry::all_in(server.value("listeners").unwrap_or_default());
+    all.filter(|it| is_internal(&it.name)).map(|it| it.address.port).collect()
 }
 
 /// Returns the map of labels at a path.
@@ -82,7 +81,7 @@ impl Direction {
 
 impl ServerPods {
     /// Evaluates a label selector. An absent or empty one selects all pods.
-    fn matches(&self, selector: Option<&Rc<Node>>) -> bool {
+    pub fn matches(&self, selector: Option<&Rc<Node>>) -> bool {
         let Some(selector) = selector else { return true };
         let holds = |rule: &Rc<Node>| {
             let value = self.labels.get(peek(rule, "key"));

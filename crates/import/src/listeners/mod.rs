@@ -7,12 +7,14 @@
 //! A problem is a defect only if the files leave no doubt about it. Otherwise it is a difference.
 
 mod connections;
+mod entry;
 mod machines;
 mod network;
 mod resolved;
 mod stricter;
 mod validation;
 
+pub use entry::ListenerEntry;
 pub use network::{Arrival, MACHINE, Network, Route, is_loopback};
 pub use resolved::{CHECKED_SETTINGS, RUN_TIME_HOST};
 

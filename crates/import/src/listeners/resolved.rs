@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use wire::sorted::SortedMap;
 
 use super::ListenerRules;
+use super::entry::{ListenerEntry, listener_name};
 use crate::model::{Server, Setting};
 
 pub const LISTENERS: &str = "listeners";
@@ -210,8 +211,8 @@ impl Resolved {
             }
             self.set_list(LISTENERS, &Vec::from_iter(names.iter().map(|name| on_any_port(name))));
         } else if self.rules.binds_advertised_ports && is_broker && !self.given.contains_key(LISTENERS) {
-            let bind = |entry: &String| match entry.split_once("://").zip(entry.rsplit_once(':')) {
-                Some(((name, _), (_, port))) => format!("{name}://0.0.0.0:{port}"),
+            let bind = |entry: &String| match ListenerEntry::parse(entry) {
+                Some(ListenerEntry { name, address }) => format!("{name}://0.0.0.0:{}", address.port),
                 None => entry.clone(),
             };
             self.set_list(LISTENERS, &Vec::from_iter(advertised.iter().map(bind)));
@@ -261,10 +262,6 @@ impl Resolved {
 /// Returns true if a script, a template or a config provider fills in a part of the value.
 pub fn has_placeholder(setting: &Setting) -> bool {
     setting.is_unresolved() || setting.value.contains(['$', '{', '<', '%'])
-}
-
-pub fn listener_name(entry: &str) -> &str {
-    entry.split("://").next().unwrap_or_default()
 }
 
 /// Kafka ignores a listener's name before the address of a controller, as in `1@CONTROLLER://host:9093`.

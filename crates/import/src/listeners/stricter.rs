@@ -6,9 +6,10 @@ use std::ops::Range;
 
 use broker_core::config::{ConfigError, NodeConfig};
 
+use super::entry::listener_name;
 use super::resolved::{
     ADVERTISED, BOOTSTRAP_SERVERS, CONTROLLER_NAMES, INTER_BROKER_NAME, LISTENERS, PROTOCOL_MAP, Resolved,
-    VOTERS, listener_name,
+    VOTERS,
 };
 use crate::model::Server;
 

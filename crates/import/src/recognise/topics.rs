@@ -12,6 +12,12 @@ pub static CALL: Sign = Sign::new(concat!(
 pub static MANAGER: Sign = Sign::new("jikkou|julie|kafka-gitops|kafka-topology-builder|kafkactl|topicctl");
 /// An option of `kafka-configs` whose setting is written out, and not in a variable.
 static NAMED_SETTING: Sign = Sign::new(r#"--(add|delete)-config[\s=\\"']+[A-Za-z]"#);
+/// A request that sends something over HTTP.
+static HTTP_WRITE: Sign =
+    Sign::new(r"\b(curl|wget)\b(.|\\\r?\n)*(POST|PUT|PATCH|\s(-[a-z]*d\b|--data|--json|--post-))");
+/// The list of topics, or the settings of one, in a REST API. Messages are sent to other paths.
+static TOPICS_URL: Sign =
+    Sign::new(r#"[\w})]"?/topics/?([\s"';?]|$)|/topics/[^/\n]+/configs|/broker-configs"#);
 /// Words in a command such as `python create_topics.py`.
 static CREATION: Sign = Sign::new("topic create|create[ _-]topic");
 /// The commands by which a container is known to prepare only volumes or certificates.
@@ -39,6 +45,9 @@ pub fn tool_that_changes_topics(text: &str) -> Option<&'static str> {
     }
     if text.contains("kafka-features") && has_any(&["upgrade", "downgrade", "disable"]) {
         return Some("kafka-features");
+    }
+    if HTTP_WRITE.is_in(text) && TOPICS_URL.is_in(text) {
+        return Some(if text.contains("curl") { "curl" } else { "wget" });
     }
     let is_topic_program = |word: &str| word.ends_with("topics.py") || word.ends_with("topic.py");
     if text.split([' ', '\n', ';', '"', '\'']).any(is_topic_program) {

@@ -121,6 +121,7 @@ impl Interpreter<'_> {
             return vec![state.with(Status::Failure(None))];
         };
         let Some((passage, text)) = self.script_at(name, &mut state) else {
+            self.has_unread_variables = true;
             self.report_unread_script(name);
             return vec![self.program(words, false, state)];
         };

@@ -91,6 +91,9 @@ impl Interpreter<'_> {
             state = next;
         }
 
+        if ended.iter().all(|path| path.flow == Flow::Exit) {
+            self.keep_alive();
+        }
         self.context.may_wait = was_waiting;
         leave(ended)
     }

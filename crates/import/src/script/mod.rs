@@ -7,7 +7,7 @@
 //! - `walk`, `loops`, `calls` and `paths` follow the control flow, with a `state` for each path.
 //! - `expand`, `parameters`, `assignments`, `conditions` and `builtins` are the rest of the language.
 //! - `programs`, `utilities`, `sed`, `streams` and `content` model programs and files.
-//! - `tools` and `start` collect the result.
+//! - `tools`, `start` and `lifetime` collect the result.
 //!
 //! **The result is that of bash, or there is a difference.** That holds under the assumptions that `docs/import.md` lists.
 
@@ -19,6 +19,7 @@ mod content;
 mod expand;
 mod flags;
 mod hooks;
+mod lifetime;
 mod loops;
 mod parameters;
 mod paths;
@@ -37,7 +38,8 @@ use std::rc::Rc;
 
 use super::files;
 use super::location::{Location, Passage};
-use super::model::{Inventory, Server, Setting};
+use super::model::{Inventory, Setting};
+use super::remark::Remarks;
 pub use content::WrittenFile;
 pub use hooks::{check_hook, may_change_topics};
 use start::Start;
@@ -98,7 +100,7 @@ pub struct Script {
 }
 
 /// Adds a difference if a pattern of [`Script::removed`] covers a log directory of a server, or everything in it.
-pub fn check_removal(pattern: &str, location: &Location, server: &Server, inventory: &mut Inventory) {
+pub fn check_removal(pattern: &str, location: &Location, log_dirs: &[String], remarks: &mut Remarks) {
     let covers = |dir: &String| {
         let inside = files::join(&files::join("/", dir), "*");
         let mut names = inside.split('/');
@@ -107,9 +109,9 @@ pub fn check_removal(pattern: &str, location: &Location, server: &Server, invent
             names.next().is_some_and(|name| start.map_or(name == part, |start| name.starts_with(start)))
         })
     };
-    if server.log_dirs().iter().any(covers) {
-        let reason = "may delete the server's logs at each start, which the scenario does not do";
-        inventory.remarks.difference(location, "rm", reason);
+    if log_dirs.iter().any(covers) {
+        let reason = "may delete the server's logs at each restart, which the scenario does not do";
+        remarks.difference(location, "rm", reason);
     }
 }
 
@@ -147,6 +149,8 @@ pub fn run(invocation: Invocation<'_>, inventory: &mut Inventory) -> Script {
         has_stray_write: false,
         is_in_background: false,
         has_foreground_server: false,
+        abandons_server: false,
+        has_unread_variables: false,
         doubts: BTreeSet::new(),
         has_bearing: words.iter().any(|word| may_have_bearing(&word.to_string())),
         traps: Vec::new(),
@@ -196,6 +200,10 @@ struct Interpreter<'a> {
     is_in_background: bool,
     /// True after a command that returns only when the server stops.
     has_foreground_server: bool,
+    /// True if the server runs in the background, and no command has waited for it since.
+    abandons_server: bool,
+    /// True once a script that was not read, such as one of the image, has been sourced.
+    has_unread_variables: bool,
     /// The place, the subject and the reason of each [`Interpreter::doubt`].
     doubts: BTreeSet<(Location, String, String)>,
     /// False for a script that only waits, say, or prepares another application.

@@ -8,9 +8,14 @@ use super::expand::Expanded;
 use super::state::{ShellOption, State};
 use super::text::{Cause, Text, count};
 use super::{ITEMS_PER_STEP, Interpreter};
+use crate::recognise::signs::Sign;
 
 /// Maximum length of a value in which a pattern is searched, which takes up to cubic time.
 const MAX_SEARCHED: usize = 1 << 10;
+/// Variables that bash, the images, Kubernetes or its Secrets usually provide.
+static USUALLY_SET: Sign = Sign::new(
+    "^(BASH|BITNAMI|KUBERNETES)_|^(COMPONENT|LANG)$|_(HOME|VERSION|SERVICE_HOST|SERVICE_PORT)$|KEY|LOGIN|PASS|SECRET|TOKEN|USER",
+);
 
 impl Interpreter<'_> {
     pub(super) fn parameter<'w>(
@@ -115,8 +120,8 @@ impl Interpreter<'_> {
         state: &mut State,
     ) -> Expanded<'w> {
         let is_set = value.is_some();
-        if !is_set && state.has(ShellOption::NoUnset) && !matches!(expansion, Expansion::Fallback { .. }) {
-            self.report_unset(&parameter.name);
+        if state.has(ShellOption::NoUnset) && !matches!(expansion, Expansion::Fallback { .. }) {
+            self.check_set(&parameter.name, value.as_ref(), state);
         }
         let value = value.unwrap_or_default();
 
@@ -198,6 +203,20 @@ impl Interpreter<'_> {
             _ => {}
         }
         Expanded::One(result)
+    }
+
+    /// Reports a variable without which the script fails, if nothing seems to set it.
+    fn check_set(&mut self, name: &str, value: Option<&Text>, state: &State) {
+        let Some(value) = value else { return self.report_unset(name) };
+        let is_absent = value.emptiness() == Err(Cause::Absent)
+            && is_name(name)
+            && !state.shell.variables.contains_key(name);
+        if is_absent && !state.is_conditional && !self.has_unread_variables && !USUALLY_SET.is_in(name) {
+            self.doubt(
+                name,
+                "the script fails without this variable, which is taken to come from the image or a Secret",
+            );
+        }
     }
 
     fn report_unset(&mut self, name: &str) {

@@ -97,6 +97,7 @@ impl Interpreter<'_> {
             pipes: a.pipes.iter().zip(&b.pipes).map(|(a, b)| self.join_contents(a, b, cause)).collect(),
             created,
             has_started: a.has_started && b.has_started,
+            is_blocked: a.is_blocked && b.is_blocked,
             is_conditional,
             status,
             flow: a.flow,

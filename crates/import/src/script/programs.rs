@@ -43,6 +43,17 @@ fn is_tool(name: &str) -> bool {
     TOOL_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }
 
+/// Returns true if a program gives its command a new environment.
+fn drops_variables(name: &str, arguments: &[Text]) -> bool {
+    let has = |options: &str| arguments.iter().any(|word| is_among(&word.to_string(), options));
+    match name {
+        "sudo" => !has("-E -EH -HE -Eu --preserve-env"),
+        "su" | "runuser" => has("- -l --login"),
+        "setpriv" => has("--reset-env"),
+        _ => false,
+    }
+}
+
 impl Interpreter<'_> {
     /// `is_exec` is true if the program takes the place of its shell.
     pub(super) fn program(&mut self, words: &[Text], is_exec: bool, mut state: State) -> State {
@@ -57,6 +68,7 @@ impl Interpreter<'_> {
         if name == "env" {
             return self.env(arguments, is_exec, state);
         }
+        self.note_waiting(&name, arguments, &mut state);
         if name == "rm" {
             let location = self.place_of("rm ");
             self.result.removed.extend(arguments.iter().map(|path| (state.path(path), location.clone())));
@@ -86,7 +98,34 @@ impl Interpreter<'_> {
             self.check_arguments(&name, words, &mut state);
             return self.opaque(&name, arguments, state);
         }
+        if drops_variables(&name, arguments) {
+            return self.as_other_user(&name, words, is_exec, state);
+        }
         self.unread_program(&name, words, is_exec, state)
+    }
+
+    /// Evaluates `sudo` or `su -`, and reports a command that needs its variables. The image decides which it keeps.
+    fn as_other_user(&mut self, name: &str, words: &[Text], is_exec: bool, state: State) -> State {
+        let variables = state.shell.variables.clone();
+        let used_before = std::mem::take(&mut self.result.used_variables);
+        let ran_before = std::mem::take(&mut self.result.runs_image_script);
+        let after = self.unread_program(name, words, is_exec, state);
+
+        // Bash sets `HOSTNAME` anew.
+        let is_lost = |used: &String| {
+            used != "HOSTNAME" && variables.get(used).is_some_and(|it| it.exported().is_some())
+        };
+        let is_unknown_server =
+            is_exec && !after.has_started && variables.keys().any(|it| is_image_variable(it));
+        if self.result.runs_image_script
+            || is_unknown_server
+            || self.result.used_variables.iter().any(is_lost)
+        {
+            self.doubt(name, "usually drops the container's variables, but its command is taken to get them");
+        }
+        self.result.used_variables.extend(used_before);
+        self.result.runs_image_script |= ran_before;
+        after
     }
 
     /// Evaluates a program that may start a server, or run the command among its arguments.
@@ -96,7 +135,9 @@ impl Interpreter<'_> {
         let is_image_script = self.is_image_script(first);
         if is_image_script {
             self.result.runs_image_script = true;
-            self.has_foreground_server |= !self.is_in_background && is_among(name, "launch run start-kafka");
+            if is_among(name, "launch run start-kafka") {
+                self.note_server(false);
+            }
             self.note_start(Certainty::KnownScript, &mut state);
         } else if first.suffix().ends_with(".sh") || self.is_provided(first, &state) {
             self.report_unread_script(first);

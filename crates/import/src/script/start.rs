@@ -97,7 +97,7 @@ impl Interpreter<'_> {
         self.result.overrides = overrides;
         self.result.config_file = config_file;
         self.result.starts_server = true;
-        self.has_foreground_server |= !self.is_in_background && !words.iter().any(|word| word.is("-daemon"));
+        self.note_server(words.iter().any(|word| word.is("-daemon")));
         self.note_start(Certainty::KnownScript, state);
     }
 
@@ -108,6 +108,13 @@ impl Interpreter<'_> {
         if is_captured && certainty == Certainty::UnknownProgram {
             return;
         }
+        if certainty != Certainty::KnownScript {
+            self.keep_alive();
+        }
+        if certainty == Certainty::KnownScript || !state.has_started {
+            self.check_reached(state);
+        }
+
         let mut now =
             Start { certainty, variables: image_variables(&state.shell), files: state.files.clone() };
         self.charge_text(now.variables.values().map(|value| value.0.len()).sum());
@@ -156,6 +163,11 @@ impl Interpreter<'_> {
 
     /// Completes the result with the server's files, and its variables that differ from the `given` ones.
     pub(super) fn finish(&mut self, given: &Shell, end: State) {
+        if self.abandons_server {
+            let reason = "it starts the server in the background and seems to end, which stops the container; end it with `wait`";
+            self.difference("a script", reason);
+        }
+
         let (variables, files) = match self.start.take() {
             Some(Start { certainty: Certainty::KnownScript, variables, files }) => (variables, files),
             Some(start) => (start.variables, end.files),

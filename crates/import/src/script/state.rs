@@ -29,6 +29,8 @@ pub struct State {
     pub created: Rc<BTreeSet<String>>,
     /// True if a script of the image has certainly run.
     pub has_started: bool,
+    /// True if a command that never ends has certainly run.
+    pub is_blocked: bool,
     /// True if it takes an unknown condition, other than one of readiness, to get here.
     pub is_conditional: bool,
     pub status: Status,

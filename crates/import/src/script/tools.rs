@@ -134,6 +134,7 @@ impl Interpreter<'_> {
             let reason = "the number of partitions is known only at run time, so the default is taken";
             self.inventory.remarks.difference(&topic.location, name, reason);
         }
+        self.check_reached(state);
         if self.has_foreground_server && state.has_started {
             let reason = "taken to exist, but its command runs only after the server has stopped; start the server with &";
             self.inventory.remarks.difference(&topic.location, topic.name.clone(), reason);

@@ -21,10 +21,11 @@ impl Interpreter<'_> {
             let Some(state) = self.proceed(&mut paths, was_conditional) else { break };
             paths.extend(match item.background {
                 true => {
+                    let is_blocked = state.is_blocked;
                     let was_in_background = std::mem::replace(&mut self.is_in_background, true);
                     let after = self.subshell(state, |this, state| this.chain(item, state));
                     self.is_in_background = was_in_background;
-                    vec![after.with(Status::Success)]
+                    vec![State { is_blocked, status: Status::Success, ..after }]
                 }
                 false => self.chain(item, state),
             });
@@ -123,10 +124,12 @@ impl Interpreter<'_> {
     fn piped(&mut self, commands: &[Command], mut state: State) -> State {
         let first_pipe = state.pipes.len();
         let before = state.status;
+        // They really run at the same time, so none blocks the next.
+        let is_blocked = state.is_blocked;
         let mut status = Status::Success;
         for (index, command) in commands.iter().enumerate() {
             state.pipes.push(WrittenFile::default());
-            state = self.subshell(state.with(before), |this, mut state| {
+            state = self.subshell(State { is_blocked, status: before, ..state }, |this, mut state| {
                 if index > 0 {
                     state.shell.streams.insert(STDIN, Stream::Pipe(first_pipe + index - 1));
                 }

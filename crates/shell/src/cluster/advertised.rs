@@ -4,6 +4,7 @@
 //! rule applies to one tool's own listing, and never to output that can contain messages.
 
 use client::command::kcat;
+use import::ListenerEntry;
 use scenario::CONTROLLER_PORT;
 use wire::sans_io::Endpoint;
 use wire::sorted::SortedMap;
@@ -11,7 +12,7 @@ use wire::sorted::SortedMap;
 use super::alias::is_local;
 use super::lab::Lab;
 use super::names;
-use super::settings::{ListenerEntry, Settings};
+use super::settings::Settings;
 
 /// The settings that `kafka-configs` shows as the files have them.
 const ADDRESS_SETTINGS: [&str; 7] = [

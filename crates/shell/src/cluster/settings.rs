@@ -1,6 +1,7 @@
 //! A server's settings as its files give them, and their translation to those of a simulated node.
 
 use broker_core::config::{node_key, removed_setting_hint, unsupported_reason};
+use import::ListenerEntry;
 use scenario::SettingChanges;
 use wire::sans_io::Endpoint;
 use wire::sorted::SortedMap;
@@ -29,20 +30,6 @@ const MANAGED: [&str; 18] = [
     "controller.quorum.bootstrap.servers",
     "zookeeper.",
 ];
-
-/// A listener as a file has it. Its host may be empty.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct ListenerEntry {
-    pub name: String,
-    pub address: Endpoint,
-}
-
-impl ListenerEntry {
-    fn new(name: &str, address: &str) -> Option<ListenerEntry> {
-        let (host, port) = address.trim().rsplit_once(':')?;
-        Some(ListenerEntry { name: name.trim().to_owned(), address: Endpoint::new(host, port.parse().ok()?) })
-    }
-}
 
 /// The contents of a `server.properties`, or what an image makes of its variables.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -74,10 +61,7 @@ impl Settings {
 
     /// Returns the entries of `listeners` or `advertised.listeners`.
     fn listeners(&self, setting: &str) -> impl Iterator<Item = ListenerEntry> {
-        self.value(setting).unwrap_or_default().split(',').filter_map(|listener| {
-            let (name, address) = listener.split_once("://")?;
-            ListenerEntry::new(name, address)
-        })
+        ListenerEntry::all_in(self.value(setting).unwrap_or_default())
     }
 
     fn controller_names(&self) -> impl Iterator<Item = &str> {

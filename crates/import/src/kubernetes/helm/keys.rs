@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use super::path;
+use super::{OLD_KEYS, path};
 use crate::ImportError;
 use crate::image::{Image, Vendor};
 use crate::kubernetes::harmless::{
@@ -11,6 +11,7 @@ use crate::kubernetes::harmless::{
 };
 use crate::kubernetes::{at, list, peek, scalars, switch};
 use crate::model::{SECURITY_REASON, ZOOKEEPER_REASON};
+use crate::recognise::topics::{MANAGER, seems_to_create_topics};
 use crate::remark::Remarks;
 use crate::script::may_change_topics;
 use crate::unread::Harmless;
@@ -196,10 +197,21 @@ pub fn report_values(values: &Rc<Node>, remarks: &mut Remarks) -> Result<(), Imp
         let Some(node) = at(values, scope).filter(|node| !node.is_read.get()) else { continue };
         accept_cluster_dns(node);
         ASSUMED.iter().for_each(|(key, assumed)| accept(node, key, assumed));
+        check_removed_defaults(node, scope, remarks);
         check_additions(values, scope, remarks)?;
         report(values, scope, &[table, PODS, POD, CONTAINER], remarks);
     }
     Ok(())
+}
+
+/// In Helm, null does not choose the chart's default, but removes it.
+fn check_removed_defaults(node: &Rc<Node>, scope: &str, remarks: &mut Remarks) {
+    for key in OLD_KEYS.map(|(key, ..)| key).into_iter().chain(["replicaCount", "replicationFactor"]) {
+        if let Some(null) = node.field(key).filter(|_| at(node, key).is_none()) {
+            let reason = "null removes the chart's default, but that default was taken; write a value";
+            remarks.difference(&null.location(), path(scope, key), reason);
+        }
+    }
 }
 
 fn check_additions(values: &Rc<Node>, scope: &str, remarks: &mut Remarks) -> Result<(), ImportError> {
@@ -215,7 +227,13 @@ fn check_additions(values: &Rc<Node>, scope: &str, remarks: &mut Remarks) -> Res
         let Some(node) = at(values, &key) else { continue };
         let text = scalars(node).join(" ");
         let signs = ["server.properties", "KafkaTopic", "NetworkPolicy", "scaleTargetRef", "Autoscaler"];
-        if may_change_topics(&text, &|_| None) || signs.iter().any(|sign| text.contains(sign)) {
+        let is_topic_job =
+            text.split_whitespace().any(|word| word.ends_with("Job")) && text.contains("topic");
+        let has_topic_tool = is_topic_job || MANAGER.is_in(&text) || seems_to_create_topics("", &text);
+        if has_topic_tool
+            || may_change_topics(&text, &|_| None)
+            || signs.iter().any(|sign| text.contains(sign))
+        {
             doubt(values, &key, "may change the topics or the servers, and was not followed", remarks);
         } else {
             dismiss(values, &key, "names no change of topics or settings", remarks);

@@ -12,8 +12,10 @@ use super::harmless::{dismiss, doubt, written};
 use super::placement::{
     ZONE_LABELS, assumed_zones, next_zone, pinned_zones, remark_on_placement, spread_constraint,
 };
-use super::{MAX_NODE_ID, MAX_REPLICAS, at, key, list, number, peek, pod, settings, switch, text};
-use crate::image::{Meaning, Variable, Vendor};
+use super::{
+    MAX_NODE_ID, MAX_REPLICAS, at, hook_commands, key, list, number, peek, pod, settings, switch, text,
+};
+use crate::image::{Container, Meaning, Variable, Vendor};
 use crate::model::{Inventory, Server, Setting, Spelling, Topic, Version};
 use crate::script::check_hook;
 use crate::yaml::{Entry, Node, Value};
@@ -324,7 +326,7 @@ impl Chart<'_> {
         Ok(())
     }
 
-    /// Adds a difference if the logs may not be on a claim of their own, or if a mount hides a file of the chart.
+    /// Adds a difference if the logs may not last on a claim of their own, or if a mount hides a file of the chart.
     fn check_volumes(&mut self, set: &str, count: u32, config: &[Setting]) {
         let remarks = &mut self.inventory.remarks;
         if count > 1 {
@@ -343,6 +345,13 @@ impl Chart<'_> {
                 let reason = "not within persistence.mountPath, but taken to be on that volume";
                 remarks.difference(&dirs.location, &dirs.written, reason);
             }
+        }
+
+        let log_dirs = Vec::from_iter(logs.value.split(',').map(|dir| dir.trim().to_owned()));
+        for (words, command) in hook_commands(at(self.values, &path(set, "lifecycleHooks"))) {
+            let hook =
+                Container { image: None, variables: &[], words: &words, command, read_mounted: &|_| None };
+            hook.check_as_hook(&log_dirs, remarks);
         }
 
         for mounts in ["", set].map(|scope| path(scope, "extraVolumeMounts")) {

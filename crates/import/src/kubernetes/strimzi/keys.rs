@@ -6,7 +6,7 @@ use crate::kubernetes::harmless::{
     ACCESS_REASON, CAPACITY_REASON, CONTAINER, LABEL_REASON, MONITORING_REASON, PERMISSION_REASON, POD,
     RESOURCE, RESTART_REASON, VOLUME_REASON, accept, accept_cluster_dns, report,
 };
-use crate::kubernetes::{at, peek};
+use crate::kubernetes::{at, list, peek};
 use crate::model::{SECURITY_REASON, ZOOKEEPER_REASON};
 use crate::remark::Remarks;
 use crate::unread::Harmless;
@@ -84,6 +84,9 @@ const POD_TEMPLATE: &[Harmless] = &[
 ];
 
 pub fn report_kafka(kafka: &Rc<Node>, remarks: &mut Remarks) {
+    if let Some(rack) = at(kafka, "spec.kafka.rack").filter(|it| peek(it, "type") != "environment-variable") {
+        require(rack, "spec.kafka.rack", "topologyKey", remarks);
+    }
     report(kafka, "spec.kafka.listeners", &[LISTENER], remarks);
     report(kafka, "spec.zookeeper.config", &[ZOOKEEPER_CONFIG], remarks);
     report_servers(kafka, "spec.kafka", remarks);
@@ -112,6 +115,12 @@ pub fn report_resource(resource: &Rc<Node>, remarks: &mut Remarks) {
 }
 
 fn report_servers(resource: &Rc<Node>, spec: &str, remarks: &mut Remarks) {
+    let path = format!("{spec}.storage");
+    let volumes = list(resource, &format!("{path}.volumes"));
+    for storage in at(resource, &path).into_iter().chain(&volumes) {
+        require(storage, &path, "type", remarks);
+    }
+
     let pod = format!("{spec}.template.pod");
     at(resource, &pod).into_iter().for_each(accept_cluster_dns);
     report(resource, &pod, &[POD, POD_TEMPLATE], remarks);
@@ -119,4 +128,14 @@ fn report_servers(resource: &Rc<Node>, spec: &str, remarks: &mut Remarks) {
     report(resource, &format!("{spec}.storage.volumes"), &[STORAGE], remarks);
     report(resource, &format!("{spec}.storage"), &[STORAGE], remarks);
     report(resource, spec, &[SERVERS, CONTAINER], remarks);
+}
+
+/// Adds a difference if the map at `path` has no value for a key that Strimzi needs.
+fn require(map: &Rc<Node>, path: &str, key: &str, remarks: &mut Remarks) {
+    // A single value in place of the map is reported as unread.
+    if peek(map, key).is_empty() && peek(map, "").is_empty() {
+        at(map, key).into_iter().for_each(|value| value.mark_read());
+        let reason = "has no value, although Strimzi needs one, so the real cluster may not start";
+        remarks.difference(&map.location(), format!("{path}.{key}"), reason);
+    }
 }

@@ -16,7 +16,9 @@ use super::placement::{
     ZONE_LABELS, assumed_zones, next_zone, pinned_zones, remark_on_placement, spread_constraint,
 };
 use super::policies::{self, EGRESS, INGRESS, ServerPods};
-use super::{MAX_REPLICAS, at, key, kind, list, number, peek, scalars, shares_namespace, text, title};
+use super::{
+    MAX_REPLICAS, at, hook_commands, key, kind, list, number, peek, scalars, shares_namespace, text, title,
+};
 use crate::image::{Container, Image, Variable, Vendor};
 use crate::listeners::CHECKED_SETTINGS;
 use crate::model::{Inventory, Server, Setting, ZOOKEEPER_REASON};
@@ -244,23 +246,29 @@ impl Workload<'_> {
             self.inventory.remarks.harmless(&self.resource.location(), title(self.resource), reason);
             return Ok(false);
         }
-        self.check_policies(first_server);
+        self.check_selectors(first_server);
         keys::report_workload(self.resource, self.pod, &mut self.inventory.remarks);
         Ok(true)
     }
 
-    fn check_policies(&mut self, first_server: usize) {
-        let Some(server) = self.inventory.servers.get(first_server) else { return };
-        // A single server has no peer.
-        if self.inventory.servers.len() == 1 {
-            return;
-        }
+    /// Checks what selects the pods by their labels: the workload itself, and network policies.
+    fn check_selectors(&mut self, first_server: usize) {
+        let server = self.inventory.servers.get(first_server);
         let owner = at(self.resource, "spec.template").unwrap_or(self.resource);
         let pods = ServerPods {
             resource: self.resource.clone(),
             labels: policies::labels(owner, "metadata.labels"),
-            ports: policies::internal_ports(server),
+            ports: server.map(policies::internal_ports).unwrap_or_default(),
         };
+        if let Some(selector) = at(self.resource, "spec.selector").filter(|it| !pods.matches(Some(it))) {
+            let reason = "does not match the labels of its pods, so Kubernetes refuses the workload unless a tool such as Kustomize sets them";
+            self.inventory.remarks.difference(&selector.location(), "spec.selector", reason);
+        }
+
+        // A single server has no peer.
+        if server.is_none() || self.inventory.servers.len() == 1 {
+            return;
+        }
         for direction in [INGRESS, EGRESS] {
             policies::check(self.resources, &pods, &direction, &mut self.inventory.remarks);
         }
@@ -313,7 +321,7 @@ impl Workload<'_> {
                     let is_certain = vendor != Vendor::Unknown && words.is_empty() && !is_prepared;
                     check_id(&server, &variables, is_certain, &mut self.inventory.remarks);
                     self.check_image(vendor, &container, &environment);
-                    self.check_removals(&server, changes, &environment);
+                    self.check_removals(&server, &container, changes, &environment);
                     self.check_readiness(&server, node);
                     self.add_server(server, &environment)?;
                 }
@@ -345,10 +353,24 @@ impl Workload<'_> {
         environment.missing.take().map_or(Ok(()), Err)
     }
 
-    fn check_removals(&mut self, server: &Server, changes: &VolumeChanges, environment: &Environment<'_>) {
+    fn check_removals(
+        &mut self,
+        server: &Server,
+        container: &Container<'_>,
+        changes: &VolumeChanges,
+        environment: &Environment<'_>,
+    ) {
+        let log_dirs = server.log_dirs();
+        let remarks = &mut self.inventory.remarks;
+        for (words, command) in hook_commands(at(environment.container, "lifecycle")) {
+            Container { words: &words, command, ..container.clone() }.check_as_hook(&log_dirs, remarks);
+        }
+        // `check_hook` has reported a hook's missing ConfigMap, if it matters.
+        environment.missing.take();
+
         for ((volume, path), location) in &changes.removed {
             for pattern in environment.paths_of(volume, path) {
-                check_removal(&pattern, location, server, self.inventory);
+                check_removal(&pattern, location, &log_dirs, remarks);
             }
         }
     }

@@ -41,9 +41,17 @@ impl Workload<'_> {
         let name = key(&mount, "name").value;
         let subject = format!("the volume {name}");
 
-        let is_shared = self.replicas > 1 && at(&mount, "subPathExpr").is_none();
+        let sub_path = environment.sub_path_fields(&mount);
+        let uses = |fields: &[&str]| fields.iter().any(|field| sub_path.contains(field));
+        let has_pod_name = uses(&["$(metadata.name)", "/pod-name"]);
+        let is_shared = self.replicas > 1 && !has_pod_name;
+        let moves = uses(&["$(metadata.uid)", "$(status.", "$(spec.nodeName)"])
+            || has_pod_name && !["StatefulSet", "Pod"].contains(&kind(self.resource));
+        let lasts = self.has_claim(&name) || environment.volume(&name).is_some_and(|it| is_persistent(&it));
+
         let problem = match environment.volume(&name) {
             _ if peek(&mount, "readOnly") == "true" => "it is mounted read-only",
+            _ if moves && lasts => "its subPathExpr can give a new pod an empty folder",
             _ if self.has_claim(&name) => return None,
             None => "the pod does not define it",
             Some(volume) if !is_persistent(&volume) => {
