@@ -85,7 +85,10 @@ impl Log {
             if !grows || !removed.is_empty() {
                 log.versions.push((at, pieces.clone()));
             }
-            if !removed.is_empty() {
+            if let Some(end) = removed.last().map(|piece| piece.next) {
+                // A power loss and a wipe at the same instant are one removal.
+                let earlier = log.removals.pop_if(|it| it.at == at && it.pieces[0].first == end);
+                removed.extend(earlier.into_iter().flat_map(|it| it.pieces));
                 log.removals.push(Removal { at, pieces: removed });
             }
         }

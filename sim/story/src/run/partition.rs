@@ -188,7 +188,15 @@ impl Run {
             fact.at == at && fact.who == process.name && matches!(fact.kind, Kind::Truncated { .. })
         });
         let exit = process.exits.iter().rfind(|exit| **exit <= at);
-        (truncated, !truncated && exit.is_some_and(|exit| process.power_losses.contains(exit)))
+
+        // If the disk was also replaced, the power failure is not the cause.
+        let only_lost_power = exit.is_some_and(|exit| {
+            let since_exit =
+                |times: &[Micros]| times.iter().filter(|time| (*exit..=at).contains(*time)).count();
+            process.power_losses.contains(exit)
+                && since_exit(&process.disk_losses) == since_exit(&process.power_losses)
+        });
+        (truncated, !truncated && only_lost_power)
     }
 
     /// Returns the partitions that were created.
