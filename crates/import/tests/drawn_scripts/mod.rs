@@ -2,6 +2,8 @@
 //!
 //! `PROPTEST_CASES` sets the number of scripts, and `--nocapture` shows how many were exact.
 
+#![allow(clippy::disallowed_methods, reason = "bash runs outside the simulator")]
+
 mod grammar;
 
 use std::cell::{Cell, RefCell};
