@@ -55,10 +55,11 @@ fn reason(output: &str) -> String {
     let errors = output.find("[ERROR]").map_or(output, |start| &output[start..]);
     // After "(position:", the XML parser quotes settings.xml.
     let lines = errors.lines().map(|line| line.split_once("(position:").map_or(line, |(problem, _)| problem));
+    let lines = Vec::from_iter(lines.take(MAX_QUOTED_LINES).map(without_logins));
 
-    let words = lines.take(MAX_QUOTED_LINES).flat_map(str::split_whitespace);
+    let words = lines.iter().flat_map(|line| line.split_whitespace());
     let words = words.filter(|word| !["[ERROR]", "[FATAL]"].contains(word));
-    let text = Vec::from_iter(words.map(without_credentials)).join(" ");
+    let text = Vec::from_iter(words.map(without_query)).join(" ");
     if text.is_empty() {
         "it has printed no reason".to_owned()
     } else {
@@ -66,10 +67,20 @@ fn reason(output: &str) -> String {
     }
 }
 
-/// Hides the user, the password and the query of a URL. It may be malformed, which can be why Maven has failed.
-fn without_credentials(word: &str) -> String {
+/// Hides the user and the password of each URL. A URL may be malformed, which can be why Maven has failed.
+fn without_logins(line: &str) -> String {
+    let Some((before, urls)) = line.split_once("://") else { return line.to_owned() };
+    let hide = |rest: &str| {
+        // Maven also writes " @ " before a position in a file.
+        let login_end = rest.rmatch_indices('@').find(|(index, _)| !rest[*index..].starts_with("@ "));
+        login_end.map_or(rest.to_owned(), |(index, _)| format!("{HIDDEN}{}", &rest[index..]))
+    };
+    format!("{before}://{}", Vec::from_iter(urls.split("://").map(hide)).join("://"))
+}
+
+/// Hides the query of a URL, which may contain a token.
+fn without_query(word: &str) -> String {
     let Some((scheme, rest)) = word.split_once("://") else { return word.to_owned() };
-    let rest = rest.rsplit_once('@').map_or(rest.to_owned(), |(_, place)| format!("{HIDDEN}@{place}"));
     match rest.split_once('?') {
         Some((place, _)) => format!("{scheme}://{place}?{HIDDEN}"),
         None => format!("{scheme}://{rest}"),
@@ -111,6 +122,7 @@ mod tests {
         for quoted in [
             "(http://ann:hunter2@localhost/m2): failed for http://ann:hunter2@localhost/m2/a.pom",
             "(http://ann:a/b@?hunter2@localhost/m2)",
+            "(http://ann:hunter2 and hunter2@localhost/m2) @ line 1",
             "(http://hunter2:x-oauth-basic@localhost/m2)",
             "(http://localhost/m2?sig=hunter2)",
             "localhost (position: TEXT seen ...<password>hunter2</pasword>... @1:70)",
