@@ -34,7 +34,8 @@ fn match_one(pattern: &str, c: char) -> Option<&str> {
 /// Reads a bracket expression after its `[`. Returns whether it has `c`, and the rest; `None` if it is not closed.
 fn match_set(set: &str, c: char) -> Option<(bool, &str)> {
     let body = set.strip_prefix(['!', '^']).unwrap_or(set);
-    let (mut rest, mut found) = (body, false);
+    let mut rest = body;
+    let mut found = false;
     loop {
         if let Some(after) = rest.strip_prefix(']').filter(|_| rest.len() < body.len()) {
             return Some((found == (body.len() == set.len()), after));

@@ -312,7 +312,8 @@ impl Workload<'_> {
             Image::Kafka(vendor) if !is_init => {
                 let script = container.run(Some(pod_name), files, self.inventory);
                 if !container.only_runs_commands(&script) {
-                    let (names, location) = (vec![pod_name.to_owned()], self.resource.location());
+                    let names = vec![pod_name.to_owned()];
+                    let location = self.resource.location();
                     let mut server =
                         Server { names, service: Some(pod_name.to_owned()), location, ..Server::default() };
                     container.configure(vendor, &script, &mut server, self.inventory)?;

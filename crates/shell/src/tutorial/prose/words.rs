@@ -51,7 +51,8 @@ const NEGATIONS: [&str; 9] = ["not", "no", "never", "without", "neither", "nor",
 
 /// Splits at full stops, but not at those in names, numbers and "e.g.".
 pub(super) fn sentences(text: &str) -> Vec<&str> {
-    let (mut all, mut start) = (Vec::new(), 0);
+    let mut all = Vec::new();
+    let mut start = 0;
     for (at, _) in text.match_indices(['.', '!', '?']) {
         let after = text[at + 1..].trim_start_matches(['*', '_', ')']);
         let is_abbreviation = ["e.g", "i.e"].iter().any(|short| text[..at].ends_with(short));
