@@ -124,6 +124,16 @@ fn a_sweep_has_default_seeds_and_ends_in_its_verdict() {
 }
 
 #[test]
+fn a_shard_of_an_exploration_runs_only_its_seeds() {
+    // The statistics tell scenarios apart. The real time follows them.
+    let statistics = |options: &str| {
+        let page = printed(&format!("explore -v {options}"));
+        page.split_once(" virtual seconds in ").unwrap().0.to_owned()
+    };
+    assert_eq!(statistics("--seeds 2..5 --shard 2/3"), statistics("--seeds 3..3"));
+}
+
+#[test]
 fn a_sweep_reports_equal_failures_once() {
     let page = printed("sweep acks-1-loses --seeds 1..3 --set /finally/violations=[]");
     assert!(page.contains("\n3 runs failed: lost-write (acks=1)\n  (no variant): seeds 1..3\n"), "{page}");

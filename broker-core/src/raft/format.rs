@@ -99,12 +99,23 @@ pub fn format(
     if let Some(voters) = &options.voters {
         let dir = format!("{}/{PARTITION_DIR}", options.metadata_dir);
         disk.mkdir(&dir)?;
-        let snapshot = concat(build(codecs, 0, options.now_ms, 0, Some((1, voters)), &[]));
-        let name = SnapshotName::complete(OffsetAndEpoch::new(0, 0));
-        tickets.push(disk.replace(&name.path(&dir), snapshot));
+        let (path, snapshot) = initial_snapshot(codecs, &options.metadata_dir, voters, options.now_ms);
+        tickets.push(disk.replace(&path, snapshot));
         tickets.push(disk.sync_dir(&options.metadata_dir));
     }
     Ok(tickets)
+}
+
+/// Returns the path and the content of the snapshot that holds the initial voters of a dynamic quorum.
+pub fn initial_snapshot(
+    codecs: &dyn Codecs,
+    metadata_dir: &str,
+    voters: &VoterSet,
+    now_ms: i64,
+) -> (String, Bytes) {
+    let name = SnapshotName::complete(OffsetAndEpoch::new(0, 0));
+    let content = concat(build(codecs, 0, now_ms, 0, Some((1, voters)), &[]));
+    (name.path(&format!("{metadata_dir}/{PARTITION_DIR}")), content)
 }
 
 /// Reads the bootstrap records of a formatted directory. Returns none if the file is missing.

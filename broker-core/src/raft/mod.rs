@@ -77,7 +77,7 @@ pub use self::log::PARTITION_DIR;
 pub use self::records::decode_record;
 pub use self::rpc::METADATA_TOPIC;
 pub use self::state::OffsetAndEpoch;
-pub use self::voters::{ReplicaKey, VoterNode, VoterSet};
+pub use self::voters::{ReplicaKey, VoterHistory, VoterNode, VoterSet};
 
 use self::accumulator::CompletedBatch;
 use self::changes::VoterChange;
@@ -91,7 +91,6 @@ use self::rpc::{Request, Response};
 pub use self::signal::{AppendError, AppendedAt, OpenError, Signal, SnapshotError};
 use self::snapshot::WritingSnapshot;
 use self::state::{QuorumState, Role};
-use self::voters::VoterHistory;
 
 /// Maximum time that a shutdown waits for a new leader (`KafkaRaftManager.shutdown`).
 const SHUTDOWN_TIMEOUT_MS: u64 = 5_000;
@@ -136,6 +135,8 @@ pub struct Raft {
     uncommitted: VecDeque<CompletedBatch>,
     /// Offset at which the next commit signal starts; `None` before the first.
     next_committed: Option<i64>,
+    /// The high watermark in the last fetch response that had one.
+    leader_high_watermark: Option<i64>,
     last_committed_timestamp: i64,
     signaled_leader: (Option<i32>, i32),
     /// The write of `quorum-state` in progress.
@@ -196,6 +197,7 @@ impl Raft {
             change: None,
             uncommitted: VecDeque::new(),
             next_committed: None,
+            leader_high_watermark: None,
             last_committed_timestamp: 0,
             signaled_leader: (None, 0),
             election_write: None,
@@ -416,6 +418,11 @@ impl Raft {
     /// Returns the high watermark, or `None` while it is unknown.
     pub fn high_watermark(&self) -> Option<i64> {
         self.quorum.high_watermark
+    }
+
+    /// Returns the leader's high watermark, if it is known. A follower's own is lower while the follower catches up.
+    pub fn leader_high_watermark(&self) -> Option<i64> {
+        if self.is_leader() { self.quorum.high_watermark } else { self.leader_high_watermark }
     }
 
     pub fn log_end_offset(&self) -> i64 {

@@ -200,7 +200,7 @@ impl VoterHistory {
     }
 
     /// Applies the control record at `offset` if it sets the voters or kraft.version.
-    pub(super) fn apply_control_record(&mut self, offset: i64, record: &ControlRecord) {
+    pub fn apply_control_record(&mut self, offset: i64, record: &ControlRecord) {
         match record {
             ControlRecord::KRaftVersion(it) => self.add_version(offset, it.kraft_version),
             ControlRecord::KRaftVoters(it) => self.add_set(offset, voter_set(it)),

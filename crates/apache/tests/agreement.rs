@@ -95,6 +95,10 @@ fn facts(Seen { at, node, event }: &Seen) -> Vec<((&'static str, Rule), String)>
         Event::TransactionMarkerAppended { .. } | Event::MetadataTruncated { .. } => {
             (Rule::Same, vec![format!("on node {node}: {event:?}")])
         }
+        Event::VotersChanged { voters, is_leader: true, .. } => {
+            (Rule::Same, vec![format!("{here}: {voters:?}")])
+        }
+        Event::VotersChanged { voters, .. } => (Rule::Sound, vec![format!("{here}: {voters:?}")]),
         Event::ElectionWon { epoch, start_offset, .. } => {
             (Rule::Sound, vec![format!("{node} {epoch} {start_offset}")])
         }
@@ -266,10 +270,10 @@ fn early_high_watermark(events: &Events) -> Option<String> {
 }
 
 /// Returns the problems of a seed, and the numbers of facts that agree.
-fn run(seed: u64) -> (Vec<String>, BTreeMap<&'static str, usize>) {
+fn run(text: &str, seed: u64) -> (Vec<String>, BTreeMap<&'static str, usize>) {
     let events = Arc::new(Mutex::new(Events::default()));
     let recorder = Recorder { observer: PassiveObserver::default(), events: events.clone() };
-    let mut file = scenario::parse(Path::new("chaos.json"), include_str!("chaos.json").to_owned()).unwrap();
+    let mut file = scenario::parse(Path::new("chaos.json"), text.to_owned()).unwrap();
     file.observed_nodes = Some(ObservedNodes {
         distribution: None,
         later_distributions: Vec::new(),
@@ -298,9 +302,9 @@ fn seeds() -> std::ops::RangeInclusive<u64> {
     first.parse().unwrap()..=last.parse().unwrap()
 }
 
-#[test]
-fn derived_events_agree_with_the_true_ones() {
-    let results: Vec<_> = seeds().into_par_iter().map(run).collect();
+/// Requires that all seeds of a scenario agree. Returns the number of facts of each kind.
+fn agreed_facts(text: &str) -> BTreeMap<&'static str, usize> {
+    let results: Vec<_> = seeds().into_par_iter().map(|seed| run(text, seed)).collect();
     let mut agreed = BTreeMap::<&str, usize>::new();
     results
         .iter()
@@ -309,6 +313,18 @@ fn derived_events_agree_with_the_true_ones() {
     println!("facts that agree: {agreed:?}");
     let problems: Vec<&str> = results.iter().flat_map(|(problems, _)| problems).map(String::as_str).collect();
     assert!(problems.is_empty(), "{} problems:\n{}", problems.len(), problems.join("\n"));
+    agreed
+}
+
+#[test]
+fn derived_events_agree_while_voters_change() {
+    let agreed = agreed_facts(include_str!("../../../tests/interop/apache/hunt/quorum.json"));
+    assert!(agreed["VotersChanged"] >= 10 * seeds().count(), "{agreed:?}");
+}
+
+#[test]
+fn derived_events_agree_with_the_true_ones() {
+    let agreed = agreed_facts(include_str!("chaos.json"));
     for kind in
         ["RecordsAppended", "LogTruncated", "PartitionChanged", "OffsetsCommitted", "TransactionStateChanged"]
     {

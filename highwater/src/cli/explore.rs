@@ -13,7 +13,7 @@ use reports::terminal::{Verbosity, WIDTH};
 
 use super::apache::KafkaArgs;
 use super::shrink::{KAFKA_BUDGET, Origin, shrink_generated};
-use super::sweep::{DEFAULT_SEEDS, Seeds, parse_budget, parse_seeds};
+use super::sweep::{DEFAULT_SEEDS, Seeds, parse_budget, parse_seeds, parse_shard};
 use super::verbosity::VerbosityArgs;
 use super::{INTERRUPTED, json};
 use scenario::text::quote_path;
@@ -22,6 +22,7 @@ use search::explore::size::LARGE;
 use search::explore::{self, kafka};
 use search::shrink::{Limits, Progress};
 use search::sweep::failures::SeedList;
+use search::sweep::plan::{seed_of_shard, seeds_in_shard};
 use search::sweep::pool::{self, StopReason};
 use search::sweep::show::{MAX_SEED_RANGES, Status};
 use search::sweep::totals::severity;
@@ -35,6 +36,9 @@ pub struct ExploreArgs {
     /// Range of seeds, inclusive: 1..1000 generates a thousand scenarios
     #[arg(long, value_name = "A..B", value_parser = parse_seeds, default_value = DEFAULT_SEEDS)]
     pub seeds: Seeds,
+    /// Run only every Nth seed: 2/5 is the second of five shards
+    #[arg(long, value_name = "I/N", value_parser = parse_shard)]
+    pub shard: Option<(u64, u64)>,
     /// Number of parallel runs [default: the number of cores]
     #[arg(long, value_name = "N", default_value_t = 0, hide_default_value = true)]
     pub jobs: usize,
@@ -128,12 +132,16 @@ pub fn explore(args: &ExploreArgs) -> Result<u8, String> {
     let mut out = Outputs::open(args)?;
 
     let worker = explorer.clone();
-    let (first, last) = args.seeds.bounds();
-    let (count, elapsed) = ((last - first).saturating_add(1), runner::stopwatch());
-    let (mut totals, mut failed) = (Totals::default(), None);
+    let seeds = args.seeds.bounds();
+    let shard = args.shard.unwrap_or((1, 1));
+    let count = seeds_in_shard(seeds, shard);
+
+    let elapsed = runner::stopwatch();
+    let mut totals = Totals::default();
+    let mut failed = None;
     let ended = pool::run(
         count,
-        move |number| worker.run(first + number),
+        move |number| worker.run(seed_of_shard(seeds, shard, number)),
         args.jobs,
         args.budget,
         |run| {
@@ -165,7 +173,7 @@ pub fn explore(args: &ExploreArgs) -> Result<u8, String> {
     if args.verbosity.level() == Verbosity::Verbose {
         super::print(&statistics);
     }
-    if let Some(note) = scope_note(explorer.kafka.as_ref()) {
+    if let Some(note) = scope_note(explorer.kafka.as_ref(), &[]) {
         super::print(&format!("{note}\n"));
     }
     super::print(&totals.footer(count, ended));
@@ -384,6 +392,7 @@ mod tests {
         let (seeds, out) = (parse_seeds("7..7").unwrap(), Some(dir.path().to_owned()));
         let args = ExploreArgs {
             seeds,
+            shard: None,
             jobs: 1,
             budget: None,
             jsonl: None,

@@ -262,6 +262,14 @@ impl Log {
         loaded
     }
 
+    /// Returns the end offset and the batches of the latest snapshot of a metadata log.
+    pub fn latest_snapshot(&self, files: Files<'_>) -> Option<(i64, Vec<Batch>)> {
+        let names = files.list(&self.dir).into_iter().flatten().filter(|name| name.ends_with(".checkpoint"));
+        let snapshots = names.filter_map(|name| Some((name.split_once('-')?.0.parse::<i64>().ok()?, name)));
+        let (end, name) = snapshots.max()?;
+        Some((end, parse_batches(files.read(&format!("{}/{name}", self.dir), 0).unwrap_or_default())))
+    }
+
     /// Returns the first offset and the producer id of each open transaction, in order.
     pub fn open_transactions(&self) -> Vec<(i64, i64)> {
         let mut open: Vec<(i64, i64)> =

@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | appends, truncations, deleted and cleaned segments | segment files (`log`) |
 //! | elections of the quorum, and what it commits | `quorum-state`, the metadata log, voters' fetches (`quorum`) |
+//! | the voters | control records of the metadata log and its snapshots (`voters`) |
 //! | leaders, ISRs, ELRs, fencing, settings | committed metadata records (`metadata`) |
 //! | a replica's role | `leader-epoch-checkpoint`, its own fetches (`replica`) |
 //! | high watermarks | responses, and followers' fetches (`replica`) |
@@ -21,6 +22,7 @@ mod metadata;
 mod node;
 mod quorum;
 mod replica;
+mod voters;
 
 use std::collections::BTreeMap;
 

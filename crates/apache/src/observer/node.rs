@@ -236,7 +236,7 @@ impl NodeView for ObservedNode {
         self.lifecycle.has_offline_log_dir
     }
 
-    fn quorum_member(&self) -> QuorumMember {
+    fn quorum_member(&self) -> QuorumMember<'_> {
         self.quorum.member()
     }
 

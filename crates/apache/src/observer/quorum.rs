@@ -6,32 +6,31 @@ use broker_core::config::NodeConfig;
 use broker_core::event::{Event, RaftRole};
 use broker_core::metadata::MetadataImage;
 use broker_core::raft::quorum_state_file::{ElectionState, FILE_NAME};
-use broker_core::raft::{PARTITION_DIR, ReplicaKey};
-use wire::Uuid;
+use broker_core::raft::{PARTITION_DIR, ReplicaKey, VoterHistory};
 use wire::batch::ControlRecord;
 use wire::messages::fetch_request::FetchPartition;
-use wire::sorted::SortedMap;
 use world::QuorumMember;
 use world::disk::Files;
 
-use super::Step;
-use super::log::{BatchKind, Log, Stored, control_record, parse_batches};
+use super::log::{BatchKind, Log, LogChange, Stored, control_record};
+use super::{Step, voters};
 
 /// The state of a node that leads the quorum.
 #[derive(Clone, Debug)]
 struct Leadership {
     epoch: i32,
     start_offset: i64,
-    /// The log end offset of each other voter.
-    fetched: SortedMap<i32, i64>,
+    /// The log end offset of each other replica, with the latest fetch last. An observer keeps its offset when it
+    /// becomes a voter.
+    fetched: Vec<(ReplicaKey, i64)>,
     /// True once a record of this epoch is committed.
     is_active: bool,
 }
 
 #[derive(Clone, Debug)]
 pub struct Quorum {
-    id: i32,
-    voters: Vec<i32>,
+    key: ReplicaKey,
+    voters: VoterHistory,
     pub log: Log,
     election: Option<ElectionState>,
     /// The epoch and the candidate of a vote that the node has stored, and not sent yet.
@@ -47,9 +46,12 @@ pub struct Quorum {
 impl Quorum {
     pub fn read(config: &NodeConfig, files: Files<'_>) -> Quorum {
         let log = Log::read(&format!("{}/{PARTITION_DIR}", config.metadata.dir), files);
+        let mut voters = voters::configured(config);
+        voters::reload(&mut voters, &log, files);
+
         Quorum {
-            id: config.node_id,
-            voters: config.quorum.voters.iter().map(|voter| voter.id).collect(),
+            key: voters::own_key(config, files),
+            voters,
             election: read_election(&log, files),
             log,
             unsent_vote: None,
@@ -68,21 +70,26 @@ impl Quorum {
         self.leadership.is_some() && self.committed < self.log.end
     }
 
-    pub fn member(&self) -> QuorumMember {
-        let fetched = |leadership: &Leadership, id: i32| match id == self.id {
+    pub fn member(&self) -> QuorumMember<'_> {
+        let voters = self.voters.last();
+        let fetched = |leadership: &Leadership, voter: ReplicaKey| match voter.matches(self.key) {
             true => self.log.end,
-            false => leadership.fetched.get(&id).copied().unwrap_or(0),
+            false => {
+                leadership.fetched.iter().rfind(|(key, _)| voter.matches(*key)).map_or(0, |(_, end)| *end)
+            }
         };
         let progress = self.leadership.iter().flat_map(|leadership| {
-            self.voters.iter().map(move |id| (ReplicaKey::new(*id, Uuid::ZERO), fetched(leadership, *id)))
+            voters.nodes().iter().map(move |voter| (voter.key, fetched(leadership, voter.key)))
         });
+
         QuorumMember {
             epoch: self.election.as_ref().map_or(0, |election| election.epoch),
             leader: self.election.as_ref().and_then(|election| election.leader),
             is_leader: self.leadership.is_some(),
             log_end: self.log.end,
-            directory_id: Uuid::ZERO,
-            voters: self.voters.clone(),
+            directory_id: self.key.directory_id,
+            voters,
+            is_dynamic: self.voters.kraft_version() > 0,
             progress: progress.collect(),
         }
     }
@@ -90,6 +97,7 @@ impl Quorum {
     /// Handles changes in the directory of the metadata log. `segments` is as for [`Log::refresh`].
     pub fn on_files_changed(&mut self, step: &mut Step<'_>, segments: &[(i64, u64)]) {
         self.follow_election(step);
+        let start_before = self.log.first_segment_base();
         let change = self.log.refresh(step.files, segments);
         match change.truncated {
             Some((from, to)) if to < from => step.events.push(Event::MetadataTruncated { from, to }),
@@ -100,12 +108,33 @@ impl Quorum {
         for stored in &change.appended {
             self.detect_won_election(step, stored);
         }
+        self.follow_voters(step, &change, start_before);
         if !change.appended.is_empty() {
             step.events.push(Event::MetadataAppended {
                 batches: change.appended.iter().map(|it| it.mark).collect(),
             });
         }
         self.advance(step);
+    }
+
+    /// `start_before` is the offset at which the log began before the change.
+    fn follow_voters(&mut self, step: &mut Step<'_>, change: &LogChange, start_before: i64) {
+        let before: Vec<i32> = self.voters.last().ids().collect();
+
+        // A fetched snapshot can replace a log that ends at the same offset. Then only the start moves.
+        if change.truncated.is_some() || self.log.first_segment_base() != start_before {
+            voters::reload(&mut self.voters, &self.log, step.files);
+        } else if let Some(first) = change.appended.iter().find(|it| it.kind == BatchKind::Control) {
+            voters::extend(&mut self.voters, &self.log, step.files, first.mark.base_offset);
+        }
+
+        let voters: Vec<i32> = self.voters.last().ids().collect();
+        let offset = self.voters.last_offset().unwrap_or(-1);
+        // As on Highwater's nodes, a new record counts even if it has the same ids.
+        let is_new_record = change.appended.first().is_some_and(|first| first.mark.base_offset <= offset);
+        if voters != before || is_new_record {
+            step.events.push(Event::VotersChanged { offset, voters, is_leader: self.leadership.is_some() });
+        }
     }
 
     fn follow_election(&mut self, step: &mut Step<'_>) {
@@ -116,13 +145,13 @@ impl Quorum {
         };
         let old = self.election.replace(new.clone()).filter(|old| old.epoch == new.epoch);
         let (epoch, leader, voted) = (new.epoch, new.leader, new.voted.map(|key| key.id));
-        if leader == Some(self.id) {
+        if leader == Some(self.key.id) {
             return;
         }
         self.leadership = None;
         let role = match (leader, voted) {
             (Some(_), _) => RaftRole::Follower,
-            (None, Some(candidate)) if candidate == self.id => RaftRole::Candidate,
+            (None, Some(candidate)) if candidate == self.key.id => RaftRole::Candidate,
             (None, _) => RaftRole::Unattached,
         };
         if old.as_ref().is_none_or(|old| old.leader != leader) {
@@ -147,7 +176,7 @@ impl Quorum {
     fn detect_won_election(&mut self, step: &mut Step<'_>, stored: &Stored) {
         let (epoch, start_offset) = (stored.mark.epoch, stored.mark.base_offset);
         let is_elected =
-            self.election.as_ref().is_some_and(|it| it.epoch == epoch && it.leader == Some(self.id));
+            self.election.as_ref().is_some_and(|it| it.epoch == epoch && it.leader == Some(self.key.id));
         if stored.kind != BatchKind::Control || !is_elected {
             return;
         }
@@ -156,10 +185,9 @@ impl Quorum {
             return;
         };
         let granting = change.granting_voters.iter().map(|voter| voter.voter_id).collect();
-        step.events.push(Event::RaftRoleChanged { role: RaftRole::Leader, epoch, leader: Some(self.id) });
+        step.events.push(Event::RaftRoleChanged { role: RaftRole::Leader, epoch, leader: Some(self.key.id) });
         step.events.push(Event::ElectionWon { epoch, granting, start_offset });
-        self.leadership =
-            Some(Leadership { epoch, start_offset, fetched: SortedMap::new(), is_active: false });
+        self.leadership = Some(Leadership { epoch, start_offset, fetched: Vec::new(), is_active: false });
     }
 
     /// A voter that was unreachable can hear of a resignation after the next election.
@@ -173,9 +201,14 @@ impl Quorum {
         else {
             return;
         };
-        if self.voters.contains(&replica) && self.log.has_prefix(fetch.fetch_offset, fetch.last_fetched_epoch)
-        {
-            leadership.fetched.insert(replica, fetch.fetch_offset);
+        if !self.log.has_prefix(fetch.fetch_offset, fetch.last_fetched_epoch) {
+            return;
+        }
+
+        let key = ReplicaKey::new(replica, fetch.replica_directory_id);
+        leadership.fetched.retain(|(other, _)| *other != key);
+        leadership.fetched.push((key, fetch.fetch_offset));
+        if self.voters.last().is_voter(key) {
             self.advance(step);
         }
     }
@@ -191,8 +224,8 @@ impl Quorum {
         let committed = match &self.leadership {
             Some(leadership) => {
                 // A leader handles no fetch while it flushes, but a quorum of one commits before its flush.
-                let limit =
-                    if self.voters.len() > 1 { self.log.durable_end(step.files) } else { self.log.end };
+                let is_alone = self.voters.last().is_only_voter(self.key);
+                let limit = if is_alone { self.log.end } else { self.log.durable_end(step.files) };
                 let mut ends: Vec<i64> =
                     self.member().progress.iter().map(|(_, end)| limit.min(*end)).collect();
                 ends.sort_unstable();
@@ -218,7 +251,9 @@ impl Quorum {
             return;
         }
         if !leadership.is_active && !self.log.has_prefix(metadata.end, metadata.last_epoch) {
-            let (end, snapshot) = latest_snapshot(&self.log, step.files);
+            // The snapshot at offset 0 is no part of the log.
+            let (end, snapshot) =
+                self.log.latest_snapshot(step.files).filter(|(end, _)| *end > 0).unwrap_or_default();
             metadata.reset(&snapshot, end);
             let older = self.log.load(step.files, end, leadership.start_offset);
             older.iter().for_each(|batch| metadata.commit(step.now, batch, &mut Vec::new()));
@@ -236,12 +271,4 @@ impl Quorum {
 fn read_election(log: &Log, files: Files<'_>) -> Option<ElectionState> {
     let bytes = files.read(&format!("{}/{FILE_NAME}", log.dir), 0)?;
     ElectionState::parse(str::from_utf8(&bytes).ok()?).ok()
-}
-
-/// Returns the end offset and the batches of the latest snapshot. The one at offset 0 is no part of the log.
-fn latest_snapshot(log: &Log, files: Files<'_>) -> (i64, Vec<wire::batch::Batch>) {
-    let names = files.list(&log.dir).into_iter().flatten().filter(|name| name.ends_with(".checkpoint"));
-    let snapshots = names.filter_map(|name| Some((name.split_once('-')?.0.parse::<i64>().ok()?, name)));
-    let Some((end @ 1.., name)) = snapshots.max() else { return (0, Vec::new()) };
-    (end, parse_batches(files.read(&format!("{}/{name}", log.dir), 0).unwrap_or_default()))
 }

@@ -2,10 +2,14 @@
 //!
 //! The high watermark is a lower bound. It is what the leader has told others, or what every replica that the leader
 //! could be waiting for has fetched. Either way, Kafka has promised to keep the records below it.
+//!
+//! With tiered storage, a log begins before its first local segment. Kafka keeps the leader epochs of the whole log in a
+//! local file, and cuts them off at the log start offset. So that file shows what has expired, and deleted segments do not.
 
 use broker_core::config::{Dynamic, NodeConfig};
 use broker_core::event::{Event, TopicPartition};
 use broker_core::log::checkpoint::{self, LEADER_EPOCHS, PARTITION_METADATA};
+use broker_core::log::epoch_cache::EpochEntry;
 use broker_core::metadata::{MetadataImage, PartitionRegistration, TopicIdPartition};
 use wire::Uuid;
 use wire::messages::alter_partition_response::PartitionData;
@@ -114,6 +118,25 @@ impl Replica {
         offsets.get(&(self.partition.topic.to_string(), self.partition.partition)).copied()
     }
 
+    fn stored_epochs(&self, files: Files<'_>) -> Vec<EpochEntry> {
+        let bytes = files.read(&format!("{}/{LEADER_EPOCHS}", self.log.dir), 0).unwrap_or_default();
+        checkpoint::parse_epochs(&bytes).unwrap_or_default()
+    }
+
+    fn is_tiered(&self, broker: Broker<'_>) -> bool {
+        let value = broker.image.configs.topic_value(&self.partition.topic, "remote.storage.enable");
+        value.is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
+    }
+
+    /// Returns each leader epoch that begins before the local segments, with its first offset.
+    fn remote_epochs(&self, files: Files<'_>, broker: Broker<'_>) -> Vec<(i32, i64)> {
+        if !self.is_tiered(broker) {
+            return Vec::new();
+        }
+        let epochs = self.stored_epochs(files).into_iter().map(|it| (it.epoch, it.start_offset));
+        epochs.filter(|(_, start)| *start < self.log.first_segment_base()).collect()
+    }
+
     fn stored_topic_id(&self, files: Files<'_>) -> Option<Uuid> {
         checkpoint::parse_partition_metadata(
             &files.read(&format!("{}/{PARTITION_METADATA}", self.log.dir), 0)?,
@@ -137,8 +160,14 @@ impl Replica {
         self.role = Role::Opened;
         // Kafka writes the file some time after it has created the log.
         self.topic_id = self.stored_topic_id(files).or_else(|| broker.image.topics.id_of(&partition.topic));
+
+        let mut epochs = self.remote_epochs(files, broker);
+        let first_offset = epochs.first().map_or(self.log.first_segment_base(), |(_, start)| *start);
+        epochs.extend(self.log.epochs());
+        epochs.dedup_by_key(|(epoch, _)| *epoch);
+
         let start = self.checkpointed(files, checkpoint::LOG_STARTS).unwrap_or(0);
-        self.start = start.max(self.log.first_segment_base()).min(log_end_offset);
+        self.start = start.max(first_offset).min(log_end_offset);
         let high_watermark = self.checkpointed(files, checkpoint::HIGH_WATERMARKS).unwrap_or(0);
         self.high_watermark = high_watermark.clamp(self.start, log_end_offset);
         if let bytes_truncated @ 1.. = bytes.saturating_sub(self.log.size(files)) {
@@ -148,7 +177,8 @@ impl Replica {
                 log_end_offset,
             });
         }
-        let (topic_id, log_start_offset, epochs) = (self.topic_id, self.start, self.log.epochs());
+        let topic_id = self.topic_id;
+        let log_start_offset = self.start;
         step.events.push(Event::LogOpened { partition, topic_id, log_start_offset, log_end_offset, epochs });
     }
 
@@ -201,10 +231,12 @@ impl Replica {
 
     /// A new leader first notes the start of its epoch in a file. Recovery rewrites that file too, with older epochs.
     pub fn on_epochs_changed(&mut self, step: &mut Step<'_>, broker: Broker<'_>) {
-        let bytes = step.files.read(&format!("{}/{LEADER_EPOCHS}", self.log.dir), 0).unwrap_or_default();
-        let Some(last) = checkpoint::parse_epochs(&bytes).ok().and_then(|mut epochs| epochs.pop()) else {
-            return;
-        };
+        let epochs = self.stored_epochs(step.files);
+        let Some(last) = epochs.last() else { return };
+        if self.is_tiered(broker) && self.leads_in().is_some() {
+            self.advance_start(step, epochs[0].start_offset, false);
+        }
+
         let Some(topic_id) = self.topic_id.or_else(|| broker.image.topics.id_of(&self.partition.topic))
         else {
             return;
@@ -247,7 +279,7 @@ impl Replica {
         // While a cleaned segment takes the place of others, there can be a gap.
         let is_swapping =
             step.files.list(&self.log.dir).into_iter().flatten().any(|name| name.ends_with(".swap"));
-        if !is_swapping && !self.is_refused {
+        if !is_swapping && !self.is_refused && !self.is_tiered(broker) {
             self.advance_start(step, self.log.first_segment_base(), true);
         }
     }

@@ -5,6 +5,7 @@
 
 mod cache;
 mod error;
+mod format;
 mod jars;
 mod java;
 mod log;
@@ -17,18 +18,17 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use broker_core::config::{NodeConfig, without_listener_prefix};
-use broker_core::log::checkpoint::{META_PROPERTIES, meta_properties_text};
 use broker_core::node::NewCluster;
 use bytes::Bytes;
 use sim::runner::handle::Handle;
 use supervisor::protocol::{NodeFiles, STATE_DIR, SupervisorCommand};
-use wire::Uuid;
 use world::program::node::{Distribution, LogLine};
 use world::program::{DirImage, LaunchOptions, ProgramHost};
 use world::{ObservedNodes, ProgramCode, ProgramSpec};
 
 use crate::observer::PassiveObserver;
 pub use error::ReleaseError;
+use format::{data_dirs, node_files};
 use jars::Jars;
 use java::Java;
 
@@ -156,11 +156,6 @@ impl Release {
     }
 }
 
-/// Returns the directories of a node's data, relative to the root of its disk.
-fn data_dirs(config: &NodeConfig) -> BTreeSet<&String> {
-    config.log_dirs.iter().chain([&config.metadata.dir]).collect()
-}
-
 impl Distribution for Release {
     fn version(&self) -> &str {
         &self.version
@@ -184,12 +179,7 @@ impl Distribution for Release {
             if config.roles.controller { &self.controller_template } else { &self.broker_template };
         let in_metadata_dir =
             |(path, content): &(String, Bytes)| (format!("{}/{path}", config.metadata.dir), content.clone());
-        let identity = |dir: &String| {
-            let hash = blake3::keyed_hash(&seed, dir.as_bytes());
-            let id = Uuid::from_random(*hash.as_bytes().first_chunk().expect("a hash has 32 bytes"));
-            (format!("{dir}/{META_PROPERTIES}"), meta_properties_text(&cluster.id, config.node_id, id).into())
-        };
-        template.iter().map(in_metadata_dir).chain(data_dirs(config).into_iter().map(identity)).collect()
+        template.iter().map(in_metadata_dir).chain(node_files(config, cluster, seed)).collect()
     }
 
     fn program(&self, config: &NodeConfig) -> ProgramSpec {

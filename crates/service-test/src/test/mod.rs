@@ -113,7 +113,7 @@ impl Test {
         let seeds = schedule.seeds(&setup);
         let nodes = kafka.as_ref().map(|kafka| kafka.nodes.clone());
         let mut results = Results::default();
-        results.notes.extend(sim::runner::environment::apache::scope_note(nodes.as_ref()));
+        results.notes.extend(sim::runner::environment::apache::scope_note(nodes.as_ref(), &[]));
         let executor =
             Executor::new(host, build, given.live.then(live::Options::default), nodes, schedule.budget);
         let (file, scenario) = executor

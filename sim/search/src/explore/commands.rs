@@ -14,6 +14,9 @@ use super::settings;
 /// The topic that commands create and delete, in addition to the initial topics.
 pub(crate) const SCRATCH_TOPIC: &str = "x";
 
+/// The feature that commands downgrade and upgrade.
+pub(super) const TRANSACTION_VERSION: &str = "transaction.version";
+
 /// The templates. Some that change state are listed twice to make them more likely.
 const TEMPLATES: &[&str] = &[
     "kafka-topics {B} --create --if-not-exists --topic {scratch} --partitions {few} --replication-factor {replicas}",
@@ -64,6 +67,12 @@ const TEMPLATES: &[&str] = &[
     "kafka-dump-log --files 00000000000000000000.log",
 ];
 
+/// Returns the templates that the nodes can execute.
+fn templates(generator: &ScenarioGenerator) -> Vec<&'static str> {
+    let is_available = |line: &&str| !generator.unavailable.iter().any(|name| line.contains(name));
+    TEMPLATES.iter().copied().filter(is_available).collect()
+}
+
 /// Returns a random value for a placeholder.
 fn placeholder_value(generator: &mut ScenarioGenerator, placeholder: &str) -> String {
     let servers: Vec<String> =
@@ -87,6 +96,7 @@ fn placeholder_value(generator: &mut ScenarioGenerator, placeholder: &str) -> St
         "topic-setting" | "topic-key" | "broker-setting" | "broker-key" => {
             let drawn = |generator: &mut ScenarioGenerator| {
                 settings::dynamic(generator.rng(), placeholder.starts_with("topic"))
+                    .filter(|(name, _)| !generator.unavailable.contains(&name.as_str()))
             };
             let size = generator.size;
             let (name, value) = (0..)
@@ -108,7 +118,7 @@ pub(super) fn line(generator: &mut ScenarioGenerator, template: &str) -> String 
 
 /// Returns a command line that needs no input file, for an admin client.
 pub(crate) fn without_files(generator: &mut ScenarioGenerator) -> String {
-    let plain: Vec<&str> = TEMPLATES.iter().copied().filter(|line| !line.contains("-file")).collect();
+    let plain: Vec<&str> = templates(generator).into_iter().filter(|line| !line.contains("-file")).collect();
     let template = *generator.rng().pick(&plain);
     line(generator, template)
 }
@@ -119,7 +129,8 @@ pub fn step(generator: &mut ScenarioGenerator, name: &str) -> Value {
     if generator.rng().one_in(4) {
         return reassignment(generator, name);
     }
-    let template = *generator.rng().pick(TEMPLATES);
+    let templates = templates(generator);
+    let template = *generator.rng().pick(&templates);
     let mut step = json!({ "command": line(generator, template), "background": name });
     if template.contains("records.json") {
         let (topic, offset) = (generator.topic(), generator.rng().log_uniform(1, 200));
@@ -160,7 +171,8 @@ fn reassignment(generator: &mut ScenarioGenerator, name: &str) -> Value {
 /// Returns two command steps: a change, and the one that reverts it.
 pub(crate) fn change_and_revert(generator: &mut ScenarioGenerator, name: &str) -> [Value; 2] {
     let has_transactions = generator.clients.iter().any(|client| client.kind == "transactional");
-    let lines = if generator.rng().one_in(if has_transactions { 3 } else { 12 }) {
+    let has_feature = !generator.unavailable.contains(&TRANSACTION_VERSION);
+    let lines = if has_feature && generator.rng().one_in(if has_transactions { 3 } else { 12 }) {
         toggle_transaction_version(generator)
     } else {
         recreate_topic(generator)

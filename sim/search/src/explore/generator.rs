@@ -58,6 +58,8 @@ pub struct ScenarioGenerator {
     /// True if the liveness phase includes an idle period of many minutes.
     pub idle_period: bool,
     pub allows_hostile_clients: bool,
+    /// The settings and features that the nodes lack. Topics and commands do not use them.
+    pub unavailable: Vec<&'static str>,
     /// The `cleanup.policy` of topics that have none of their own.
     pub cleanup: String,
     /// The topics that exist from the start.
@@ -107,6 +109,7 @@ impl ScenarioGenerator {
             dynamic_quorum,
             auto_create,
             allows_hostile_clients: true,
+            unavailable: Vec::new(),
             cleanup: String::new(),
             topics: Vec::new(),
             clients: Vec::new(),
@@ -391,7 +394,9 @@ impl ScenarioGenerator {
             (ObjectId::Topic, "assignment" | "replicas") => return Some(Choice::Omit),
             (ObjectId::Topic, "config") => {
                 let count = self.rng.below(5);
-                json!(settings::random(&mut self.rng, Scope::Topic, count, self.speedup))
+                let mut drawn = settings::random(&mut self.rng, Scope::Topic, count, self.speedup);
+                drawn.retain(|name, _| !self.unavailable.contains(&name.as_str()));
+                json!(drawn)
             }
             _ => return None,
         }))

@@ -3,10 +3,12 @@
 //! They have only what the release supports. They are also small and have no idle period, since each node is a JVM and
 //! a virtual second costs about a real one.
 
-use broker_core::config::Release;
+use broker_core::config::{NODE_KEYS, Release, TOPIC_KEYS};
 use serde_json::Value;
+use sim::runner::environment::apache::{SMALL_SEGMENTS, SMALL_SEGMENTS_SINCE};
 use world::ObservedNodes;
 
+use super::commands::TRANSACTION_VERSION;
 use super::generator::ScenarioGenerator;
 use super::size::Size;
 use super::{GeneratedScenario, draw_document, first_valid, prune_invalid};
@@ -38,8 +40,10 @@ fn try_generate(seed: u64, nodes: &ObservedNodes) -> Option<GeneratedScenario> {
     }
     generator.size = Size::default();
     generator.idle_period = false;
-    generator.dynamic_quorum = false;
     generator.allows_hostile_clients = false;
+    if let Some(release) = &nodes.distribution {
+        generator.unavailable = unavailable(release.version(), |name| release.has_setting(name));
+    }
 
     let (mut document, _) = draw_document(seed, &mut generator)?;
     let config = document["cluster"]["config"].as_object_mut()?;
@@ -53,6 +57,22 @@ fn try_generate(seed: u64, nodes: &ObservedNodes) -> Option<GeneratedScenario> {
 
     let (document, scenario) = prune_invalid::prune_on(document, Some(nodes))?;
     Some(GeneratedScenario { document, scenario, idle_period: false })
+}
+
+/// Returns the settings and features that a release lacks. It lacks a topic's setting if nodes have no default for it.
+fn unavailable(version: &str, has_setting: impl Fn(&str) -> bool) -> Vec<&'static str> {
+    let of_nodes = NODE_KEYS.iter().filter(|key| !has_setting(key.name));
+    let of_topics = TOPIC_KEYS.iter().filter(|key| key.server_synonym.is_some_and(|name| !has_setting(name)));
+    let mut names: Vec<&str> = of_nodes.chain(of_topics).map(|key| key.name).collect();
+
+    let release = Release::parse_number(version).map_or(Release::NEWEST, Release::nearest);
+    if release.number >= SMALL_SEGMENTS_SINCE {
+        names.retain(|name| *name != SMALL_SEGMENTS);
+    }
+    if !release.feature_levels().any(|(name, _)| name == TRANSACTION_VERSION) {
+        names.push(TRANSACTION_VERSION);
+    }
+    names
 }
 
 fn use_classic_groups(clients: &mut Value) {
@@ -71,6 +91,25 @@ mod tests {
     use sim::runner::environment::capabilities;
 
     use super::*;
+
+    #[test]
+    fn topics_and_commands_leave_out_what_a_release_lacks() {
+        let drawn = |unavailable: Vec<&'static str>| -> String {
+            let documents = (1..=60).filter_map(|seed| {
+                let mut generator = ScenarioGenerator::new(seed);
+                generator.size = Size::default();
+                generator.unavailable.clone_from(&unavailable);
+                draw_document(seed, &mut generator)
+            });
+            documents.flat_map(|(it, _)| ["topics", "steps"].map(|key| it[key].to_string())).collect()
+        };
+
+        let on_new = drawn(unavailable("4.3.1", |name| name != SMALL_SEGMENTS));
+        let on_old = drawn(unavailable("3.7.0", |name| name != SMALL_SEGMENTS && !name.ends_with(".level")));
+        for name in [TRANSACTION_VERSION, SMALL_SEGMENTS, ".level"] {
+            assert!(on_new.contains(name) && !on_old.contains(name), "{name}");
+        }
+    }
 
     #[test]
     fn scenarios_need_only_what_kafka_supports() {

@@ -216,6 +216,16 @@ fn shown_value(scenario: &Scenario, pointer: &str, text: &str, axis: &[String]) 
     format!("{hidden} {position}").into()
 }
 
+/// Returns how many seeds of an inclusive range a shard has. The shard is given as in [`Plan::shard`].
+pub fn seeds_in_shard((first, last): (u64, u64), (index, parts): (u64, u64)) -> u64 {
+    (last - first).saturating_add(1).saturating_sub(index - 1).div_ceil(parts)
+}
+
+/// Returns one of these seeds by its `number`, which is counted from 0.
+pub fn seed_of_shard((first, _): (u64, u64), (index, parts): (u64, u64), number: u64) -> u64 {
+    first + (index - 1) + number * parts
+}
+
 impl Plan {
     /// Returns the indexes of the cases of each scenario.
     pub fn cases_by_scenario(&self) -> Vec<Range<usize>> {
@@ -247,8 +257,7 @@ impl Plan {
 
     /// Returns the number of seeds in this shard.
     pub(crate) fn shard_seeds(&self) -> u64 {
-        let (index, parts) = self.shard;
-        (self.seeds.1 - self.seeds.0).saturating_add(1).saturating_sub(index - 1).div_ceil(parts)
+        seeds_in_shard(self.seeds, self.shard)
     }
 
     /// Returns the number of runs in this shard.
@@ -264,8 +273,7 @@ impl Plan {
     /// Returns the seed and the case index of a run of this shard.
     pub fn seed_and_case(&self, number: u64) -> (u64, usize) {
         let cases = self.cases.len() as u64;
-        let (index, parts) = self.shard;
-        (self.seeds.0 + (index - 1) + number / cases * parts, (number % cases) as usize)
+        (seed_of_shard(self.seeds, self.shard, number / cases), (number % cases) as usize)
     }
 
     /// Returns the index of a run among those of all shards.

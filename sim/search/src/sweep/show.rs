@@ -321,9 +321,8 @@ fn speed_and_digest(page: &mut String, totals: &SweepTotals, info: &SweepInfo) {
 pub fn scope(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> Vec<String> {
     let mut lines = Vec::new();
     lines.extend(info.stop_reason().filter(|_| totals.runs < info.planned).map(str::to_owned));
-    lines.extend(
-        plan.cases.first().and_then(|case| apache::scope_note(case.scenario.observed_nodes.as_ref())),
-    );
+    let nodes = plan.cases.first().and_then(|case| case.scenario.observed_nodes.as_ref());
+    lines.extend(apache::scope_note(nodes, &Vec::from_iter(totals.later_kafka_versions.iter().cloned())));
     lines.extend(summary_of_counts(totals));
     lines.extend(allowed(totals));
 

@@ -45,6 +45,8 @@ pub struct RunSummary {
     /// The kinds of faults that took effect.
     pub faults: BTreeSet<String>,
     pub failure: Option<FailureKind>,
+    /// The releases of Apache Kafka on which steps have started nodes, other than the first one.
+    pub later_kafka_versions: BTreeSet<String>,
 }
 
 /// The reason why a line cannot be merged into a sweep.
@@ -106,6 +108,8 @@ struct LineJson<'a> {
     faults: &'a BTreeSet<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     failure: Option<&'a FailureKind>,
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    later_kafka_versions: &'a BTreeSet<String>,
 }
 
 #[derive(Serialize)]
@@ -161,6 +165,7 @@ impl RunSummary {
             warnings: warnings.filter_map(|text| text.lines().next()).map(str::to_owned).collect(),
             faults: report.scope.applied_verbs.iter().map(|verb| (*verb).to_owned()).collect(),
             failure: None,
+            later_kafka_versions: report.scope.later_kafka_versions.iter().cloned().collect(),
         }
     }
 
@@ -183,6 +188,7 @@ impl RunSummary {
             warnings: BTreeSet::new(),
             faults: BTreeSet::new(),
             failure: None,
+            later_kafka_versions: BTreeSet::new(),
         }
     }
 
@@ -212,6 +218,7 @@ impl RunSummary {
             warnings: &self.warnings,
             faults: &self.faults,
             failure: self.failure.as_ref(),
+            later_kafka_versions: &self.later_kafka_versions,
         };
         reports::json::to_value(&json)
     }
@@ -258,6 +265,9 @@ impl RunSummary {
                 list(key)?.iter().map(|e| e.as_str().map(str::to_owned)).collect();
             all.ok_or_else(|| lacks(key))
         };
+        let optional_strings =
+            |key: &'static str| if value[key].is_null() { Ok(BTreeSet::new()) } else { strings(key) };
+
         Ok(RunSummary {
             case,
             seed,
@@ -279,9 +289,10 @@ impl RunSummary {
             events: strings("events")?,
             states: Sketch::parse(&string("sketch")?).ok_or_else(|| lacks("sketch"))?,
             source_line: number("line")? as usize,
-            warnings: if value["warnings"].is_null() { BTreeSet::new() } else { strings("warnings")? },
-            faults: if value["faults"].is_null() { BTreeSet::new() } else { strings("faults")? },
+            warnings: optional_strings("warnings")?,
+            faults: optional_strings("faults")?,
             failure: serde_json::from_value(value["failure"].clone()).map_err(|_| lacks("failure"))?,
+            later_kafka_versions: optional_strings("later_kafka_versions")?,
         })
     }
 }

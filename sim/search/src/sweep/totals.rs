@@ -50,6 +50,8 @@ pub struct SweepTotals {
     pub events: BTreeMap<String, u64>,
     /// The number of runs with each warning, and the lowest seed of those.
     pub warnings: BTreeMap<String, (u64, u64)>,
+    /// The releases of Apache Kafka to which any run has moved a node.
+    pub later_kafka_versions: BTreeSet<String>,
     /// An estimate of the distinct cluster states.
     pub states: Sketch,
     /// Virtual time in milliseconds.
@@ -131,6 +133,7 @@ impl SweepTotals {
         }
         self.outages.entry(summary.case).or_default().add(summary.seed, summary.longest_outage);
         self.add_warnings(summary);
+        self.later_kafka_versions.extend(summary.later_kafka_versions.iter().cloned());
         self.states.merge(&summary.states);
         self.virtual_ms += (summary.virtual_seconds * 1e3).round() as u64;
         if let Some(counts) = &summary.counts {
@@ -257,6 +260,7 @@ mod tests {
         summary.states.add(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
         if seed % 4 == 0 {
             summary.warnings.insert("billing may not repeat".to_owned());
+            summary.later_kafka_versions.insert("4.3.1".to_owned());
         }
         if seed % 3 == 0 {
             summary.verdict = Verdict::Violation;
@@ -288,6 +292,7 @@ mod tests {
         assert_eq!(combined.digest(), parts.digest());
         assert_eq!(combined.runs, 100);
         assert_eq!(combined.warnings["billing may not repeat"], (24, 4));
+        assert_eq!(Vec::from_iter(&combined.later_kafka_versions), ["4.3.1"]);
         assert_eq!(combined.failing.len(), MAX_FAILURES_SHOWN);
         assert_eq!(
             combined.violations["lost-write"],

@@ -7,10 +7,11 @@ use scenario::diagnostic::Diagnostic;
 use supervisor::protocol::Notice;
 use world::{ProcState, SimTime, World};
 
+pub use super::apache_settings::{SMALL_SEGMENTS, SMALL_SEGMENTS_SINCE};
 use super::capabilities::{self, Capabilities, Capability, Unsupported};
 
 /// The events that an observer derives from frames and files, by their names in expectations.
-pub const OBSERVABLE_EVENTS: [&str; 30] = [
+pub const OBSERVABLE_EVENTS: [&str; 31] = [
     "BecameFollower",
     "BecameLeader",
     "BrokerFenced",
@@ -41,6 +42,7 @@ pub const OBSERVABLE_EVENTS: [&str; 30] = [
     "TransactionMarkerAppended",
     "TransactionStateChanged",
     "VoteGranted",
+    "VotersChanged",
 ];
 
 /// The width of the time with which each line of a node's log begins, with the space after it.
@@ -55,7 +57,6 @@ impl Capabilities for ApacheNodes {
         Err(Unsupported(match capability {
             Mutants => "Apache Kafka has no bugs that can be switched on",
             Security => "Apache Kafka's nodes are formatted without users",
-            DynamicQuorum => "Apache Kafka's nodes are formatted only with controller.quorum.voters",
             HostileClients => "hostile clients run only against Highwater's nodes",
             DiskFaults => {
                 "the disks of Apache Kafka's nodes can lose power or be replaced, but have no other faults or limits"
@@ -68,7 +69,7 @@ impl Capabilities for ApacheNodes {
             | SignalsToReceiver | PowerLoss | DiskReplacement | ClockFaults | SettingChanges
             | ReleaseChanges | Addresses | LateNodes | BrokersLeftDown | CpuLimit | RollWithKill
             | LogEndOffsets | RebalanceCounts | NodeEvents | Outages | Chaos | CoveredLoss
-            | DeletionCauses => return Ok(()),
+            | DeletionCauses | DynamicQuorum => return Ok(()),
         }))
     }
 }
@@ -93,12 +94,13 @@ pub fn checked_scenario(file: &scenario::ScenarioFile) -> Result<Scenario, scena
     Ok(scenario)
 }
 
-/// Returns the sentence that limits a verdict on many runs, unless their nodes were Highwater's.
-pub fn scope_note(nodes: Option<&world::ObservedNodes>) -> Option<String> {
+/// Returns the sentence that limits a verdict on many runs, unless their nodes were Highwater's. `later_versions` are
+/// the other releases on which steps have started nodes.
+pub fn scope_note(nodes: Option<&world::ObservedNodes>, later_versions: &[String]) -> Option<String> {
     let first = nodes?.distribution.as_ref()?;
     let scope = reports::scope::Scope {
         kafka_version: Some(first.version().to_owned()),
-        later_kafka_versions: nodes?.later_distributions.iter().map(|it| it.version().to_owned()).collect(),
+        later_kafka_versions: later_versions.to_vec(),
         kafka_jars: first.added_jars().to_vec(),
         ..reports::scope::Scope::default()
     };

@@ -11,7 +11,7 @@ use broker_core::config::{
 };
 use scenario::diagnostic::Diagnostic;
 use scenario::nearest::nearest;
-use scenario::{Scenario, SettingChanges, Step, Topic, Verb};
+use scenario::{BOOTSTRAP_SERVERS, Scenario, SettingChanges, Step, Topic, Verb};
 
 use super::capabilities::span_of_key;
 
@@ -21,14 +21,28 @@ const DIR_SETTINGS: [&str; 3] = ["log.dir", "log.dirs", "metadata.log.dir"];
 const CLASS_SUFFIXES: [&str; 5] = [".class", ".class.name", ".reporters", ".providers", ".assignors"];
 
 /// The core takes this setting for nodes too, and Kafka only for topics.
-const SMALL_SEGMENTS: &str = "internal.segment.bytes";
+pub const SMALL_SEGMENTS: &str = "internal.segment.bytes";
 /// Earlier releases lack [`SMALL_SEGMENTS`], and allow such sizes in a topic's `segment.bytes`.
-const SMALL_SEGMENTS_SINCE: (u32, u32) = (4, 1);
+pub const SMALL_SEGMENTS_SINCE: (u32, u32) = (4, 1);
+
+/// The first release whose voters can change (KIP-853). Kafka 3.8 already has [`BOOTSTRAP_SERVERS`].
+const DYNAMIC_QUORUM_SINCE: (u32, u32) = (3, 9);
 
 /// Returns the first setting that the nodes cannot have, as a diagnostic that points into `text`.
 pub(super) fn check(scenario: &Scenario, text: &str) -> Result<(), Diagnostic> {
     let refusal = |name: &str, problem: String| Diagnostic::new(span_of_key(text, 0, name), problem);
     let versions = Vec::from_iter(scenario.distributions().map(|release| release.version())).join(" or ");
+
+    let is_too_old =
+        |version: &&str| Release::parse_number(version).is_some_and(|it| it < DYNAMIC_QUORUM_SINCE);
+    if scenario.clusters().any(|cluster| cluster.config.contains_key(BOOTSTRAP_SERVERS))
+        && let Some(version) = scenario.distributions().map(|release| release.version()).find(is_too_old)
+    {
+        let problem = format!("Apache Kafka {version} has no dynamic quorum");
+        return Err(
+            refusal(BOOTSTRAP_SERVERS, problem).help("remove this setting, or use Apache Kafka 3.9 or later")
+        );
+    }
 
     if let Some(name) = unknown_names(scenario).into_iter().find(|name| !is_for_plugin(scenario, name)) {
         let problem = format!("Apache Kafka {versions} has no setting \"{name}\"");
@@ -81,7 +95,10 @@ pub(crate) fn warnings(scenario: &Scenario) -> Vec<String> {
     if settings(scenario)
         .any(|(name, value)| name == "remote.log.storage.system.enable" && value.eq_ignore_ascii_case("true"))
     {
-        warnings.push("the checkers see only local segments, and nothing in tiered storage".to_owned());
+        warnings.push(
+            "messages in tiered storage are checked only by reading them, and no disk fault reaches them"
+                .to_owned(),
+        );
     }
     warnings
 }
@@ -239,6 +256,8 @@ mod tests {
             ),
             ("4.3.1", json!({ "authorizer.class.name": "a.B", "zookeeper.connect": "x" }), "has no setting"),
             ("4.3.1", json!({ "authorizer.class.name": standard, "opa.url": "x" }), "has no setting"),
+            ("3.9.1", json!({ BOOTSTRAP_SERVERS: "controller-101:9093" }), "accepted []"),
+            ("3.8.1", json!({ BOOTSTRAP_SERVERS: "controller-101:9093" }), "3.8.1 has no dynamic quorum"),
             ("4.3.1", json!({ "security.inter.broker.protocol": "SSL" }), "TLS exists only"),
         ] {
             let result =

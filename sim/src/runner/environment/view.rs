@@ -177,7 +177,7 @@ impl View for SimView<'_> {
         // Without a leader, use the most advanced controller. If none is running, use the scenario's voters.
         let latest = leader.or(members.iter().max_by_key(|(_, member)| (member.epoch, member.log_end)));
         view.voters = match latest {
-            Some((_, member)) => member.voters.clone(),
+            Some((_, member)) => member.voters.ids().collect(),
             None => controllers.filter(|n| n.voter).map(|n| n.id).collect(),
         };
         if let Some((id, leader)) = leader {

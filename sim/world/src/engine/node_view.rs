@@ -5,7 +5,7 @@ use std::sync::Arc;
 use broker_core::coordinator::group::GroupView;
 use broker_core::metadata::MetadataImage;
 use broker_core::node::{Node, NodeState};
-use broker_core::raft::ReplicaKey;
+use broker_core::raft::{ReplicaKey, VoterSet};
 use wire::Uuid;
 
 use super::World;
@@ -27,14 +27,16 @@ pub struct LogView<'a> {
 }
 
 /// One node's part in the metadata quorum.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct QuorumMember {
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct QuorumMember<'a> {
     pub epoch: i32,
     pub leader: Option<i32>,
     pub is_leader: bool,
     pub log_end: i64,
     pub directory_id: Uuid,
-    pub voters: Vec<i32>,
+    pub voters: &'a VoterSet,
+    /// True if the voters can change (KIP-853).
+    pub is_dynamic: bool,
     /// For a leader: each voter, with the offset of its last fetch.
     pub progress: Vec<(ReplicaKey, i64)>,
 }
@@ -60,7 +62,7 @@ pub trait NodeView {
 
     fn has_offline_log_dir(&self) -> bool;
 
-    fn quorum_member(&self) -> QuorumMember;
+    fn quorum_member(&self) -> QuorumMember<'_>;
 
     fn log(&self, topic: &str, partition: i32) -> Option<LogView<'_>>;
 
@@ -124,7 +126,7 @@ impl NodeView for Node {
         Node::has_offline_log_dir(self)
     }
 
-    fn quorum_member(&self) -> QuorumMember {
+    fn quorum_member(&self) -> QuorumMember<'_> {
         let raft = self.raft();
         let (leader, epoch) = raft.leader_and_epoch();
         QuorumMember {
@@ -133,7 +135,8 @@ impl NodeView for Node {
             is_leader: raft.is_leader(),
             log_end: raft.log_end_offset(),
             directory_id: raft.directory_id(),
-            voters: raft.voters().ids().collect(),
+            voters: raft.voters(),
+            is_dynamic: raft.kraft_version() > 0,
             progress: raft.voter_progress().iter().map(|it| (it.key, it.end_offset.unwrap_or(0))).collect(),
         }
     }

@@ -53,13 +53,13 @@ fn command(draw: &Draw<'_>, command_line: String, files: Value) -> Candidate {
 /// Removes a voter from a dynamic quorum and adds it back later. In between it counts as down, which protects
 /// the other voters from faults.
 pub fn voters(draw: &Draw<'_>, duration: Nanos) -> Vec<Candidate> {
-    let Some(raft) = latest_raft(draw.runner, draw.world).filter(|raft| raft.kraft_version() > 0) else {
+    let Some(raft) = latest_raft(draw.runner, draw.world).filter(|raft| raft.is_dynamic) else {
         return Vec::new();
     };
     let nodes = draw.runner.scenario.cluster.nodes.iter();
-    let voters = nodes.filter(|n| raft.voters().node(n.id).is_some());
+    let voters = nodes.filter(|n| raft.voters.node(n.id).is_some());
     let names: Vec<String> = voters.map(|n| n.name.clone()).filter(|name| draw.is_running(name)).collect();
-    if raft.voters().len() < 3 {
+    if raft.voters.len() < 3 {
         return Vec::new();
     }
     let candidate = |name: String| {

@@ -200,7 +200,7 @@ impl Draw<'_> {
     /// automatically, since a voter that forgets its vote and its log violates Raft's assumptions.
     fn wipes(&self, rng: &mut SimRng, duration: Nanos) -> Vec<Candidate> {
         let power = rng.below(2) == 0;
-        let dynamic = keep::latest_raft(self.runner, self.world).is_some_and(|raft| raft.kraft_version() > 0);
+        let dynamic = keep::latest_raft(self.runner, self.world).is_some_and(|raft| raft.is_dynamic);
         let setting = self.runner.scenario.cluster.config.get("controller.quorum.auto.join.enable");
         let rejoins = dynamic && setting.is_some_and(|value| value == "true");
         let targets = if rejoins { self.nodes() } else { self.broker_only_nodes() };

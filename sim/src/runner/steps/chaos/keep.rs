@@ -26,12 +26,12 @@
 use broker_core::event::PartitionState;
 use broker_core::metadata::MetadataImage;
 use broker_core::node::NodeState;
-use broker_core::raft::{Raft, ReplicaKey};
+use broker_core::raft::ReplicaKey;
 use broker_core::replica::ReplicaView;
 use scenario::Keep;
 use wire::sans_io::Instant;
 use wire::sorted::{SortedMap, SortedSet};
-use world::{NodeView, ProcState, World};
+use world::{NodeView, ProcState, QuorumMember, World};
 
 use crate::runner::ScenarioRunner;
 
@@ -210,10 +210,10 @@ pub(crate) fn newest_image<'a>(runner: &ScenarioRunner, world: &'a World) -> Opt
 }
 
 /// Returns the most advanced Raft state of any node. The voter set can change, and this node has the latest.
-pub(crate) fn latest_raft<'a>(runner: &ScenarioRunner, world: &'a World) -> Option<&'a Raft> {
+pub(crate) fn latest_raft<'a>(runner: &ScenarioRunner, world: &'a World) -> Option<QuorumMember<'a>> {
     let nodes = runner.scenario.cluster.nodes.iter();
-    let rafts = nodes.filter_map(|n| Some(world.node(world.proc(&n.name)?)?.raft()));
-    rafts.max_by_key(|raft| (raft.epoch(), raft.log_end_offset()))
+    let rafts = nodes.filter_map(|n| Some(world.node_view(world.proc(&n.name)?)?.quorum_member()));
+    rafts.max_by_key(|raft| (raft.epoch, raft.log_end))
 }
 
 /// Returns a topic's `min.insync.replicas`, capped at its number of replicas.
@@ -295,7 +295,7 @@ pub(crate) fn cluster_health(
     let committed = rafts().filter_map(|raft| raft.high_watermark()).max();
     // The image of an observed node has all records that the node knows to be committed.
     let committed = if world.has_observed_nodes() { image.map(|image| image.offset + 1) } else { committed };
-    let latest = latest_raft(runner, world);
+    let latest = latest_raft(runner, world).map(|raft| raft.voters);
     for def in nodes {
         let proc = world.proc(&def.name).expect("every node of the scenario has a process");
         let runs = world.state(proc) == ProcState::Running;
@@ -305,11 +305,10 @@ pub(crate) fn cluster_health(
             let healthy = node.is_some_and(|n| n.state() == NodeState::Running) && !fenced;
             health.brokers.insert(def.id, healthy);
         }
-        if latest.map_or(def.voter, |raft| raft.voters().node(def.id).is_some()) {
+        if latest.map_or(def.voter, |voters| voters.node(def.id).is_some()) {
             // With a different directory id, the node is a different replica and has no vote.
-            let votes = |directory| {
-                latest.is_none_or(|raft| raft.voters().is_voter(ReplicaKey::new(def.id, directory)))
-            };
+            let votes =
+                |directory| latest.is_none_or(|voters| voters.is_voter(ReplicaKey::new(def.id, directory)));
             let member = node.map(NodeView::quorum_member);
             let healthy =
                 member.is_some_and(|it| votes(it.directory_id) && it.log_end >= committed.unwrap_or(0));

@@ -17,7 +17,7 @@ mod requests;
 pub mod schedule;
 
 use reports::{StepReport, Tone};
-use scenario::{Chaos, ClusterId, Step, Verb, parse_step};
+use scenario::{BOOTSTRAP_SERVERS, Chaos, ChaosKind, ClusterId, Step, Verb, parse_step};
 use serde_json::{Value, json};
 use wire::sans_io::Nanos;
 use wire::sorted::{SortedMap, SortedSet};
@@ -149,10 +149,16 @@ pub async fn play(
 
 /// Leaves out the kinds of faults that Apache Kafka's nodes cannot have, and names them in a warning.
 fn limited_to_kafka(runner: &mut ScenarioRunner, chaos: &Chaos) -> Result<Chaos, RunFailure> {
-    let (faults, lacking): (Vec<_>, Vec<_>) =
+    let (mut faults, lacking): (Vec<_>, Vec<_>) =
         chaos.faults.iter().copied().partition(|(kind, _)| ApacheNodes.supports_fault(*kind).is_ok());
     if faults.is_empty() {
         return Err(RunFailure::in_verb("chaos", "Apache Kafka's nodes support none of its kinds of faults"));
+    }
+
+    // A run on Kafka has time for few faults, so none is spent on voters that cannot change.
+    let is_dynamic = runner.scenario.clusters().any(|cluster| cluster.config.contains_key(BOOTSTRAP_SERVERS));
+    if !is_dynamic && faults.len() > 1 {
+        faults.retain(|(kind, _)| *kind != ChaosKind::Voters);
     }
 
     let names: Vec<&str> = lacking.iter().map(|(kind, _)| kind.word()).collect();
