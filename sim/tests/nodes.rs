@@ -48,6 +48,63 @@ fn restarted_broker_waits_for_its_old_session_to_expire() {
     }
 }
 
+/// Restarts a broker at once after each kind of crash, and then runs `checks`. Broker 1 leads, and broker 2 follows.
+fn after_quick_restart(broker: &str, checks: &[Value]) {
+    let topics = json!([{ "name": "t", "assignment": [[1, 2]] }]);
+    let clients = json!({ "shop": { "producer": { "topic": "t", "rate": "10/s" } } });
+    for version in ["3.9", "4.3"] {
+        for faults in [&["kill"][..], &["power_off"], &["kill", "wipe"]] {
+            let mut steps = vec![json!({ "wait": "2s" })];
+            steps.extend(faults.iter().map(|fault| json!({ *fault: broker })));
+            steps.push(json!({ "start": broker }));
+            steps.extend_from_slice(checks);
+            steps.push(json!({ "expect": { "topic": "t", "isr_size": 1 }, "within": "11s" }));
+            steps.push(json!({ "expect": { "topic": "t", "isr_size": 2 }, "within": "5s" }));
+
+            let cluster = json!({ "brokers": 2, "controllers": 1, "version": version });
+            play(&cluster, &topics, &clients, &json!(steps));
+        }
+    }
+}
+
+/// `tests/interop/apache/quick-restart.json` shows the same on Apache Kafka.
+#[test]
+fn restarted_follower_fetches_before_it_has_registered() {
+    let checks = [
+        json!({ "expect": { "client": "shop", "acked": { "at_least": 25 } }, "within": "1s" }),
+        json!({ "expect": { "topic": "t", "isr_size": 2 }, "for": "5s" }),
+    ];
+    after_quick_restart("broker-2", &checks);
+}
+
+#[test]
+fn restarted_leader_takes_no_writes_before_it_has_registered() {
+    let checks = [json!({ "expect": { "client": "shop", "acked": { "at_most": 21 } }, "for": "6s" })];
+    after_quick_restart("broker-1", &checks);
+}
+
+#[cfg(feature = "mutants")]
+#[test]
+fn mutant_needs_a_version_with_the_mechanism_that_it_breaks() {
+    for (mutant, too_old, first) in [
+        ("pre-vote-left-out", "3.9", "4.0"),
+        ("late-marker-accepted", "3.9", "4.0"),
+        ("late-end-accepted", "3.7", "4.0"),
+        ("given-before-revoked", "3.9", "4.0"),
+        ("unclean-shutdown-keeps-isr", "4.0", "4.1"),
+    ] {
+        let error = |version: &str| {
+            let cluster = json!({ "brokers": 1, "version": version, "mutants": [mutant] });
+            let text =
+                json!({ "title": "Nodes", "cluster": cluster, "steps": [{ "wait": "1s" }] }).to_string();
+            scenario::parse(Path::new("nodes.json"), text).and_then(|file| file.variant(None)).err()
+        };
+        let refusal = error(too_old).expect(mutant).to_string();
+        assert!(refusal.contains(&format!("\"{first}\" or later")), "{refusal}");
+        assert!(error(first).is_none(), "{mutant}");
+    }
+}
+
 #[test]
 fn client_gets_the_advertised_address_of_its_listener() {
     let listeners = |id: u32| {

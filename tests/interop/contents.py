@@ -34,6 +34,7 @@ QUERIES = {
     "kafka-transactions describe-producers --topic steady --partition 0": "",
     "kafka-transactions describe-producers --topic transactions --partition 0": "",
 }
+FEATURES_OF_KAFKA_ONLY = ("Feature: share.version", "Feature: streams.version")
 
 Snapshot = dict[str, list[str]]
 
@@ -140,6 +141,7 @@ class TestData:
                 seen[f"{topic}, {level}"] = self.messages(topic, level)
         for query, volatile in QUERIES.items():
             lines = self.cluster.command(*query.split()).splitlines()
+            lines = [line for line in lines if not line.startswith(FEATURES_OF_KAFKA_ONLY)]
             seen[query] = sorted(" ".join(re.sub(volatile, "", line.rstrip()).split()) for line in lines)
         return seen
 

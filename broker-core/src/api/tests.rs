@@ -217,6 +217,31 @@ fn cursor_must_name_a_requested_topic() {
 }
 
 #[test]
+fn api_versions_leaves_out_finalized_features_that_are_not_served() {
+    let records = crate::raft::format::bootstrap_records(crate::config::Release::NEWEST);
+    let image = MetadataImage::from_snapshot(&records, 10).unwrap();
+    let view = View {
+        image: &image,
+        config: &config(),
+        listener: "PLAINTEXT",
+        cluster_id: "cluster",
+        kraft_version: 0,
+    };
+    let request = ApiVersionsRequest {
+        client_software_name: "apache-kafka-java".into(),
+        client_software_version: "4.3.1".into(),
+        ..ApiVersionsRequest::default()
+    };
+
+    let response = versions::handle(view, Listener::Broker, 4, &request);
+    for (name, is_listed) in [("group.version", true), ("share.version", false), ("streams.version", false)] {
+        assert_eq!(image.features.level(name), 1);
+        assert_eq!(response.supported_features.iter().any(|it| it.name == name), is_listed, "{name}");
+        assert_eq!(response.finalized_features.iter().any(|it| it.name == name), is_listed, "{name}");
+    }
+}
+
+#[test]
 fn api_versions_lists_the_enabled_apis() {
     let (image, config) = (image(), config());
     let view = View {

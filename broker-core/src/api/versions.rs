@@ -33,8 +33,8 @@ pub fn handle<'a>(
         max_version_level: level,
         min_version_level: level,
     };
-    let mut finalized_features: Vec<_> =
-        features.others().map(|(name, level)| finalized(name, level)).collect();
+    let served = features.others().filter(|(name, _)| feature::is_served(name));
+    let mut finalized_features: Vec<_> = served.map(|(name, level)| finalized(name, level)).collect();
     if view.kraft_version > 0 {
         finalized_features.push(finalized(feature::KRAFT_VERSION, view.kraft_version));
     }
@@ -54,7 +54,7 @@ pub fn handle<'a>(
         // Up to version 3, a minimum of 0 must not be sent: clients reject it as invalid (KAFKA-17011).
         supported_features: feature::SUPPORTED
             .iter()
-            .filter(|(_, range)| version >= 4 || range.min > 0)
+            .filter(|(name, range)| feature::is_served(name) && (version >= 4 || range.min > 0))
             .map(|(name, range)| SupportedFeatureKey {
                 name: (*name).into(),
                 min_version: range.min,

@@ -6,6 +6,8 @@
 
 use core::fmt;
 
+use crate::mutant::Mutant;
+
 /// A minor release of Kafka.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Release {
@@ -35,8 +37,8 @@ const ELR: (&str, i16) = (crate::metadata::feature::ELIGIBLE_LEADER_REPLICAS, 1)
 const GROUP: (&str, i16) = ("group.version", 1);
 /// A new producer epoch for each transaction (KIP-890).
 const TRANSACTION: (&str, i16) = ("transaction.version", 2);
-const SHARE: (&str, i16) = ("share.version", 1);
-const STREAMS: (&str, i16) = ("streams.version", 1);
+const SHARE: (&str, i16) = (crate::metadata::feature::SHARE_VERSION, 1);
+const STREAMS: (&str, i16) = (crate::metadata::feature::STREAMS_VERSION, 1);
 
 const DEFAULTS_OF_3: &[(&str, &str)] = &[
     ("log.message.timestamp.after.max.ms", "9223372036854775807"),
@@ -101,6 +103,20 @@ impl Release {
     /// Returns true if a new cluster has eligible leader replicas.
     pub fn has_elr(&self) -> bool {
         self.features.contains(&ELR)
+    }
+
+    /// Returns the mechanism that a mutant breaks, if a new cluster of this release lacks it.
+    pub fn missing_for(&self, mutant: Mutant) -> Option<&'static str> {
+        let (is_present, mechanism) = match mutant {
+            Mutant::PreVoteLeftOut => (self.has_pre_vote, "pre-vote"),
+            Mutant::UncleanShutdownKeepsIsr => (self.has_elr(), "eligible leader replicas"),
+            Mutant::GivenBeforeRevoked => (self.features.contains(&GROUP), "group.protocol=consumer"),
+            Mutant::LateMarkerAccepted | Mutant::LateEndAccepted => {
+                (self.features.contains(&TRANSACTION), "transaction.version 2")
+            }
+            _ => return None,
+        };
+        (!is_present).then_some(mechanism)
     }
 
     /// Returns this release's default of a node setting, if the newest release has another.

@@ -45,7 +45,7 @@ pub enum Progress {
         /// The new broker epoch.
         epoch: i64,
     },
-    /// The metadata image contains the broker's own registration, so replicas can be started from it.
+    /// The metadata image contains the broker's own registration, so its replicas may lead.
     CaughtUp,
     /// The broker was unfenced and serves requests.
     Unfenced,
@@ -92,6 +92,8 @@ pub struct BrokerLifecycle {
     got_shutdown_response: bool,
     /// The error in the last response of the controller.
     last_error: ErrorCode,
+    /// True once a request was refused or has timed out.
+    has_failed: bool,
     offline: SortedMap<Uuid, OfflineDirectory>,
     /// Time of the next request to the controller.
     next_at: Option<Instant>,
@@ -118,6 +120,7 @@ impl BrokerLifecycle {
             ready_to_unfence: false,
             got_shutdown_response: false,
             last_error: ErrorCode::NONE,
+            has_failed: false,
             offline: SortedMap::new(),
             next_at: Some(now),
             send_immediately: false,
@@ -142,6 +145,16 @@ impl BrokerLifecycle {
     /// Returns the error with which the controller refused the last registration or heartbeat.
     pub fn last_error(&self) -> Option<ErrorCode> {
         self.last_error.is_error().then_some(self.last_error)
+    }
+
+    /// Returns true if the start waits for a retry, usually because the previous process still has its session.
+    pub fn is_start_delayed(&self) -> bool {
+        self.state == BrokerState::Starting && self.has_failed
+    }
+
+    /// Returns true from [`Progress::CaughtUp`] until [`BrokerLifecycle::set_ready_to_unfence`].
+    pub fn awaits_replicas(&self) -> bool {
+        self.state == BrokerState::Recovery && !self.ready_to_unfence
     }
 
     pub fn identity(&self) -> &Identity {
@@ -421,6 +434,7 @@ impl BrokerLifecycle {
     }
 
     fn schedule_after_failure(&mut self, now: Instant) {
+        self.has_failed = true;
         // Always wait after a failure, even if an immediate request was scheduled.
         self.send_immediately = false;
         self.schedule_after(now, self.heartbeat_interval);

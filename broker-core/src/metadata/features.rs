@@ -20,13 +20,26 @@ pub mod feature {
         FeatureRange { min, max }
     }
 
-    /// Supported features, in the order of Kafka's controller registration.
+    /// Share groups (KIP-932).
+    pub const SHARE_VERSION: &str = "share.version";
+    /// Streams groups (KIP-1071).
+    pub const STREAMS_VERSION: &str = "streams.version";
+
+    /// Returns false for a feature whose requests a node does not serve, and which ApiVersions therefore leaves out.
+    ///
+    /// Its level is still stored, and nodes still register with it. Otherwise a node could neither join a cluster of
+    /// Kafka 4.2 or later, nor start on a metadata log in which the feature is finalized.
+    pub fn is_served(name: &str) -> bool {
+        !matches!(name, SHARE_VERSION | STREAMS_VERSION)
+    }
+
+    /// The levels that a node accepts in the metadata, in the order of Kafka's controller registration.
     pub const SUPPORTED: [(&str, FeatureRange); 7] = [
         ("group.version", range(0, 1)),
         (KRAFT_VERSION, range(0, 1)),
         (METADATA_VERSION, range(METADATA_VERSION_MIN, METADATA_VERSION_LATEST)),
-        ("share.version", range(0, 1)),
-        ("streams.version", range(0, 1)),
+        (SHARE_VERSION, range(0, 1)),
+        (STREAMS_VERSION, range(0, 1)),
         ("transaction.version", range(0, 2)),
         (ELIGIBLE_LEADER_REPLICAS, range(0, 1)),
     ];

@@ -19,6 +19,11 @@ impl Node {
         broker.groups.outdated_target(broker.coordinators.group_partition(group)?, group)
     }
 
+    /// Returns true once the broker's followers fetch, which can be before it has registered.
+    pub fn has_started_replicas(&self) -> bool {
+        self.core.broker.as_ref().is_some_and(|broker| broker.follows_metadata)
+    }
+
     /// Returns the error with which the controller refused the broker's last registration or heartbeat.
     pub fn lifecycle_error(&self) -> Option<ErrorCode> {
         self.core.broker.as_ref()?.lifecycle.last_error()

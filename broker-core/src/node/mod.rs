@@ -13,6 +13,7 @@ mod dispatch;
 mod inspect;
 mod open;
 mod quorum;
+mod start;
 mod stop;
 
 use alloc::string::String;
@@ -73,8 +74,7 @@ struct Broker {
     transactions: TransactionCoordinator,
     groups: GroupCoordinator,
     coordinators: CoordinatorTopics,
-    /// True once the replicas follow the image, which requires the broker's own registration in it and all
-    /// logs loaded.
+    /// True once the replicas follow the image, which requires that it has caught up and that all logs are loaded.
     follows_metadata: bool,
     /// True once the controller has unfenced the broker.
     unfenced: bool,
@@ -550,30 +550,6 @@ impl Core {
         }
     }
 
-    /// Starts applying metadata to the replicas, once it has caught up and all logs are loaded.
-    fn follow_metadata(&mut self, ctx: &mut Ctx<'_>) {
-        let Some(broker) = &mut self.broker else { return };
-        let caught_up = broker.lifecycle.state() == BrokerState::Recovery;
-        if broker.follows_metadata || !caught_up || broker.replicas.is_loading() {
-            return;
-        }
-        if broker.replicas.start_recovery(ctx, &self.image) {
-            return;
-        }
-        if let Err(reason) = broker.replicas.reconcile_logs(ctx, &self.image) {
-            return self.halt(ctx, reason);
-        }
-        // Logs are about to be created, and the next start recovers them with the settings in the metadata log.
-        self.raft.flush_observer_log(ctx);
-        broker.follows_metadata = true;
-        broker.update_coordinator_topics(ctx, &self.image);
-        let everything = ImageDelta { everything: true, ..ImageDelta::default() };
-        broker.replicas.on_metadata(ctx, &self.image, &everything);
-        broker.transactions.on_metadata(ctx, &mut broker.replicas, &self.image);
-        broker.replicas.on_metadata_caught_up(ctx);
-        broker.lifecycle.set_ready_to_unfence(ctx.now.mono);
-    }
-
     /// Opens the listeners of an unfenced broker once its own image also shows it unfenced.
     fn open_listeners(&mut self, id: i32) {
         if let Some(broker) = &mut self.broker
@@ -604,6 +580,9 @@ impl Core {
     fn drain_pending(&mut self, ctx: &mut Ctx<'_>) {
         loop {
             let signalled = self.process_raft_signals(ctx);
+            if self.may_follow_early() {
+                self.follow_metadata(ctx);
+            }
             if self.halted {
                 return;
             }

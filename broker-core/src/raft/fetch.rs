@@ -381,6 +381,7 @@ impl Raft {
             }
         }
         let Some(leader_high_watermark) = fetched.high_watermark else { return true };
+        self.leader_high_watermark = Some(leader_high_watermark);
         let high_watermark = leader_high_watermark.min(self.log.end_offset());
         let before = self.quorum.high_watermark;
         if let Some(before) = before.filter(|before| high_watermark < *before) {

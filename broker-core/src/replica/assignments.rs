@@ -17,8 +17,10 @@ use crate::net::{AlterPartitionCall, Call, CallOutcome};
 const VERSION: i16 = 0;
 /// Maximum number of assignments per request.
 const MAX_ASSIGNMENTS: usize = 2_250;
-/// Delay for batching assignments. Also the initial retry backoff, which doubles up to `MAX_BACKOFF`.
+/// Delay for batching assignments.
 const DISPATCH_DELAY: Nanos = Nanos::from_millis(500);
+/// The backoff after the first failure, which doubles up to `MAX_BACKOFF`. Requests fail until the broker is registered.
+const FIRST_BACKOFF: Nanos = Nanos::from_millis(200);
 const MAX_BACKOFF: Nanos = Nanos::from_secs(10);
 
 /// Assignments that the controller has not yet confirmed.
@@ -114,7 +116,7 @@ impl ReplicaManager {
     }
 
     fn schedule_assignments_retry(&mut self, ctx: &Ctx<'_>) {
-        let backoff = DISPATCH_DELAY.0 << self.assignments.failures.min(5);
+        let backoff = FIRST_BACKOFF.0.saturating_mul(2_u64.saturating_pow(self.assignments.failures));
         self.assignments.failures += 1;
         self.assignments.send_at = Some(ctx.now.mono + Nanos(backoff.min(MAX_BACKOFF.0)));
     }

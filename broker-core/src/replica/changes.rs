@@ -94,6 +94,14 @@ impl ReplicaManager {
         self.in_controlled_shutdown = true;
     }
 
+    /// Sets whether later metadata can make a replica the leader. If not, that replica keeps its log and does nothing.
+    ///
+    /// Kafka's broker resumes the leader epochs of its previous process, with logs that may have lost records. Its
+    /// listeners are closed until those epochs have ended, so no client or follower reaches such a leader.
+    pub(crate) fn set_may_lead(&mut self, may_lead: bool) {
+        self.may_lead = may_lead;
+    }
+
     fn update_brokers(&mut self, image: &MetadataImage) {
         self.brokers.0.clear();
         self.brokers.0.extend(image.brokers.values().map(|b| BrokerStatus {
@@ -167,6 +175,10 @@ impl ReplicaManager {
         };
         self.check_assignment(ctx, ix, local.registration);
         self.stop_fetching(ix);
+        if !self.may_lead {
+            return;
+        }
+
         // A leader has no other copy to compare with, so its gaps stay, as in Kafka.
         self.table.get_mut(ix).log_mut().take_unexplained_gap();
         // Follower fetches up to now belong to the previous epoch.

@@ -206,6 +206,8 @@ fn take_if_due(next_run: &mut Instant, now: Instant, period: Nanos) -> bool {
 pub struct ReplicaManager {
     node_id: i32,
     broker_epoch: i64,
+    /// False while the metadata may still name the broker's previous process as a leader.
+    may_lead: bool,
     settings: ReplicaConfig,
     brokers: Brokers,
     table: ReplicaTable,
@@ -272,6 +274,7 @@ impl ReplicaManager {
         let mut manager = ReplicaManager {
             node_id: config.node_id,
             broker_epoch: -1,
+            may_lead: true,
             settings: config.replica.clone(),
             brokers: Brokers::default(),
             table: ReplicaTable::default(),

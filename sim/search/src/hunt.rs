@@ -235,7 +235,8 @@ const HEAD: &str = "\
 # Mutants
 
 Mutants are bugs that can be switched on to test the checkers: `cluster.mutants` in a scenario, or `--mutant NAME` of
-`highwater run` and `sweep`. Some were once bugs of Kafka, and the others are synthetic.
+`highwater run` and `sweep`. Some were once bugs of Kafka, and the others are synthetic. A mutant is refused if the
+scenario's `cluster.version` lacks the mechanism that the mutant breaks, such as pre-vote before 4.0.
 
 The scenarios in `scenarios/explore` target no particular mutant. They are swept in turn, from seed 1, until the checker
 that is expected for the mutant fires. Without a mutant, no checker fires.

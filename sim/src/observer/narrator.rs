@@ -21,7 +21,7 @@ pub fn node_event(event: &Event) -> Option<(String, Tone)> {
         ),
         Event::RecoveryStarted { logs, bytes, duration_ms } => entry(
             format!(
-                "log recovery reads {:.1} MiB in {logs} log{}: fenced for another {:.1} s",
+                "log recovery reads {:.1} MiB in {logs} log{}: unavailable for another {:.1} s",
                 *bytes as f64 / f64::from(1 << 20),
                 if *logs == 1 { "" } else { "s" },
                 *duration_ms as f64 / 1e3

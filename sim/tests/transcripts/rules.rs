@@ -36,6 +36,10 @@ pub fn compare(command: &str, stream: &str, expected: &[String], ours: &[String]
     let (mut theirs, mut ours) = (trimmed(expected), trimmed(ours));
     // Warnings, stack frames and empty lines on standard error were not recorded.
     theirs.retain(|line| !line.trim_start().starts_with("... "));
+    // Highwater lacks these features, and must not list them.
+    theirs.retain(|line| {
+        !line.starts_with("Feature: share.version") && !line.starts_with("Feature: streams.version")
+    });
     if stream == "stderr" {
         ours.retain(|line| !line.is_empty() && !line.contains("] WARN "));
     }

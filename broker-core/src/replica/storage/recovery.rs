@@ -1,8 +1,8 @@
 //! The time that log recovery takes after an unclean shutdown.
 //!
 //! Logs are recovered when they are loaded, and on a real disk that has taken its time. A simulated disk reads at once
-//! and says how long it should have taken. The broker then waits where Kafka's `LogManager.loadLogs` runs: it is
-//! registered, sends heartbeats, and stays fenced.
+//! and says how long it should have taken. The broker then waits where Kafka's `LogManager.loadLogs` runs: it
+//! registers and sends heartbeats, but does not ask to be unfenced.
 
 use alloc::vec;
 use wire::sans_io::{Instant, Nanos};

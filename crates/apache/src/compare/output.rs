@@ -5,12 +5,14 @@
 
 use std::sync::LazyLock;
 
+use broker_core::metadata::feature;
 use regex::{Captures, Regex};
 
 use super::outcomes::Facts;
 
 pub const LEFT_OUT: &str = "in the output of commands: ids, timestamps, logged warnings, metadata offsets, the order of \
-                            lines and of an ISR, and the numbers of a line that varies with the seed";
+                            lines and of an ISR, the features of share and streams groups, and the \
+                            numbers of a line that varies with the seed";
 
 /// The length of one of Kafka's ids, which is 16 bytes in Base64.
 const ID_CHARS: usize = 22;
@@ -41,6 +43,10 @@ pub fn facts(output: &str) -> Facts {
     let mut facts = Facts::default();
     // A client logs a warning for each retry.
     for line in output.lines().filter(|line| !line.trim().is_empty() && !line.contains("] WARN ")) {
+        if is_missing_feature(line) {
+            continue;
+        }
+
         // The width of a column depends on its other rows.
         let line = without_ids(&Vec::from_iter(line.split_whitespace()).join(" "));
         let line = REPLICA_SET.replace_all(&line, |found: &Captures<'_>| {
@@ -52,6 +58,12 @@ pub fn facts(output: &str) -> Facts {
         facts.details.insert(format!("\"{line}\""));
     }
     facts
+}
+
+/// Returns true for a line of `kafka-features describe` that only Kafka prints, whatever the scenario does.
+fn is_missing_feature(line: &str) -> bool {
+    let name = line.strip_prefix("Feature: ").and_then(|rest| rest.split_whitespace().next());
+    name.is_some_and(|name| !feature::is_served(name))
 }
 
 /// Replaces random ids, timestamps and metadata offsets by `*`.

@@ -51,6 +51,17 @@ impl Diagnosis<'_> {
         })
     }
 
+    /// Explains a broker whose followers do not run. They do not wait for its registration.
+    pub(super) fn not_replicating(&self, proc: ProcId) -> Option<Chain> {
+        let Some(node) = self.world.node(proc).filter(|node| node.state() == NodeState::Starting) else {
+            return self.not_serving(proc);
+        };
+        self.not_running(proc).or_else(|| match node.has_started_replicas() {
+            true => None,
+            false => self.log_recovery(proc, node).or_else(|| self.not_serving(proc)),
+        })
+    }
+
     /// Explains a broker that may neither lead nor be in an ISR.
     pub(super) fn not_eligible(&self, id: i32) -> Option<Chain> {
         let proc = self.node_proc(id)?;

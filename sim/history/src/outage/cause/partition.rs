@@ -267,7 +267,7 @@ impl<'a> Diagnosis<'a> {
     /// Explains a follower that cannot fetch at all.
     fn not_fetching(&self, at: &TopicPartition, leader: ProcId, follower: &Follower) -> Option<Chain> {
         let proc = self.node_proc(follower.id)?;
-        if let Some(reason) = self.not_serving(proc).or_else(|| self.cut(proc, leader)) {
+        if let Some(reason) = self.not_replicating(proc).or_else(|| self.cut(proc, leader)) {
             return Some(reason);
         }
         let replica = self.replica(proc, at);

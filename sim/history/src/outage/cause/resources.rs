@@ -56,7 +56,7 @@ impl Diagnosis<'_> {
         let text = match replicas.recovery() {
             Some(recovery) => {
                 format!(
-                    "{name} stays fenced while it recovers {} of logs after an unclean shutdown",
+                    "{name} is unavailable while it recovers {} of logs after an unclean shutdown",
                     size(recovery.bytes)
                 )
             }

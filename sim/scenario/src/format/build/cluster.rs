@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use broker_core::config::Release;
+use broker_core::config::{RELEASES, Release};
 use wire::sorted::SortedMap;
 
 use super::clients::restart_delay;
@@ -71,16 +71,17 @@ pub(super) fn cluster(
     let config = settings(tree.field("config"), ConfigScope::Node, implementation)?;
     check_voters(tree, &nodes, &config)?;
     check_initial_nodes(tree, &nodes)?;
+    let release = version(tree)?.map_or(Release::NEWEST, Release::nearest);
     Ok(Cluster {
         id,
         implementation,
         name: name.to_owned(),
-        release: version(tree)?.map_or(Release::NEWEST, Release::nearest),
+        release,
         nodes,
         config,
         network: link_settings(tree.field("network"))?,
         host: host_cost(tree.field("host"))?,
-        mutants: mutants(tree.field("mutants"))?,
+        mutants: mutants(tree.field("mutants"), release)?,
         security: crate::Security::parse(tree)?,
     })
 }
@@ -130,9 +131,24 @@ fn check_initial_nodes(tree: &Tree, nodes: &[NodeDef]) -> Result<(), Diagnostic>
     Err(tree.error_at_start(text))
 }
 
-fn mutants(tree: Option<&Tree>) -> Result<Vec<Mutant>, Diagnostic> {
+fn mutants(tree: Option<&Tree>, release: &Release) -> Result<Vec<Mutant>, Diagnostic> {
     let find = |item: &Tree| {
-        Mutant::find(read::text(item)?).map_err(|error| item.error(error.text).help(error.help))
+        let mutant =
+            Mutant::find(read::text(item)?).map_err(|error| item.error(error.text).help(error.help))?;
+        if let Mutant::Node(of_nodes) = mutant
+            && let Some(mechanism) = release.missing_for(of_nodes)
+        {
+            let first = RELEASES.into_iter().find(|later| later.missing_for(of_nodes).is_none());
+            let first = first.unwrap_or(Release::NEWEST);
+            return Err(item
+                .error(format!(
+                    "the mutant \"{mutant}\" breaks {mechanism}, which Kafka {release} does not have"
+                ))
+                .help(format!(
+                    "set the cluster's \"version\" to \"{first}\" or later, or remove the mutant"
+                )));
+        }
+        Ok(mutant)
     };
     tree.map_or(&[][..], Tree::one_or_many).iter().map(find).collect()
 }
