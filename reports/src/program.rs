@@ -121,6 +121,8 @@ pub struct Outcomes {
     pub places: BTreeMap<String, PlaceRole>,
     /// The final state of each command in `to`, and of each topic in `state`.
     pub state: BTreeMap<String, FinalState>,
+    /// The share groups for which the program has fetched.
+    pub share_groups: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

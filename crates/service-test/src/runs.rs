@@ -284,11 +284,6 @@ pub enum ExecuteError {
     Simulator(#[from] RunError),
     #[error("{0}")]
     Live(#[from] live::LiveError),
-    #[error(
-        "the program uses a share group, and `highwater test` cannot yet follow the inputs of one\n  = help: write a \
-         scenario that has the program without \"delivery\", and use `highwater sweep` with --kafka"
-    )]
-    ShareGroup,
     #[error("the run was cancelled")]
     Cancelled,
 }
@@ -372,16 +367,6 @@ impl Executor {
 
         let mut outcome =
             runner::run(&scenario, &RunOptions { handle, census: true, ..RunOptions::of_seed(seed) })?;
-        // Its inputs would count as never fetched, and no fault would aim at its acknowledgements.
-        let mut apis = outcome
-            .census
-            .iter()
-            .filter(|calls| calls.client == setup.options.name)
-            .map(|calls| calls.api.kafka());
-        if setup.options.consumes() && apis.any(|api| api == Some(wire::ApiKey::ShareFetch)) {
-            return Err(ExecuteError::ShareGroup);
-        }
-
         Ok(Run {
             census: std::mem::take(&mut outcome.census),
             starts: outcome.starts.remove(&setup.options.name).unwrap_or_default(),

@@ -67,6 +67,11 @@ pub enum Action {
         offset: i64,
         error: Option<String>,
     },
+    /// The instance has acknowledged the input to its share group.
+    ShareAcknowledged {
+        how: AcknowledgeType,
+        confirmed: bool,
+    },
     AskedToStop,
     Killed,
     Exited {
@@ -81,6 +86,29 @@ pub enum Action {
     /// An action that a later build has added.
     #[serde(other)]
     Other,
+}
+
+/// How the consumer of a share group ends one delivery of a record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum AcknowledgeType {
+    /// The client has found no record at the offset.
+    Gap,
+    Accept,
+    /// The only type after which Kafka delivers the record again.
+    Release,
+    Reject,
+}
+
+impl AcknowledgeType {
+    pub fn past_tense(self) -> &'static str {
+        match self {
+            AcknowledgeType::Gap => "skipped",
+            AcknowledgeType::Accept => "accepted",
+            AcknowledgeType::Release => "released",
+            AcknowledgeType::Reject => "rejected",
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -26,6 +26,8 @@ pub enum Mistake {
     FailureIgnored,
     ExitWithoutFlush,
     CommitBeforeResult,
+    /// The consumer of a share group accepted an input whose result was not complete.
+    AcknowledgedBeforeResult,
     /// An input was committed with results in some places and without those in others.
     PartialResults,
     /// An input without a result was committed, and a dependency had a fault since its fetch.
@@ -73,10 +75,16 @@ impl Mistake {
             CommitBeyondFetched | CommitWentBack => {
                 Some("the program does that already, or leaves the offsets to its library")
             }
-            StartedAtLatest | AbortWithoutRewind | AssumedAbort | FailureIgnored | ExitWithoutFlush
-            | CommitBeforeResult | StatedBeforeAck | SentAgain | FormerOwner => {
-                Some("the program does that already")
-            }
+            StartedAtLatest
+            | AbortWithoutRewind
+            | AssumedAbort
+            | FailureIgnored
+            | ExitWithoutFlush
+            | CommitBeforeResult
+            | AcknowledgedBeforeResult
+            | StatedBeforeAck
+            | SentAgain
+            | FormerOwner => Some("the program does that already"),
             _ => None,
         }
     }
@@ -113,6 +121,9 @@ impl Mistake {
             }
             Mistake::CommitBeforeResult => {
                 "Commit or store an offset only after the results of all records before it are complete."
+            }
+            Mistake::AcknowledgedBeforeResult => {
+                "Acknowledge a record only after its results are complete. With implicit acknowledgement, the next poll, commit or close accepts all records of the last poll."
             }
             Mistake::PartialResults => {
                 "Writes to two places are not atomic: after a failure or a redelivery, make every result that may be missing, or use an outbox."

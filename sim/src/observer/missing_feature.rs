@@ -101,11 +101,7 @@ impl fmt::Display for MissingFeature {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         const LACKED: &str = "which Highwater's brokers lack";
         match self {
-            // `highwater test` cannot follow such inputs, and Kafka wants three replicas of the groups' state.
-            MissingFeature::ShareGroups => write!(
-                f,
-                "needs share groups, {LACKED}. Use `highwater run` with --kafka 4.3.1 and at least three brokers"
-            ),
+            MissingFeature::ShareGroups => write!(f, "needs share groups, {LACKED}. Add --kafka 4.3.1"),
             MissingFeature::StreamsGroups => {
                 write!(
                     f,

@@ -96,6 +96,7 @@ pub(crate) fn mistake(mistake: Mistake) -> Option<&'static str> {
         Mistake::FailureIgnored => "ignored a failed send",
         Mistake::ExitWithoutFlush => "exited without flushing its producer",
         Mistake::CommitBeforeResult => "committed the offset too early",
+        Mistake::AcknowledgedBeforeResult => "acknowledged the input too early",
         Mistake::PartialResults => "made only some of its results",
         Mistake::CommitDespiteFault => "committed despite a fault of a dependency",
         Mistake::DualWrite => "completed only one of two writes",
@@ -288,6 +289,11 @@ impl Lane {
                     format!(" offset {offset}: {outcome}"),
                     format!("tries to commit offset {offset}: {outcome}"),
                 )
+            }
+            ShareAcknowledged { how, confirmed } => {
+                let doubt = if *confirmed { "" } else { ": not confirmed" };
+                let how = how.past_tense();
+                (Row::Commit, how, doubt.to_owned(), format!("acknowledges the input as {how}{doubt}"))
             }
             Called => (
                 Row::Result,

@@ -97,13 +97,23 @@ impl Point {
     }
 
     pub fn is_commit(&self) -> bool {
-        use ApiKey::{EndTxn, OffsetCommit, TxnOffsetCommit};
-        matches!(self.api, Api::Kafka(OffsetCommit | TxnOffsetCommit | EndTxn) | Api::SqlCommit)
+        use ApiKey::{EndTxn, OffsetCommit, ShareAcknowledge, TxnOffsetCommit};
+        matches!(
+            self.api,
+            Api::Kafka(OffsetCommit | TxnOffsetCommit | EndTxn | ShareAcknowledge) | Api::SqlCommit
+        )
     }
 
     /// Returns true if a result or an offset depends on the outcome.
     pub fn has_effect(&self) -> bool {
         self.is_commit() || matches!(self.api.kafka(), None | Some(ApiKey::Produce))
+    }
+
+    /// Returns true if a correct program survives this outcome for the retries of its request too.
+    pub fn may_repeat(&self, outcome: Outcome) -> bool {
+        // Each lost response uses up a delivery of its records, so Kafka would discard inputs that no program has seen.
+        let may_deliver = matches!(self.api, Api::Kafka(ApiKey::ShareFetch | ApiKey::ShareAcknowledge));
+        outcome.can_repeat() && !(may_deliver && outcome == Outcome::LostResponse)
     }
 
     /// Returns the outcomes to try. `errors` are those that Kafka can return to the program's requests.
@@ -151,7 +161,9 @@ impl Exclusion {
         let api = api_named(name).ok_or_else(|| {
             format!("there is no API {name}; expected one such as OffsetFetch or FileWrite")
         })?;
-        let is_tried = |code: &ErrorCode| api.kafka().is_some_and(|api| intercept::can_return(api, *code));
+        let is_tried = |code: &ErrorCode| {
+            api.kafka().is_some_and(|api| intercept::can_fail(api) && intercept::can_return(api, *code))
+        };
         let code = |error: &str| {
             let code = error_named(error).filter(is_tried);
             code.ok_or_else(|| format!("the search never answers {name} with {error}"))

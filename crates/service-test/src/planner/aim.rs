@@ -104,7 +104,7 @@ impl Planner {
         let mut combinations = Vec::new();
         for outcome in known.outcomes(point) {
             if self.setup.tries(point, outcome) {
-                let variants: &[bool] = if outcome.can_repeat() { &[false, true] } else { &[false] };
+                let variants: &[bool] = if point.may_repeat(outcome) { &[false, true] } else { &[false] };
                 combinations.extend(variants.iter().map(|&repeats| Combination {
                     point: point.clone(),
                     outcome,

@@ -10,7 +10,7 @@ use world::intercept::Api;
 use super::trace::RunTrace;
 use crate::faults::FaultKind;
 use crate::faults::episode::{Episode, Fault};
-use crate::faults::point::{Outcome, Point};
+use crate::faults::point::{Outcome, Point, api_named};
 use crate::script::writer::{REQUEST_WAIT, START_WAIT};
 use crate::setup::Setup;
 
@@ -170,7 +170,8 @@ pub fn can_go_on(episode: &Episode) -> bool {
 /// Returns the points of a run with their calls. A point appears once for each instance that has reached it.
 fn points<'a>(setup: &Setup, run: &'a RunTrace) -> Vec<(Point, &'a CensusEntry)> {
     let mut points = Vec::new();
-    for calls in &run.calls {
+    // Apache Kafka also serves requests that no intercept can name, such as those of telemetry.
+    for calls in run.calls.iter().filter(|calls| api_named(calls.api.name()).is_some()) {
         // A fault on a whole HTTP request says more than one on some of its bytes.
         let is_http = |other: &CensusEntry| other.api == Api::HttpRequest && other.receiver == calls.receiver;
         if calls.api == Api::TcpWrite && run.calls.iter().any(is_http) {

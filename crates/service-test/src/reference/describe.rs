@@ -84,6 +84,7 @@ impl Reference {
     /// Returns a sentence for each thing that the seeds do not check.
     pub fn limits(&self) -> Vec<String> {
         let mut limits = self.comparison_limits();
+        limits.extend(crate::script::share::note(&self.setup));
         if self.setup.assumes_stdout() {
             limits.push(
                 "Any printed line that names an input was taken for its result, even a log line. Say where the \

@@ -110,7 +110,8 @@ impl Reference {
     fn learn_rhythm(&mut self, executor: &Executor, first: Run) -> Result<Vec<Run>, Stop> {
         let has_called = |apis: &[Api]| first.own_calls().any(|calls| apis.contains(&calls.api));
         // A consumer that has a group reads its offsets, even if it has yet to commit any.
-        let commits = self.setup.options.consumes() && has_called(&[Api::Kafka(ApiKey::OffsetFetch)]);
+        let commits = self.setup.options.consumes()
+            && has_called(&[ApiKey::OffsetFetch, ApiKey::ShareFetch].map(Api::Kafka));
         let expected: [(&'static [Api], bool); 2] = [(&COMMITS, commits), (&WRITES, has_called(&WRITES))];
         self.setup.observed.rhythm.learn(first.own_calls(), first.work());
         let mut runs = vec![first];
@@ -159,6 +160,13 @@ impl Reference {
     /// Finds the places of results, and fails if the program does not work.
     fn first_run(&mut self, executor: &Executor, count: Option<u32>) -> Result<Run, Stop> {
         let mut run = self.observe(executor, count, false)?;
+        // Only a run shows the name of a share group, and in that run the group has skipped the first inputs.
+        let has_new_group = !self.setup.has_share_group() && !run.outcomes().share_groups.is_empty();
+        if has_new_group && self.setup.options.consumes() {
+            self.setup.observed.share_groups.clone_from(&run.outcomes().share_groups);
+            run = self.observe(executor, count, false)?;
+        }
+
         self.add_places(run.outcomes());
         if self.setup.observed.to != run.setup.observed.to && run.result.report.verdict != Verdict::Pass {
             run = self.observe(executor, count, false)?;

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use world::rng::derive;
 
 use super::dependency_faults::LONG_OUTAGE_SECONDS;
+use super::share;
 use super::writer::{FaultWriter, START_WAIT};
 use crate::faults::FaultKind;
 use crate::faults::episode::Episode;
@@ -90,6 +91,9 @@ impl Setup {
             // A program that needs such a rate takes hours for a backlog.
             document["limit"] = "12h".into();
         }
+        if self.has_share_group() {
+            share::configure(&mut document, &self.options.name);
+        }
         let mut draft = Draft { options: &self.options, feeds, document };
         self.setting.edit(&mut draft);
         self.options.parts().for_each(|part| part.edit(&mut draft));
@@ -110,6 +114,9 @@ impl Setup {
     pub fn opening_steps(&self) -> Vec<Value> {
         let mut writer = FaultWriter::new(self, derive(0, "test/warm-up"), 0);
         writer.steps.extend(self.setting.step(&self.options.name));
+        if self.has_share_group() {
+            writer.start_share_consumer();
+        }
         if !self.options.warms_up {
             return writer.steps;
         }

@@ -5,4 +5,5 @@ pub mod document;
 pub mod episode;
 mod http_faults;
 mod named_faults;
+pub mod share;
 pub mod writer;

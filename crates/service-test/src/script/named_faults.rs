@@ -79,7 +79,9 @@ impl FaultWriter<'_> {
             FaultKind::LostAck => self.fail_write(json!("drop_response"), 1 + self.form % 2),
             FaultKind::SlowRetry => self.slow_retry(),
             FaultKind::Rebalance if joins_late(self.setup, self.form) => self.late_join(),
+            FaultKind::Rebalance if self.setup.has_share_group() => self.expire_share_member(),
             FaultKind::Rebalance => self.rebalance(),
+            FaultKind::FailedCommit if self.setup.has_share_group() => self.lose_acknowledgement(),
             FaultKind::FailedCommit => self.failed_commit(),
             FaultKind::Restart => self.restart(),
             FaultKind::Pause => self.pause(),
@@ -194,6 +196,7 @@ impl FaultWriter<'_> {
             json!(["Produce", "Heartbeat", "ConsumerGroupHeartbeat"]),
             json!(["OffsetCommit", "TxnOffsetCommit"]),
         ]);
+        let apis = self.with_counterparts(apis);
         let intercept = match self.setup.options.consumes() {
             true => json!({ "api": apis, "do": { "pause": "sender", "for": "50s" } }),
             false => self.requests(json!({ "pause": "receiver", "when": "answered", "for": "50s" })),

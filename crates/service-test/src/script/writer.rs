@@ -20,7 +20,8 @@ pub const START_WAIT: f64 = 90.0;
 pub const REQUEST_WAIT: f64 = 10.0;
 /// The time for which a killed broker stays down: longer than its session, so that its partitions get new leaders.
 pub const FAILOVER: &str = "7s";
-pub const COMMITS: [Api; 2] = [Api::Kafka(ApiKey::OffsetCommit), Api::Kafka(ApiKey::EndTxn)];
+pub const COMMITS: [Api; 3] =
+    [Api::Kafka(ApiKey::OffsetCommit), Api::Kafka(ApiKey::ShareAcknowledge), Api::Kafka(ApiKey::EndTxn)];
 pub const WRITES: [Api; 1] = [Api::Kafka(ApiKey::Produce)];
 /// The time from SIGTERM to SIGKILL, as in `docker stop`.
 pub const GRACE: &str = "10s";
@@ -50,7 +51,8 @@ impl<'a> FaultWriter<'a> {
         if self.setup.options.http.request.is_some() {
             return self.await_requests();
         }
-        self.intercept(READING, json!({ "api": "Fetch", "do": { "delay": "1ms" } }));
+        let apis = self.with_counterparts(json!("Fetch"));
+        self.intercept(READING, json!({ "api": apis, "do": { "delay": "1ms" } }));
         self.await_hit(READING, START_WAIT);
         self.wait_between(500, 3000);
     }
@@ -79,7 +81,7 @@ impl<'a> FaultWriter<'a> {
 
     /// Applies an action to the next request of these APIs, if one comes in time.
     pub fn once(&mut self, name: &str, apis: Value, action: Value, within: f64) {
-        self.intercept(name, json!({ "api": apis, "do": action }));
+        self.intercept(name, json!({ "api": self.with_counterparts(apis), "do": action }));
         self.await_hit(name, within);
         self.release(name);
     }

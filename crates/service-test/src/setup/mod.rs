@@ -110,6 +110,10 @@ impl Setup {
         observed::topics_of(&self.observed.to)
     }
 
+    pub fn has_share_group(&self) -> bool {
+        !self.observed.share_groups.is_empty()
+    }
+
     pub fn with_one_instance(&self) -> Setup {
         Setup { instances: 1, ..self.clone() }
     }
@@ -190,14 +194,36 @@ pub(super) mod tests {
             "--from a --to b --guarantee exactly_once --instances 3",
         ];
         for options in all {
-            [options.to_owned(), format!("{options} --live")]
-                .iter()
-                .for_each(|options| check_named_faults(options));
+            for options in [options.to_owned(), format!("{options} --live")] {
+                check_named_faults(&setup(&options).unwrap(), &options);
+            }
         }
     }
 
-    fn check_named_faults(options: &str) {
-        let setup = setup(options).unwrap();
+    #[test]
+    fn faults_aim_at_the_requests_of_a_share_group() {
+        use FaultKind::*;
+        for options in ["--from a --to b", "--from a --to b --instances 2 --warm-up"] {
+            let mut setup = setup(options).unwrap();
+            setup.observed.share_groups.insert("the team's workers".to_owned());
+            check_named_faults(&setup, options);
+
+            for kind in [KillAfterCommit, KillBeforeCommit, KillAtStart, FailedCommit, Rebalance, Pause] {
+                for form in 0..6 {
+                    let steps =
+                        crate::faults::episode::Episode::named(kind, form, (1, 0)).script(&setup).steps;
+                    let intercepts = Vec::from_iter(steps.iter().filter_map(|step| step.get("intercept")));
+                    assert!(!intercepts.is_empty());
+                    assert!(
+                        intercepts.iter().all(|it| it["api"].to_string().contains("Share")),
+                        "{kind:?} {form}"
+                    );
+                }
+            }
+        }
+    }
+
+    fn check_named_faults(setup: &Setup, options: &str) {
         let first: Vec<FaultKind> = (1..=setup.named_kinds().len() as u64)
             .map(|seed| setup.named_episodes(seed)[0].faults[0].kind())
             .collect();

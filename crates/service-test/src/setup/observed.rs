@@ -1,6 +1,6 @@
 //! The facts about the program that earlier runs have shown. Later scenarios rely on them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use reports::FinalState;
@@ -39,6 +39,8 @@ pub struct Observed {
     /// The number of inputs of each steady feed. Without one, they send until the end of the steps.
     pub count: Option<u32>,
     pub rhythm: Rhythm,
+    /// The share groups of the program, which a scenario must configure before the program starts.
+    pub share_groups: BTreeSet<String>,
     /// A number of partitions with which the program has failed without faults.
     pub unsupported_partitions: Option<u32>,
     /// True if it has failed without faults when its results had more partitions than its inputs.
@@ -69,6 +71,7 @@ impl Observed {
             usual: Arc::default(),
             distinct: Vec::new(),
             count: None,
+            share_groups: BTreeSet::new(),
             rhythm: Rhythm::default(),
             unsupported_partitions: None,
             needs_equal_partitions: false,

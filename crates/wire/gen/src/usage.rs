@@ -20,10 +20,9 @@ const FREQUENT: &str = "AbortedTxn AddOffsetsToTxn AddPartitionsToTxn AlterParti
     ListOffsets Metadata NoOp OffsetCommit OffsetForLeaderEpoch Partition ProduceRe SyncGroup TransactionLog \
     TxnOffsetCommit WriteTxnMarkers";
 
-/// Parts of names. The responses to ShareFetch and ShareAcknowledge are used: the proxy rewrites their addresses.
-const NEVER: &str = "ShareGroup ShareFetchRequest ShareAcknowledgeRequest StreamsGroup Telemetry RemoteLog \
-    RemotePartition UnregisterControllerRequest UnregisterControllerResponse ControlRecordTypeSchema \
-    DefaultPrincipalData";
+/// Parts of names.
+const NEVER: &str = "ShareGroup StreamsGroup Telemetry RemoteLog RemotePartition UnregisterControllerRequest \
+    UnregisterControllerResponse ControlRecordTypeSchema DefaultPrincipalData";
 
 impl Usage {
     pub fn of(name: &str) -> Usage {

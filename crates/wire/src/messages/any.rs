@@ -163,10 +163,8 @@ pub enum AnyRequest<'a> {
     #[cfg(feature = "all-messages")]
     ShareGroupDescribe(ShareGroupDescribeRequest<'a>),
     /// a `ShareFetchRequest`.
-    #[cfg(feature = "all-messages")]
     ShareFetch(ShareFetchRequest<'a>),
     /// a `ShareAcknowledgeRequest`.
-    #[cfg(feature = "all-messages")]
     ShareAcknowledge(ShareAcknowledgeRequest<'a>),
     /// a `AddRaftVoterRequest`.
     AddRaftVoter(AddRaftVoterRequest<'a>),
@@ -376,9 +374,7 @@ impl<'a> AnyRequest<'a> {
             ApiKey::ShareGroupDescribe => {
                 AnyRequest::ShareGroupDescribe(ShareGroupDescribeRequest::decode(r, version)?)
             }
-            #[cfg(feature = "all-messages")]
             ApiKey::ShareFetch => AnyRequest::ShareFetch(ShareFetchRequest::decode(r, version)?),
-            #[cfg(feature = "all-messages")]
             ApiKey::ShareAcknowledge => {
                 AnyRequest::ShareAcknowledge(ShareAcknowledgeRequest::decode(r, version)?)
             }
@@ -526,9 +522,7 @@ impl<'a> AnyRequest<'a> {
             AnyRequest::ShareGroupHeartbeat(it) => it.encode(w, version),
             #[cfg(feature = "all-messages")]
             AnyRequest::ShareGroupDescribe(it) => it.encode(w, version),
-            #[cfg(feature = "all-messages")]
             AnyRequest::ShareFetch(it) => it.encode(w, version),
-            #[cfg(feature = "all-messages")]
             AnyRequest::ShareAcknowledge(it) => it.encode(w, version),
             AnyRequest::AddRaftVoter(it) => it.encode(w, version),
             AnyRequest::RemoveRaftVoter(it) => it.encode(w, version),
@@ -642,9 +636,7 @@ impl<'a> AnyRequest<'a> {
             AnyRequest::ShareGroupHeartbeat(_) => ApiKey::ShareGroupHeartbeat,
             #[cfg(feature = "all-messages")]
             AnyRequest::ShareGroupDescribe(_) => ApiKey::ShareGroupDescribe,
-            #[cfg(feature = "all-messages")]
             AnyRequest::ShareFetch(_) => ApiKey::ShareFetch,
-            #[cfg(feature = "all-messages")]
             AnyRequest::ShareAcknowledge(_) => ApiKey::ShareAcknowledge,
             AnyRequest::AddRaftVoter(_) => ApiKey::AddRaftVoter,
             AnyRequest::RemoveRaftVoter(_) => ApiKey::RemoveRaftVoter,

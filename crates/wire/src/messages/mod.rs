@@ -174,10 +174,8 @@ pub mod sasl_authenticate_request;
 pub mod sasl_authenticate_response;
 pub mod sasl_handshake_request;
 pub mod sasl_handshake_response;
-#[cfg(feature = "all-messages")]
 pub mod share_acknowledge_request;
 pub mod share_acknowledge_response;
-#[cfg(feature = "all-messages")]
 pub mod share_fetch_request;
 pub mod share_fetch_response;
 #[cfg(feature = "all-messages")]
@@ -392,10 +390,8 @@ pub use sasl_authenticate_request::SaslAuthenticateRequest;
 pub use sasl_authenticate_response::SaslAuthenticateResponse;
 pub use sasl_handshake_request::SaslHandshakeRequest;
 pub use sasl_handshake_response::SaslHandshakeResponse;
-#[cfg(feature = "all-messages")]
 pub use share_acknowledge_request::ShareAcknowledgeRequest;
 pub use share_acknowledge_response::ShareAcknowledgeResponse;
-#[cfg(feature = "all-messages")]
 pub use share_fetch_request::ShareFetchRequest;
 pub use share_fetch_response::ShareFetchResponse;
 #[cfg(feature = "all-messages")]

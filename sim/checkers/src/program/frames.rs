@@ -13,6 +13,8 @@ use wire::records::ConsumerProtocolAssignment;
 use wire::sorted::SortedSet;
 use wire::{ApiKey, ErrorCode, Reader, Rope, TopicPartition, Uuid};
 
+use super::share_frames::{ShareRequest, ShareResponse};
+
 /// The limit for the decompressed size of a batch.
 const MAX_BATCH_BYTES: usize = 64 << 20;
 
@@ -58,6 +60,8 @@ pub enum Request {
         max_poll_interval_ms: i32,
     },
     Leave,
+    /// ShareFetch or ShareAcknowledge.
+    Share(ShareRequest),
     /// OffsetFetch for one group.
     OffsetFetch(Arc<str>),
     /// ApiVersions, with the name and the version of the client's library. They are empty before version 3.
@@ -79,6 +83,7 @@ pub enum Response {
     /// The error and the base offset for each partition.
     Produce(Vec<(TopicPartition, ErrorCode, i64)>),
     Fetch(Vec<FetchedPartition>),
+    Share(ShareResponse),
     /// The offsets that were found.
     ListOffsets(Vec<(TopicPartition, i64)>),
     Commit(Vec<(TopicPartition, ErrorCode)>),
@@ -170,6 +175,8 @@ impl Decoder {
             | InitProducerId
             | EndTxn
             | JoinGroup
+            | ShareFetch
+            | ShareAcknowledge
             | ConsumerGroupHeartbeat => {
                 self.reduce_request(AnyRequest::decode(header.api, header.version, &mut reader).ok()?)
             }
@@ -194,6 +201,8 @@ impl Decoder {
                 }
                 Request::Fetch { read_committed: request.isolation_level == 1, offsets }
             }
+            AnyRequest::ShareFetch(request) => Request::Share(self.share_fetch(&request)),
+            AnyRequest::ShareAcknowledge(request) => Request::Share(self.share_acknowledge(&request)),
             AnyRequest::ListOffsets(request) => {
                 for topic in &request.topics {
                     topic
@@ -336,6 +345,8 @@ impl Decoder {
                 Response::Metadata(counts.collect())
             }
             AnyResponse::Fetch(response) => Response::Fetch(self.fetched(&response)),
+            AnyResponse::ShareFetch(response) => Response::Share(self.share_fetched(&response)),
+            AnyResponse::ShareAcknowledge(response) => Response::Share(self.share_acknowledged(&response)),
             AnyResponse::OffsetFetch(response) => Response::OffsetFetch(self.committed_offsets(&response)),
             AnyResponse::EndTxn(response) => Response::EndTxn(response.error_code.into()),
             AnyResponse::SyncGroup(response) if response.error_code == 0 => {

@@ -37,6 +37,7 @@ mod reads;
 mod response_ids;
 mod routes;
 mod sequences;
+mod share_frames;
 mod stored;
 #[cfg(test)]
 mod tests;

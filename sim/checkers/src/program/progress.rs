@@ -7,7 +7,7 @@ use scenario::program::{Counts, Delivery, Sink};
 use world::SimTime;
 
 use super::contents::lacking_value;
-use super::journal::{Journal, PartitionId, Shared, Tally};
+use super::journal::{Journal, PartitionId, ShareRecord, Shared, Tally};
 use super::needs::{count_copies, meets, writes_results_of};
 use crate::history::Message;
 
@@ -142,7 +142,9 @@ impl<'a> Progress<'a> {
         }
         let offsets = self.ends.keys().filter_map(|at| self.journal.committed(*at)).map(i64::cast_unsigned);
         let lines = self.journal.external.values().map(|external| external.changes);
-        offsets.chain(lines).fold(self.shared.acked_values.changes, u64::wrapping_add)
+        let shares = self.journal.input.partitions.values().filter_map(|partition| partition.share.as_ref());
+        let settled = shares.map(|records| records.values().filter(|it| it.is_settled()).count() as u64);
+        offsets.chain(settled).chain(lines).fold(self.shared.acked_values.changes, u64::wrapping_add)
     }
 
     pub fn has_expected_state(&self) -> bool {
@@ -197,8 +199,13 @@ impl<'a> Progress<'a> {
             self.ends.keys().map(|at| (*at, journal.committed(*at))).collect();
         let is_passed = |partition: &PartitionId, offset: i64| {
             committed.get(partition).is_some_and(|c| *c > Some(offset))
+                || journal.is_settled(*partition, offset)
         };
         let is_unfetched = |(at, end): (&PartitionId, &i64)| {
+            let partition = journal.input.partition(*at);
+            if partition.share.is_some() {
+                return partition.first_unfetched() < *end;
+            }
             let furthest = (0..journal.runs.len()).filter_map(|run| journal.input.reach(run, *at)).max();
             furthest.unwrap_or(0) < *end && !is_passed(at, end - 1)
         };
@@ -220,6 +227,13 @@ impl<'a> Progress<'a> {
             let has_reached_end = |run: usize| journal.input.reach(run, *partition) >= Some(*end);
             let (last, committed) = (last_inputs.get(partition), journal.committed(*partition));
             let is_finished = last.is_none_or(|(_, message)| self.is_resolved(*message));
+            let input = journal.input.partition(*partition);
+            if let Some(records) = &input.share {
+                let is_settled =
+                    input.is_fetched_up_to(*end) && records.values().all(ShareRecord::is_settled);
+                return is_settled && (is_finished || is_long_quiet);
+            }
+
             let is_committed = committed >= Some(*end)
                 || last.is_some_and(|(offset, _)| committed > Some(*offset))
                     && (0..journal.runs.len()).any(has_reached_end);

@@ -51,7 +51,7 @@ impl Case<'_> {
     fn commit_clause(&self, partition: PartitionId, commit: &Commit) -> String {
         let partition = self.journal.input.name_of(partition);
         let (who, at) = (self.who(commit.act.run), self.time(commit.act.at));
-        format!("{who} committed offset {} of {partition} at {at}", commit.offset)
+        format!("{who} {} of {partition} at {at}", commit.predicate())
     }
 
     fn commit_before_result(&self) -> Option<String> {
@@ -70,8 +70,14 @@ impl Case<'_> {
             known.extend(known.last().is_none_or(|last| commit.offset > last.offset).then_some(commit));
         }
         self.journal.input.fetched.keys().find_map(|(message, partition, offset)| {
-            let (raises, (complete, medium)) = (raises.get(partition)?, results.secured_at(*message)?);
-            let commit = raises.get(raises.partition_point(|commit| commit.offset <= *offset))?;
+            let commit = match self.journal.share_record(*partition, *offset) {
+                Some(record) => record.final_acknowledgement()?,
+                None => {
+                    let raises = raises.get(partition)?;
+                    raises.get(raises.partition_point(|commit| commit.offset <= *offset))?
+                }
+            };
+            let (complete, medium) = results.secured_at(*message)?;
             let (verb, delay) = match medium {
                 Medium::Line => ("printed", self.cluster.output_delay()),
                 Medium::Request => ("received", self.cluster.output_delay()),

@@ -67,8 +67,10 @@ impl Lane {
         let shows_harm = |index: &usize| {
             matches!(
                 (self.finding.checker(), &self.steps[*index].action),
-                (Some(Checker::MissingResult), Committed { .. } | Stated | Answered { .. })
-                    | (Some(Checker::DuplicateResult | Checker::ReorderedResult), Sent { .. } | Printed)
+                (
+                    Some(Checker::MissingResult),
+                    Committed { .. } | ShareAcknowledged { .. } | Stated | Answered { .. }
+                ) | (Some(Checker::DuplicateResult | Checker::ReorderedResult), Sent { .. } | Printed)
                     | (Some(Checker::NoProgress), Fetched | Refused { .. })
             )
         };

@@ -277,6 +277,9 @@ impl Connection {
     fn count(&self, request: &Request<'_>, cx: &mut Context<'_>) {
         let api = request.header.api;
         let kind = CallKind { client: self.client, api: Api::Kafka(api), receiver: None };
+        if let Some(implied) = request.implied_api() {
+            cx.shared.count_call(cx.now, CallKind { api: Api::Kafka(implied), ..kind });
+        }
         let Some(errors) = cx.shared.count_call(cx.now, kind).filter(|_| can_fail(api)) else { return };
         let new = further_errors(request, &self.classic_member, |code| errors.contains(&code));
         errors.extend(new);
@@ -302,7 +305,8 @@ impl Connection {
         let has_place = |code: &ErrorCode| response(*code).is_some();
         let matches = |rule: &Rule| {
             let filter = &rule.filter;
-            filter.apis.contains(&Api::Kafka(request.header.api))
+            let is_selected = |api| filter.apis.contains(&Api::Kafka(api));
+            (is_selected(request.header.api) || request.implied_api().is_some_and(is_selected))
                 && filter.clients.as_ref().is_none_or(|clients| clients.contains(&self.client))
                 && filter.brokers.as_ref().is_none_or(|brokers| brokers.contains(&self.broker))
                 && filter

@@ -4,6 +4,7 @@
 //! names only the partitions that have changed (KIP-227).
 
 use std::borrow::Cow;
+use std::sync::LazyLock;
 
 use broker_core::api::incoming::BROKER_APIS;
 use wire::frame::{RequestHeader, decode_response};
@@ -17,9 +18,18 @@ use crate::ProcId;
 /// FindCoordinator's `key_type` of a group.
 pub(super) const GROUP_KEY: i8 = 0;
 
+/// The requests of consumers that only Apache Kafka's brokers serve.
+const APACHE_ONLY_APIS: &[ApiKey] = &[
+    ApiKey::ShareGroupHeartbeat,
+    ApiKey::ShareFetch,
+    ApiKey::ShareAcknowledge,
+    ApiKey::StreamsGroupHeartbeat,
+];
+
 /// Returns the APIs that a client can send to a broker.
 pub fn client_apis() -> &'static [ApiKey] {
-    BROKER_APIS
+    static ALL: LazyLock<Vec<ApiKey>> = LazyLock::new(|| [BROKER_APIS, APACHE_ONLY_APIS].concat());
+    &ALL
 }
 
 /// Returns true if a rule can select the requests of this API by topic.
@@ -97,6 +107,14 @@ impl<'a> Request<'a> {
         let body = AnyRequest::decode(api, version, &mut reader).ok();
         let has_response = !matches!(&body, Some(AnyRequest::Produce(produce)) if produce.acks == 0);
         Some(Request { header: Header { api, version, correlation_id, has_response }, body })
+    }
+
+    /// Returns the API as which the request counts besides its own. A share consumer that only polls sends no
+    /// ShareAcknowledge, and puts its acknowledgements into the next ShareFetch.
+    pub fn implied_api(&self) -> Option<ApiKey> {
+        let Some(AnyRequest::ShareFetch(fetch)) = &self.body else { return None };
+        let mut partitions = fetch.topics.iter().flat_map(|topic| &topic.partitions);
+        partitions.any(|it| !it.acknowledgement_batches.is_empty()).then_some(ApiKey::ShareAcknowledge)
     }
 
     /// Returns the member id of a request that only the classic group protocol has.

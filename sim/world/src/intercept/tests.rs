@@ -107,6 +107,27 @@ fn on_sender(stage: Stage, fault: ProcessFault) -> Action {
 }
 
 #[test]
+fn a_share_fetch_counts_as_an_acknowledgement_only_if_it_has_one() {
+    use wire::messages::share_fetch_request::{FetchPartition, FetchTopic, ShareFetchRequest};
+    let outputs = |api, batches: usize| {
+        let acknowledgement_batches = vec![Default::default(); batches];
+        let partitions = vec![FetchPartition { partition_index: 0, acknowledgement_batches }];
+        let request = ShareFetchRequest {
+            topics: vec![FetchTopic { topic_id: TOPIC_ID, partitions }],
+            ..Default::default()
+        };
+        let mut proxy = Proxy::with_rule(rule(api, Action::Hold(Stage::Request)));
+        proxy.send(unprefixed(encode_request(1, 1, None, &request).unwrap()))
+    };
+
+    let held = outputs(ApiKey::ShareFetch, 0);
+    let passed = outputs(ApiKey::Fetch, 1);
+    assert_ne!(held, passed);
+    assert_eq!(outputs(ApiKey::ShareAcknowledge, 0), passed);
+    assert_eq!(outputs(ApiKey::ShareAcknowledge, 1), held);
+}
+
+#[test]
 fn error_waits_for_earlier_responses_and_is_not_applied() {
     let action = Action::Error(vec![ErrorCode::NOT_ENOUGH_REPLICAS]);
     let mut proxy = Proxy::with_rule(Rule { skip: 1, ..rule(ApiKey::Produce, action) });

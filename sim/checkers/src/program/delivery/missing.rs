@@ -49,8 +49,11 @@ impl<'a> Case<'a> {
         }
     }
 
-    /// Returns the commit that took the group's offset beyond an input for good.
+    /// Returns the commit that took the group's offset beyond an input for good, or its final acknowledgement.
     pub(super) fn commit_beyond(&self, input: &Input<'_>) -> Option<&'a Commit> {
+        if let Some(record) = self.share_record(input) {
+            return record.final_acknowledgement();
+        }
         let commits = self.journal.effective_commits(input.index);
         commits.rev().take_while(|commit| commit.offset > input.offset).last()
     }
@@ -65,8 +68,8 @@ impl<'a> Case<'a> {
     /// Returns a predicate such as "committed offset 213 of orders-0 at 6.114 s".
     pub(super) fn committed(&self, input: &Input<'_>, commit: &Commit) -> String {
         format!(
-            "committed offset {} of {} at {}",
-            commit.offset,
+            "{} of {} at {}",
+            commit.predicate(),
             input.partition,
             self.time(self.journal.time_of(commit))
         )

@@ -9,6 +9,7 @@ mod repeated;
 mod requests;
 mod results;
 mod setup;
+mod share;
 mod stall;
 mod standstill;
 mod state;
@@ -121,6 +122,7 @@ impl<'a> Case<'a> {
                 judgement
             }
         };
+        judgement.outcomes.share_groups = self.journal.share_groups.iter().map(ToString::to_string).collect();
         judgement.findings.iter_mut().for_each(|finding| self.allow_for_library(finding));
         judgement.findings.sort_by_key(|finding| (finding.violation.checker, finding.mistake()));
         judgement
@@ -205,7 +207,8 @@ impl<'a> Case<'a> {
             readers: readers.len(),
             partition: Some(input.partition.partition),
             is_fetched: self.fetched(input).is_some(),
-            is_committed: self.journal.committed(input.index) > Some(input.offset),
+            is_committed: self.journal.committed(input.index) > Some(input.offset)
+                || self.journal.is_settled(input.index, input.offset),
             ..self.outcome(results, input.message, &input.partition.topic)
         }
     }
@@ -338,6 +341,7 @@ impl<'a> Case<'a> {
                 }
                 let is_overtaken = last_processed > Some(input.offset);
                 let is_left_behind = committed > Some(input.offset)
+                    || self.is_acknowledged_for_good(input, ending)
                     || ending == Ending::CaughtUp
                     || self.jump_over(input).is_some()
                     || self.has_begun_beyond(input)

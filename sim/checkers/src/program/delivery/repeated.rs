@@ -21,7 +21,7 @@ impl<'a> Case<'a> {
         found: &mut BTreeSet<Message>,
         findings: &mut Vec<ProgramFinding>,
     ) {
-        if self.journal.input.first_dirty_read.is_none() {
+        if self.journal.input.first_dirty_read.is_none() && self.journal.share_groups.is_empty() {
             return;
         }
         let committed: BTreeSet<Message> = inputs.iter().map(|input| input.message).collect();
@@ -67,8 +67,14 @@ impl<'a> Case<'a> {
                     format!("{name} has {} results, more than its committed copies account for.", trace.count)
                 }
             };
+            let (mistake, level) = match self.journal.share_record(index, offset) {
+                Some(_) => {
+                    (Mistake::Unknown, "as a share group does without share.isolation.level=read_committed")
+                }
+                None => (Mistake::ReadUncommitted, "with isolation.level=read_uncommitted"),
+            };
             let facts = format!(
-                "{} fetched the aborted record at offset {offset} of {partition} at {}, with isolation.level=read_uncommitted.",
+                "{} fetched the aborted record at offset {offset} of {partition} at {}, {level}.",
                 self.who(fetch.run),
                 self.time(fetch.at)
             );
@@ -83,7 +89,7 @@ impl<'a> Case<'a> {
                 distinct: 0,
                 is_counted: false,
             };
-            Mistake::ReadUncommitted
+            mistake
                 .because(facts)
                 .finding(Checker::AbortedInput, self.subject(), &headline)
                 .add_with(findings, &|| self.input_handling(&input, std::slice::from_ref(&trace), None));
@@ -347,6 +353,10 @@ impl<'a> Case<'a> {
         if fetch == again {
             return self.explain_without_refetch(input, fetch, (one, other), medium);
         }
+        // No transaction can include an acknowledgement, so only an idempotent handler helps.
+        if self.share_record(input).is_some() {
+            return self.explain_by_fetches(input);
+        }
         let (who, index) = (self.who(one.run), input.index);
         let refetched = format!("{} fetched the input again at {}", self.who(again.run), self.time(again.at));
         let mut earlier =
@@ -440,6 +450,9 @@ impl<'a> Case<'a> {
 
     /// Returns a clause that says what became of the commit of an input between `fetch` and `again`.
     pub(super) fn commit_facts(&self, input: &Input<'_>, fetch: Act, again: Act) -> String {
+        if let Some(facts) = self.acknowledgement_facts(input, fetch, Some(again)) {
+            return facts;
+        }
         if let Some(commit) = self.commit_between(input, fetch, again) {
             return self.commit_and_responses(input, commit);
         }

@@ -113,6 +113,9 @@ impl Case<'_> {
                 self.time(last.at)
             ));
         }
+        if let Some(explanation) = self.explain_undelivered(first) {
+            return explanation;
+        }
         let first_results = results
             .counted()
             .flat_map(|place| place.traces.all())

@@ -34,7 +34,10 @@ impl Case<'_> {
         steps.extend(
             owners.iter().filter(|act| work.contains(&Some(act.at))).map(|act| (*act, Action::Assigned)),
         );
-        steps.extend(self.deciding_commits(input).map(|commit| self.commit_step(commit)));
+        match self.share_record(input) {
+            Some(record) => steps.extend(self.acknowledgement_steps(record)),
+            None => steps.extend(self.deciding_commits(input).map(|commit| self.commit_step(commit))),
+        }
         Handling {
             offset: Some(input.offset),
             ..self.message_handling(input.message, input.partition.clone(), steps)

@@ -10,6 +10,7 @@ use super::input::{self, Commit, PartitionId};
 use super::output::{self, Transaction};
 use super::{Act, Exchange, Journal, MAX_REPEATS, Shared, Stamp, quotation};
 use crate::program::frames::{self, Header, Request, Response};
+use crate::program::share_frames::ShareRequest;
 
 /// The number of requests of one process that may wait for a response. Older ones count as unanswered.
 const MAX_OPEN_REQUESTS: usize = 4096;
@@ -30,6 +31,7 @@ enum Awaits {
     /// Indexes of attempts.
     Produce(Vec<usize>),
     Fetch(input::OpenFetch),
+    Share(ShareRequest),
     ListOffsets(Vec<(TopicPartition, i64)>),
     Commit {
         /// The index of the commit in each input partition.
@@ -108,6 +110,10 @@ impl Journal {
                     shared.effects.reads.extend(self.runs[act.run].group_read(partition, *offset..*offset));
                 }
                 Awaits::Fetch(self.input.on_fetch(act, broker, read_committed, &offsets))
+            }
+            Request::Share(request) => {
+                self.on_share_request(act, &request);
+                Awaits::Share(request)
             }
             Request::ListOffsets(timestamps) => Awaits::ListOffsets(timestamps),
             Request::Commit { group, transactional_id, mut offsets } => {
@@ -208,6 +214,9 @@ impl Journal {
                     self.last_activity = act.at.time;
                 }
             }
+            (Awaits::Share(request), Response::Share(response)) => {
+                self.on_share_response(shared, exchange, &request, &response);
+            }
             (Awaits::ListOffsets(timestamps), Response::ListOffsets(offsets)) => {
                 self.input.on_listed(act, &timestamps, &offsets);
             }
@@ -278,6 +287,6 @@ impl Journal {
     }
 }
 
-fn millis(millis: i32) -> Nanos {
+pub(super) fn millis(millis: i32) -> Nanos {
     Nanos::from_millis(u64::try_from(millis).unwrap_or(0))
 }

@@ -3,12 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use client::WholeRecord;
 use scenario::program::{Delivery, InputFilter};
 use wire::batch::Batches;
 use wire::sorted::{SortedMap, SortedSet};
 use wire::{ErrorCode, TopicPartition};
 
+use super::share::ShareRecords;
 use super::{Act, Answer, MAX_REPEATS, RunId, Shared, Stamp};
+use crate::handling::AcknowledgeType;
 use crate::history::Message;
 use crate::program::frames::{FetchedPartition, batch_end, whole_records};
 
@@ -67,6 +70,8 @@ pub struct InputPartition {
     pub last_request: Option<Act>,
     /// The first range of offsets that was deleted before it was fetched.
     pub deleted: Option<(i64, i64)>,
+    /// Set if a share group reads the partition.
+    pub share: Option<ShareRecords>,
 }
 
 static UNTOUCHED: InputPartition = InputPartition::new();
@@ -76,6 +81,8 @@ pub struct Commit {
     pub act: Act,
     pub group: Arc<str>,
     pub offset: i64,
+    /// Set for the acknowledgement of a share group, which concerns only the record before `offset`.
+    pub acknowledge_type: Option<AcknowledgeType>,
     /// An index into the journal's transactions.
     pub transaction: Option<usize>,
     pub answer: Answer,
@@ -132,6 +139,16 @@ pub struct OpenFetch {
     offsets: Vec<(PartitionId, i64)>,
 }
 
+impl Commit {
+    /// Returns a predicate such as "committed offset 213" or "accepted offset 212".
+    pub(crate) fn predicate(&self) -> String {
+        match self.acknowledge_type {
+            Some(how) => format!("{} offset {}", how.past_tense(), self.offset - 1),
+            None => format!("committed offset {}", self.offset),
+        }
+    }
+}
+
 impl InputPartition {
     const fn new() -> InputPartition {
         InputPartition {
@@ -142,6 +159,7 @@ impl InputPartition {
             covered: BTreeMap::new(),
             last_request: None,
             deleted: None,
+            share: None,
         }
     }
 
@@ -155,7 +173,12 @@ impl InputPartition {
         self.owners.iter().rfind(|owner| owner.at < at).copied()
     }
 
-    fn cover(&mut self, mut start: i64, mut end: i64) {
+    /// Returns whether all offsets from the lowest fetched one up to `end` were fetched.
+    pub(crate) fn is_fetched_up_to(&self, end: i64) -> bool {
+        self.covered.values().next().is_some_and(|covered| *covered >= end)
+    }
+
+    pub(super) fn cover(&mut self, mut start: i64, mut end: i64) {
         while let Some((&from, &to)) = self.covered.range(..=end).next_back().filter(|(_, to)| **to >= start)
         {
             self.covered.remove(&from);
@@ -217,7 +240,7 @@ impl Input {
         &mut self.partition_mut(partition).commits
     }
 
-    fn partition_mut(&mut self, partition: PartitionId) -> &mut InputPartition {
+    pub(super) fn partition_mut(&mut self, partition: PartitionId) -> &mut InputPartition {
         self.partitions.entry(partition).or_insert_with(InputPartition::new)
     }
 
@@ -315,25 +338,38 @@ impl Input {
             }
             for record in whole_records(&batch).iter().filter(|record| record.offset >= from) {
                 shared.effects.received += 1;
-                let is_filtered = self.only.is_some()
-                    && self.filters(&shared.decoding.decode(&data.partition.topic, record).value);
-                for message in shared.names.in_input(record) {
-                    let fetched = self.fetched.entry((message, index, record.offset)).or_default();
-                    fetched.acts = match fetched.acts.len() {
-                        0 => only_this.clone(),
-                        MAX_REPEATS => {
-                            let (first, latest) = fetched.acts.split_at(MAX_REPEATS / 2);
-                            [first, &latest[1..], &[act]].concat().into()
-                        }
-                        _ => [&fetched.acts[..], &[act]].concat().into(),
-                    };
-                    fetched.count = fetched.count.saturating_add(1);
-                    fetched.dirty |= dirty;
-                    fetched.is_filtered = is_filtered;
-                }
+                self.add_fetch(shared, &only_this, index, record, dirty);
             }
         }
         data.end().map_or(from, |end| end.max(from))
+    }
+
+    /// Records one fetch of a record. `only_this` has just that fetch, and is shared by the records of its response.
+    pub(super) fn add_fetch(
+        &mut self,
+        shared: &mut Shared,
+        only_this: &Arc<[Act]>,
+        index: PartitionId,
+        record: &WholeRecord,
+        dirty: bool,
+    ) {
+        let act = only_this[0];
+        let topic = &self.topics[index.topic as usize];
+        let is_filtered = self.only.is_some() && self.filters(&shared.decoding.decode(topic, record).value);
+        for message in shared.names.in_input(record) {
+            let fetched = self.fetched.entry((message, index, record.offset)).or_default();
+            fetched.acts = match fetched.acts.len() {
+                0 => only_this.clone(),
+                MAX_REPEATS => {
+                    let (first, latest) = fetched.acts.split_at(MAX_REPEATS / 2);
+                    [first, &latest[1..], &[act]].concat().into()
+                }
+                _ => [&fetched.acts[..], &[act]].concat().into(),
+            };
+            fetched.count = fetched.count.saturating_add(1);
+            fetched.dirty |= dirty;
+            fetched.is_filtered = is_filtered;
+        }
     }
 
     pub(super) fn on_listed(
@@ -391,6 +427,7 @@ impl Input {
                     act,
                     group: group.clone(),
                     offset: *offset,
+                    acknowledge_type: None,
                     transaction,
                     answer: Answer::None,
                     confirmed: false,
@@ -416,10 +453,7 @@ impl Input {
             let Some(&(index, commit)) = commits.iter().find(|(sent, _)| Some(*sent) == index) else {
                 continue;
             };
-            self.commits_mut(index)[commit].answer = match error.is_none() {
-                true => Answer::Acked { at: act.at, offset: -1 },
-                false => Answer::Error { at: act.at, error: *error },
-            };
+            self.commits_mut(index)[commit].answer = Answer::to_commit(act.at, *error);
         }
     }
 

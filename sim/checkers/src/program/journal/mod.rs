@@ -10,6 +10,7 @@ mod last_requests;
 mod output;
 mod reads;
 mod requests;
+mod share;
 mod tally;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -40,6 +41,7 @@ pub use last_requests::{LastRequest, LastRequests, RequestEnd};
 pub use output::{Attempt, Output, SentRecord, fingerprint, key_hash};
 pub use reads::{Read, ReadRecord, Reads};
 pub use requests::{HttpRequest, Reply, Requests};
+pub use share::ShareRecord;
 pub use tally::Tally;
 
 /// The number of repetitions of one thing that are kept.
@@ -90,6 +92,10 @@ pub enum Answer {
 }
 
 impl Answer {
+    fn to_commit(at: Stamp, error: ErrorCode) -> Answer {
+        if error.is_none() { Answer::Acked { at, offset: -1 } } else { Answer::Error { at, error } }
+    }
+
     /// Returns true if a library may still be waiting for the response, or for its next retry.
     pub(crate) fn may_be_retried(self) -> bool {
         match self {
@@ -246,6 +252,7 @@ pub struct Journal {
     pub input: Input,
     pub output: Output,
     pub reads: Reads,
+    pub share_groups: BTreeSet<Arc<str>>,
     pub requests: Requests,
     /// The results of commands and stubs, by the index of the sink.
     pub external: BTreeMap<usize, External>,
@@ -272,6 +279,7 @@ impl Journal {
             name,
             input: Input::new(delivery.as_ref()),
             reads: Reads::default(),
+            share_groups: BTreeSet::new(),
             requests: Requests::default(),
             external: BTreeMap::new(),
             uses_programs: false,

@@ -88,6 +88,16 @@ fn error_code(name: &str) -> i16 {
     (1..128).find(|code| ErrorCode::from(*code).name() == name).unwrap_or(0)
 }
 
+/// `types` has a letter for each offset: gap, accept, release (`l`), reject or renew (`n`).
+fn acknowledgements(first_offset: i64, types: &str) -> share_fetch_request::AcknowledgementBatch {
+    let mut acknowledge_types: Vec<i8> = types.chars().map(|it| "galrn".find(it).unwrap() as i8).collect();
+    if acknowledge_types.iter().all(|it| *it == acknowledge_types[0]) {
+        acknowledge_types.truncate(1);
+    }
+    let last_offset = first_offset + types.len() as i64 - 1;
+    share_fetch_request::AcknowledgementBatch { first_offset, last_offset, acknowledge_types }
+}
+
 impl Lab {
     pub fn play(dialect: Dialect, delivery: Delivery, inputs: i64, script: &str) -> Lab {
         let mut lab = Lab {
@@ -165,6 +175,11 @@ impl Lab {
             ["term"] => self.emit(SimEventKind::Proc(ProcEvent::AskedToStop)),
             ["print", ref text @ ..] => self.emit(SimEventKind::Stdout(text.join(" ") + "\n")),
             ["fetch", from, to] => self.fetch(number(from), number(to)),
+            ["acquire", from, to, count] => {
+                self.share_fetch(Vec::new(), number(from)..number(to), number(count) as i16)
+            }
+            ["poll", first, types] => self.share_fetch(vec![acknowledgements(number(first), types)], 0..0, 0),
+            ["ack", first, types, fate] => self.share_acknowledge(number(first), types, fate),
             ["send", value] => self.send(value, "acked"),
             ["send", value, fate] => self.send(value, fate),
             ["commit", offset] => self.commit(number(offset), "acked"),
@@ -347,6 +362,49 @@ impl Lab {
         });
         let response = with!(FetchResponse { responses: vec![topic] });
         self.exchange(AnyRequest::Fetch(request), Some(AnyResponse::Fetch(response)));
+    }
+
+    /// The response has all inputs, of which it acquires only `offsets`.
+    fn share_fetch(
+        &mut self,
+        batches: Vec<share_fetch_request::AcknowledgementBatch>,
+        offsets: std::ops::Range<i64>,
+        delivery_count: i16,
+    ) {
+        use {share_fetch_request::*, share_fetch_response::*};
+        let partitions = vec![with!(FetchPartition { acknowledgement_batches: batches })];
+        let topics = vec![FetchTopic { topic_id: ORDERS, partitions }];
+        let request = with!(ShareFetchRequest { group_id: Some("g".into()), topics: topics });
+
+        let mut records = Rope::new();
+        for base_offset in 0..self.inputs {
+            records.push(self.batch(
+                &format!("shop-{base_offset}"),
+                BatchOptions { base_offset, ..BatchOptions::default() },
+            ));
+        }
+        let acquired =
+            offsets.map(|at| AcquiredRecords { first_offset: at, last_offset: at, delivery_count });
+        let partitions =
+            vec![with!(PartitionData { records: Some(records), acquired_records: acquired.collect() })];
+        let topics = vec![ShareFetchableTopicResponse { topic_id: ORDERS, partitions }];
+        let response = with!(ShareFetchResponse { responses: topics, acquisition_lock_timeout_ms: 60_000 });
+        self.exchange(AnyRequest::ShareFetch(request), Some(AnyResponse::ShareFetch(response)));
+    }
+
+    fn share_acknowledge(&mut self, first_offset: i64, types: &str, fate: &str) {
+        use {share_acknowledge_request::*, share_acknowledge_response::*};
+        let share_fetch_request::AcknowledgementBatch { last_offset, acknowledge_types, .. } =
+            acknowledgements(first_offset, types);
+        let batch = AcknowledgementBatch { first_offset, last_offset, acknowledge_types };
+        let partitions = vec![with!(AcknowledgePartition { acknowledgement_batches: vec![batch] })];
+        let topics = vec![AcknowledgeTopic { topic_id: ORDERS, partitions }];
+        let request = with!(ShareAcknowledgeRequest { group_id: Some("g".into()), topics: topics });
+
+        let partitions = vec![with!(PartitionData { error_code: error_code(fate) })];
+        let topics = vec![ShareAcknowledgeTopicResponse { topic_id: ORDERS, partitions }];
+        let response = AnyResponse::ShareAcknowledge(with!(ShareAcknowledgeResponse { responses: topics }));
+        self.exchange(AnyRequest::ShareAcknowledge(request), (fate != "unanswered").then_some(response));
     }
 
     /// `fate` is `acked`, `gone` (acknowledged and then lost), `written` or `lost` (without a response), or an error.

@@ -4,6 +4,7 @@ mod catch_up;
 mod lab;
 mod places;
 mod requests;
+mod share;
 
 use proptest::prelude::*;
 use scenario::program::{Delivery, Guarantee, InputFilter, Sink, Source};

@@ -4,6 +4,7 @@
 mod groups;
 mod partitions;
 
+use broker_core::api::incoming::BROKER_APIS;
 use broker_core::authorizer::refusal;
 use broker_core::error::ApiError;
 use broker_core::error::response::error_response as controller_error;
@@ -11,12 +12,12 @@ use wire::frame::{ResponseHeader, encode_any_response};
 use wire::messages::*;
 use wire::{ApiKey, ErrorCode, Reader, Rope};
 
-use super::request::{FetchSession, Header, Request, client_apis};
+use super::request::{FetchSession, Header, Request};
 
-/// Returns true if the requests of an API can be answered with an error. WriteTxnMarkers is the only one that a broker
+/// Returns true if the requests of an API can be answered with an error. WriteTxnMarkers is the only one that the core
 /// serves and that cannot: coordinators send it.
 pub fn can_fail(api: ApiKey) -> bool {
-    client_apis().contains(&api) && api != ApiKey::WriteTxnMarkers
+    BROKER_APIS.contains(&api) && api != ApiKey::WriteTxnMarkers
 }
 
 /// Returns all errors of Kafka.

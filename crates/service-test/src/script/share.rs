@@ -1,0 +1,88 @@
+//! The settings and faults of a scenario whose program reads through a share group.
+//!
+//! The duration of a lock and the limit on deliveries keep Kafka's defaults, since a program can lose inputs to them.
+
+use scenario::text::shell_quote;
+use serde_json::{Value, json};
+
+use super::writer::{FaultWriter, REQUEST_WAIT};
+use crate::json::extend;
+use crate::options::names::BROKERS;
+use crate::setup::Setup;
+
+/// The settings that other consumers choose for themselves, and that a share consumer gets from its group.
+const GROUP_CONFIG: [&str; 2] = ["share.auto.offset.reset=earliest", "share.isolation.level=read_committed"];
+/// Shorter than Kafka's 45 s and 5 s, because a killed member keeps its partitions for a session, and waits are costly.
+const SESSION_MS: u64 = 10_000;
+const HEARTBEAT_MS: u64 = 1_000;
+/// The requests of a consumer group, each with that of a share group which has the same purpose.
+const COUNTERPARTS: [(&str, &str); 3] =
+    [("Fetch", "ShareFetch"), ("OffsetCommit", "ShareAcknowledge"), ("Heartbeat", "ShareGroupHeartbeat")];
+
+/// Returns the sentences on what the test has assumed and left out.
+pub fn note(setup: &Setup) -> Option<String> {
+    setup.has_share_group().then(|| {
+        format!(
+            "The test gave the share group {}, which are not Kafka's defaults. It injected no error codes into the \
+             group's requests.",
+            GROUP_CONFIG.join(" and ")
+        )
+    })
+}
+
+/// Adds the brokers' settings, and leaves the program's start to [`FaultWriter::start_share_consumer`].
+pub(super) fn configure(document: &mut Value, program: &str) {
+    let config = json!({
+        "share.coordinator.state.topic.num.partitions": 3,
+        "group.share.session.timeout.ms": SESSION_MS,
+        "group.share.min.session.timeout.ms": SESSION_MS,
+        "group.share.heartbeat.interval.ms": HEARTBEAT_MS,
+        "group.share.min.heartbeat.interval.ms": HEARTBEAT_MS,
+    });
+    extend(&mut document["cluster"]["config"], config);
+    document["clients"][program]["program"]["start"] = "later".into();
+}
+
+impl FaultWriter<'_> {
+    pub(super) fn start_share_consumer(&mut self) {
+        let tool = format!("kafka-configs --bootstrap-server {}:9092", BROKERS[0]);
+        let config = GROUP_CONFIG.join(",");
+        for group in &self.setup.observed.share_groups {
+            let entity = format!("--entity-type groups --entity-name {}", shell_quote(group));
+            self.steps.push(json!({ "command": format!("{tool} --alter {entity} --add-config {config}") }));
+        }
+        self.steps.push(json!({ "start": self.setup.options.name }));
+    }
+
+    /// Adds the requests of a share group to the `api` of an intercept. The program may have other consumers too.
+    pub(super) fn with_counterparts(&self, apis: Value) -> Value {
+        if !self.setup.has_share_group() {
+            return apis;
+        }
+
+        let mut all = match apis {
+            Value::Array(all) => all,
+            one => vec![one],
+        };
+        for (api, counterpart) in COUNTERPARTS {
+            if all.iter().any(|it| it == api) {
+                all.push(counterpart.into());
+            }
+        }
+        all.into()
+    }
+
+    /// Holds a heartbeat until the coordinator has removed the member, which must then join again.
+    pub(super) fn expire_share_member(&mut self) {
+        self.intercept("heartbeat", json!({ "api": "ShareGroupHeartbeat", "do": "hold" }));
+        self.await_hit("heartbeat", REQUEST_WAIT);
+        self.wait(&format!("{}ms", SESSION_MS + HEARTBEAT_MS));
+        self.release("heartbeat");
+    }
+
+    /// The lost connection also ends the share session, so the broker releases the member's other records.
+    pub(super) fn lose_acknowledgement(&mut self) {
+        let action = self.choose(["drop_response", "drop_request"]);
+        self.once("commit", json!(["OffsetCommit", "EndTxn"]), action.into(), self.commit_wait());
+    }
+}
