@@ -5,13 +5,17 @@ pub fn glob_matches(mut pattern: &str, mut name: &str) -> bool {
     let mut star: Option<(&str, &str)> = None;
     while let Some(c) = name.chars().next() {
         if let Some(rest) = pattern.strip_prefix('*') {
-            (star, pattern) = (Some((rest, name)), rest);
+            star = Some((rest, name));
+            pattern = rest;
         } else if let Some(rest) = match_one(pattern, c) {
-            (pattern, name) = (rest, &name[c.len_utf8()..]);
+            pattern = rest;
+            name = &name[c.len_utf8()..];
         } else if let Some((after, from)) = star {
             let mut skipped = from.chars();
             skipped.next();
-            (star, pattern, name) = (Some((after, skipped.as_str())), after, skipped.as_str());
+            pattern = after;
+            name = skipped.as_str();
+            star = Some((pattern, name));
         } else {
             return false;
         }
