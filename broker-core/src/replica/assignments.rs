@@ -18,8 +18,8 @@ const VERSION: i16 = 0;
 /// Maximum number of assignments per request.
 const MAX_ASSIGNMENTS: usize = 2_250;
 /// Delay for batching assignments.
-const DISPATCH_DELAY: Nanos = Nanos::from_millis(500);
-/// The backoff after the first failure, which doubles up to `MAX_BACKOFF`. Requests fail until the broker is registered.
+const DISPATCH_DELAY: Nanos = Nanos::from_millis(100);
+/// The backoff after the first failure, which doubles up to `MAX_BACKOFF`.
 const FIRST_BACKOFF: Nanos = Nanos::from_millis(200);
 const MAX_BACKOFF: Nanos = Nanos::from_secs(10);
 
@@ -91,7 +91,9 @@ impl ReplicaManager {
             self.assignments.pending.iter().take(MAX_ASSIGNMENTS).map(|(id, dir)| (*id, *dir)).collect();
         let mut request = AssignReplicasToDirsRequest {
             broker_id: self.node_id,
-            broker_epoch: self.broker_epoch,
+            // After a quick restart this is the epoch of the previous process, as in Kafka. If the disk is new, the
+            // controller does not know the directory, and takes the replica out of the ISR.
+            broker_epoch: image.broker(self.node_id).map_or(-1, |broker| broker.epoch),
             ..AssignReplicasToDirsRequest::default()
         };
         for (id, dir) in &sent {

@@ -216,6 +216,10 @@ fn change_reason(
         });
     match following.or(preceding) {
         Some((_, reason)) => reason,
+        // Only the controller removes a leader from the ISR. Here the leader has reported an offline directory.
+        None if before.leader >= 0 && !after.isr.contains(&before.leader) && change.replicas.is_none() => {
+            ChangeReason::LogDirFailure
+        }
         None if change.replicas.is_some() || change.isr.is_some() => ChangeReason::AlterPartition,
         None if is_elected => ChangeReason::PreferredElection,
         None if change.directories.is_some() => ChangeReason::DirectoryAssigned,

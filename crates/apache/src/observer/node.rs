@@ -71,14 +71,22 @@ impl ObservedNode {
 
     /// Returns a replica, with what it needs to know of this broker.
     pub fn replica(&mut self, partition: &TopicPartition) -> Option<(&mut Replica, Broker<'_>)> {
-        let broker =
-            Broker { config: &self.config, image: &self.quorum.image, image_at_start: &self.image_at_start };
+        let broker = Broker {
+            config: &self.config,
+            image: &self.quorum.image,
+            image_at_start: &self.image_at_start,
+            is_registered: self.lifecycle.is_registered,
+        };
         Some((self.replicas.get_mut(partition)?, broker))
     }
 
     pub fn for_each_replica(&mut self, mut visit: impl FnMut(&mut Replica, Broker<'_>)) {
-        let broker =
-            Broker { config: &self.config, image: &self.quorum.image, image_at_start: &self.image_at_start };
+        let broker = Broker {
+            config: &self.config,
+            image: &self.quorum.image,
+            image_at_start: &self.image_at_start,
+            is_registered: self.lifecycle.is_registered,
+        };
         self.replicas.values_mut().for_each(|replica| visit(replica, broker));
     }
 

@@ -31,6 +31,8 @@ pub struct Broker<'a> {
     pub image: &'a MetadataImage,
     /// The metadata that was committed when its process began.
     pub image_at_start: &'a MetadataImage,
+    /// True once the controller has accepted this process.
+    pub is_registered: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -243,7 +245,9 @@ impl Replica {
         };
         let id = TopicIdPartition { topic_id, partition: self.partition.partition };
         let is_new = broker.image_at_start.partition(id).is_none_or(|state| state.leader_epoch < last.epoch);
+        // After a quick restart, the previous process can be elected. This one takes the role, but with closed listeners.
         if is_new
+            && broker.is_registered
             && step.metadata.leader_in(topic_id, id.partition, last.epoch) == Some(broker.config.node_id)
         {
             self.open(step, broker);
