@@ -1,5 +1,7 @@
 //! Parses words: quoting, variables and command substitution.
 
+use std::sync::Arc;
+
 use super::*;
 use crate::escape::{Dialect, unescape};
 
