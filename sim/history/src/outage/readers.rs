@@ -97,6 +97,8 @@ struct Open {
     scans: u32,
     /// The number of scans after which late records were read, and the last of them.
     progress: (u32, u32),
+    /// False if the group's first rebalances cannot be the cause, even if no other cause is known.
+    may_be_startup: bool,
 }
 
 /// The oldest unread record of one kind: its time, the index of its topic, and its partition.
@@ -421,6 +423,7 @@ impl Reader {
             late: BTreeMap::new(),
             scans: 0,
             progress: (0, 0),
+            may_be_startup: true,
         })
     }
 
@@ -461,6 +464,10 @@ impl Reader {
         if let Some((_, owner)) = slot.owner.filter(|_| open.scans == 1) {
             open.client = diagnosis.name(owner).to_owned();
         }
+        // Apache Kafka's nodes show no causes. There, a group has started once it has read from the partition.
+        if open.scans == 1 && diagnosis.world.has_observed_nodes() {
+            open.may_be_startup = slot.position.is_none_or(|position| position == 0);
+        }
         interval.add_partition(&unread.partition);
         let mut chain = diagnosis.consumer_wait(&unread);
         if let Some(proc) = unread.owner.or(members.first().copied()) {
@@ -489,9 +496,19 @@ impl Reader {
     }
 
     fn finish(&self, open: Open, ended: bool) -> Option<OutageReport> {
-        let Open { mut interval, client, unread, most_unread, late, scans, progress: (progress, _) } = open;
-        let is_startup =
-            interval.to.since(self.first_seen) < STARTUP && interval.has_only_causes(Chain::is_startup);
+        let Open {
+            mut interval,
+            client,
+            unread,
+            most_unread,
+            late,
+            scans,
+            progress: (progress, _),
+            may_be_startup,
+        } = open;
+        let is_startup = may_be_startup
+            && interval.to.since(self.first_seen) < STARTUP
+            && interval.has_only_causes(Chain::is_startup);
         if progress * 2 > scans && scans > 4 {
             interval.kind = OutageKind::Behind;
         }
