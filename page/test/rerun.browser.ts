@@ -9,7 +9,7 @@ import { buildFilm, KILLED } from "./film.ts";
 import { mockModule } from "./module.ts";
 import { assertSavedRunRepeats, closeSimulator, digest, openSimulator } from "./simulator.ts";
 
-const FIRST_LAB = "b3dbbeab983a1e388d71fec2c2503fdf0d";
+const FIRST_LAB = "b3bd48246e192ca47726073c5010b97040";
 
 let browser: Browser;
 

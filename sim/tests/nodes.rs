@@ -48,23 +48,20 @@ fn restarted_broker_waits_for_its_old_session_to_expire() {
     }
 }
 
-/// Restarts a broker at once after each kind of crash, and then runs `checks`. Broker 1 leads, and broker 2 follows.
-fn after_quick_restart(broker: &str, checks: &[Value]) {
+/// Applies `faults` to a broker at 2 s, starts it at once, and runs `checks`. Broker 1 leads, and broker 2 follows.
+fn quick_restart(version: &str, faults: &[&str], broker: &str, checks: &[Value]) {
+    let cluster = json!({ "brokers": 2, "controllers": 1, "version": version });
     let topics = json!([{ "name": "t", "assignment": [[1, 2]] }]);
     let clients = json!({ "shop": { "producer": { "topic": "t", "rate": "10/s" } } });
-    for version in ["3.9", "4.3"] {
-        for faults in [&["kill"][..], &["power_off"], &["kill", "wipe"]] {
-            let mut steps = vec![json!({ "wait": "2s" })];
-            steps.extend(faults.iter().map(|fault| json!({ *fault: broker })));
-            steps.push(json!({ "start": broker }));
-            steps.extend_from_slice(checks);
-            steps.push(json!({ "expect": { "topic": "t", "isr_size": 1 }, "within": "11s" }));
-            steps.push(json!({ "expect": { "topic": "t", "isr_size": 2 }, "within": "5s" }));
 
-            let cluster = json!({ "brokers": 2, "controllers": 1, "version": version });
-            play(&cluster, &topics, &clients, &json!(steps));
-        }
-    }
+    let mut steps = vec![json!({ "wait": "2s" })];
+    steps.extend(faults.iter().map(|fault| json!({ *fault: broker })));
+    steps.push(json!({ "start": broker }));
+    steps.extend_from_slice(checks);
+    // The logs of a broker count only once it has registered again.
+    steps.push(json!({ "expect": { "topic": "t", "isr_size": 2, "same_log": true }, "within": "15s" }));
+    steps.push(json!({ "expect": { "topic": "t", "isr_size": 2 }, "for": "10s" }));
+    play(&cluster, &topics, &clients, &json!(steps));
 }
 
 /// `tests/interop/apache/quick-restart.json` shows the same on Apache Kafka.
@@ -74,13 +71,38 @@ fn restarted_follower_fetches_before_it_has_registered() {
         json!({ "expect": { "client": "shop", "acked": { "at_least": 25 } }, "within": "1s" }),
         json!({ "expect": { "topic": "t", "isr_size": 2 }, "for": "5s" }),
     ];
-    after_quick_restart("broker-2", &checks);
+    quick_restart("4.3", &["kill"], "broker-2", &checks);
+    quick_restart("4.3", &["power_off"], "broker-2", &checks);
+    quick_restart("3.9", &["power_off"], "broker-2", &checks);
 }
 
 #[test]
 fn restarted_leader_takes_no_writes_before_it_has_registered() {
     let checks = [json!({ "expect": { "client": "shop", "acked": { "at_most": 21 } }, "for": "6s" })];
-    after_quick_restart("broker-1", &checks);
+    quick_restart("4.3", &["kill"], "broker-1", &checks);
+    quick_restart("4.3", &["power_off"], "broker-1", &checks);
+    quick_restart("3.8", &["kill", "wipe"], "broker-1", &checks);
+}
+
+#[test]
+fn wiped_leader_is_replaced_as_soon_as_it_reports_its_new_directory() {
+    let checks = [
+        json!({ "expect": { "topic": "t", "leader": 2, "isr": [2] }, "within": "1s" }),
+        json!({ "expect": { "topic": "t", "isr_size": 2 }, "within": "2s" }),
+        // The old session expires.
+        json!({ "expect": { "topic": "t", "isr": [2] }, "within": "10s" }),
+    ];
+    for version in ["3.9", "4.3"] {
+        quick_restart(version, &["kill", "wipe"], "broker-1", &checks);
+    }
+}
+
+/// The attempts that matter come 6.3 and 12.7 s after the first.
+#[test]
+fn refused_broker_backs_off_before_kafka_4() {
+    let checks =
+        [json!({ "wait": "10s" }), json!({ "expect": { "topic": "t", "isr": [1] }, "for": "2500ms" })];
+    quick_restart("3.9", &["kill"], "broker-2", &checks);
 }
 
 #[cfg(feature = "mutants")]

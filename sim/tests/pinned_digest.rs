@@ -6,7 +6,7 @@ use std::path::Path;
 use sim::runner::{self, RunOptions};
 
 /// Digest of `highwater run stop-broker-1 --seed 7`.
-const PINNED: &str = "b32bbb4034b6001e9f1a0f0eb598f71cad";
+const PINNED: &str = "b3fd7cf757a786416b70d7f1ad7c15491e";
 
 #[test]
 fn pinned_digest_is_unchanged() {

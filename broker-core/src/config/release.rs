@@ -27,6 +27,11 @@ pub struct Release {
     /// True if the controller keeps sessions in a `BrokerHeartbeatTracker`: a hash map that includes fenced brokers, and
     /// is searched periodically. Otherwise only an unfenced broker has a session, and is fenced as soon as that expires.
     pub has_heartbeat_tracker: bool,
+    /// True if a broker waits twice as long after each failed registration or heartbeat, up to the session timeout.
+    /// Otherwise it waits for one heartbeat interval (KAFKA-19294).
+    pub has_heartbeat_backoff: bool,
+    /// True if a broker reports the directories of its replicas with the broker epoch in its metadata, and not its own.
+    pub assigns_with_metadata_epoch: bool,
     /// The defaults of node settings that differ from the newest release's.
     defaults: &'static [(&'static str, &'static str)],
 }
@@ -53,16 +58,25 @@ const V3_7: Release = Release {
     controller_has_default_replicas: false,
     has_pre_vote: false,
     has_heartbeat_tracker: false,
+    has_heartbeat_backoff: true,
+    assigns_with_metadata_epoch: false,
     defaults: DEFAULTS_OF_3,
 };
 const V3_8: Release = Release { number: (3, 8), metadata_version: 20, ..V3_7 };
-const V3_9: Release = Release { number: (3, 9), metadata_version: 21, elects_uncleanly: true, ..V3_8 };
+const V3_9: Release = Release {
+    number: (3, 9),
+    metadata_version: 21,
+    elects_uncleanly: true,
+    assigns_with_metadata_epoch: true,
+    ..V3_8
+};
 const V4_0: Release = Release {
     number: (4, 0),
     metadata_version: 25,
     features: &[GROUP, TRANSACTION],
     has_pre_vote: true,
     has_heartbeat_tracker: true,
+    has_heartbeat_backoff: false,
     defaults: &[],
     ..V3_9
 };

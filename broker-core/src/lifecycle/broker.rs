@@ -12,7 +12,7 @@ use wire::sans_io::{Instant, Nanos};
 use wire::sorted::SortedMap;
 use wire::{Message, Reader, Request, Uuid};
 
-use super::{Attempt, Next};
+use super::{Attempt, Next, backoff};
 use crate::config::NodeConfig;
 use crate::ctx::Ctx;
 use crate::event::Event;
@@ -92,8 +92,8 @@ pub struct BrokerLifecycle {
     got_shutdown_response: bool,
     /// The error in the last response of the controller.
     last_error: ErrorCode,
-    /// True once a request was refused or has timed out.
-    has_failed: bool,
+    /// The number of requests that were refused or have timed out since the last success.
+    failures: u32,
     offline: SortedMap<Uuid, OfflineDirectory>,
     /// Time of the next request to the controller.
     next_at: Option<Instant>,
@@ -120,7 +120,7 @@ impl BrokerLifecycle {
             ready_to_unfence: false,
             got_shutdown_response: false,
             last_error: ErrorCode::NONE,
-            has_failed: false,
+            failures: 0,
             offline: SortedMap::new(),
             next_at: Some(now),
             send_immediately: false,
@@ -149,7 +149,7 @@ impl BrokerLifecycle {
 
     /// Returns true if the start waits for a retry, usually because the previous process still has its session.
     pub fn is_start_delayed(&self) -> bool {
-        self.state == BrokerState::Starting && self.has_failed
+        self.state == BrokerState::Starting && self.failures > 0
     }
 
     /// Returns true from [`Progress::CaughtUp`] until [`BrokerLifecycle::set_ready_to_unfence`].
@@ -255,7 +255,7 @@ impl BrokerLifecycle {
             Next::Wait => {}
             Next::Expired => {
                 self.attempt = None;
-                self.schedule_after_failure(now);
+                self.schedule_after_failure(ctx);
             }
             Next::Send(peer) if call == LifecycleCall::Heartbeat => {
                 self.send_heartbeat(ctx, peer, metadata_offset)
@@ -337,7 +337,7 @@ impl BrokerLifecycle {
         };
         let Ok(decoded) = decoded else {
             self.attempt = None;
-            self.schedule_after_failure(now);
+            self.schedule_after_failure(ctx);
             return None;
         };
         if decoded.error() == ErrorCode::NOT_CONTROLLER {
@@ -350,9 +350,11 @@ impl BrokerLifecycle {
             if call == LifecycleCall::Register && previous != decoded.error() {
                 ctx.event(|| Event::Warning { text: describe_refusal(decoded.error()) });
             }
-            self.schedule_after_failure(now);
+            self.schedule_after_failure(ctx);
             return None;
         }
+
+        self.failures = 0;
         match decoded {
             LifecycleResponse::Registration(response) => {
                 self.epoch = response.broker_epoch;
@@ -433,11 +435,16 @@ impl BrokerLifecycle {
         self.next_at = Some(if immediately { now } else { now + wait });
     }
 
-    fn schedule_after_failure(&mut self, now: Instant) {
-        self.has_failed = true;
+    fn schedule_after_failure(&mut self, ctx: &mut Ctx<'_>) {
+        let wait = match ctx.config.release.has_heartbeat_backoff {
+            true => backoff::after_failures(self.failures, self.session_timeout, ctx.rng),
+            false => self.heartbeat_interval,
+        };
+        self.failures = self.failures.saturating_add(1);
+
         // Always wait after a failure, even if an immediate request was scheduled.
         self.send_immediately = false;
-        self.schedule_after(now, self.heartbeat_interval);
+        self.schedule_after(ctx.now.mono, wait);
     }
 }
 

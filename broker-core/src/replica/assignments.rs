@@ -91,9 +91,12 @@ impl ReplicaManager {
             self.assignments.pending.iter().take(MAX_ASSIGNMENTS).map(|(id, dir)| (*id, *dir)).collect();
         let mut request = AssignReplicasToDirsRequest {
             broker_id: self.node_id,
-            // After a quick restart this is the epoch of the previous process, as in Kafka. If the disk is new, the
+            // After a quick restart the metadata has the epoch of the previous process. If the disk is new, the
             // controller does not know the directory, and takes the replica out of the ISR.
-            broker_epoch: image.broker(self.node_id).map_or(-1, |broker| broker.epoch),
+            broker_epoch: match ctx.config.release.assigns_with_metadata_epoch {
+                true => image.broker(self.node_id).map_or(-1, |broker| broker.epoch),
+                false => self.broker_epoch,
+            },
             ..AssignReplicasToDirsRequest::default()
         };
         for (id, dir) in &sent {

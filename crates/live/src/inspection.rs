@@ -197,7 +197,13 @@ impl Inspection {
 }
 
 pub(crate) fn read_node(node: &Node, with_replicas: bool, groups: &Groups) -> InspectedNode {
-    let replicas = node.replicas().filter(|_| with_replicas).into_iter().flat_map(|all| all.partitions());
+    // Until a broker has registered, the leaders and ISRs in the metadata refer to its previous process.
+    let is_registered = node.broker_epoch().is_some_and(|epoch| epoch >= 0);
+    let replicas = node
+        .replicas()
+        .filter(|_| with_replicas && is_registered)
+        .into_iter()
+        .flat_map(|all| all.partitions());
     let group = |id: &str| Some((id.to_owned(), node.group(id)?));
     InspectedNode {
         cluster_id: node.cluster_id().to_owned(),

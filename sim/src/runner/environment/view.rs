@@ -20,10 +20,12 @@ pub struct SimView<'a> {
 }
 
 impl SimView<'_> {
-    /// Returns the host and the log of a partition on a running broker.
+    /// Returns the host and the log of a partition on a running broker. Until that broker has registered, the
+    /// leader and the ISR in the metadata refer to its previous process, so its logs do not count.
     fn replica(&self, broker: i32, topic: &str, partition: i32) -> Option<(u32, LogView<'_>)> {
         let proc = *self.runner.observer.cluster.nodes.get(&broker)?;
-        Some((self.world.host_of(proc), self.world.node_view(proc)?.log(topic, partition)?))
+        let node = self.world.node_view(proc).filter(|node| node.is_registered())?;
+        Some((self.world.host_of(proc), node.log(topic, partition)?))
     }
 
     fn leader(&self, topic: &str, partition: i32) -> Option<i32> {
