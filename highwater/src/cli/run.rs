@@ -228,6 +228,11 @@ fn prepare(args: &RunArgs, timing: Option<&Timing>) -> Result<PreparedRun, Abort
         apache::check(&drawn, &file)?;
     }
 
+    let is_on_core = !args.live.live && scenario.distribution().is_none();
+    if is_on_core && timing.is_none() && failure.as_ref().is_some_and(SavedFailure::was_on_kafka) {
+        out::eprintln("note: this failure was found on Apache Kafka, and may need --kafka to repeat.");
+    }
+
     let reproduce = reproduce(args, &changes, &scenario, seed);
     Ok(PreparedRun { file, scenario, overrides, failure, seed, mark, reproduce })
 }
