@@ -37,9 +37,11 @@ pub struct Broker<'a> {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Role {
-    /// The broker has not been seen to use the log, and may still be recovering it. It had this size before.
+    /// The broker has not been seen to use the log, and may still be recovering it. It had this size and this log
+    /// start offset before.
     Unopened {
         bytes: u64,
+        start: i64,
     },
     Opened,
     Follower {
@@ -73,9 +75,11 @@ pub struct Replica {
 impl Replica {
     pub fn read(partition: TopicPartition, dir: &str, files: Files<'_>) -> Replica {
         let log = Log::read(dir, files);
+        let checkpointed = checkpointed(files, dir, &partition, checkpoint::LOG_STARTS);
+        let start = log.first_segment_base().max(checkpointed.unwrap_or(0));
         Replica {
             partition,
-            role: Role::Unopened { bytes: log.size(files) },
+            role: Role::Unopened { bytes: log.size(files), start },
             log,
             topic_id: None,
             start: 0,
@@ -111,13 +115,6 @@ impl Replica {
 
     fn registration<'a>(&self, image: &'a MetadataImage) -> Option<&'a PartitionRegistration> {
         image.partition(TopicIdPartition { topic_id: self.topic_id?, partition: self.partition.partition })
-    }
-
-    /// Returns this partition's entry in a checkpoint file of its log directory.
-    fn checkpointed(&self, files: Files<'_>, name: &str) -> Option<i64> {
-        let (log_dir, _) = self.log.dir.rsplit_once('/')?;
-        let offsets = checkpoint::parse_offsets(&files.read(&format!("{log_dir}/{name}"), 0)?).ok()?;
-        offsets.get(&(self.partition.topic.to_string(), self.partition.partition)).copied()
     }
 
     fn stored_epochs(&self, files: Files<'_>) -> Vec<EpochEntry> {
@@ -157,7 +154,7 @@ impl Replica {
 
     /// Reports the log as it is after its recovery, unless that has been done.
     pub fn open(&mut self, step: &mut Step<'_>, broker: Broker<'_>) {
-        let Role::Unopened { bytes } = self.role else { return };
+        let Role::Unopened { bytes, start: start_before } = self.role else { return };
         let (files, partition, log_end_offset) = (step.files, self.partition.clone(), self.log.end);
         self.role = Role::Opened;
         // Kafka writes the file some time after it has created the log.
@@ -168,11 +165,21 @@ impl Replica {
         epochs.extend(self.log.epochs());
         epochs.dedup_by_key(|(epoch, _)| *epoch);
 
-        let start = self.checkpointed(files, checkpoint::LOG_STARTS).unwrap_or(0);
+        let start = checkpointed(files, &self.log.dir, &self.partition, checkpoint::LOG_STARTS).unwrap_or(0);
         self.start = start.max(first_offset).min(log_end_offset);
-        let high_watermark = self.checkpointed(files, checkpoint::HIGH_WATERMARKS).unwrap_or(0);
+        let high_watermark =
+            checkpointed(files, &self.log.dir, &self.partition, checkpoint::HIGH_WATERMARKS).unwrap_or(0);
         self.high_watermark = high_watermark.clamp(self.start, log_end_offset);
-        if let bytes_truncated @ 1.. = bytes.saturating_sub(self.log.size(files)) {
+
+        if self.start > start_before {
+            // Retention already runs while a broker waits for its registration.
+            step.events.push(Event::LogStartOffsetAdvanced {
+                partition: partition.clone(),
+                from: start_before,
+                to: self.start,
+                expired: true,
+            });
+        } else if let bytes_truncated @ 1.. = bytes.saturating_sub(self.log.size(files)) {
             step.events.push(Event::LogRecovered {
                 partition: partition.clone(),
                 bytes_truncated,
@@ -379,7 +386,11 @@ impl Replica {
     /// Handles a new version of the cleaner's checkpoint, which it writes at the end of a pass.
     pub fn on_cleaner_checkpoint(&mut self, step: &mut Step<'_>) {
         let Some(bytes_before) = self.bytes_before_cleaning else { return };
-        let Some(first_dirty) = self.checkpointed(step.files, checkpoint::CLEANER_OFFSETS) else { return };
+        let Some(first_dirty) =
+            checkpointed(step.files, &self.log.dir, &self.partition, checkpoint::CLEANER_OFFSETS)
+        else {
+            return;
+        };
         self.bytes_before_cleaning = None;
         let (partition, bytes_after) = (self.partition.clone(), self.log.size(step.files));
         step.events.push(Event::LogCleaned { partition, first_dirty, bytes_before, bytes_after });
@@ -445,7 +456,8 @@ impl Replica {
     /// Handles a new version of the checkpoint of high watermarks.
     pub fn on_high_watermark_checkpoint(&mut self, step: &mut Step<'_>, broker: Broker<'_>) {
         if self.leads_in().is_some() && self.high_watermark < self.log.end {
-            let high_watermark = self.checkpointed(step.files, checkpoint::HIGH_WATERMARKS);
+            let high_watermark =
+                checkpointed(step.files, &self.log.dir, &self.partition, checkpoint::HIGH_WATERMARKS);
             self.advance_high_watermark(step, broker, high_watermark.unwrap_or(0));
         }
     }
@@ -489,4 +501,11 @@ impl Replica {
             coordinator.commit(step, broker, &self.log, to);
         }
     }
+}
+
+/// Returns the entry of the replica in `dir` in a checkpoint file of its log directory.
+fn checkpointed(files: Files<'_>, dir: &str, partition: &TopicPartition, name: &str) -> Option<i64> {
+    let (log_dir, _) = dir.rsplit_once('/')?;
+    let offsets = checkpoint::parse_offsets(&files.read(&format!("{log_dir}/{name}"), 0)?).ok()?;
+    offsets.get(&(partition.topic.to_string(), partition.partition)).copied()
 }
