@@ -100,7 +100,7 @@ impl Metadata {
                 if before.as_ref() != Some(after) {
                     self.topic_names.insert(id.topic_id, topic.name.clone());
                     self.leaders.insert((id, after.leader_epoch), after.leader);
-                    let reason = change_reason(&records, index, before.as_ref(), after);
+                    let reason = change_reason(&image, &records, index, before.as_ref(), after);
                     let partition = TopicPartition { topic: topic.name.clone(), partition: id.partition };
                     events.push(partition_changed(partition, before.as_ref(), after, reason));
                 }
@@ -181,6 +181,7 @@ fn broker_change(record: &MetadataRecord) -> Option<(i32, ChangeReason)> {
 
 /// Infers why the record at `index` has changed a partition. A batch can hold the records of several decisions.
 fn change_reason(
+    image: &MetadataImage,
     batch: &[MetadataRecord],
     index: usize,
     before: Option<&PartitionRegistration>,
@@ -216,13 +217,25 @@ fn change_reason(
         });
     match following.or(preceding) {
         Some((_, reason)) => reason,
-        // Only the controller removes a leader from the ISR. Here the leader has reported an offline directory.
-        None if before.leader >= 0 && !after.isr.contains(&before.leader) && change.replicas.is_none() => {
-            ChangeReason::LogDirFailure
-        }
+        None if has_gone_offline(image, before, after) => ChangeReason::LogDirFailure,
         None if change.replicas.is_some() || change.isr.is_some() => ChangeReason::AlterPartition,
         None if is_elected => ChangeReason::PreferredElection,
         None if change.directories.is_some() => ChangeReason::DirectoryAssigned,
         None => ChangeReason::AlterPartition,
     }
+}
+
+/// Returns whether a change assigns a replica to an offline directory, or removes such a replica from the ISR.
+fn has_gone_offline(
+    image: &MetadataImage,
+    before: &PartitionRegistration,
+    after: &PartitionRegistration,
+) -> bool {
+    after.replicas.iter().any(|id| {
+        let Some((broker, directory)) = image.broker(*id).zip(after.directory_of(*id)) else { return false };
+        let is_assigned = before.directory_of(*id) != Some(directory);
+        let is_removed = before.isr.contains(id) && !after.isr.contains(id);
+        let is_deposed = before.leader == *id && after.leader != *id;
+        (is_assigned || is_removed || is_deposed) && !broker.has_online_directory(directory)
+    })
 }
