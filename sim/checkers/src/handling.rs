@@ -88,7 +88,7 @@ pub enum Action {
     Other,
 }
 
-/// How the consumer of a share group ends one delivery of a record.
+/// The acknowledgement type with which a share consumer ends a delivery (KIP-932).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum AcknowledgeType {

@@ -1,6 +1,6 @@
 //! The voters that one node knows (KIP-853).
 //!
-//! They are those of the last `VotersRecord` in its metadata log or its snapshot, even if that record is not committed.
+//! The last `VotersRecord` in the metadata log or its snapshot sets the voters, even before it is committed.
 //! Without such a record, they are those of `controller.quorum.voters`.
 
 use broker_core::config::NodeConfig;

@@ -174,7 +174,8 @@ impl Parser {
             let item = |text| Ok(List::of(CommandKind::Arithmetic(self.expression(text)?), Vec::new()).0);
             Ok(Arc::new(List([item(text)?, item(test)?].concat())))
         };
-        let (first, test) = (Some(before_test(first)?), before_test(step)?);
+        let first = Some(before_test(first)?);
+        let test = before_test(step)?;
         self.skip_blanks();
         self.eat(";");
         Ok(CommandKind::Loop { until: false, first, test, body: self.body()? })
