@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use broker_core::event::TopicPartition;
+use broker_core::event::{PartitionState, TopicPartition};
 
 use super::Replicas;
 use super::state::{Partition, Replica};
@@ -151,6 +151,19 @@ pub(super) fn shortened(partition: &mut Partition, broker: i32, held: i64, fault
     }
 }
 
+/// Records the followers that a change of the partition takes back into the ISR. Call it before the change is applied.
+pub(super) fn rejoined(partition: &mut Partition, after: &PartitionState) {
+    let (Some(before), Some(evidence)) = (&partition.state, &mut partition.evidence) else { return };
+    // A broker that joins by its own election has not caught up with anyone.
+    let joined = after.isr.iter().filter(|id| !before.isr.contains(id) && **id != after.leader);
+    for broker in joined {
+        // The leader's request can be older than the fault, if the broker has not opened its log since.
+        if partition.replicas.get(broker).is_some_and(|replica| replica.fault.is_none()) {
+            evidence.copies.caught_up(*broker);
+        }
+    }
+}
+
 /// Records that a broker has become the newest leader.
 pub(super) fn took_over(partition: &mut Partition, leader: i32, epoch: i32, clock: &Clock) -> Succession {
     let common_end = partition.held_by(leader);
@@ -261,6 +274,25 @@ mod tests {
             (1, lead(2, 20, 10)),
         ];
         assert_eq!(drops(events), [[10..13, 10..10], [10..20, 10..10]]);
+    }
+
+    #[test]
+    fn a_fault_explains_nothing_after_its_replica_has_rejoined_the_isr() {
+        let losses_after = |kind, events: &[broker_core::event::Event]| {
+            let mut replicas = replay(&replicated());
+            replicas.on_event(1, &state(1, 0, 1, &[1]));
+            replicas.on_process_exit(2);
+            replicas.disk_fault(2, fault(kind));
+            events.iter().for_each(|event| replicas.on_event(2, event));
+            replicas.partitions("t")[0].copies().history.lost.len()
+        };
+        let shorter = || opened(7, &[(0, 0)]);
+        let rejoins = || state(1, 0, 2, &[1, 2]);
+
+        assert_eq!(losses_after(FaultKind::PowerLoss, &[shorter(), rejoins()]), 0);
+        assert_eq!(losses_after(FaultKind::PowerLoss, &[shorter(), state(2, 1, 2, &[2])]), 1, "elected");
+        assert_eq!(losses_after(FaultKind::PowerLoss, &[rejoins(), shorter()]), 1, "an older request");
+        assert_eq!(losses_after(FaultKind::Wiped, &[rejoins()]), 1, "an older request");
     }
 
     #[test]

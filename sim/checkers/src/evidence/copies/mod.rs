@@ -5,7 +5,7 @@
 //!
 //! 1. a setting or an operator allowed its election from outside the ISR and the ELR,
 //! 2. a disk fault destroyed its own copy, and it is elected nevertheless: as the last known leader, because the cluster
-//!    has no ELR, or because faults destroyed `min.insync.replicas` copies, or
+//!    has no ELR, or because faults destroyed `min.insync.replicas` copies. This ends when it rejoins the ISR. Or
 //! 3. it stayed in the ELR while it was not a replica (`readded.rs`), or the quorum lost a change of the
 //!    partition.
 
@@ -148,6 +148,12 @@ impl CopyHistory {
         }
         self.lost.push(loss);
         self.lost.retain(|lost| !lost.offsets.is_empty());
+    }
+
+    /// Records that a leader has taken a replica back into the ISR. The replica must have had all committed records
+    /// for that, so its earlier faults explain nothing that it lacks from now on.
+    pub(crate) fn caught_up(&mut self, broker: i32) {
+        self.lost.retain(|lost| lost.broker != broker || lost.fault.is_none());
     }
 
     /// Records that a leader took over, whose log differs from the previous leader's from `common_end` on.
