@@ -430,7 +430,7 @@ impl ReplicaManager {
         let requested = entry.requested;
         let ix = match entry.partition_ix {
             Some(ix) => ix,
-            None => self.locate_entry(image, context_ix, read.entry)?,
+            None => self.locate_entry(image, context_ix, read.entry, from_purgatory)?,
         };
         let partition = self.table.get(ix);
         let log = partition.local_log(requested.current_leader_epoch, op.leader_only)?;

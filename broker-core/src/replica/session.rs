@@ -123,6 +123,8 @@ pub(super) struct CachedPartition {
     pub in_response: bool,
     /// The authorizer's error, or NONE. A refused entry has no `partition_ix`.
     pub refusal: ErrorCode,
+    /// The error of a partition that was unknown or refused when the parked request arrived, or NONE.
+    pub error_on_arrival: ErrorCode,
     dirty: bool,
     /// Sort key for reads. A partition that returned data moves to the end.
     order: u64,
@@ -259,6 +261,7 @@ impl FetchContext {
             withheld: 0,
             in_response: false,
             refusal: ErrorCode::NONE,
+            error_on_arrival: ErrorCode::NONE,
             dirty: false,
             order: self.next_order,
         };

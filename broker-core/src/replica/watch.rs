@@ -26,6 +26,7 @@ impl ReplicaManager {
         image: &MetadataImage,
         context_ix: ContextIx,
         entry: u32,
+        from_purgatory: bool,
     ) -> Result<PartitionIx, ReadFailure> {
         let context = self.fetch_contexts.get(context_ix);
         let watching = context.watching;
@@ -33,6 +34,12 @@ impl ReplicaManager {
         if e.refusal.is_error() {
             return Err(ReadFailure { error: e.refusal, unknown: true });
         }
+        // Kafka sets unknown partitions aside when a request arrives (`erroneous` in `handleFetchRequest`). A late read
+        // would not count as the follower's fetch, and neither would the idle fetches after it.
+        if from_purgatory && e.error_on_arrival.is_error() {
+            return Err(ReadFailure { error: e.error_on_arrival, unknown: true });
+        }
+
         match self.table.find(e.topic.as_ref(), e.requested.partition) {
             Some(ix) => {
                 if watching {
@@ -49,7 +56,9 @@ impl ReplicaManager {
     }
 
     fn watch(&mut self, context_ix: ContextIx, entry: u32, ix: PartitionIx) {
-        self.fetch_contexts.get_mut(context_ix).entry_mut(entry).partition_ix = Some(ix);
+        let cached = self.fetch_contexts.get_mut(context_ix).entry_mut(entry);
+        cached.partition_ix = Some(ix);
+        cached.error_on_arrival = ErrorCode::NONE;
         self.table.get_mut(ix).watchers.push((context_ix, entry));
     }
 
@@ -111,6 +120,7 @@ impl ReplicaManager {
         for read in reads {
             let entry = context.entry_mut(read.entry);
             (entry.available, entry.withheld) = (read.records.len(), read.withheld);
+            entry.error_on_arrival = read.error;
             context.accumulated += read.records.len();
         }
         assert!(context.parked.is_none(), "a fetch context can park only one request");

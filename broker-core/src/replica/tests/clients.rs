@@ -248,6 +248,22 @@ fn leader_change_completes_a_delayed_fetch() {
 }
 
 #[test]
+fn a_partition_that_is_created_while_a_fetch_waits_stays_unknown_to_that_fetch() {
+    let mut c = Cluster::new(1);
+    c.create_topic(&[1], 1);
+    let waiting = c.send_request(1, 17, &fetch((0, 0), &[(0, 0), (1, 0)]));
+    c.run_ms(100);
+    c.add_partition(1, &[1]);
+    c.run_ms(500);
+    let (session, _, partitions) = fetched(&c, waiting).unwrap();
+    assert_eq!(partitions[1], (1, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, -1, 0));
+
+    let next = c.send_request(1, 17, &fetch((session, 1), &[]));
+    c.run_ms(600);
+    assert_eq!(fetched(&c, next).unwrap().2, [(1, ErrorCode::NONE, 0, 0)]);
+}
+
+#[test]
 fn unknown_topics_and_partitions_return_errors() {
     let mut c = Cluster::new(2);
     c.create_topic(&[1], 1);
