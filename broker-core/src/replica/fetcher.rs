@@ -462,20 +462,17 @@ impl ReplicaManager {
         epoch: i32,
         error: AppendError,
     ) -> Result<AppendInfo, FetchError> {
-        let (log, mut result) = (self.table.get_mut(ix).log_mut(), Err(error));
+        let log = self.table.get(ix).log();
+        let mut result = Err(error);
         if let Err(AppendError::UnexpectedOffset { first_offset, .. }) = result
             && log.log_end_offset() == log.log_start_offset()
             && first_offset < log.log_end_offset()
         {
             // The leader's log start offset is inside a batch, so restart the empty log at that batch's base
             // offset.
-            result = match log.truncate_fully_and_start_at(ctx.now, ctx.disk, first_offset) {
-                Ok(()) => log.append_as_follower(ctx.now, ctx.disk, ctx.codecs, records, epoch),
-                Err(error) => {
-                    self.on_log_error(ctx, ix, &error);
-                    return Err(FetchError::Fatal);
-                }
-            };
+            self.restart_log(ctx, ix, first_offset)?;
+            let log = self.table.get_mut(ix).log_mut();
+            result = log.append_as_follower(ctx.now, ctx.disk, ctx.codecs, records, epoch);
         }
         if result.is_err() {
             // The log may have been restarted or rolled before the error.

@@ -64,9 +64,30 @@ impl ReplicaManager {
     /// Deletes a follower's entire log and restarts it at `offset`, because the leader no longer has the
     /// records that follow it.
     fn truncate_fully(&mut self, ctx: &mut Ctx<'_>, ix: PartitionIx, offset: i64) -> Result<(), FetchError> {
+        let from = self.table.get(ix).log().log_start_offset();
+        self.restart_log(ctx, ix, offset)?;
+
+        let partition = self.table.get(ix);
+        ctx.out.event(|| Event::LogStartOffsetAdvanced {
+            partition: partition.name(),
+            from,
+            to: offset,
+            expired: false,
+        });
+        self.on_log_truncated(ctx, ix);
+        Ok(())
+    }
+
+    /// Replaces a follower's log with an empty one that ends at `offset`.
+    pub(super) fn restart_log(
+        &mut self,
+        ctx: &mut Ctx<'_>,
+        ix: PartitionIx,
+        offset: i64,
+    ) -> Result<(), FetchError> {
         let log = self.table.get_mut(ix).log_mut();
-        let (start, from, high_watermark) =
-            (log.log_start_offset(), log.log_end_offset(), log.high_watermark());
+        let from = log.log_end_offset();
+        let high_watermark = log.high_watermark();
         if let Err(error) = log.truncate_fully_and_start_at(ctx.now, ctx.disk, offset) {
             self.on_log_error(ctx, ix, &error);
             return Err(FetchError::Fatal);
@@ -78,9 +99,6 @@ impl ReplicaManager {
             to: offset,
             high_watermark,
         });
-        let (from, to, expired) = (start, offset, false);
-        ctx.out.event(|| Event::LogStartOffsetAdvanced { partition: partition.name(), from, to, expired });
-        self.on_log_truncated(ctx, ix);
         Ok(())
     }
 
