@@ -209,7 +209,7 @@ impl ProducerStateManager {
             }));
         }
         self.check_transaction(batch, verification)?;
-        self.check_epoch(batch)?;
+        self.check_epoch(batch, known)?;
         self.check_sequence(batch, known)?;
         match known {
             Some(known) if known.transaction_first_offset.is_some() && !batch.transactional => {
@@ -231,7 +231,7 @@ impl ProducerStateManager {
             return self.check_marker(batch, transaction_version);
         }
         self.check_transaction(batch, verification)?;
-        self.check_epoch(batch)?;
+        self.check_epoch(batch, self.by_id.get(&batch.id))?;
         if self.open_transaction(batch.id).is_some() && !batch.transactional {
             return Err(ProducerError::NotTransactional);
         }
@@ -258,15 +258,15 @@ impl ProducerStateManager {
         if verified {
             return Ok(());
         }
-        self.check_epoch(batch)?;
+        self.check_epoch(batch, self.by_id.get(&batch.id))?;
         Err(ProducerError::Unverified)
     }
 
-    fn check_epoch(&self, batch: &ProducerBatch) -> Result<(), ProducerError> {
+    fn check_epoch(&self, batch: &ProducerBatch, known: Option<&ProducerEntry>) -> Result<(), ProducerError> {
         if self.mutants.has(Mutant::ZombieNotFenced) {
             return Ok(());
         }
-        match self.by_id.get(&batch.id) {
+        match known {
             Some(known) if batch.epoch < known.epoch => Err(ProducerError::StaleEpoch { known: known.epoch }),
             _ => Ok(()),
         }

@@ -192,8 +192,8 @@ impl Default for Digest {
     }
 }
 
-/// Size of the input buffer, in bytes.
-const BUFFER_SIZE: usize = 4_096;
+/// Size of the input buffer, in bytes. Each flush has a fixed cost, but the buffer shares the first-level data cache.
+const BUFFER_SIZE: usize = 8_192;
 
 /// Size of the header that is hashed before each item's bytes.
 const HEADER_SIZE: usize = 32;
