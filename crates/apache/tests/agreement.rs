@@ -339,22 +339,22 @@ fn chaos_keeps_its_promises_with_what_the_observer_shows() {
     file.observed_nodes =
         Some(ObservedNodes { distribution: None, later_distributions: Vec::new(), new_observer });
     let chaos = r#"{ "for": "25s", "every": "200ms..1s", "swarm": false, "keep": { "quorum": true, "min_isr": true } }"#;
-    let scenario = file.with_overrides(None, &[format!("/steps/1/chaos={chaos}")]).unwrap();
+    // `keep` needs a session that outlasts a controller's failover, as Kafka's default does (docs/faults.md).
+    let overrides = [format!("/steps/1/chaos={chaos}"), "broker.session.timeout.ms=9000".to_owned()];
+    let scenario = file.with_overrides(None, &overrides).unwrap();
 
-    let mut covered_losses = 0;
-    for seed in seeds() {
+    let run = |seed| {
         let options = RunOptions { draws_for_kafka: true, ..RunOptions::of_seed(seed) };
         let report = runner::run(&scenario, &options).unwrap().report;
         assert_eq!(report.verdict, Verdict::Pass, "seed {seed}: {:?}", report.reason);
-        assert_eq!(
-            report.warnings.iter().find(|text| text.contains("should have kept")),
-            None,
-            "seed {seed}"
-        );
-
         let steps = format!("{:?}", report.schedule);
         assert!(!steps.contains("disk"), "seed {seed}: {steps}");
-        covered_losses += steps.matches("covered").count();
-    }
-    assert!(covered_losses >= 10, "{covered_losses}");
+
+        let breach = report.warnings.iter().find(|text| text.contains("should have kept"));
+        (breach.map(|text| format!("seed {seed}: {text}")), steps.matches("covered").count())
+    };
+    let (breaches, covered_losses): (Vec<_>, Vec<usize>) = seeds().into_par_iter().map(run).unzip();
+
+    assert_eq!(Vec::from_iter(breaches.iter().flatten()), [""; 0]);
+    assert!(covered_losses.iter().sum::<usize>() >= 10, "{covered_losses:?}");
 }

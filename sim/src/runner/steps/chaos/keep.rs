@@ -113,7 +113,13 @@ impl ClusterHealth {
         if !keep.min_isr {
             return None;
         }
-        let broken = self.partitions.iter().find(|p| fewer(self.good(p), after.good(p), p.min));
+        // The worst case may already be that no member stays. The loss of an unharmed one is still worse than that risk.
+        let is_worse = |p: &&PartitionHealth| {
+            let remaining = after.good(p);
+            remaining < p.min
+                && (remaining < self.good(p) || fewer(self.unharmed(p).len(), after.unharmed(p).len(), p.min))
+        };
+        let broken = self.partitions.iter().find(is_worse);
         broken.map(|p| format!("{}: {} of {} replicas would stay in sync", p.name, after.good(p), p.min))
     }
 
@@ -121,9 +127,8 @@ impl ClusterHealth {
     /// good members of each partition that has them in its ISR or ELR, and on a majority of the voters.
     /// Connectivity is irrelevant here.
     pub fn covers(&self, losing: &SortedSet<i32>) -> bool {
-        let runs = |id: &i32| self.brokers.get(id).copied().unwrap_or(false);
         let held = |partition: &PartitionHealth| {
-            let others = partition.members.iter().filter(|m| !losing.contains(m) && runs(m)).count();
+            let others = partition.members.iter().filter(|m| !losing.contains(m) && self.runs(**m)).count();
             others >= partition.min || partition.holders.is_disjoint(losing)
         };
         let healthy = self.voters.iter().filter(|(id, healthy)| **healthy && !losing.contains(id)).count();
@@ -156,14 +161,21 @@ impl ClusterHealth {
         (0..1u32 << healthy.len()).filter(connected).map(|set| set.count_ones() as usize).max().unwrap_or(0)
     }
 
+    fn runs(&self, broker: i32) -> bool {
+        self.brokers.get(&broker).copied().unwrap_or(false)
+    }
+
+    /// Returns the ISR members that run and reach every controller.
+    fn unharmed(&self, partition: &PartitionHealth) -> SortedSet<i32> {
+        let reaches = |id: &i32| self.voters.keys().all(|v| !self.separated.contains_key(&pair(*v, *id)));
+        partition.members.iter().copied().filter(|m| self.runs(*m) && reaches(m)).collect()
+    }
+
     /// Returns the number of ISR members that stay in the ISR in the worst case.
     fn good(&self, partition: &PartitionHealth) -> usize {
-        let reaches = |id: &i32| self.voters.keys().all(|v| !self.separated.contains_key(&pair(*v, *id)));
-        let runs = |id: &i32| self.brokers.get(id).copied().unwrap_or(false);
-        let good: SortedSet<i32> =
-            partition.members.iter().copied().filter(|m| runs(m) && reaches(m)).collect();
+        let good = self.unharmed(partition);
         // Consider every current or future leader, and the followers that it would regard as lagging.
-        let leaders = partition.members.iter().filter(|l| runs(l) && self.may_shrink(**l));
+        let leaders = partition.members.iter().filter(|l| self.runs(**l) && self.may_shrink(**l));
         leaders.map(|l| good.len() - self.lost_by(partition, *l, &good)).min().unwrap_or(good.len())
     }
 
@@ -477,6 +489,17 @@ mod tests {
         let others = [(1, true), (101, true)];
         others.iter().for_each(|(id, covered)| assert_eq!(healthy().covers(&[*id].into()), *covered));
         assert!(!healthy().covers(&[101, 102].into()));
+    }
+
+    #[test]
+    fn a_leader_that_may_shrink_the_isr_does_not_allow_faults_of_its_followers() {
+        let mut health = healthy();
+        health.lag_limit = 2 * S;
+        health.separated.extend([2, 3, 101, 102, 103].map(|other| (pair(1, other), 5 * S)));
+        assert_eq!(health.good(&health.partitions[0]), 0);
+
+        assert!(health.broken_by(&KEEP, &down(&[2])).is_some());
+        assert_eq!(health.broken_by(&KEEP, &down(&[1])), None);
     }
 
     #[test]
