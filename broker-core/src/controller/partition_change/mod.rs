@@ -254,21 +254,16 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
     }
 
-    /// Records the last leader when the ISR becomes empty, and clears it when the partition has a leader
-    /// again.
+    /// Records the last leader when the partition loses its leader, and clears it when it has one again.
     fn write_last_known_leader(&self, record: &mut PartitionChangeRecord) {
         if !self.elr_enabled {
             return;
         }
         let partition = self.partition;
-        let will_have_leader = match record.leader {
-            NO_LEADER_CHANGE => partition.leader != NO_LEADER,
-            leader => leader >= 0,
-        };
-        let isr_empties = record.isr.as_ref().is_some_and(Vec::is_empty);
-        if isr_empties && partition.last_known_elr[..] != [partition.leader] {
+        // The ISR need not be empty yet: its other members may be unable to lead.
+        if record.leader == NO_LEADER && partition.last_known_elr.is_empty() {
             record.last_known_elr = Some(alloc::vec![partition.leader]);
-        } else if will_have_leader && !partition.last_known_elr.is_empty() {
+        } else if record.leader >= 0 && !partition.last_known_elr.is_empty() {
             record.last_known_elr = Some(Vec::new());
         }
     }

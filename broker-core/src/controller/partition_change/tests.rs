@@ -161,6 +161,14 @@ fn unfencing_elects_an_eligible_replica() {
 }
 
 #[test]
+fn the_last_known_leader_is_recorded_even_if_the_isr_is_not_empty() {
+    check(&[
+        ("replicas=1,2", "dead=1,2 isr=2 min=1", "isr=[2] last=[1] leader=-1"),
+        ("replicas=1,2 isr=2 leader=-1 last=1", "unclean_shutdown=2 dead=1,2 min=1", "isr=[]"),
+    ]);
+}
+
+#[test]
 fn unclean_elections() {
     check(&[
         ("replicas=1,2,3 isr= elr=1 last=1", "dead=1 election=online", "nothing"),
