@@ -333,14 +333,34 @@ fn derived_events_agree_with_the_true_ones() {
 }
 
 #[test]
+fn derived_events_agree_in_rare_cases() {
+    let cases = [
+        (56, "an empty log restarts inside a batch"),
+        (597, "the cleaner runs before the broker has a role"),
+        (708, "a log is truncated to an offset that compaction has removed"),
+        (738, "retention runs in a process that never gets a role"),
+        (825, "one batch takes a directory offline and fences its broker"),
+        (933, "retention runs while a fetch fails"),
+    ];
+    cases
+        .into_par_iter()
+        .for_each(|(seed, case)| assert_eq!(run(include_str!("chaos.json"), seed).0, [""; 0], "{case}"));
+}
+
+#[test]
 fn chaos_keeps_its_promises_with_what_the_observer_shows() {
     let mut file = scenario::parse(Path::new("chaos.json"), include_str!("chaos.json").to_owned()).unwrap();
     let new_observer = Arc::new(|| PassiveObserver::default().box_clone());
     file.observed_nodes =
         Some(ObservedNodes { distribution: None, later_distributions: Vec::new(), new_observer });
     let chaos = r#"{ "for": "25s", "every": "200ms..1s", "swarm": false, "keep": { "quorum": true, "min_isr": true } }"#;
-    // `keep` needs a session that outlasts a controller's failover, as Kafka's default does (docs/faults.md).
-    let overrides = [format!("/steps/1/chaos={chaos}"), "broker.session.timeout.ms=9000".to_owned()];
+    let overrides = [
+        format!("/steps/1/chaos={chaos}"),
+        // `keep` needs a session that outlasts a controller's failover, as Kafka's default does (docs/faults.md).
+        "broker.session.timeout.ms=9000".to_owned(),
+        // A transaction that begins while its coordinator's clock is an hour ahead times out an hour late.
+        "/limit=2h".to_owned(),
+    ];
     let scenario = file.with_overrides(None, &overrides).unwrap();
 
     let run = |seed| {

@@ -1,5 +1,7 @@
 //! Follows the segment files of one log.
 
+use std::ops::Range;
+
 use broker_core::event::BatchMark;
 use bytes::Bytes;
 use codecs::StdCodecs;
@@ -67,6 +69,8 @@ pub struct Log {
     /// By base offset.
     segments: SortedMap<i64, Segment>,
     pub end: i64,
+    /// Offsets that compaction has removed, up to one at which a leader has told the log to end.
+    gap_before_truncation: Range<i64>,
     /// The first offset of each producer's open transaction.
     open: SortedMap<i64, i64>,
     /// The timestamp of each producer's last batch.
@@ -123,6 +127,7 @@ impl Log {
             dir: dir.to_owned(),
             segments: SortedMap::new(),
             end: 0,
+            gap_before_truncation: 0..0,
             open: SortedMap::new(),
             last_writes: SortedMap::new(),
         };
@@ -146,7 +151,9 @@ impl Log {
             }
         }
         let last_known = self.segments.last_key_value().map(|(base, segment)| (*base, segment.end(*base)));
-        let kept_end = last_known.map_or(first_base, |(_, end)| end);
+        let end_of_files = last_known.map_or(first_base, |(_, end)| end);
+        let gap = &self.gap_before_truncation;
+        let kept_end = if gap.contains(&end_of_files) { gap.end.min(self.end) } else { end_of_files };
         // A follower of a compacted log can roll at an offset beyond its end, without losing anything.
         let starts_anew = self.segments.len() <= 1 && self.segments.values().all(|it| it.batches.is_empty());
         if kept_end < self.end || kept_end > self.end && starts_anew {
@@ -164,6 +171,14 @@ impl Log {
             }
         }
         change
+    }
+
+    /// Notes the offset to which a follower will truncate, or -1 if that is unknown. Its log then ends there, even if
+    /// compaction has made its files end earlier.
+    pub fn expect_truncation(&mut self, offset: i64) {
+        let last_kept = self.batches().rfind(|stored| stored.mark.base_offset < offset);
+        let gap_start = last_kept.map_or(self.first_segment_base(), |stored| stored.mark.last_offset + 1);
+        self.gap_before_truncation = gap_start..offset.min(self.end);
     }
 
     /// Reads the rest of a segment. Batches below the log's end are those that compaction has rewritten.

@@ -199,6 +199,16 @@ fn change_reason(
     if has_joined && !is_elected {
         return ChangeReason::AlterPartition;
     }
+    let assigns_directory = |record: &MetadataRecord| {
+        let MetadataRecord::PartitionChange(earlier) = record else { return false };
+        (earlier.topic_id, earlier.partition_id) == (change.topic_id, change.partition_id)
+            && earlier.directories.is_some()
+    };
+    // A replica leaves the ISR as soon as it is assigned to an offline directory, before its broker can be fenced.
+    if has_gone_offline(image, before, after) && batch[..index].iter().any(assigns_directory) {
+        return ChangeReason::LogDirFailure;
+    }
+
     let has_left = |broker: &i32| {
         let is_candidate = |it: &PartitionRegistration| {
             (it.leader == *broker, it.isr.contains(broker), it.elr.contains(broker))

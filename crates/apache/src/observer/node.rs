@@ -187,7 +187,7 @@ impl ObservedNode {
             replica.on_epochs_changed(step, broker);
         }
         if names.iter().any(|(name, unchanged)| name.ends_with(".log.cleaned") && *unchanged == 0) {
-            replica.on_cleaning(step);
+            replica.on_cleaning(step, broker);
         }
         if !segments.is_empty() {
             replica.on_segments_changed(step, broker, &segments);

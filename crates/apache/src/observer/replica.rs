@@ -11,9 +11,10 @@ use broker_core::event::{Event, TopicPartition};
 use broker_core::log::checkpoint::{self, LEADER_EPOCHS, PARTITION_METADATA};
 use broker_core::log::epoch_cache::EpochEntry;
 use broker_core::metadata::{MetadataImage, PartitionRegistration, TopicIdPartition};
-use wire::Uuid;
 use wire::messages::alter_partition_response::PartitionData;
 use wire::messages::fetch_request::FetchPartition;
+use wire::messages::fetch_response;
+use wire::{ErrorCode, Uuid};
 use world::LogView;
 use world::disk::Files;
 use world::time::WALL_EPOCH_MS;
@@ -63,7 +64,7 @@ pub struct Replica {
     /// For a follower, the high watermark of its leader.
     told: i64,
     followers: Followers,
-    /// Set while a follower's fetches are refused. It may then delete all its segments, which is no retention.
+    /// Set while a follower's fetch offset is refused. It may then delete all its segments, which is no retention.
     is_refused: bool,
     /// The highest offset of a DeleteRecords request.
     deletion_requested: i64,
@@ -120,6 +121,10 @@ impl Replica {
     fn stored_epochs(&self, files: Files<'_>) -> Vec<EpochEntry> {
         let bytes = files.read(&format!("{}/{LEADER_EPOCHS}", self.log.dir), 0).unwrap_or_default();
         checkpoint::parse_epochs(&bytes).unwrap_or_default()
+    }
+
+    fn has_file(&self, files: Files<'_>, suffix: &str) -> bool {
+        files.list(&self.log.dir).into_iter().flatten().any(|name| name.ends_with(suffix))
     }
 
     fn is_tiered(&self, broker: Broker<'_>) -> bool {
@@ -267,9 +272,16 @@ impl Replica {
     /// Handles changes of segment files. `segments` is as for [`Log::refresh`].
     pub fn on_segments_changed(&mut self, step: &mut Step<'_>, broker: Broker<'_>, segments: &[(i64, u64)]) {
         let change = self.log.refresh(step.files, segments);
-        if !self.is_open() {
+        // While a cleaned segment takes the place of others, there can be a gap.
+        let is_swapping = self.has_file(step.files, ".swap");
+        if let Role::Unopened { start, .. } = self.role {
+            // Retention starts after recovery, but the broker may end before it has a role.
+            if !is_swapping && self.log.first_segment_base() > start {
+                self.open(step, broker);
+            }
             return;
         }
+
         let partition = self.partition.clone();
         if let Some((from, to)) = change.truncated {
             step.events.push(Event::LogTruncated {
@@ -287,9 +299,6 @@ impl Replica {
             step.events.push(Event::SegmentRolled { partition: partition.clone(), base_offset });
         }
         self.on_appended(step, broker, &change.appended);
-        // While a cleaned segment takes the place of others, there can be a gap.
-        let is_swapping =
-            step.files.list(&self.log.dir).into_iter().flatten().any(|name| name.ends_with(".swap"));
         if !is_swapping && !self.is_refused && !self.is_tiered(broker) {
             self.advance_start(step, self.log.first_segment_base(), true);
         }
@@ -375,7 +384,11 @@ impl Replica {
     }
 
     /// Handles the creation of a cleaned segment. The cleaner never touches the active one.
-    pub fn on_cleaning(&mut self, step: &mut Step<'_>) {
+    pub fn on_cleaning(&mut self, step: &mut Step<'_>, broker: Broker<'_>) {
+        // Recovery only removes such files. The cleaner starts after it, but before the broker has a role.
+        if self.has_file(step.files, ".log.cleaned") {
+            self.open(step, broker);
+        }
         if self.is_open() {
             self.bytes_before_cleaning.get_or_insert_with(|| self.log.size(step.files));
             let up_to = self.log.active_segment_base();
@@ -429,8 +442,14 @@ impl Replica {
         }
     }
 
-    pub fn on_fetch_refused(&mut self) {
-        self.is_refused = matches!(self.role, Role::Follower { .. });
+    /// Handles an error or a diverging epoch in a response to this broker's fetch.
+    pub fn on_fetch_refused(&mut self, response: &fetch_response::PartitionData) {
+        let may_truncate =
+            matches!(ErrorCode(response.error_code), ErrorCode::NONE | ErrorCode::OFFSET_OUT_OF_RANGE);
+        self.is_refused = may_truncate && matches!(self.role, Role::Follower { .. });
+        if self.is_refused {
+            self.log.expect_truncation(response.diverging_epoch.end_offset);
+        }
     }
 
     pub fn on_isr_requested(&mut self, broker: Broker<'_>, partition_epoch: i32, isr: Vec<i32>) {
