@@ -64,7 +64,7 @@ pub struct Replica {
     /// For a follower, the high watermark of its leader.
     told: i64,
     followers: Followers,
-    /// Set while a follower's fetch offset is refused. It may then delete all its segments, which is no retention.
+    /// Set from the refusal of a follower's fetch offset until it truncates. What it deletes meanwhile is no retention.
     is_refused: bool,
     /// The highest offset of a DeleteRecords request.
     deletion_requested: i64,
@@ -294,6 +294,7 @@ impl Replica {
             self.start = if is_emptied { to } else { self.start };
             self.high_watermark = if is_emptied { to } else { self.high_watermark.min(to) };
             self.told = self.told.min(to);
+            self.is_refused = false;
         }
         for base_offset in change.rolled {
             step.events.push(Event::SegmentRolled { partition: partition.clone(), base_offset });
