@@ -11,7 +11,7 @@ use apache::observer::PassiveObserver;
 use broker_core::coordinator::GROUP_TOPIC;
 use broker_core::event::{ChangeReason, Event, TopicPartition};
 use rayon::prelude::*;
-use reports::Verdict;
+use reports::{OutageKind, Verdict};
 use sim::runner::{self, RunOptions};
 use wire::sans_io::Nanos;
 use world::disk::Files;
@@ -347,12 +347,26 @@ fn derived_events_agree_in_rare_cases() {
         .for_each(|(seed, case)| assert_eq!(run(include_str!("chaos.json"), seed).0, [""; 0], "{case}"));
 }
 
-#[test]
-fn chaos_keeps_its_promises_with_what_the_observer_shows() {
-    let mut file = scenario::parse(Path::new("chaos.json"), include_str!("chaos.json").to_owned()).unwrap();
+fn behind_observer(text: &str) -> scenario::ScenarioFile {
+    let mut file = scenario::parse(Path::new("chaos.json"), text.to_owned()).unwrap();
     let new_observer = Arc::new(|| PassiveObserver::default().box_clone());
     file.observed_nodes =
         Some(ObservedNodes { distribution: None, later_distributions: Vec::new(), new_observer });
+    file
+}
+
+#[test]
+fn a_group_that_starts_at_the_end_has_an_outage_behind_the_observer() {
+    let file = behind_observer(include_str!("../../../scenarios/labs/new-group-starts-at-the-end.json"));
+    let report = runner::run(&file.variant(None).unwrap(), &RunOptions::of_seed(1)).unwrap().report;
+
+    let resets = report.outages.iter().filter(|outage| outage.kind == OutageKind::Reset);
+    assert_eq!(resets.map(|outage| outage.failed).sum::<u64>(), 100);
+}
+
+#[test]
+fn chaos_keeps_its_promises_with_what_the_observer_shows() {
+    let file = behind_observer(include_str!("chaos.json"));
     let chaos = r#"{ "for": "25s", "every": "200ms..1s", "swarm": false, "keep": { "quorum": true, "min_isr": true } }"#;
     let overrides = [
         format!("/steps/1/chaos={chaos}"),

@@ -23,8 +23,9 @@ impl Diagnosis<'_> {
     }
 
     fn records_passed_over(&self, first: &LostPosition) -> Option<u64> {
-        let log = self.replica(self.leader_of(&first.partition)?, &first.partition)?.log?;
-        Some((first.to - log.log_start_offset()).max(0) as u64)
+        let leader = self.world.node_view(self.leader_of(&first.partition)?)?;
+        let log = leader.log(&first.partition.topic, first.partition.partition)?;
+        Some((first.to - log.start).max(0) as u64)
     }
 
     /// Explains a first position with records before it. `why_late` is the reason why the group did not read earlier.
