@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use broker_core::event::{PartitionState, TopicPartition};
 
-use super::Replicas;
 use super::state::{Partition, Replica};
 use super::terms::epoch_at;
+use super::{Nodes, Replicas};
 use crate::evidence::clock::{Clock, Moment};
 use crate::evidence::copies::{Copies, CopyHistory, DiskFault, FaultKind, LostCopy, ReplicaFault};
 use crate::evidence::drops::{Dropped, Drops, Takeover};
@@ -152,15 +152,14 @@ pub(super) fn shortened(partition: &mut Partition, broker: i32, held: i64, fault
 }
 
 /// Records the followers that a change of the partition takes back into the ISR. Call it before the change is applied.
-pub(super) fn rejoined(partition: &mut Partition, after: &PartitionState) {
+pub(super) fn rejoined(partition: &mut Partition, nodes: &Nodes, after: &PartitionState) {
     let (Some(before), Some(evidence)) = (&partition.state, &mut partition.evidence) else { return };
     // A broker that joins by its own election has not caught up with anyone.
     let joined = after.isr.iter().filter(|id| !before.isr.contains(id) && **id != after.leader);
     for broker in joined {
-        // The leader's request can be older than the fault, if the broker has not opened its log since.
-        if partition.replicas.get(broker).is_some_and(|replica| replica.fault.is_none()) {
-            evidence.copies.caught_up(*broker);
-        }
+        // Until the broker has registered again, the controller also accepts a request from before the fault.
+        let log_end = partition.replicas.get(broker).map_or(0, |replica| replica.log_end);
+        evidence.copies.caught_up(*broker, if nodes.is_trusted(*broker) { i64::MAX } else { log_end });
     }
 }
 
@@ -289,9 +288,20 @@ mod tests {
         let shorter = || opened(7, &[(0, 0)]);
         let rejoins = || state(1, 0, 2, &[1, 2]);
 
-        assert_eq!(losses_after(FaultKind::PowerLoss, &[shorter(), rejoins()]), 0);
+        assert_eq!(
+            losses_after(FaultKind::PowerLoss, &[started(), shorter(), broker_registered(2), rejoins()]),
+            0
+        );
+        assert_eq!(
+            losses_after(FaultKind::PowerLoss, &[shorter(), as_follower(append(7, 9, 0, 7)), rejoins()]),
+            0
+        );
         assert_eq!(losses_after(FaultKind::PowerLoss, &[shorter(), state(2, 1, 2, &[2])]), 1, "elected");
-        assert_eq!(losses_after(FaultKind::PowerLoss, &[rejoins(), shorter()]), 1, "an older request");
+        assert_eq!(
+            losses_after(FaultKind::PowerLoss, &[started(), shorter(), rejoins()]),
+            1,
+            "an older request"
+        );
         assert_eq!(losses_after(FaultKind::Wiped, &[rejoins()]), 1, "an older request");
     }
 

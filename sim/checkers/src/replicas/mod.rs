@@ -480,7 +480,7 @@ impl Replicas {
         if reason == ChangeReason::UncleanElection && after.leader >= 0 {
             partition.unclean_epoch = Some(after.leader_epoch);
         }
-        losses::rejoined(partition, after);
+        losses::rejoined(partition, &self.nodes, after);
         observations.extend(leader_in_isr::changed(after));
         (partition.state, partition.changed_at) = (Some(after.clone()), self.clock.now);
         observations.extend(leader_candidate_completeness::changed(partition, &self.nodes));

@@ -150,10 +150,12 @@ impl CopyHistory {
         self.lost.retain(|lost| !lost.offsets.is_empty());
     }
 
-    /// Records that a leader has taken a replica back into the ISR. The replica must have had all committed records
-    /// for that, so its earlier faults explain nothing that it lacks from now on.
-    pub(crate) fn caught_up(&mut self, broker: i32) {
-        self.lost.retain(|lost| lost.broker != broker || lost.fault.is_none());
+    /// Records that a replica has rejoined the ISR. Its earlier faults explain nothing that it lacks below `offset`.
+    pub(crate) fn caught_up(&mut self, broker: i32, offset: i64) {
+        for lost in self.lost.iter_mut().filter(|lost| lost.broker == broker && lost.fault.is_some()) {
+            lost.offsets.start = lost.offsets.start.max(offset);
+        }
+        self.lost.retain(|lost| !lost.offsets.is_empty());
     }
 
     /// Records that a leader took over, whose log differs from the previous leader's from `common_end` on.
