@@ -113,11 +113,11 @@ impl ClusterHealth {
         if !keep.min_isr {
             return None;
         }
-        // The worst case may already be that no member stays. The loss of an unharmed one is still worse than that risk.
+        // One leader may already remove all others. That risk must not hide what the fault does under another leader.
         let is_worse = |p: &&PartitionHealth| {
-            let remaining = after.good(p);
-            remaining < p.min
-                && (remaining < self.good(p) || fewer(self.unharmed(p).len(), after.unharmed(p).len(), p.min))
+            let loses_under = |leader| fewer(self.kept_by(p, leader), after.kept_by(p, leader), p.min);
+            after.good(p) < p.min
+                && (after.good(p) < self.good(p) || self.unharmed(p).iter().copied().any(loses_under))
         };
         let broken = self.partitions.iter().find(is_worse);
         broken.map(|p| format!("{}: {} of {} replicas would stay in sync", p.name, after.good(p), p.min))
@@ -174,9 +174,19 @@ impl ClusterHealth {
     /// Returns the number of ISR members that stay in the ISR in the worst case.
     fn good(&self, partition: &PartitionHealth) -> usize {
         let good = self.unharmed(partition);
-        // Consider every current or future leader, and the followers that it would regard as lagging.
-        let leaders = partition.members.iter().filter(|l| self.runs(**l) && self.may_shrink(**l));
-        leaders.map(|l| good.len() - self.lost_by(partition, *l, &good)).min().unwrap_or(good.len())
+        let losses = self.possible_leaders(partition).map(|leader| self.lost_by(partition, leader, &good));
+        good.len() - losses.max().unwrap_or(0)
+    }
+
+    /// Returns the number of ISR members that stay in the ISR if `leader` leads.
+    fn kept_by(&self, partition: &PartitionHealth, leader: i32) -> usize {
+        let good = self.unharmed(partition);
+        good.len() - self.lost_by(partition, leader, &good)
+    }
+
+    /// Returns every current or future leader that could remove followers from the ISR.
+    fn possible_leaders(&self, partition: &PartitionHealth) -> impl Iterator<Item = i32> {
+        partition.members.iter().copied().filter(|member| self.runs(*member) && self.may_shrink(*member))
     }
 
     /// Returns true if `leader` could change the ISR: it reaches a controller, or will before it is fenced.
@@ -499,6 +509,7 @@ mod tests {
         assert_eq!(health.good(&health.partitions[0]), 0);
 
         assert!(health.broken_by(&KEEP, &down(&[2])).is_some());
+        assert!(health.broken_by(&KEEP, &separated(&[(2, 3)], 16)).is_some());
         assert_eq!(health.broken_by(&KEEP, &down(&[1])), None);
     }
 
