@@ -270,7 +270,7 @@ impl ObservedNode {
             } else if let Some((replica, broker)) = self.replica(&partition) {
                 match has_offsets(part) {
                     true => replica.on_fetched(step, broker, part.high_watermark, part.log_start_offset),
-                    false => replica.on_fetch_refused(part),
+                    false => replica.on_fetch_refused(step.files, part),
                 }
             }
         }

@@ -173,8 +173,8 @@ impl Log {
         change
     }
 
-    /// Notes the offset to which a follower will truncate, or -1 if that is unknown. Its log then ends there, even if
-    /// compaction has made its files end earlier.
+    /// Notes the offset to which a follower will truncate. Its log then ends there, even if compaction has
+    /// made its files end earlier.
     pub fn expect_truncation(&mut self, offset: i64) {
         let last_kept = self.batches().rfind(|stored| stored.mark.base_offset < offset);
         let gap_start = last_kept.map_or(self.first_segment_base(), |stored| stored.mark.last_offset + 1);

@@ -444,12 +444,17 @@ impl Replica {
     }
 
     /// Handles an error or a diverging epoch in a response to this broker's fetch.
-    pub fn on_fetch_refused(&mut self, response: &fetch_response::PartitionData) {
+    pub fn on_fetch_refused(&mut self, files: Files<'_>, response: &fetch_response::PartitionData) {
         let may_truncate =
             matches!(ErrorCode(response.error_code), ErrorCode::NONE | ErrorCode::OFFSET_OUT_OF_RANGE);
         self.is_refused = may_truncate && matches!(self.role, Role::Follower { .. });
-        if self.is_refused {
-            self.log.expect_truncation(response.diverging_epoch.end_offset);
+
+        let diverging = &response.diverging_epoch;
+        if self.is_refused && diverging.epoch >= 0 {
+            // The epoch can end earlier in the follower's log than in the leader's.
+            let next = self.stored_epochs(files).into_iter().find(|entry| entry.epoch > diverging.epoch);
+            let own_end = next.map_or(self.log.end, |entry| entry.start_offset);
+            self.log.expect_truncation(diverging.end_offset.min(own_end));
         }
     }
 
