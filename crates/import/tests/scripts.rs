@@ -34,6 +34,12 @@ fn a_script_gives_its_topics_their_replicas_or_a_difference() {
         ),
         ("out=$(kafka-topics --create --topic a --replication-factor 2)", "a:2", 0),
         (
+            "false & wait && kafka-topics --create --topic a; wait || kafka-topics --create --topic b",
+            "a:3",
+            0,
+        ),
+        ("kafka-topics --create --topic a; sleep 1 || kafka-topics --create --topic b", "a:3", 0),
+        (
             r#"for t in a b; do n=x.$t; if [ -n "$t" ]; then kafka-topics --create --topic $n; fi; done"#,
             "x.a:3 x.b:3",
             0,

@@ -343,6 +343,13 @@ impl Interpreter<'_> {
             // The arguments may be secret.
             self.print(Text::labelled(cause, format!("$({name})")), &mut state);
         }
+
+        // In a loop, `sleep` stands for the time until the cluster is ready.
+        let always_succeeds =
+            name == "wait" && arguments.is_empty() || name == "sleep" && !self.context.may_wait;
+        if always_succeeds {
+            return state.with(Status::Success);
+        }
         state.with(if is_among(name, TESTS) { Status::Unknown(cause) } else { Status::Program(cause) })
     }
 }
