@@ -33,7 +33,7 @@ impl<'a, 'b> Search<'a, 'b> {
                 return Err(Stop::Early(StopReason::OutOfTime));
             }
             let Some(run) = search.run_routine_seeds(budget)? else { break };
-            let run = search.session.confirm(run)?;
+            let run = if search.session.is_routine(&run) { run } else { search.session.confirm(run)? };
             search.add(run)?;
         }
         Ok(())
@@ -72,7 +72,7 @@ impl<'a, 'b> Search<'a, 'b> {
         }
     }
 
-    /// Runs the remaining seeds, and returns the first run that must be shrunk or that needs a longer reference.
+    /// Runs the remaining seeds, and returns the first run that must be shrunk or saved, or that needs a longer reference.
     fn run_routine_seeds(&mut self, budget: Option<f64>) -> Result<Option<Run>, Stop> {
         let first = self.done();
         let test = &*self.session.test;
@@ -89,8 +89,9 @@ impl<'a, 'b> Search<'a, 'b> {
         let mut outcome = Ok(None);
         let ended = test.executor.fork().run_trials(test.setup.clone(), count, trial, limits, |run| {
             if matches!(outcome, Ok(None)) {
-                outcome =
-                    if self.session.is_routine(&run) { self.add(run).map(|()| None) } else { Ok(Some(run)) };
+                // No program may run while a file is written beside it. Python would list its folder again.
+                let can_add = self.session.is_routine(&run) && !self.session.may_save(&run);
+                outcome = if can_add { self.add(run).map(|()| None) } else { Ok(Some(run)) };
             }
             if matches!(outcome, Ok(None)) { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         })?;

@@ -139,6 +139,12 @@ impl<'a> Session<'a> {
         }
     }
 
+    /// Returns true if a routine run may still be saved to a file.
+    pub fn may_save(&self, run: &Run) -> bool {
+        let is_first_unfinished = run.is_unfinished() && self.test.results.unfinished.is_empty();
+        is_first_unfinished || !self.new_crashes(run).is_empty()
+    }
+
     /// Returns true if a run has the findings of one that was shrunk and accepted, and all of its faults.
     fn is_accepted_again(&self, run: &Run) -> bool {
         let key = Failures::key(&line(run));
