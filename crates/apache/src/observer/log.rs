@@ -69,7 +69,7 @@ pub struct Log {
     /// By base offset.
     segments: SortedMap<i64, Segment>,
     pub end: i64,
-    /// Offsets that compaction has removed, up to one at which a leader has told the log to end.
+    /// The compacted offsets between the last kept batch and the expected truncation offset.
     gap_before_truncation: Range<i64>,
     /// The first offset of each producer's open transaction.
     open: SortedMap<i64, i64>,

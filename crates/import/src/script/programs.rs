@@ -344,7 +344,7 @@ impl Interpreter<'_> {
             self.print(Text::labelled(cause, format!("$({name})")), &mut state);
         }
 
-        // In a loop, `sleep` stands for the time until the cluster is ready.
+        // The status of `sleep` stays unknown in a loop, so that `while sleep 1` is evaluated as a readiness check.
         let always_succeeds =
             name == "wait" && arguments.is_empty() || name == "sleep" && !self.context.may_wait;
         if always_succeeds {

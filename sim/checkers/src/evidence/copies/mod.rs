@@ -5,9 +5,11 @@
 //!
 //! 1. a setting or an operator allowed its election from outside the ISR and the ELR,
 //! 2. a disk fault destroyed its own copy, and it is elected nevertheless: as the last known leader, because the cluster
-//!    has no ELR, or because faults destroyed `min.insync.replicas` copies. This ends when it rejoins the ISR. Or
+//!    has no ELR, or because faults destroyed `min.insync.replicas` copies, or
 //! 3. it stayed in the ELR while it was not a replica (`readded.rs`), or the quorum lost a change of the
 //!    partition.
+//!
+//! A destroyed copy no longer counts once its replica has rejoined the ISR.
 
 use std::ops::Range;
 
