@@ -90,7 +90,7 @@ impl Checkers {
         self.out_of_isr.on_partition_change(at, topic, number, before, after);
         let unclean = was_unclean(before, after);
         // The change that removes the last eligible replica after its unclean shutdown can also elect.
-        let none_eligible = before.isr.len() + before.elr.len() <= 1;
+        let none_eligible = before.isr.is_empty() && before.elr.len() <= 1;
         let election = Election {
             broker: after.leader,
             epoch: after.leader_epoch,
