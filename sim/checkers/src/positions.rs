@@ -11,9 +11,8 @@
 //! There is therefore no anomaly if a consumer regains a partition and resumes at the last commit, or if a
 //! client aborts its transaction and consumes the same records again.
 
-use std::collections::BTreeMap;
-
 use client::{PolledRecord, SubmittedMessage};
+use wire::sorted::SortedMap;
 
 use crate::history::{History, Message, PartitionIndex};
 use crate::{Cause, Checker, Detail, Observation, Violation};
@@ -29,12 +28,46 @@ struct Position {
     before_transaction: Option<i64>,
 }
 
+/// A value for each partition and client. Every batch looks one up, and most partitions have few clients.
+#[derive(Clone, Debug)]
+struct PerPartition<T>(Vec<SortedMap<usize, T>>);
+
+impl<T> Default for PerPartition<T> {
+    fn default() -> Self {
+        PerPartition(Vec::new())
+    }
+}
+
+impl<T> PerPartition<T> {
+    fn clients(&mut self, at: PartitionIndex) -> &mut SortedMap<usize, T> {
+        if at.0 >= self.0.len() {
+            self.0.resize_with(at.0 + 1, SortedMap::default);
+        }
+        &mut self.0[at.0]
+    }
+
+    /// Removes those values of a client for which `keep` returns false.
+    fn retain_of(&mut self, client: usize, mut keep: impl FnMut(&mut T) -> bool) {
+        for clients in &mut self.0 {
+            clients.retain(|known, value| *known != client || keep(value));
+        }
+    }
+
+    fn remove_topic(&mut self, topic: &str, history: &History) {
+        for (index, clients) in self.0.iter_mut().enumerate() {
+            if history.name(PartitionIndex(index)).0 == topic {
+                clients.clear();
+            }
+        }
+    }
+}
+
 /// The clients' positions.
 #[derive(Clone, Debug, Default)]
 pub struct Positions {
-    polled: BTreeMap<ClientPartition, Position>,
+    polled: PerPartition<Position>,
     /// For each producer and partition: the acknowledged message with the highest number, and its offset.
-    sent: BTreeMap<ClientPartition, (SubmittedMessage, i64)>,
+    sent: PerPartition<(SubmittedMessage, i64)>,
     violations: Vec<Violation>,
 }
 
@@ -52,7 +85,8 @@ impl Positions {
         let (Some(first), Some(end)) = (records.first(), records.last()) else { return };
         let position = self
             .polled
-            .entry((client, at))
+            .clients(at)
+            .entry(client)
             .or_insert(Position { last: first.offset - 1, before_transaction: None });
         let last = std::mem::replace(&mut position.last, end.offset);
         if first.offset != last + 1 {
@@ -106,20 +140,17 @@ impl Positions {
 
     /// Records that a consumer's position was set, so its next poll need not continue the previous one.
     pub fn set(&mut self, client: usize, at: PartitionIndex) {
-        self.polled.remove(&(client, at));
+        self.polled.clients(at).remove(&client);
     }
 
     /// Forgets the positions of a client whose process has exited.
     pub fn on_exit(&mut self, client: usize) {
-        self.polled.retain(|(known, _), _| *known != client);
+        self.polled.retain_of(client, |_| false);
     }
 
     /// Records the end of a client's transaction. Unless it committed, the client consumes its records again.
     pub(crate) fn transaction_ended(&mut self, client: usize, committed: bool) {
-        self.polled.retain(|(known, _), position| {
-            if *known != client {
-                return true;
-            }
+        self.polled.retain_of(client, |position| {
             match (committed, position.before_transaction) {
                 (true, _) => position.before_transaction = Some(position.last),
                 (false, Some(before_transaction)) => position.last = before_transaction,
@@ -143,8 +174,9 @@ impl Positions {
             return;
         }
         let (first, last) = (first.number, (*end, base + batch.len() as i64 - 1));
-        let Some(known) = self.sent.get_mut(&(producer as usize, at)) else {
-            self.sent.insert((producer as usize, at), last);
+        let producers = self.sent.clients(at);
+        let Some(known) = producers.get_mut(&(producer as usize)) else {
+            producers.insert(producer as usize, last);
             return;
         };
         let (number, offset) = (known.0.number, known.1);
@@ -171,8 +203,8 @@ impl Positions {
 
     /// Forgets the positions in a deleted topic.
     pub fn topic_deleted(&mut self, topic: &str, history: &History) {
-        self.polled.retain(|(_, at), _| history.name(*at).0 != topic);
-        self.sent.retain(|(_, at), _| history.name(*at).0 != topic);
+        self.polled.remove_topic(topic, history);
+        self.sent.remove_topic(topic, history);
     }
 
     /// Returns true if [`Positions::take`] would return any violations.

@@ -73,10 +73,24 @@ struct Slots {
 const MAX_SPAN: i64 = 1 << 32;
 
 impl Slots {
+    /// Returns true only if each message is already stored at its offset. For speed, it looks only at the first slice of
+    /// the ring buffer.
+    #[inline(always)]
+    fn are_known(&self, mut messages: impl Iterator<Item = (i64, Message)>) -> bool {
+        let (known, _) = self.slots.as_slices();
+        messages.all(|(offset, message)| known.get(self.index(offset)) == Some(&message))
+    }
+
+    /// Returns the index of an offset. It is beyond all slots for a forgotten offset.
+    #[inline(always)]
+    fn index(&self, offset: i64) -> usize {
+        usize::try_from(offset.wrapping_sub(self.base).cast_unsigned()).unwrap_or(usize::MAX)
+    }
+
     /// Stores `message` at `offset`. Returns the previous message if it was a different one.
     #[inline(always)]
     fn record(&mut self, offset: i64, message: Message) -> Option<Message> {
-        let index = usize::try_from(offset.wrapping_sub(self.base)).unwrap_or(usize::MAX);
+        let index = self.index(offset);
         if index == self.slots.len() {
             self.slots.push_back(message);
         } else if self.slots.get(index) != Some(&message) {
@@ -334,8 +348,17 @@ impl History {
     }
 
     /// Like `read`, for all messages of a batch or a poll.
-    pub(crate) fn read_all(&mut self, at: PartitionIndex, messages: impl Iterator<Item = (i64, Message)>) {
+    pub(crate) fn read_all(
+        &mut self,
+        at: PartitionIndex,
+        messages: impl Iterator<Item = (i64, Message)> + Clone,
+    ) {
         let mut slots = &mut self.partitions[at.0].slots;
+        // A message is seen when it is acknowledged, by each consumer, and by the final read. Only the first is news.
+        if slots.are_known(messages.clone()) {
+            return;
+        }
+
         for (offset, message) in messages {
             if let Some(first) = slots.record(offset, message) {
                 self.report_conflict(at, offset, first, message);
