@@ -95,14 +95,27 @@ pub fn count_from_environment(name: &str, default: u64) -> u64 {
     std::env::var(name).map_or(default, |count| count.parse().unwrap())
 }
 
+#[expect(clippy::disallowed_methods, reason = "the choice of mutants is no part of a run")]
+fn chosen_mutants() -> Vec<&'static Entry> {
+    match std::env::var("MUTANT") {
+        Ok(name) => vec![entry_of(&name)],
+        Err(_) => sweeps::one_in(10, CATALOGUE),
+    }
+}
+
+fn entry_of(mutant: &str) -> &'static Entry {
+    let entry = CATALOGUE.iter().find(|entry| entry.mutant == mutant);
+    entry.unwrap_or_else(|| panic!("the catalogue has no mutant {mutant}"))
+}
+
 /// By default, a few mutants get a few draws. A full sweep takes all, and draws until each bug has shown.
-/// `MUTANT_DRAWS` is the least number of draws, and `MUTANTS_SHOWN` how often each bug must show.
+/// `MUTANT_DRAWS` is the least number of draws, and `MUTANTS_SHOWN` how often each bug must show. `MUTANT` chooses one.
 #[test]
 fn unrelated_faults_and_clients_exempt_no_mutant() {
     let least = count_from_environment("MUTANT_DRAWS", sweeps::size(2, DRAWS));
     let wanted = count_from_environment("MUTANTS_SHOWN", sweeps::size(0, 1));
 
-    let results = parallel_map(&sweeps::one_in(10, CATALOGUE), |entry| {
+    let results = parallel_map(&chosen_mutants(), |entry| {
         let mut proving = ProvingRun::of(entry, entry.run.1);
         let (mut draws, mut shown) = (0, 0);
         while draws < least || shown < wanted {
@@ -124,6 +137,16 @@ fn unrelated_faults_and_clients_exempt_no_mutant() {
     let failed: Vec<String> = results.into_iter().filter_map(Result::err).collect();
     assert!(failed.is_empty(), "{}", failed.join("\n"));
     assert!(shown > 0, "no bug has shown, so none could have been exempt");
+}
+
+/// In this draw, the bug shows while the former leader has restarted and is cut off from the controller.
+#[test]
+fn a_restarted_leader_without_metadata_exempts_no_mutant() {
+    const SEED: u64 = 558;
+    const DRAW: u64 = 553;
+
+    let entry = entry_of("joins-below-epoch-start");
+    assert_eq!(shows_despite_unrelated_faults(entry, &ProvingRun::of(entry, SEED), DRAW), Ok(true));
 }
 
 #[test]

@@ -354,7 +354,7 @@ impl History {
         messages: impl Iterator<Item = (i64, Message)> + Clone,
     ) {
         let mut slots = &mut self.partitions[at.0].slots;
-        // A message is seen when it is acknowledged, by each consumer, and by the final read. Only the first is news.
+        // Fast path: most messages were stored when they were acknowledged.
         if slots.are_known(messages.clone()) {
             return;
         }

@@ -258,6 +258,18 @@ impl Replicas {
         known.newest().map(|(_, leader)| (leader, known.committed.end))
     }
 
+    /// Returns true if a broker's running process is in the leader role of a partition, possibly in an old epoch.
+    pub(crate) fn acts_as_leader(&self, node: i32, topic: &str, partition: i32) -> bool {
+        let known = self.topics.partitions_of(topic).get(partition as usize);
+        known.and_then(|known| known.replicas.get(&node)?.leader_epoch).is_some()
+    }
+
+    /// Returns true if the controller has a broker in the ISR of a partition.
+    pub(crate) fn is_in_isr(&self, node: i32, topic: &str, partition: i32) -> bool {
+        let known = self.topics.partitions_of(topic).get(partition as usize);
+        known.and_then(|known| known.state.as_ref()).is_some_and(|state| state.isr.contains(&node))
+    }
+
     /// Returns true if another broker coordinates the group in the newest epoch.
     pub(crate) fn is_deposed_coordinator(&self, node: i32, group: &str) -> bool {
         let all = self.topics.partitions_of(GROUP_TOPIC);

@@ -15,7 +15,7 @@ use crate::evidence::min_isr_changes::MIN_ISR;
 use crate::quorum::flushed_before_counted::Voter;
 use crate::replicas::replication_quorum_superset::LeaderIsr;
 use crate::transactions::Branch;
-use crate::{Checker, ExemptionKind, Subject, Violation};
+use crate::{Checker, Detail, ExemptionKind, Subject, Violation};
 
 /// A view of the scenario's nodes, by id.
 #[derive(Clone, Copy)]
@@ -309,8 +309,19 @@ impl Checkers {
         if !eligible && violation.checker != Checker::ReplicationQuorumSuperset {
             return None;
         }
+        // A leader waits for the whole ISR with any value of the setting.
+        if eligible
+            && let Detail::Replica(node) = violation.detail
+            && self.replicas.is_in_isr(node, topic, *partition)
+        {
+            return None;
+        }
+
         let (leader, end) = self.replicas.leader_and_committed_end(topic, *partition)?;
-        if !self.min_isr_changes.is_outdated(topic, leader) {
+        // A leader that has restarted lacks every setting until it has metadata, but commits nothing.
+        if !self.replicas.acts_as_leader(leader, topic, *partition)
+            || !self.min_isr_changes.is_outdated(topic, leader)
+        {
             return None;
         }
         if let Some(first) = violation.offset.filter(|_| eligible) {
