@@ -240,6 +240,20 @@ fn a_damaged_partition_of_the_offsets_topic_does_not_exempt_the_rest_of_the_clus
 }
 
 #[test]
+fn exempt_damage_is_not_the_cause_of_a_failure() {
+    let mut document = stranded(&[json!({ "start": "slow" })]);
+    document["clients"]["slow"] = json!({ "consumer": {
+        "partitions": ["payments-0"], "from": "beginning", "processing": "2s", "start": "later",
+        "config": { "max.poll.records": 1 },
+    } });
+
+    let report = runner::run(&parse(&document), &RunOptions::of_seed(1)).unwrap().report;
+    assert_eq!(report.verdict, Verdict::Liveness);
+    let causes = format!("{:?}", report.unsettled.causes);
+    assert!(!causes.contains("orders-0"), "{causes}");
+}
+
+#[test]
 fn lost_commits_exempt_only_the_records_that_had_been_committed() {
     let run = |last: Value| {
         let reader = json!({ "topics": ["purchases"], "group": "billing", "config": { "auto.offset.reset": "earliest" } });

@@ -16,7 +16,7 @@ use wire::sans_io::Nanos;
 use wire::sorted::SortedSet;
 use world::{ProcId, ProcState, SimTime, Simulation, World};
 
-use super::damage::PartitionKey;
+use super::damage::{Damage, PartitionKey};
 use crate::runner::environment::view::SimView;
 use crate::runner::steps::evaluate::View;
 use crate::runner::{RunFailure, ScenarioRunner};
@@ -75,28 +75,39 @@ impl ScenarioRunner {
     /// assigned partitions during that time gets no new assignment before then.
     pub(crate) async fn await_convergence(&mut self, sim: &mut Simulation) -> Result<(), RunFailure> {
         let within = self.scenario.finally.within;
-        if self.converges_within(sim, within.0).await? {
-            return Ok(());
-        }
-        if self.is_damaged_only(sim.world()) {
-            self.report_damage(sim.world());
+        if self.recovers_within(sim, within.0).await? {
             return Ok(());
         }
         let retry_time = self.remaining_commit_retry_time(sim.world());
-        if retry_time > 0 && self.converges_within(sim, retry_time.saturating_add(within.0)).await? {
+        if retry_time > 0 && self.recovers_within(sim, retry_time.saturating_add(within.0)).await? {
             return Ok(());
         }
         if self.max_clock_skew > 0
             && self.waits_for_clocks(sim.world())
-            && self.converges_within(sim, self.max_clock_skew).await?
+            && self.recovers_within(sim, self.max_clock_skew).await?
         {
             return Ok(());
         }
 
-        let pending = reasons(&SimView { runner: self, world: sim.world() }, MAX_REASONS);
+        // Damage alone would have passed, so it is not why the run fails.
+        let view = SimView { runner: self, world: sim.world() };
+        let pending = self.unexplained_reasons(&self.damage(&view), &view);
         let awaited: Vec<Awaited> =
-            pending.into_iter().filter_map(|reason| self.awaited(reason.on)).collect();
+            pending.into_iter().take(MAX_REASONS).filter_map(|reason| self.awaited(reason.on)).collect();
         Err(self.explain_failure(sim.world(), RunFailure::not_recovered(within), &awaited))
+    }
+
+    /// Returns true if the cluster converges in time, apart from damage that needs an operator.
+    async fn recovers_within(&mut self, sim: &mut Simulation, nanos: u64) -> Result<bool, RunFailure> {
+        if self.converges_within(sim, nanos).await? {
+            return Ok(true);
+        }
+
+        let is_damaged_only = self.is_damaged_only(sim.world());
+        if is_damaged_only {
+            self.report_damage(sim.world());
+        }
+        Ok(is_damaged_only)
     }
 
     /// Returns the state of the cluster that ends a wait. A consumer that is behind has an outage, with its own causes.
@@ -200,6 +211,12 @@ impl ScenarioRunner {
     pub(crate) fn is_damaged_only(&self, world: &World) -> bool {
         let view = SimView { runner: self, world };
         let damage = self.damage(&view);
+        !(damage.leaderless.is_empty() && damage.transactions.is_empty())
+            && self.unexplained_reasons(&damage, &view).is_empty()
+    }
+
+    /// Returns the things that the cluster waits for, and that `damage` does not explain.
+    fn unexplained_reasons(&self, damage: &Damage, view: &SimView<'_>) -> Vec<Reason> {
         let offsets = |group: &str| self.coordinator_partition(GROUP_TOPIC, group);
         let is_explained = |reason: &Reason| match &reason.on {
             Pending::Node(_) | Pending::Quorum => false,
@@ -212,8 +229,7 @@ impl ScenarioRunner {
                 damage.blocks_reads(key) || offsets.is_some_and(|key| damage.blocks_reads(&key))
             }
         };
-        !(damage.leaderless.is_empty() && damage.transactions.is_empty())
-            && reasons(&view, usize::MAX).iter().all(is_explained)
+        reasons(view, usize::MAX).into_iter().filter(|reason| !is_explained(reason)).collect()
     }
 }
 
