@@ -51,6 +51,22 @@ fn each_printed_command_repeats_its_experiment() {
 }
 
 #[test]
+fn an_experiment_has_its_own_answer() {
+    let scenario = json!({
+        "about": "Who leads?",
+        "cluster": { "brokers": 3 },
+        "topics": [{ "name": "orders", "assignment": [[1, 2, 3]] }],
+        "steps": [{ "wait": "1s" }, { "kill": "broker-1" }, { "wait": "15s" }],
+    });
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("s.json"), scenario.to_string()).unwrap();
+
+    let has_new_leader = |line: &str| shell(dir.path(), line).1.contains("broker-2 leads");
+    assert!(has_new_leader("highwater run s.json --seed 1"));
+    assert!(!has_new_leader("highwater run s.json --seed 1 --without 1"));
+}
+
+#[test]
 fn an_experiment_repeats_and_other_latencies_change_it() {
     let dir = folder();
     let digest = |options: &str| {

@@ -3,6 +3,7 @@
 use reports::terminal::Verbosity;
 use reports::{Answer, Verdict};
 use scenario::Scenario;
+use sim::runner::experiment::Experiment;
 use sim::runner::{self, Outcome, RunOptions};
 use story::Story;
 
@@ -10,7 +11,12 @@ use story::Story;
 const MAX_FRAMES: u64 = 100_000;
 
 /// Returns the answer if `about` asks a question. It comes from a film, for which the seed is run again if necessary.
-pub(super) fn of_run(scenario: &Scenario, outcome: &Outcome, verbosity: Verbosity) -> Option<Answer> {
+pub(super) fn of_run(
+    scenario: &Scenario,
+    outcome: &Outcome,
+    experiment: Option<Experiment>,
+    verbosity: Verbosity,
+) -> Option<Answer> {
     let report = &outcome.report;
     let has_ended =
         !matches!(report.verdict, Verdict::Interrupted | Verdict::Nondeterministic | Verdict::Crash);
@@ -24,6 +30,7 @@ pub(super) fn of_run(scenario: &Scenario, outcome: &Outcome, verbosity: Verbosit
         return Story::of(film, &drawn, report).answer();
     }
     let filmed =
-        runner::run(scenario, &RunOptions { film: true, ..RunOptions::of_seed(report.seed) }).ok()?;
+        runner::run(scenario, &RunOptions { film: true, experiment, ..RunOptions::of_seed(report.seed) })
+            .ok()?;
     Story::of(filmed.film.as_ref()?, &drawn, &filmed.report).answer()
 }

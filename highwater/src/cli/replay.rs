@@ -119,7 +119,7 @@ pub fn replay(args: &ReplayArgs) -> Result<u8, String> {
     if !args.json {
         search::investigate(&scenario, &options, &mut outcome, search::Effort::Causes)
             .map_err(|error| format!("error: {error}"))?;
-        answer = super::answer::of_run(&scenario, &outcome, verbosity);
+        answer = super::answer::of_run(&scenario, &outcome, None, verbosity);
     }
     args.stacks.add(&scenario, &options, &mut outcome)?;
     show(&outcome.report, answer.as_ref(), args.json, verbosity);

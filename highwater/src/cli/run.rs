@@ -24,6 +24,7 @@ use scenario::text::quote_path;
 use scenario::{Implementation, Scenario, ScenarioFile};
 use search::Effort;
 use service_test::saved_failure::{SavedFailure, Timing};
+use sim::runner::experiment::Experiment;
 use sim::runner::handle::Handle;
 use sim::runner::{self, Outcome, RunError, RunOptions};
 
@@ -165,7 +166,8 @@ fn run_in_timing(args: &RunArgs, retrial: Option<&Retrial>) -> Result<u8, Abort>
         return Ok(publish_report(args, &file.path, &report, None));
     }
 
-    let mut outcome = simulate(args, &run, &handle)?;
+    let experiment = args.experiment.prepare(scenario, *seed, &handle, args.json)?;
+    let mut outcome = simulate(args, &run, experiment.clone(), &handle)?;
     let report = &mut outcome.report;
     match (&run.failure, retrial) {
         (_, Some(retrial)) => report.warnings.push(retrial.note.clone()),
@@ -189,8 +191,11 @@ fn run_in_timing(args: &RunArgs, retrial: Option<&Retrial>) -> Result<u8, Abort>
     }
     film::write(args, scenario, &file.text, overrides, &outcome)?;
     write_files(args, &run, &outcome)?;
-    let answer =
-        if args.json { None } else { super::answer::of_run(scenario, &outcome, args.verbosity.level()) };
+    let answer = if args.json {
+        None
+    } else {
+        super::answer::of_run(scenario, &outcome, experiment, args.verbosity.level())
+    };
     Ok(publish_report(args, &file.path, &outcome.report, answer.as_ref()))
 }
 
@@ -237,8 +242,12 @@ fn prepare(args: &RunArgs, timing: Option<&Timing>) -> Result<PreparedRun, Abort
     Ok(PreparedRun { file, scenario, overrides, failure, seed, mark, reproduce })
 }
 
-fn simulate(args: &RunArgs, run: &PreparedRun, handle: &Arc<Handle>) -> Result<Outcome, Abort> {
-    let experiment = args.experiment.prepare(&run.scenario, run.seed, handle, args.json)?;
+fn simulate(
+    args: &RunArgs,
+    run: &PreparedRun,
+    experiment: Option<Experiment>,
+    handle: &Arc<Handle>,
+) -> Result<Outcome, Abort> {
     if let Some(dir) = &args.keep_disks {
         // The metadata log has the keys that are derived from SCRAM passwords.
         write::directory(dir, Readers::of_run(&run.file.text, &run.overrides))
