@@ -302,7 +302,9 @@ fn harmless_steps(document: &Value, below: &mut impl FnMut(usize) -> usize) -> V
     let unused = client.filter(|_| !node.broker).map(|client| json!({ "between": [client, name] }));
     let choices = [
         Some(json!([{ "clock": { "node": name, "step": "1ms" } }])),
-        lacks(&["link"]).then(|| json!([{ "link": { "from": name, "to": "rest", "latency": "1ms" } }])),
+        // Between two sites, this latency would be a large gain.
+        lacks(&["link", "links"])
+            .then(|| json!([{ "link": { "from": name, "to": "rest", "latency": "1ms" } }])),
         lacks(&["disk"]).then(|| json!([{ "disk": { "node": name, "fault": "slow", "stall": "100us" } }])),
         lacks(&["cut"]).then(|| json!([{ "cut": sides }, { "heal": sides }])),
         lacks(&["pause"]).then(|| json!([{ "pause": name }, { "resume": name }])),

@@ -74,6 +74,46 @@ fn the_recorded_steps_repeat_any_run() {
 }
 
 #[test]
+fn a_recorded_step_keeps_its_place_among_events_of_the_same_time() {
+    let producer = json!({ "producer": { "topic": "orders", "rate": "10/s", "config": { "linger.ms": 0 } } });
+    // Both producers send at the same instants, and the kill comes between them.
+    for (first, second) in [("shop", "twin"), ("twin", "shop")] {
+        let scenario = load(json!({ "clients": { "shop": producer, "twin": producer }, "steps": [
+            { "expect": { "partition": "orders-0", "isr_size": { "at_least": 1 } } },
+            { "expect": { "client": first, "sent": { "at_least": 20 } }, "within": "5s" },
+            { "kill": second },
+        ] }));
+        let original = run(&scenario);
+        assert_eq!(without(&scenario, &original, 0).digest, original.report.digest);
+    }
+}
+
+#[test]
+fn the_repair_of_a_harmless_fault_sets_no_outage_off() {
+    let sides = json!({ "between": ["broker-1", "rest"] });
+    for [fault, repair] in [
+        [json!({ "pause": "broker-1" }), json!({ "resume": "broker-1" })],
+        [json!({ "cut": sides }), json!({ "heal": sides })],
+    ] {
+        // The worker is too slow for its max.poll.interval.ms.
+        let worker = json!({
+            "topics": ["orders"], "group": "work", "start": "later", "processing": "100ms", "commit": "after", "restart": "1s",
+            "config": { "auto.offset.reset": "earliest", "max.poll.interval.ms": 6000, "max.poll.records": 100 },
+        });
+        let report = investigated(json!({
+            "cluster": { "brokers": 1, "config": { "offsets.topic.replication.factor": 1 } },
+            "topics": [{ "name": "orders", "assignment": [[1]] }],
+            "clients": { "shop": { "producer": { "topic": "orders", "rate": "200/s", "count": 200 } }, "worker": { "consumer": worker } },
+            "steps": [fault, repair, { "wait": "2s" }, { "start": "worker" }, { "wait": "20s" }],
+        }));
+
+        let crash =
+            report.outages.iter().find(|it| it.kind == OutageKind::Crashed).expect("the worker fails");
+        assert_eq!(faults(&crash.proof), [""; 0]);
+    }
+}
+
+#[test]
 fn a_fault_before_a_roll_is_not_blamed_for_it() {
     let report = investigated(json!({ "cluster": { "brokers": 3 }, "steps": [
         { "kill": "broker-3" }, { "wait": "1s" }, { "roll": "broker-1", "signal": "kill" },

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use reports::{Cause, CausingStep, StepReport, Tone};
 use scenario::{Step, Target, Verb};
 use wire::sorted::SortedMap;
-use world::SimTime;
+use world::{SimTime, World};
 
 use super::environment::{ClusterProbe, Environment};
 use super::{RunFailure, ScenarioRunner};
@@ -28,9 +28,30 @@ pub struct StepLog {
     /// True if the run lacks a violation that `finally.violations` requires.
     pub(super) lacks_violation: bool,
     /// The end of the last step.
-    ended_at: SimTime,
+    ended_at: Moment,
     /// The number of planned steps that had begun by then.
     begun: usize,
+}
+
+/// When a step was taken. An expectation can be met between two events that have the same time.
+#[derive(Clone, Copy, Debug, Default)]
+struct Moment {
+    time: SimTime,
+    /// The number of events at this time that preceded the step. `None` if no event remained.
+    events_before: Option<u32>,
+}
+
+impl Moment {
+    fn of(probe: &impl ClusterProbe) -> Moment {
+        let time = probe.now();
+        let unfinished = probe.world().filter(|world| world.next_at() == Some(time));
+        Moment { time, events_before: unfinished.map(World::steps_at_instant) }
+    }
+
+    /// Returns true if the remaining events of the current time come after this moment.
+    fn precedes_rest_of_instant(self, world: &World) -> bool {
+        world.now() == self.time && self.events_before.is_some_and(|count| world.steps_at_instant() >= count)
+    }
 }
 
 /// The place at which a run has ended.
@@ -57,7 +78,7 @@ pub struct ExecutedStep {
     pub cause: Cause,
     /// The processes that each of its targets selected.
     pub targets: Vec<(Target, Vec<String>)>,
-    at: SimTime,
+    at: Moment,
     /// The number of planned steps that had begun, with the one to which it belongs.
     begun: usize,
     aliases: SortedMap<String, Vec<String>>,
@@ -131,8 +152,8 @@ impl Replay {
         }
     }
 
-    pub fn end_steps(&mut self, now: SimTime, begun: usize) {
-        self.log.ended_at = now;
+    pub fn end_steps(&mut self, probe: &impl ClusterProbe, begun: usize) {
+        self.log.ended_at = Moment::of(probe);
         self.log.begun = begun;
     }
 }
@@ -165,8 +186,9 @@ impl ScenarioRunner {
 
     fn executed_step(&self, probe: &impl ClusterProbe, step: &Step) -> ExecutedStep {
         let (label, path) = self.current_step();
-        let at = probe.now();
-        let place = CausingStep { index: step.index, label, path, at_seconds: self.observer.seconds(at) };
+        let at = Moment::of(probe);
+        let place =
+            CausingStep { index: step.index, label, path, at_seconds: self.observer.seconds(at.time) };
         let resolved = |target: &Target| Some((target.clone(), self.resolve_all(probe, target).ok()?));
 
         let begun = self.steps_executed();
@@ -253,11 +275,15 @@ impl ScenarioRunner {
         self.reports.last_mut().expect("an experiment diverges in a step")
     }
 
-    fn wait_until<E: Environment>(&mut self, env: &mut E, at: SimTime) -> Result<(), RunFailure> {
-        if at <= env.now() {
+    fn wait_until<E: Environment>(&mut self, env: &mut E, at: Moment) -> Result<(), RunFailure> {
+        if at.time <= env.now() {
             return Ok(());
         }
-        self.run_for(env, at.since(env.now()).0)
+        let timeout = at.time.since(env.now()).0;
+        self.run_until(env, timeout, |_, probe| {
+            probe.world().is_some_and(|it| at.precedes_rest_of_instant(it))
+        })?;
+        Ok(())
     }
 
     async fn replay_step<E: Environment>(

@@ -277,7 +277,7 @@ impl ScenarioRunner {
     ) -> Result<(), RunFailure> {
         self.begin(env).await?;
         let stepped = self.run_steps(env, script).await;
-        self.replay.end_steps(env.now(), self.next_step);
+        self.replay.end_steps(env.probe(), self.next_step);
         if !self.replay.has_diverged {
             stepped?;
         } else if !Box::pin(self.replay_rest(env)).await? {

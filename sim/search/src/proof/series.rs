@@ -157,8 +157,11 @@ impl Series<'_, '_> {
     /// A fault may only have prepared an outage, as a kill does for a broker that floods the network when it returns.
     fn try_triggers(&mut self) {
         let Symptom::Outage(outage) = self.symptom else { return };
-        let last_needed = self.needs().into_iter().flatten().max();
-        let triggers = suspects::triggers(self.bench.scenario, &self.bench.log, outage);
+        let mut causes = self.needs().concat();
+        let last_needed = causes.iter().copied().max();
+        causes.extend(self.proof.conclusion().untested);
+
+        let triggers = suspects::triggers(self.bench.scenario, &self.bench.log, outage, &causes);
         let is_open = |step: &usize| Some(*step) > last_needed && !self.proof.steps.contains_key(step);
         for step in triggers.into_iter().rev().filter(is_open).take(FEW_FAULTS).collect::<Vec<_>>() {
             self.add_step(step, ProofStepKind::Trigger);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use history::run::HARMFUL_DELAY;
 use reports::{CausingStep, OutageReport};
-use scenario::{ClientKind, Scenario, Verb, VerbKind};
+use scenario::{ClientKind, Heal, Scenario, Verb, VerbKind};
 use sim::runner::experiment::{Ending, ExecutedStep, StepLog};
 use world::FaultKind;
 use world::intercept::Action;
@@ -106,8 +106,14 @@ pub(super) fn is_fault(step: &ExecutedStep) -> bool {
     harm(step, &[]).is_some()
 }
 
-/// Returns the repairs and the new traffic that could have set off an outage, in order.
-pub(super) fn triggers(scenario: &Scenario, log: &StepLog, outage: &OutageReport) -> Vec<usize> {
+/// Returns the repairs and the new traffic that could have set off an outage, in order. `causes` has the faults
+/// that experiments have not ruled out.
+pub(super) fn triggers(
+    scenario: &Scenario,
+    log: &StepLog,
+    outage: &OutageReport,
+    causes: &[usize],
+) -> Vec<usize> {
     // Other clients can only be in a producer's way. A consumer has no outage without them, which explains nothing.
     let mut producers = scenario.clients.iter().filter(|it| matches!(it.kind, ClientKind::Producer { .. }));
     let is_of_producer = producers.any(|client| client.processes().contains(&outage.client));
@@ -126,7 +132,46 @@ pub(super) fn triggers(scenario: &Scenario, log: &StepLog, outage: &OutageReport
     // A run is the same up to the step that is left out, so a later one cannot remove half of the outage.
     let middle = outage.from_seconds.midpoint(outage.to_seconds);
     let selects = |step: &ExecutedStep| !is_after(step, middle) && is_trigger(step);
-    (0..log.steps.len()).filter(|index| selects(&log.steps[*index])).collect()
+
+    // Without its repair, even a harmless fault lasts for ever, and may hide the outage behind a worse one.
+    let repairs_no_cause = |index: usize| {
+        let faults = repaired_faults(log, index);
+        !faults.is_empty() && !faults.iter().any(|fault| causes.contains(fault))
+    };
+    let starts_client = |step: &ExecutedStep| {
+        let mut names = step.targets.iter().flat_map(|(_, names)| names);
+        matches!(step.step.verb, Verb::Start(_)) && names.any(|name| scenario.cluster_of_node(name).is_none())
+    };
+
+    let selected = (0..log.steps.len()).filter(|index| selects(&log.steps[*index]));
+    selected.filter(|index| starts_client(&log.steps[*index]) || !repairs_no_cause(*index)).collect()
+}
+
+/// Returns the faults that the step at `index` is the first to repair.
+fn repaired_faults(log: &StepLog, index: usize) -> Vec<usize> {
+    let first_repair =
+        |fault: usize| (fault + 1..=index).find(|it| repairs(&log.steps[*it], &log.steps[fault]));
+    (0..index)
+        .filter(|fault| repairs(&log.steps[index], &log.steps[*fault]) && first_repair(*fault) == Some(index))
+        .collect()
+}
+
+/// Returns true if a step is of a kind that ends an earlier one, and has a target in common where that matters.
+fn repairs(step: &ExecutedStep, earlier: &ExecutedStep) -> bool {
+    let is_target = |name: &String| step.targets.iter().any(|(_, names)| names.contains(name));
+    let shares_target = earlier.targets.iter().flat_map(|(_, names)| names).any(is_target);
+    match (&step.step.verb, &earlier.step.verb) {
+        (Verb::Resume(_), Verb::Pause(_))
+        | (Verb::Start(_), Verb::Kill(_) | Verb::Stop(..) | Verb::PowerOff(..) | Verb::Disk(_))
+        | (Verb::Heal(Heal::Between(_)), Verb::Cut(_)) => shares_target,
+        (Verb::Heal(_), Verb::Cut(_))
+        | (Verb::Release(_), Verb::Intercept(_))
+        | (
+            Verb::Heal(Heal::Everything),
+            Verb::Link(_) | Verb::Names(_) | Verb::Disk(_) | Verb::Clock(_) | Verb::Intercept(_),
+        ) => true,
+        _ => false,
+    }
 }
 
 /// Returns `None` for a repair, a query or traffic. Omitting a producer would prevent any loss, and explain none.

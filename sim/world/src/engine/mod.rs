@@ -230,6 +230,11 @@ impl World {
         self.hosts[host as usize].clock.skew(self.now)
     }
 
+    /// Returns the number of steps that have been taken at the current instant.
+    pub fn steps_at_instant(&self) -> u32 {
+        self.steps_at_instant
+    }
+
     /// Returns the time of the next queued event, which may have no visible effect.
     pub fn next_at(&self) -> Option<SimTime> {
         self.queue.peek().map(|key| key.at())
