@@ -12,6 +12,8 @@ import threading
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer
 
 KAFKA = {"bootstrap.servers": os.environ.get("KAFKA_BOOTSTRAP_SERVERS", "localhost:9092")}
+# librdkafka can deadlock when it bootstraps again (its issue 5476).
+KAFKA["metadata.recovery.strategy"] = "none"
 consumer = Consumer({**KAFKA, "group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False})
 producer = Producer({**KAFKA, "enable.idempotence": True})
 stopping = threading.Event()
