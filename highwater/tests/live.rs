@@ -3,13 +3,16 @@
 use std::path::Path;
 use std::process::{Command, Output};
 
-/// A broker is killed and restarted. Session timeouts are short to keep the test fast.
+/// A broker is killed and restarted. The session timeout is Kafka's default: with a short one, a busy machine gets
+/// healthy brokers fenced, and so another leader epoch.
 const SCENARIO: &str = r#"{
   "title": "Kill a broker",
   "cluster": {
     "brokers": 3,
     "controllers": 1,
-    "config": { "broker.session.timeout.ms": 2000, "broker.heartbeat.interval.ms": 300 }
+    "config": {
+      "broker.heartbeat.interval.ms": 300, "offsets.topic.num.partitions": 3, "group.initial.rebalance.delay.ms": 0
+    }
   },
   "topics": [{ "name": "t", "assignment": [[1, 2, 3]], "config": { "min.insync.replicas": 2 } }],
   "clients": {
