@@ -199,13 +199,13 @@ fn change_reason(
     if has_joined && !is_elected {
         return ChangeReason::AlterPartition;
     }
-    let assigns_directory = |record: &MetadataRecord| {
-        let MetadataRecord::PartitionChange(earlier) = record else { return false };
-        (earlier.topic_id, earlier.partition_id) == (change.topic_id, change.partition_id)
-            && earlier.directories.is_some()
-    };
+    let previous_change = batch[..index].iter().rev().find_map(|record| {
+        let MetadataRecord::PartitionChange(earlier) = record else { return None };
+        ((earlier.topic_id, earlier.partition_id) == (change.topic_id, change.partition_id))
+            .then_some(earlier)
+    });
     // A replica leaves the ISR as soon as it is assigned to an offline directory, before its broker can be fenced.
-    if has_gone_offline(image, before, after) && batch[..index].iter().any(assigns_directory) {
+    if has_gone_offline(image, before, after) && previous_change.is_some_and(|it| it.directories.is_some()) {
         return ChangeReason::LogDirFailure;
     }
 
