@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::process::{Command, Output};
 
-/// A broker is killed and restarted. The session timeout is Kafka's default: with a short one, a busy machine gets
-/// healthy brokers fenced, and so another leader epoch.
+/// A broker is killed and restarted. The settings keep the test fast. But with a short session timeout, healthy brokers
+/// could be fenced on a busy machine, which would change the leader epoch.
 const SCENARIO: &str = r#"{
   "title": "Kill a broker",
   "cluster": {

@@ -336,6 +336,7 @@ fn derived_events_agree_with_the_true_ones() {
 fn derived_events_agree_in_rare_cases() {
     let cases = [
         (56, "an empty log restarts inside a batch"),
+        (409, "one batch takes a directory offline and fences another broker"),
         (597, "the cleaner runs before the broker has a role"),
         (708, "a log is truncated to an offset that compaction has removed"),
         (738, "retention runs in a process that never gets a role"),
@@ -366,6 +367,9 @@ fn a_group_that_starts_at_the_end_has_an_outage_behind_the_observer() {
 
 #[test]
 fn chaos_keeps_its_promises_with_what_the_observer_shows() {
+    /// This seed draws a one-way cut, through which a leader could still shrink its ISR.
+    const ONE_WAY_CUT: u64 = 505;
+
     let file = behind_observer(include_str!("chaos.json"));
     let chaos = r#"{ "for": "25s", "every": "200ms..1s", "swarm": false, "keep": { "quorum": true, "min_isr": true } }"#;
     let overrides = [
@@ -387,7 +391,8 @@ fn chaos_keeps_its_promises_with_what_the_observer_shows() {
         let breach = report.warnings.iter().find(|text| text.contains("should have kept"));
         (breach.map(|text| format!("seed {seed}: {text}")), steps.matches("covered").count())
     };
-    let (breaches, covered_losses): (Vec<_>, Vec<usize>) = seeds().into_par_iter().map(run).unzip();
+    let (breaches, covered_losses): (Vec<_>, Vec<usize>) =
+        seeds().into_par_iter().chain([ONE_WAY_CUT]).map(run).unzip();
 
     assert_eq!(Vec::from_iter(breaches.iter().flatten()), [""; 0]);
     assert!(covered_losses.iter().sum::<usize>() >= 10, "{covered_losses:?}");

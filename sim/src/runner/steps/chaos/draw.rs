@@ -301,9 +301,15 @@ impl Draw<'_> {
 
     /// Returns the pairs of nodes with one in `a` and one in `b`. Clients are ignored.
     fn separated_pairs(&self, a: &[String], b: &[String]) -> SortedSet<keep::Pair> {
+        self.routes(a, b).iter().map(|(x, y)| pair(*x, *y)).collect()
+    }
+
+    /// Returns the routes from each node in `from` to each other node in `to`. Clients are ignored.
+    fn routes(&self, from: &[String], to: &[String]) -> SortedSet<keep::Route> {
         let ids = |names: &[String]| names.iter().filter_map(|n| self.id(n)).collect::<Vec<_>>();
-        let (a, b) = (ids(a), ids(b));
-        a.iter().flat_map(|x| b.iter().map(move |y| pair(*x, *y))).filter(|(x, y)| x != y).collect()
+        let senders = ids(from);
+        let receivers = ids(to);
+        senders.iter().flat_map(|x| receivers.iter().map(move |y| (*x, *y))).filter(|(x, y)| x != y).collect()
     }
 
     /// Draws a shape for a network partition and returns its possible pairs of sides, in the order in which
@@ -378,12 +384,20 @@ impl Draw<'_> {
                 ),
             };
             let duration = if end.is_some() { duration } else { Nanos::ZERO };
+            let blocked = match begin["cut"]["direction"].as_str() {
+                Some("forth") => self.routes(&a, &b),
+                Some("back") => self.routes(&b, &a),
+                Some(_) => self.routes(&a, &b).into_iter().chain(self.routes(&b, &a)).collect(),
+                None => SortedSet::new(),
+            };
+
             Candidate {
                 inject: vec![begin],
                 keys: if end.is_some() { keys::links(&a, &b) } else { Vec::new() },
                 recovery: Recovery { steps: end.into_iter().collect(), ..Recovery::default() },
                 impact: FaultImpact {
                     separated: if variant == 0 { SortedSet::new() } else { self.separated_pairs(&a, &b) },
+                    blocked,
                     duration: duration.0,
                     ..FaultImpact::default()
                 },

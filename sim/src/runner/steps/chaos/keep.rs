@@ -42,6 +42,9 @@ pub fn pair(a: i32, b: i32) -> Pair {
     (a.min(b), a.max(b))
 }
 
+/// The ids of a sender and a receiver.
+pub type Route = (i32, i32);
+
 /// The effects of a fault that matter for `keep`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FaultImpact {
@@ -49,6 +52,8 @@ pub struct FaultImpact {
     pub down: SortedSet<i32>,
     /// Pairs of nodes that cannot communicate, or only slowly.
     pub separated: SortedSet<Pair>,
+    /// The routes between separated nodes on which no packet arrives.
+    pub blocked: SortedSet<Route>,
     /// In nanoseconds.
     pub duration: u64,
 }
@@ -83,6 +88,8 @@ pub struct ClusterHealth {
     pub partitions: Vec<PartitionHealth>,
     /// Pairs that are already separated, with the remaining time in nanoseconds.
     pub separated: SortedMap<Pair, u64>,
+    /// The routes that are already blocked.
+    pub blocked: SortedSet<Route>,
     /// Half of `replica.lag.time.max.ms`, in nanoseconds. A longer fault may remove a follower from the ISR.
     pub lag_limit: u64,
     /// Time after which a broker that reaches no controller is certain to be fenced, in nanoseconds.
@@ -101,6 +108,8 @@ impl ClusterHealth {
             let duration = after.separated.entry(*nodes_pair).or_insert(0);
             *duration = (*duration).max(impact.duration);
         }
+        after.blocked.extend(impact.blocked.iter().copied());
+
         let fewer = |before: usize, now: usize, needed: usize| now < needed && now < before;
         let running = |health: &ClusterHealth| health.brokers.values().filter(|healthy| **healthy).count();
         if fewer(running(self), running(&after), keep.brokers) {
@@ -189,10 +198,11 @@ impl ClusterHealth {
         partition.members.iter().copied().filter(|member| self.runs(*member) && self.may_shrink(*member))
     }
 
-    /// Returns true if `leader` could change the ISR: it reaches a controller, or will before it is fenced.
+    /// Returns true if `leader` could change the ISR: it reaches a controller, or will before it is fenced. The
+    /// controller applies an AlterPartition request even if its response cannot arrive.
     fn may_shrink(&self, leader: i32) -> bool {
         let duration = |v: &i32| self.separated.get(&pair(*v, leader)).copied().unwrap_or(0);
-        self.voters.keys().any(|v| duration(v) < self.fenced_after)
+        self.voters.keys().any(|v| duration(v) < self.fenced_after || !self.blocked.contains(&(leader, *v)))
     }
 
     /// Returns the number of good members that `leader` would remove from the ISR.
@@ -389,14 +399,17 @@ pub fn covers(runner: &ScenarioRunner, world: &World, losing: &SortedSet<i32>) -
     cluster_health(runner, world, &SortedMap::new()).covers(losing)
 }
 
-/// Adds the cuts that chaos did not make, and treats them as permanent.
+/// Adds the cuts that chaos did not make, and treats them as permanent. Adds the blocked routes of all cuts.
 fn add_existing_cuts(runner: &ScenarioRunner, world: &World, health: &mut ClusterHealth) {
     let nodes = &runner.scenario.cluster.nodes;
     for (at, a) in nodes.iter().enumerate() {
         for b in &nodes[at + 1..] {
             let (Some(x), Some(y)) = (world.host(&a.name), world.host(&b.name)) else { continue };
-            if world.links().blocked(x, y) || world.links().blocked(y, x) {
-                health.separated.entry(pair(a.id, b.id)).or_insert(u64::MAX);
+            for (route, from, to) in [((a.id, b.id), x, y), ((b.id, a.id), y, x)] {
+                if world.links().blocked(from, to) {
+                    health.separated.entry(pair(a.id, b.id)).or_insert(u64::MAX);
+                    health.blocked.insert(route);
+                }
             }
         }
     }
@@ -424,6 +437,7 @@ mod tests {
                 min: 2,
             }],
             separated: SortedMap::new(),
+            blocked: SortedSet::new(),
             lag_limit: 15 * S,
             fenced_after: 14 * S,
         }
@@ -511,6 +525,19 @@ mod tests {
         assert!(health.broken_by(&KEEP, &down(&[2])).is_some());
         assert!(health.broken_by(&KEEP, &separated(&[(2, 3)], 16)).is_some());
         assert_eq!(health.broken_by(&KEEP, &down(&[1])), None);
+    }
+
+    #[test]
+    fn an_isolated_leader_may_shrink_the_isr_only_if_its_requests_arrive() {
+        let outgoing = [2, 3, 101, 102, 103].map(|other| (1, other));
+        let incoming = outgoing.map(|(leader, other)| (other, leader));
+        let is_allowed = |blocked: SortedSet<Route>| {
+            healthy().broken_by(&KEEP, &FaultImpact { blocked, ..separated(&outgoing, 60) }).is_none()
+        };
+
+        assert!(is_allowed(outgoing.into()));
+        assert!(!is_allowed(incoming.into()));
+        assert!(!is_allowed(SortedSet::new()), "a slow link delivers the requests");
     }
 
     #[test]
