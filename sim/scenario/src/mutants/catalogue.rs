@@ -145,7 +145,7 @@ pub const CATALOGUE: &[Entry] = &[
     Entry {
         mutant: "zombie-commit-accepted",
         checkers: &[Checker::CommittedOffsetMonotonic],
-        run: ("groups", 41),
+        run: ("chaos", 8),
     },
     Entry {
         mutant: "given-before-revoked",
