@@ -68,7 +68,7 @@ pub enum ExemptionKind {
     MinIsrRaised,
     /// A removed replica stayed in the ELR and was added again.
     StayedEligible,
-    /// A commit that got no response was retried, and arrived after a later commit.
+    /// A commit that got no response arrived after a later commit.
     LateCommit,
     /// With `group.protocol=consumer`, a member joins again in the background, and its pending commit is then accepted.
     CommitAfterRejoin,

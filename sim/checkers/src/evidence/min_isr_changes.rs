@@ -13,6 +13,8 @@ use world::SimTime;
 
 pub const MIN_ISR: &str = "min.insync.replicas";
 
+const LOWEST_MIN_ISR: i32 = 1;
+
 /// Upper bound on the duration of one broker step, in nanoseconds.
 const MAX_STEP_NANOS: u64 = 1_000_000;
 
@@ -27,6 +29,8 @@ pub struct MinIsrChanges {
     /// broker applies partition changes before settings, and emits the resulting events only at the end of
     /// its step.
     outdated: SortedMap<String, SortedMap<i32, Option<SimTime>>>,
+    /// The topics and nodes of `outdated` whose old value may have been lower than a later one.
+    too_low: SortedSet<(String, i32)>,
     /// After this time, a node is removed from `outdated` even if no metadata arrives.
     next_expiry: Option<SimTime>,
     /// For each partition: the offsets that were committed under an old value, and that an eligible replica
@@ -45,6 +49,7 @@ impl MinIsrChanges {
     pub fn topic_deleted(&mut self, topic: &str) {
         self.latest.remove(topic);
         self.outdated.remove(topic);
+        self.too_low.retain(|(other, _)| other != topic);
         self.raced.retain(|(raced, _), _| raced != topic);
     }
 
@@ -62,12 +67,17 @@ impl MinIsrChanges {
         self.last_polled.extend(applied);
         for (topic, latest) in &self.latest {
             let resource = if topic.is_empty() { ResourceType::Broker } else { ResourceType::Topic };
-            let lacks = |image: &MetadataImage| {
-                let known = image.configs.value(resource, topic, MIN_ISR);
-                known.map(|value| &**value) != latest.as_deref()
-            };
-            let unaware: SortedSet<i32> =
-                nodes.clone().filter(|(_, image)| lacks(image)).map(|(id, _)| id).collect();
+            let mut unaware = SortedSet::new();
+            for (id, image) in nodes.clone() {
+                let known = image.configs.value(resource, topic, MIN_ISR).map(|value| &**value);
+                if known != latest.as_deref() {
+                    unaware.insert(id);
+                    if may_be_lower(known, latest.as_deref()) {
+                        self.too_low.insert((topic.clone(), id));
+                    }
+                }
+            }
+
             if !unaware.is_empty() || self.outdated.contains_key(topic) {
                 let known = self.outdated.entry(topic.clone()).or_default();
                 update_outdated(known, at, &unaware);
@@ -87,6 +97,8 @@ impl MinIsrChanges {
             });
             !nodes.is_empty()
         });
+        self.too_low.retain(|(topic, node)| self.outdated.get(topic).is_some_and(|it| it.contains_key(node)));
+
         let applied_at = self.outdated.values().flat_map(|nodes| nodes.values().flatten());
         self.next_expiry = applied_at.min().map(|applied_at| SimTime(applied_at.0 + MAX_STEP_NANOS));
     }
@@ -108,11 +120,9 @@ impl MinIsrChanges {
         *raced = raced.start.min(first)..raced.end.max(end);
     }
 
-    /// Returns true if a broker has not applied the latest value for a topic.
-    pub fn is_outdated(&self, topic: &str, broker: i32) -> bool {
-        [topic, ""]
-            .iter()
-            .any(|resource| self.outdated.get(*resource).is_some_and(|nodes| nodes.contains_key(&broker)))
+    /// Returns true if a broker has not applied the latest value for a topic, and may commit under a lower value.
+    pub fn may_be_too_low(&self, topic: &str, broker: i32) -> bool {
+        [topic, ""].into_iter().any(|resource| self.too_low.contains(&(resource.to_owned(), broker)))
     }
 
     /// Returns true if the record at `offset` was committed under a value that the controller had already
@@ -120,6 +130,12 @@ impl MinIsrChanges {
     pub(crate) fn has_raced(&self, topic: &str, partition: i32, offset: i64) -> bool {
         self.raced.get(&(topic.to_owned(), partition)).is_some_and(|raced| raced.contains(&offset))
     }
+}
+
+/// Returns true if `old` may be lower than `new`. `None` stands for an inherited value, which can be any.
+fn may_be_lower(old: Option<&str>, new: Option<&str>) -> bool {
+    let number = |value: Option<&str>| value?.trim().parse::<i32>().ok();
+    number(old).unwrap_or(LOWEST_MIN_ISR) < number(new).unwrap_or(i32::MAX)
 }
 
 /// Updates the set of nodes that have an old value now, or had one less than a step ago.
@@ -132,6 +148,9 @@ fn update_outdated(known: &mut SortedMap<i32, Option<SimTime>>, at: SimTime, una
 
 #[cfg(test)]
 mod tests {
+    use broker_core::metadata::ImageDelta;
+    use wire::records::{ConfigRecord, MetadataRecord};
+
     use super::*;
 
     #[test]
@@ -149,15 +168,50 @@ mod tests {
         assert_eq!(at(94_000, &[]), [0; 0]);
     }
 
+    fn image_with(value: Option<&str>, offset: i64) -> MetadataImage {
+        let record = MetadataRecord::Config(ConfigRecord {
+            resource_type: ResourceType::Topic as i8,
+            resource_name: "t".to_owned(),
+            name: MIN_ISR.to_owned(),
+            value: value.map(str::to_owned),
+        });
+        let mut image = MetadataImage::default();
+        image.apply(&record, offset, &mut ImageDelta::default()).unwrap();
+        image
+    }
+
+    #[test]
+    fn only_a_value_that_may_have_risen_explains_an_early_commit() {
+        for (old, new, explains) in [
+            (Some("1"), Some("2"), true),
+            (None, Some("2"), true),
+            (Some("2"), None, true),
+            (Some("10"), Some("9"), false),
+            (None, Some("1"), false),
+        ] {
+            let mut changes = MinIsrChanges::default();
+            changes.changed("t", new);
+            let mut poll = |steps: u64, image: MetadataImage| {
+                changes.poll(SimTime(steps * MAX_STEP_NANOS), [(1, &image)].into_iter());
+                changes.may_be_too_low("t", 1)
+            };
+
+            assert_eq!(poll(0, image_with(old, 0)), explains, "{old:?} to {new:?}");
+            assert_eq!(poll(1, image_with(new, 1)), explains, "{old:?} to {new:?}");
+            assert!(!poll(3, image_with(new, 1)), "{old:?} to {new:?}");
+        }
+    }
+
     #[test]
     fn deleted_topic_is_no_longer_tracked() {
         let mut changes = MinIsrChanges::default();
         for topic in ["t", "u"] {
             changes.changed(topic, Some("2"));
             changes.outdated.insert(topic.to_owned(), [(1, None)].into());
+            changes.too_low.insert((topic.to_owned(), 1));
         }
         changes.topic_deleted("t");
-        assert!(!changes.is_outdated("t", 1) && changes.is_outdated("u", 1));
+        assert!(!changes.may_be_too_low("t", 1) && changes.may_be_too_low("u", 1));
         changes.topic_deleted("u");
         assert!(!changes.has_changes() && !changes.is_propagating());
     }

@@ -8,7 +8,8 @@
 //!   deletes offsets, or after a consumer's position was out of range or in a truncated part of the log. A
 //!   commit that got no response is exempt: Kafka validates the member and its generation but not the offsets
 //!   (`OffsetMetadataManager.validateOffsetCommit`), so a delayed commit may arrive after the next one. Each
-//!   such commit is exempt once, and only until another member owns the partition.
+//!   such commit is exempt once, and only until another member owns the partition. A commit is not exempt
+//!   if its sender was removed from the group before the request timed out, unless a coordinator has loaded since.
 //!
 //! Only the current ownership and the last offset of each partition are kept, so memory and work do not grow
 //! with time.
@@ -16,6 +17,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use broker_core::coordinator::GROUP_TOPIC;
 use broker_core::event::{Event, GroupAssignment, TopicPartition};
 use scenario::{Client, ClientKind, Scenario};
 use wire::sorted::{SortedMap, SortedSet};
@@ -38,6 +40,8 @@ struct Group {
     may_rewind: SortedSet<TopicPartition>,
     /// Commits that got no response, with their count. Each may arrive late once.
     unacknowledged: SortedMap<(TopicPartition, i64), u32>,
+    /// Commits that got no response after their sender had been removed. The coordinator must reject them.
+    fenced: Vec<(TopicPartition, i64)>,
     /// The translated offsets that a mirror may commit.
     translated: BTreeSet<(TopicPartition, i64)>,
     /// The process that was assigned each partition last, with its generation.
@@ -46,6 +50,9 @@ struct Group {
 
 #[derive(Clone, Debug, Default)]
 struct Member {
+    id: Arc<str>,
+    /// True if the coordinator has removed it, whether or not the process knows.
+    is_removed: bool,
     /// The group's incarnation and the generation within it.
     generation: (u32, i32),
     joined_at: SimTime,
@@ -67,7 +74,23 @@ impl Group {
             let last = self.last_owners.entry(partition.clone()).or_insert((process, generation));
             if last.1 <= generation && std::mem::replace(last, (process, generation)).0 != process {
                 self.unacknowledged.retain(|(other, _), _| other != partition);
+                self.fenced.retain(|(other, _)| other != partition);
             }
+        }
+    }
+
+    fn set_removed(&mut self, id: &Arc<str>, is_removed: bool) {
+        for member in self.members.values_mut().filter(|member| member.id == *id) {
+            member.is_removed = is_removed;
+        }
+    }
+
+    /// A coordinator that loads the group may find removed members in it, and then accepts their commits: the
+    /// classic protocol writes a removal only when the rebalance ends.
+    fn forget_removals(&mut self) {
+        self.members.values_mut().for_each(|member| member.is_removed = false);
+        for commit in self.fenced.drain(..) {
+            *self.unacknowledged.entry(commit).or_default() += 1;
         }
     }
 }
@@ -164,6 +187,12 @@ impl Groups {
         match event {
             Event::GroupAssigned { group, generation, members } => self.assigned(group, *generation, members),
             Event::OffsetsCommitted { group, offsets } => self.committed(group, offsets),
+            Event::GroupMemberJoined { group, member, .. } => self.group(group).set_removed(member, false),
+            Event::GroupMemberLeft { group, member, .. } => self.group(group).set_removed(member, true),
+            Event::CoordinatorLoaded { partition, .. } if *partition.topic == *GROUP_TOPIC => {
+                // The event does not name the groups of the partition.
+                self.groups.values_mut().for_each(Group::forget_removals);
+            }
             Event::OffsetsRemoved { group, partitions, .. } => {
                 // Offsets that were removed without a request have expired.
                 let reset = self.is_resetting(group);
@@ -219,11 +248,13 @@ impl Groups {
         self.exactly_once.topic_deleted(topic);
     }
 
-    /// Records that a process has joined a generation.
-    pub(crate) fn on_joined(&mut self, process: usize, group: &Arc<str>, generation: i32) {
+    /// Records that a process has joined a generation with this member id.
+    pub(crate) fn on_joined(&mut self, process: usize, group: &Arc<str>, id: &Arc<str>, generation: i32) {
         let now = self.now;
         let state = self.group(group);
         let member = state.members.entry(process).or_default();
+        member.id = id.clone();
+        member.is_removed = false;
         member.has_rejoined = true;
         if member.generation != (state.incarnation, generation) {
             (member.generation, member.joined_at) = ((state.incarnation, generation), now);
@@ -338,8 +369,18 @@ impl Groups {
         offsets: &[(TopicPartition, i64)],
     ) {
         let group = self.group(group);
+        // A later commit can overtake this one only from now on, on a new connection. So the commit of a removed
+        // sender can lower the offset only if the coordinator accepts it after the removal.
+        let removed_sender = group.members.get(&process).filter(|member| member.is_removed);
+
         for commit in offsets {
-            if group.last_owners.get(&commit.0).is_none_or(|(owner, _)| *owner == process) {
+            if group.last_owners.get(&commit.0).is_some_and(|(owner, _)| *owner != process) {
+                continue;
+            }
+            // A process that has given up the partition may have committed with epoch -1, which an empty group accepts.
+            if removed_sender.is_some_and(|member| member.owned.contains(&commit.0)) {
+                group.fenced.push(commit.clone());
+            } else {
                 *group.unacknowledged.entry(commit.clone()).or_default() += 1;
             }
         }
@@ -358,7 +399,9 @@ impl Groups {
             return;
         };
         if group.committed.get(partition).is_some_and(|(committed, _)| offset < *committed) {
-            group.unacknowledged.remove(&(partition.clone(), offset));
+            let commit = (partition.clone(), offset);
+            group.unacknowledged.remove(&commit);
+            group.fenced.retain(|other| *other != commit);
         }
     }
 

@@ -11,6 +11,10 @@ fn billing() -> Arc<str> {
     Arc::from("billing")
 }
 
+fn member_id(process: usize) -> Arc<str> {
+    Arc::from(format!("m{process}"))
+}
+
 fn names(groups: &mut Groups) -> Vec<&'static str> {
     groups.take().iter().map(|violation| violation.checker.name()).collect()
 }
@@ -41,9 +45,9 @@ fn assignment_must_not_repeat_a_partition() {
 #[test]
 fn two_members_own_a_partition_in_one_generation() {
     let mut groups = Groups::default();
-    groups.on_joined(0, &billing(), 3);
+    groups.on_joined(0, &billing(), &member_id(0), 3);
     groups.on_assignment(0, &billing(), &[tp(0), tp(1)], &[]);
-    groups.on_joined(1, &billing(), 3);
+    groups.on_joined(1, &billing(), &member_id(1), 3);
     groups.on_assignment(1, &billing(), &[tp(1)], &[]);
     assert_eq!(names(&mut groups), ["SingleOwnerPerGeneration"]);
 }
@@ -51,8 +55,8 @@ fn two_members_own_a_partition_in_one_generation() {
 #[test]
 fn outdated_assignment_exempts_only_its_own_partitions() {
     let mut groups = Groups::default();
-    groups.on_joined(0, &billing(), 3);
-    groups.on_joined(1, &billing(), 3);
+    groups.on_joined(0, &billing(), &member_id(0), 3);
+    groups.on_joined(1, &billing(), &member_id(1), 3);
     groups.on_assignment(0, &billing(), &[tp(0), tp(1)], &[tp(1)]);
     groups.on_assignment(1, &billing(), &[tp(0), tp(1)], &[]);
     let exempt = |violation: &Violation| violation.cause == Cause::Allowed(ExemptionKind::OutdatedAssignment);
@@ -64,7 +68,7 @@ fn older_generation_revoked_exited_or_other_group_is_not_a_second_owner() {
     let again = Event::GroupStateChanged { group: billing(), from: None, to: "Reconciling", generation: 3 };
     for case in 0..5 {
         let mut groups = Groups::default();
-        groups.on_joined(0, &billing(), 3);
+        groups.on_joined(0, &billing(), &member_id(0), 3);
         groups.on_assignment(0, &billing(), &[tp(0), tp(1)], &[]);
         let (mut name, mut generation) = (billing(), 3);
         match case {
@@ -74,7 +78,7 @@ fn older_generation_revoked_exited_or_other_group_is_not_a_second_owner() {
             3 => groups.on_event(&again),
             _ => name = Arc::from("shipping"),
         }
-        groups.on_joined(1, &name, generation);
+        groups.on_joined(1, &name, &member_id(1), generation);
         groups.on_assignment(1, &name, &[tp(1)], &[]);
         assert_eq!(names(&mut groups), [""; 0], "case {case}");
     }
@@ -127,7 +131,7 @@ fn hostile_client_may_commit_any_offset_in_its_own_groups() {
 fn reconsuming_after_offset_expiry_is_exempt() {
     let shared_partitions = |between: &dyn Fn(&mut Groups)| {
         let mut groups = Groups::default();
-        groups.on_joined(0, &billing(), 1);
+        groups.on_joined(0, &billing(), &member_id(0), 1);
         groups.transaction_committed(0, &[(tp(0), 5)], &[(tp(0), 5)]);
         between(&mut groups);
         groups.transaction_committed(0, &[(tp(0), 5)], &[(tp(0), 5)]);
@@ -151,7 +155,7 @@ fn reconsuming_after_offset_expiry_is_exempt() {
 #[test]
 fn offset_reset_of_transactional_group_is_recorded() {
     let mut groups = Groups::default();
-    groups.on_joined(0, &billing(), 1);
+    groups.on_joined(0, &billing(), &member_id(0), 1);
     groups.transaction_committed(0, &[(tp(0), 5)], &[(tp(0), 5)]);
     groups.on_reset_start(ProcId(7), Some("billing"));
     for (offset, again) in [(0, 1), (0, 0)] {
@@ -164,7 +168,7 @@ fn offset_reset_of_transactional_group_is_recorded() {
 fn deletion_of_transactional_group_is_recorded_as_reset() {
     for (named, again) in [("billing", 1), ("shipping", 0)] {
         let mut groups = Groups::default();
-        groups.on_joined(0, &billing(), 1);
+        groups.on_joined(0, &billing(), &member_id(0), 1);
         groups.transaction_committed(0, &[(tp(0), 5), (tp(1), 5)], &[(tp(0), 5), (tp(1), 5)]);
         groups.on_reset_start(ProcId(7), Some(named));
         groups.on_event(&Event::GroupDeleted { group: billing() });
@@ -183,7 +187,7 @@ fn committed_offsets_may_decrease_after_a_reset() {
     groups.on_reset_end(ProcId(7));
     groups.on_reset_end(ProcId(8));
     assert_eq!(commit(&mut groups, 7), [""; 0]);
-    groups.on_joined(0, &billing(), 1);
+    groups.on_joined(0, &billing(), &member_id(0), 1);
     groups.allow_rewind(0, &tp(0));
     assert_eq!(commit(&mut groups, 3), [""; 0]);
     assert_eq!(commit(&mut groups, 2), ["CommittedOffsetMonotonic"], "a rewind is allowed only once");
@@ -198,7 +202,7 @@ fn committed_offsets_may_decrease_after_a_reset() {
 fn commit_without_response_is_not_exempt_after_new_owner_or_lost_offset() {
     let is_late = |between: &dyn Fn(&mut Groups)| {
         let mut groups = Groups::default();
-        groups.on_joined(0, &billing(), 1);
+        groups.on_joined(0, &billing(), &member_id(0), 1);
         groups.on_assignment(0, &billing(), &[tp(0)], &[]);
         groups.on_commit_unacknowledged(0, &billing(), &[(tp(0), 5)]);
         commit(&mut groups, 9);
@@ -209,10 +213,45 @@ fn commit_without_response_is_not_exempt_after_new_owner_or_lost_offset() {
     assert!(is_late(&|_| ()));
     assert!(!is_late(&|groups| groups.resumed(0, &tp(0), 5)));
     assert!(!is_late(&|groups| {
-        groups.on_joined(1, &billing(), 2);
+        groups.on_joined(1, &billing(), &member_id(1), 2);
         groups.on_assignment(1, &billing(), &[tp(0)], &[]);
         groups.on_commit_unacknowledged(0, &billing(), &[(tp(0), 5)]);
     }));
+}
+
+#[test]
+fn commit_of_a_removed_member_is_not_exempt_unless_the_removal_may_be_undone() {
+    let is_late = |before_timeout: &[Event], after_timeout: &[Event]| {
+        let mut groups = Groups::default();
+        groups.on_joined(0, &billing(), &member_id(0), 1);
+        groups.on_assignment(0, &billing(), &[tp(0)], &[]);
+
+        before_timeout.iter().for_each(|event| groups.on_event(event));
+        groups.on_commit_unacknowledged(0, &billing(), &[(tp(0), 5)]);
+        after_timeout.iter().for_each(|event| groups.on_event(event));
+
+        commit(&mut groups, 9);
+        groups.on_event(&Event::OffsetsCommitted { group: billing(), offsets: vec![(tp(0), 5)] });
+        groups.take()[0].cause == Cause::Allowed(ExemptionKind::LateCommit)
+    };
+    let left = |process| Event::GroupMemberLeft {
+        group: billing(),
+        member: member_id(process),
+        reason: Arc::from("session expired"),
+    };
+    let loaded =
+        |topic: &str| Event::CoordinatorLoaded { partition: TopicPartition::new(topic, 0), epoch: 2 };
+
+    assert!(!is_late(&[left(0)], &[]));
+    assert!(!is_late(&[left(0)], &[loaded("__transaction_state")]));
+
+    assert!(is_late(&[left(1)], &[]));
+    assert!(is_late(&[left(0), loaded(GROUP_TOPIC)], &[]));
+    assert!(is_late(&[left(0)], &[loaded(GROUP_TOPIC)]));
+    assert!(
+        is_late(&[], &[left(0)]),
+        "it may have been accepted before the removal, and replicated after it"
+    );
 }
 
 #[test]
@@ -224,17 +263,17 @@ fn a_former_owner_may_commit_once_between_its_rejoin_and_its_next_assignment() {
         }
         groups.take()[0].cause == Cause::Allowed(ExemptionKind::CommitAfterRejoin)
     };
-    groups.on_joined(0, &billing(), 1);
+    groups.on_joined(0, &billing(), &member_id(0), 1);
     groups.on_assignment(0, &billing(), &[tp(0)], &[]);
 
     groups.on_lost(0, &billing(), &[tp(0)]);
     assert!(!is_allowed(&mut groups));
-    groups.on_joined(0, &billing(), 3);
+    groups.on_joined(0, &billing(), &member_id(0), 3);
     assert!(is_allowed(&mut groups));
     assert!(!is_allowed(&mut groups));
 
     groups.on_lost(0, &billing(), &[tp(0)]);
-    groups.on_joined(0, &billing(), 4);
+    groups.on_joined(0, &billing(), &member_id(0), 4);
     groups.on_assignment(0, &billing(), &[], &[]);
     assert!(!is_allowed(&mut groups));
 }

@@ -95,8 +95,8 @@ impl Checkers {
             ClientEvent::TransactionEnded { end, offsets, .. } => {
                 self.transaction_ended(client.index, *end, offsets)
             }
-            ClientEvent::GroupJoined { group, generation, .. } => {
-                self.groups.on_joined(client.index, group, *generation);
+            ClientEvent::GroupJoined { group, member, generation } => {
+                self.groups.on_joined(client.index, group, member, *generation);
             }
             ClientEvent::PartitionsAssigned { group, owned, outdated, .. } => {
                 self.groups.on_assignment(client.index, group, owned, outdated);

@@ -258,6 +258,8 @@ impl Checkers {
             Event::OffsetsCommitted { group, offsets } if self.replicas.is_deposed_coordinator(id, group) => {
                 self.groups.committed_late(group, offsets);
             }
+            // The current coordinator may still have this member.
+            Event::GroupMemberLeft { group, .. } if self.replicas.is_deposed_coordinator(id, group) => {}
             Event::MetadataCommitted { high_watermark } => {
                 self.metadata_committed(nodes, id, *high_watermark)
             }
@@ -320,7 +322,7 @@ impl Checkers {
         let (leader, end) = self.replicas.leader_and_committed_end(topic, *partition)?;
         // A leader that has restarted lacks every setting until it has metadata, but commits nothing.
         if !self.replicas.acts_as_leader(leader, topic, *partition)
-            || !self.min_isr_changes.is_outdated(topic, leader)
+            || !self.min_isr_changes.may_be_too_low(topic, leader)
         {
             return None;
         }
