@@ -333,6 +333,26 @@ fn derived_events_agree_with_the_true_ones() {
 }
 
 #[test]
+fn changes_of_partitions_agree_when_one_log_directory_fails() {
+    let scenario = r#"{
+        "cluster": { "brokers": 3, "controllers": 1, "config": { "log.dirs": "/disks/a,/disks/b" } },
+        "topics": [{ "name": "orders", "assignment": [[1, 2, 3], [1, 2, 3]] }],
+        "clients": { "shop": { "producer": { "topic": "orders", "rate": "50/s", "keys": 20 } } },
+        "steps": [
+            { "wait": "5s" },
+            { "disk": { "node": "broker-1", "fault": "write_error", "dir": "/disks/b" } },
+            { "wait": "10s" }
+        ]
+    }"#;
+    let (mut problems, agreed) = run(scenario, 1);
+
+    // The observer does not know the roles of offline replicas. Disk faults are refused for Kafka's nodes.
+    problems.retain(|problem| problem.contains("PartitionChanged"));
+    assert_eq!(problems, [""; 0]);
+    assert!(agreed["PartitionChanged"] > 0);
+}
+
+#[test]
 fn derived_events_agree_in_rare_cases() {
     let cases = [
         (56, "an empty log restarts inside a batch"),

@@ -171,6 +171,7 @@ fn broker_change(record: &MetadataRecord) -> Option<(i32, ChangeReason)> {
                 (1, _) => ChangeReason::BrokerFenced,
                 (-1, _) => ChangeReason::BrokerUnfenced,
                 (_, 1) => ChangeReason::ControlledShutdown,
+                _ if change.cordoned_log_dirs.is_some() => return None,
                 _ => ChangeReason::LogDirFailure,
             };
             Some((change.broker_id, reason))
@@ -199,30 +200,34 @@ fn change_reason(
     if has_joined && !is_elected {
         return ChangeReason::AlterPartition;
     }
-    let previous_change = batch[..index].iter().rev().find_map(|record| {
-        let MetadataRecord::PartitionChange(earlier) = record else { return None };
-        ((earlier.topic_id, earlier.partition_id) == (change.topic_id, change.partition_id))
-            .then_some(earlier)
-    });
+    let previous_change = || {
+        batch[..index].iter().rev().find_map(|record| {
+            let MetadataRecord::PartitionChange(earlier) = record else { return None };
+            ((earlier.topic_id, earlier.partition_id) == (change.topic_id, change.partition_id))
+                .then_some(earlier)
+        })
+    };
     // A replica leaves the ISR as soon as it is assigned to an offline directory, before its broker can be fenced.
-    if has_gone_offline(image, before, after) && previous_change.is_some_and(|it| it.directories.is_some()) {
+    if has_gone_offline(image, before, after) && previous_change().is_some_and(|it| it.directories.is_some())
+    {
         return ChangeReason::LogDirFailure;
     }
 
     let has_left = |broker: &i32| {
-        let is_candidate = |it: &PartitionRegistration| {
+        // A leader ranks above the rest of the ISR, and the ISR above the ELR.
+        let rank = |it: &PartitionRegistration| {
             (it.leader == *broker, it.isr.contains(broker), it.elr.contains(broker))
         };
-        is_candidate(after) < is_candidate(before)
+        rank(after) < rank(before)
     };
-    // The controller writes a fencing or a registration after its consequences, and the other changes before them.
+    // The controller writes an unfencing or a controlled shutdown before its consequences, and the others after them.
     let following = batch[index..].iter().find_map(broker_change).filter(|(broker, reason)| {
-        matches!(reason, ChangeReason::BrokerFenced | ChangeReason::BrokerRegistered) && has_left(broker)
+        !matches!(reason, ChangeReason::BrokerUnfenced | ChangeReason::ControlledShutdown) && has_left(broker)
     });
     let preceding =
         batch[..index].iter().rev().find_map(broker_change).filter(|(broker, reason)| match reason {
             ChangeReason::BrokerUnfenced => is_elected && before.leader < 0,
-            ChangeReason::ControlledShutdown | ChangeReason::LogDirFailure => has_left(broker),
+            ChangeReason::ControlledShutdown => has_left(broker),
             _ => false,
         });
     match following.or(preceding) {
