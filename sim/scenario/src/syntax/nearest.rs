@@ -6,10 +6,16 @@ pub use wire::nearest::nearest;
 
 /// Returns `did you mean "x"?` or, if no word is similar and there are only a few, a list of all valid words.
 pub fn suggestion(word: &str, known: &[&str]) -> Option<String> {
+    const MAX_LISTED: usize = 24;
+
     if let Some(near) = nearest(word, known.iter().copied()) {
         return Some(format!("did you mean \"{near}\"?"));
     }
-    (!known.is_empty() && known.len() <= 24).then(|| format!("valid values: {}", known.join(", ")))
+
+    // A client with one instance has the same name as that instance.
+    let mut listed = known.to_vec();
+    listed.dedup();
+    (1..=MAX_LISTED).contains(&listed.len()).then(|| format!("valid values: {}", listed.join(", ")))
 }
 
 /// Splits a name into lowercase words, whichever way it joins them: `linger.ms`, `linger_ms` or `lingerMs`.
@@ -36,6 +42,11 @@ impl Diagnostic {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_name_is_listed_once() {
+        assert_eq!(suggestion("zzzzzz", &["shop", "shop", "bank"]).unwrap(), "valid values: shop, bank");
+    }
 
     #[test]
     fn suggests_a_similar_word_or_lists_all() {
