@@ -12,7 +12,10 @@ import { disagreements } from "./cluster-results.ts";
 
 const skip = skipWithout(PROGRAM, existsSync(PROGRAM));
 
-for (const kind of ["labs", "anomalies"]) {
+// .ci/nightly sets the variable.
+const kinds = process.env.HIGHWATER_LONG === undefined ? ["labs"] : ["labs", "anomalies"];
+
+for (const kind of kinds) {
   test(`the parts of the page agree in all ${kind}`, { skip }, async (context) => {
     const folder = mkdtempSync(join(tmpdir(), "highwater-agreement-"));
     context.after(() => rmSync(folder, { recursive: true }));
