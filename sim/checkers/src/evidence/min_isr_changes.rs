@@ -132,7 +132,7 @@ impl MinIsrChanges {
     }
 }
 
-/// Returns true if `old` may be lower than `new`. `None` stands for an inherited value, which can be any.
+/// Returns true if `old` may be lower than `new`. `None` means that the value is inherited, and so unknown.
 fn may_be_lower(old: Option<&str>, new: Option<&str>) -> bool {
     let number = |value: Option<&str>| value?.trim().parse::<i32>().ok();
     number(old).unwrap_or(LOWEST_MIN_ISR) < number(new).unwrap_or(i32::MAX)
