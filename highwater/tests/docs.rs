@@ -81,8 +81,9 @@ fn sources() -> String {
 #[test]
 fn paths_that_the_documents_name_exist() {
     let path = regex(r"^[\w.-]+(/[\w.-]+)+/?$|^[\w-]+\.(md|rs|json|toml)$|^(justfile|LICENSE-\w+)$");
-    let not_ours =
-        regex(r"^(link|disk|process|dc1|strimzi\.io)/|/release/|B/s$|^(run|my-\w+|move|lab|\./prepare)\.");
+    let not_ours = regex(
+        r"^(link|disk|process|dc1|strimzi\.io|target|OWNER)/|/release/|B/s$|^(run|my-\w+|move|lab|\./prepare)\.",
+    );
     let (mut checked, mut missing) = (0, Vec::new());
     // Start, Guides and the exercises name the reader's own files.
     let exercise = regex(r"^docs/course/\d");
@@ -180,7 +181,7 @@ fn the_readme_is_short() {
 fn the_format_reference_is_up_to_date() {
     assert!(
         read("docs/format.md") == scenario::reference::markdown(),
-        "the tables of the scenario format have changed: highwater schema --markdown > docs/format.md"
+        "the tables of the scenario format have changed: run tools/generate"
     );
 }
 

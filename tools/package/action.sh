@@ -66,7 +66,7 @@ install() {
       fail "the wheel cannot be installed"
   elif ! "$program" --version 2>/dev/null; then
     command -v cargo >/dev/null || fail "cargo is missing: install Rust in an earlier step, or give a wheel"
-    # Run from here, so that cargo ignores the toolchain and configuration of the repository under test.
+    # GitHub puts an action outside the repository under test, so here cargo ignores its toolchain and configuration.
     (cd "$here" && env -u RUSTFLAGS cargo install --locked --force --path highwater --root "$folder") ||
       fail "Highwater cannot be built"
   fi

@@ -5,6 +5,7 @@ import runpy
 import shutil
 import subprocess
 import zipfile
+from collections.abc import Iterable
 from pathlib import Path
 
 import pytest
@@ -83,20 +84,39 @@ def test_the_tag_is_the_version_of_a_finished_changelog() -> None:
     assert "with the date" in release("check-tag", "v1.2.3")
 
 
-def test_all_platforms_are_present_and_agree() -> None:
-    Path("out/x86_64-macos.checked").write_text("highwater-x86_64-macos.tar.gz  12 bytes  b3bb\n")
+def published() -> list[str]:
+    """Publishes a release, and returns the names of its files."""
+    assert release("checksums", "out") == ""
+    assert release("publish", "out") == ""
+    return sorted(Path(line).name for line in Path("arguments").read_text().splitlines() if line.startswith("/"))
+
+
+def files_of(platforms: Iterable[str]) -> list[str]:
+    return sorted([*(f"highwater-{platform}.tar.gz" for platform in platforms), "COMMIT", "SHA256SUMS"])
+
+
+def test_both_linux_platforms_are_present_and_agree() -> None:
+    Path("out/aarch64-linux.checked").write_text("highwater-aarch64-linux.tar.gz  12 bytes  b3bb\n")
     assert "different runs" in release("checksums", "out")
-    Path("out/highwater-x86_64-macos.tar.gz").unlink()
-    assert "is not in out" in release("checksums", "out")
-    Path("out/x86_64-macos.checked").unlink()
-    assert "no tested packages for x86_64-macos" in release("checksums", "out")
+    Path("out/highwater-aarch64-linux.tar.gz").unlink()
+    assert "is not in" in release("checksums", "out")
+    Path("out/aarch64-linux.checked").unlink()
+    assert "no tested packages for aarch64-linux" in release("checksums", "out")
+    assert "does not match" in release("publish", "out")
+
+
+def test_linux_is_published_without_the_platforms_that_failed() -> None:
+    Path("out/x86_64-macos.checked").write_text("highwater-x86_64-macos.tar.gz  12 bytes  b3bb\n")
+    Path("out/highwater-aarch64-macos.tar.gz").unlink()
+    Path("out/x86_64-windows.checked").unlink()
+
+    assert "without x86_64-macos: one seed gives different runs" in run("release", "checksums", "out").stdout
+    assert published() == files_of(["aarch64-linux", "x86_64-linux"])
+    assert Path("notes").read_text().endswith("has no packages for x86_64-macos, aarch64-macos, x86_64-windows.\n")
 
 
 def test_a_release_has_packages_checksums_and_its_own_notes() -> None:
-    assert release("checksums", "out") == ""
-    assert release("publish", "out") == ""
-    uploaded = [Path(line).name for line in Path("arguments").read_text().splitlines() if line.startswith("/")]
-    assert uploaded == [*(f"highwater-{platform}.tar.gz" for platform in PLATFORMS), "COMMIT", "SHA256SUMS"]
+    assert published() == files_of(PLATFORMS)
     assert Path("notes").read_text() == "See faults.\n"
     Path("out/highwater-x86_64-linux.tar.gz").write_text("changed")
     assert "does not match" in release("publish", "out")
@@ -145,7 +165,7 @@ def test_both_windows_packages_must_give_the_digest() -> None:
 def test_a_release_needs_a_check_on_windows_itself() -> None:
     assert "tests on Windows" in release("check", "windows")
     Path("out/x86_64-windows.checked").unlink()
-    assert "no tested packages for x86_64-windows" in release("checksums", "out")
+    assert "highwater-x86_64-windows.tar.gz" not in published()
 
 
 def test_git_bash_is_recognised_as_windows() -> None:

@@ -37,7 +37,8 @@ fn download(version: &str, dir: &Path, context: &Context<'_>) -> Result<(), Rele
     fs::write(&pom, project(version)).map_err(at(&pom))?;
 
     let mut command = Command::new("mvn");
-    command.args(["--batch-mode", "--quiet", GOAL, "-DoutputDirectory=libs"]);
+    // By default a wrong checksum is only a warning, which --quiet hides. These jars will be executed.
+    command.args(["--batch-mode", "--quiet", "--strict-checksums", GOAL, "-DoutputDirectory=libs"]);
     let output = match tools::run_natively(command.current_dir(dir), context) {
         Err(ReleaseError::Io { error, .. }) if error.kind() == ErrorKind::NotFound => {
             return Err(ReleaseError::NoMaven);
