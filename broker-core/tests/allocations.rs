@@ -21,6 +21,7 @@ const EXTRA_BYTES: u64 = 512;
 type Count = fn(&mut Cluster, i32) -> OffsetsAllocations;
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn allocations_do_not_grow_with_the_number_of_records() {
     let mut cluster = Cluster::new();
     for kind in &KINDS {

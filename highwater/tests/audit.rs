@@ -29,6 +29,7 @@ fn cluster(topics: Value) -> tempfile::TempDir {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn weak_topics_are_named_with_remedies_that_were_tried() {
     let dir = cluster(json!([
         { "name": "sound", "partitions": 2, "replication_factor": 3, "config": { "min.insync.replicas": 2 } },
@@ -69,6 +70,7 @@ fn weak_topics_are_named_with_remedies_that_were_tried() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_sound_cluster_passes_and_offsets_with_one_replica_do_not() {
     let dir = cluster(json!([{ "name": "orders", "partitions": 2, "replication_factor": 3 }]));
     let sound = highwater(dir.path(), "audit shop.json --max-outage 8s");
@@ -91,6 +93,7 @@ fn a_sound_cluster_passes_and_offsets_with_one_replica_do_not() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn the_remedy_for_a_single_controller_is_a_quorum_of_three() {
     let dir = cluster(json!([
         { "name": "orders", "partitions": 2, "replication_factor": 3 },
@@ -115,6 +118,7 @@ fn the_remedy_for_a_single_controller_is_a_quorum_of_three() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn many_topics_get_less_traffic_and_a_weak_one_is_still_found() {
     let sound = (0..60).map(|index| json!({ "name": format!("t{index}"), "assignment": [[1, 4]] }));
     let dir = cluster(sound.chain([json!({ "name": "single", "assignment": [[3]] })]).collect());
@@ -135,6 +139,7 @@ fn many_topics_get_less_traffic_and_a_weak_one_is_still_found() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_running_cluster_is_imported_with_its_topics_and_groups() {
     let running = TestCluster::builder().topic("orders", 2, 3).start().unwrap();
     let (dir, at) = (tempfile::tempdir().unwrap(), running.bootstrap());
@@ -158,6 +163,7 @@ fn a_running_cluster_is_imported_with_its_topics_and_groups() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_server_that_kafka_would_not_start_fails_the_audit() {
     let dir = tempfile::tempdir().unwrap();
     let settings = "inter.broker.listener.name=BROKER\nnode.id=1\nprocess.roles=broker,controller\n\

@@ -69,6 +69,7 @@ fn findings(dir: &Path, options: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn each_weakness_is_one_finding_at_its_line() {
     let both = "broker, controller";
     let unclean = (
@@ -124,6 +125,7 @@ fn each_weakness_is_one_finding_at_its_line() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn racks_from_a_variable_fail_like_zones() {
     let in_rack = |count: u32, rack: &str| {
         let template =
@@ -139,6 +141,7 @@ fn racks_from_a_variable_fail_like_zones() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_finding_does_not_give_the_cause_of_another_as_its_reason() {
     let single = "offsets.topic.replication.factor: 1, transaction.state.log.replication.factor: 1, \
                   transaction.state.log.min.isr: 1";
@@ -153,6 +156,7 @@ fn a_finding_does_not_give_the_cause_of_another_as_its_reason() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn many_topics_with_one_cause_are_one_result_in_sarif() {
     let topics = (0..20).map(|_| ("KafkaTopic", "partitions: 1, replicas: 1".to_owned()));
     let dir = strimzi("4.1.0", SOUND, &[nodes()].into_iter().chain(topics).collect::<Vec<_>>());
@@ -164,6 +168,7 @@ fn many_topics_with_one_cause_are_one_result_in_sarif() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn probes_can_be_skipped() {
     let dir = strimzi(
         "4.1.0",
@@ -174,6 +179,7 @@ fn probes_can_be_skipped() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn the_version_decides_whose_minimum_counts() {
     let dir = tempfile::tempdir().unwrap();
     let broker = json!({ "config": { "min.insync.replicas": 3 } });
@@ -194,6 +200,7 @@ fn the_version_decides_whose_minimum_counts() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_difference_prevents_a_plain_pass_in_every_format_and_in_the_saved_scenario() {
     let dir = strimzi("3.5.1", SOUND, &[]);
     let text = std::fs::read_to_string(dir.path().join("k.yaml")).unwrap();
@@ -223,6 +230,7 @@ fn a_difference_prevents_a_plain_pass_in_every_format_and_in_the_saved_scenario(
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_defect_fails_the_audit_although_every_run_passes() {
     let dir = strimzi("4.1.0", SOUND, &[nodes(), ("KafkaTopic", "replicas: 5".to_owned())]);
     let output = highwater(dir.path(), "audit k.yaml");
@@ -235,6 +243,7 @@ fn a_defect_fails_the_audit_although_every_run_passes() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_supervisor_hides_no_weakness_and_a_node_that_starts_later_is_none() {
     let dir = tempfile::tempdir().unwrap();
     let cluster = json!({ "brokers": { "1": {}, "2": {}, "3": {}, "4": { "start": "later" } }, "controllers": 2, "restart": "5s" });
@@ -250,12 +259,14 @@ fn a_supervisor_hides_no_weakness_and_a_node_that_starts_later_is_none() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn automatically_created_topics_are_a_finding_beside_a_sound_one() {
     let dir = strimzi("4.1.0", "", &[nodes(), ("KafkaTopic", "replicas: 3".to_owned())]);
     assert_eq!(findings(dir.path(), ""), ["default.replication.factor is 1: line 4 to 3"]);
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn the_remedy_for_a_single_zookeeper_server_names_zookeeper() {
     let dir = strimzi("3.8.0", SOUND, &[]);
     let file = dir.path().join("k.yaml");

@@ -26,6 +26,7 @@ fn folder(files: &[(&str, &str)]) -> tempfile::TempDir {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_listed_command_audits_its_cluster_and_reports_point_at_its_file() {
     let dir = folder(&[
         ("dev/compose.yaml", COMPOSE),
@@ -62,6 +63,7 @@ fn a_file_outside_the_folder_is_read_only_if_it_is_named() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_listed_command_keeps_the_profiles_and_one_run_is_singular() {
     let dir = folder(&[("a/compose.yaml", COMPOSE), ("b/compose.yaml", COMPOSE)]);
     let (_, _, listing) = run(dir.path(), "highwater import . --profile x");

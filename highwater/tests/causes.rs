@@ -22,6 +22,7 @@ fn highwater(name: &str, steps: Value, args: &[&str]) -> (i32, String) {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn an_expectation_that_is_checked_too_early_names_its_cause_and_within() {
     let steps = json!([
         { "stop": "broker-2" }, { "start": "broker-2" }, { "expect": { "topic": "orders", "isr_size": 2 } },

@@ -12,6 +12,7 @@ fn highwater(args: &[&str]) -> Output {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn the_report_and_the_picture_name_the_cluster() {
     let dir = tempfile::tempdir().unwrap();
     let svg = dir.path().join("run.svg");

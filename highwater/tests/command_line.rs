@@ -28,6 +28,7 @@ fn no_arguments_prints_the_guide() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn the_first_lab_report_fits_80_columns() {
     let output = highwater(&["run", "kill-broker-1", "--seed", "7", "-v"]);
     let page = stdout(&output);
@@ -52,6 +53,7 @@ fn the_first_lab_report_fits_80_columns() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn json_output_is_one_document_with_the_documented_keys() {
     let output = highwater(&["run", "stop-broker-1", "--seed", "7", "--json"]);
     let document: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
@@ -80,6 +82,7 @@ fn invalid_scenarios_exit_with_2_and_a_location() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_failed_expectation_exits_with_1_and_skips_later_steps() {
     let output =
         highwater(&["run", "stop-broker-1", "--seed", "7", "--json", "--set", "/steps/1/expect/isr_size=2"]);
@@ -91,6 +94,7 @@ fn a_failed_expectation_exits_with_1_and_skips_later_steps() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_disallowed_violation_exits_with_3() {
     let output =
         highwater(&["run", "acks-1-loses", "--seed", "7", "--json", "--set", "/finally/violations=[]"]);
@@ -101,6 +105,7 @@ fn a_disallowed_violation_exits_with_3() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_record_replays_and_an_altered_one_is_refused() {
     let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join("replayed.record");
     let path = file.to_str().unwrap();
@@ -117,6 +122,7 @@ fn a_record_replays_and_an_altered_one_is_refused() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_record_of_another_build_gets_the_verdict_of_the_new_run() {
     for commit in ["59ac24d", "c284c01"] {
         let output =
@@ -132,6 +138,7 @@ fn a_record_of_another_build_gets_the_verdict_of_the_new_run() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn only_a_record_of_the_same_build_reports_nondeterminism() {
     let path = temp("build.record");
     assert_eq!(
@@ -154,6 +161,7 @@ fn only_a_record_of_the_same_build_reports_nondeterminism() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_sweep_counts_every_variant() {
     let output = highwater(&["sweep", "acks-1-loses", "--seeds", "1..3", "--jobs", "2", "--json"]);
     let document: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
@@ -183,6 +191,7 @@ fn small(name: &str, steps: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn merged_shards_have_the_digest_of_the_full_sweep() {
     let scenario = small("merged", r#"{ "kill": "broker-2" }, { "wait": "12s" }"#);
     let matrix = ["--matrix", "/topics/0/config/retention.ms=1000,2000"];
@@ -245,6 +254,7 @@ fn merged_shards_have_the_digest_of_the_full_sweep() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_sweep_stops_at_the_first_run_that_does_not_pass() {
     let sweep = |jobs| {
         let set = "/finally/violations=[\"lost-write\"]";
@@ -303,6 +313,7 @@ fn an_interrupted_sweep_prints_partial_results() {
 
 #[cfg(unix)]
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_failed_run_proves_its_cause_and_keeps_its_verdict_if_the_trials_are_interrupted() {
     let steps = r#"{ "kill": "broker-2" }, { "wait": "10m" }, { "expect": { "topic": "t", "isr_size": 2 } }"#;
     let scenario = small("proved", steps);
@@ -365,6 +376,7 @@ fn until_violation_may_exhaust_its_budget() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_run_writes_ci_reports() {
     let (junit, sarif) = (temp("run.xml"), temp("run.sarif"));
     let output = highwater(&[
@@ -417,6 +429,7 @@ fn a_wrong_matrix_or_event_is_refused_with_a_remedy() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_truncated_record_is_refused() {
     let path = temp("cut.record");
     let output = highwater(&["run", "stop-broker-1", "--seed", "7", "--record", &path]);
@@ -432,6 +445,7 @@ fn a_truncated_record_is_refused() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn schema_and_scenario_list_are_printed() {
     let schema: serde_json::Value = serde_json::from_slice(&highwater(&["schema"]).stdout).unwrap();
     assert_eq!(schema["$schema"], "http://json-schema.org/draft-07/schema#");
@@ -460,6 +474,7 @@ fn explained(lab: &str, name: &str) -> serde_json::Value {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_loss_under_acks_1_is_explained_and_its_remedy_helps() {
     let found = explained("acks-1-loses", "lost-write");
     let text = found["explanation"].as_str().unwrap();
@@ -472,6 +487,7 @@ fn a_loss_under_acks_1_is_explained_and_its_remedy_helps() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn an_unclean_election_is_explained_and_its_remedy_helps() {
     let found = explained("unclean-election", "lost-write");
     let text = found["explanation"].as_str().unwrap();
@@ -485,6 +501,7 @@ fn an_unclean_election_is_explained_and_its_remedy_helps() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_power_loss_is_explained_and_its_remedy_helps() {
     let found = explained("power-loss", "lost-write");
     let text = found["explanation"].as_str().unwrap();

@@ -163,6 +163,7 @@ fn response(mut stream: TcpStream) -> (u16, String) {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn ctl_runs_steps_and_checks_an_outside_client() {
     let mut up = Up::start("--fast --topic orders:1:3 --topic invoices --exit-on-stdin-close");
     assert_eq!(up.ready["pid"], up.process.0.id());

@@ -35,6 +35,7 @@ fn assert_grading_agrees(name: &str, file: &scenario::ScenarioFile, without: Str
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn exercises_fail_without_their_decisive_step() {
     for path in exercises() {
         let name = path.file_stem().expect("the path has a file name").to_string_lossy().into_owned();
@@ -81,6 +82,7 @@ fn typed(page: &str) -> Option<(&str, &str)> {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn documented_commands_solve_their_exercises() {
     let all = pages();
     let all: Vec<(&str, &str)> = all.iter().filter_map(|page| typed(page)).collect();

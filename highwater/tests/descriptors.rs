@@ -24,6 +24,7 @@ fn up(limit: u32, home: &tempfile::TempDir) -> Command {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn replicas_may_outnumber_descriptors() {
     let home = tempfile::tempdir().unwrap();
     let mut up = KillOnDrop(up(256, &home).stdout(Stdio::piped()).spawn().unwrap());

@@ -45,36 +45,43 @@ fn assert_verdict_in_all(name: &str, verdict: &str) {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn combined_nodes_with_any_ids_fail_over() {
     assert_verdict_in_all("combined-nodes", "pass");
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn users_and_acls_apply() {
     assert_verdict_in_all("users-and-acls", "pass");
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn heal_everything_ends_latency() {
     assert_verdict_in_both("heal-ends-latency", "pass");
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn power_off_loses_no_replicated_message() {
     assert_verdict_in_both("power-off", "pass");
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn paused_consumer_catches_up() {
     assert_verdict_in_both("paused-consumer", "pass");
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn pause_of_a_failed_client_does_nothing() {
     assert_verdict_in_both("failed-client", "pass");
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn unmet_expectation_fails_the_same_step() {
     assert_verdict_in_all("unmet-expectation", "expectation");
 }

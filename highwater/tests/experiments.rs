@@ -29,6 +29,7 @@ fn folder() -> tempfile::TempDir {
 const RUN: &str = "highwater run s.json --seed 1 --set /cluster/controllers=3";
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn each_printed_command_repeats_its_experiment() {
     let dir = folder();
     let document: Value = serde_json::from_str(&shell(dir.path(), &format!("{RUN} --json")).1).unwrap();
@@ -67,6 +68,7 @@ fn an_experiment_has_its_own_answer() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn an_experiment_repeats_and_other_latencies_change_it() {
     let dir = folder();
     let digest = |options: &str| {
@@ -94,6 +96,7 @@ fn a_mistaken_experiment_is_refused() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn an_experiment_that_prevents_a_required_violation_passes() {
     let (code, text) = shell(folder().path(), "highwater run acks-1-loses --seed 7 --without 5 -q");
     assert!(code == Some(0) && text.contains("all present"), "{text}");

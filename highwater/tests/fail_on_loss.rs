@@ -5,6 +5,7 @@ use serde_json::json;
 use crate::project::{Project, expects_leader, loses_ten_messages};
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn an_allowed_loss_passes_and_the_verdict_says_how_to_forbid_it() {
     let project = Project::with(&[("loss.json", loses_ten_messages()), ("fine.json", expects_leader(1))]);
     project
@@ -44,6 +45,7 @@ fn a_loss_whose_records_return_does_not_fail_the_run() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn all_outputs_of_a_run_agree_that_it_has_failed() {
     let project = Project::with(&[("loss.json", loses_ten_messages())]);
     let run = project
@@ -75,6 +77,7 @@ fn a_sweep_fails_and_its_commands_and_shards_carry_the_option() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_loss_fails_although_the_scenario_requires_it_or_a_command_has_written_it() {
     let mut required = loses_ten_messages();
     required["finally"] = json!({ "violations": { "has": ["lost-write"] } });
@@ -96,6 +99,7 @@ fn a_loss_fails_although_the_scenario_requires_it_or_a_command_has_written_it() 
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_shrunk_loss_fails_without_the_option() {
     let project = Project::with(&[("loss.json", loses_ten_messages())]);
     project.highwater("shrink loss.json --seed 1").assert(2, &["add --fail-on-loss"]);
@@ -106,6 +110,7 @@ fn a_shrunk_loss_fails_without_the_option() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_variant_keeps_the_rule_unless_it_sets_it() {
     let mut scenario = loses_ten_messages();
     scenario["finally"] = json!({ "fail_on_loss": true });
@@ -123,6 +128,7 @@ fn a_variant_keeps_the_rule_unless_it_sets_it() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn forbidding_another_violation_does_not_allow_a_broken_guarantee() {
     let mut scenario = loses_ten_messages();
     scenario["finally"] = json!({ "violations": { "lacks": ["duplicate"] } });

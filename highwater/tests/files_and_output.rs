@@ -152,6 +152,7 @@ fn scenario_text_is_sanitized_and_the_reproduce_line_can_be_pasted() {
 
 /// GitHub's runner takes `##[NAME]` for a command anywhere in a line.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn no_output_has_a_command_for_the_runner_from_a_scenario() {
     let folder = folder("commands");
     let text = r#"{ "title": "a ##[error]b", "cluster": { "brokers": 1 },
@@ -181,6 +182,7 @@ fn no_output_has_a_command_for_the_runner_from_a_scenario() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 #[cfg(target_os = "linux")]
 fn a_failed_write_to_stdout_is_an_error() {
     let folder = folder("full");
@@ -223,6 +225,7 @@ fn a_command_runs_in_the_background_again() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn an_incident_is_listed_and_its_question_is_answered() {
     let folder = folder("incident");
     assert!(code_and_output(&highwater(&folder, &["list"])).1.contains("  hasty-roll  "));

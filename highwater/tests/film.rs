@@ -57,6 +57,7 @@ fn a_film_never_overwrites_an_input() {
 
 /// The segments of each connection reassemble to the frames that were sent, and each frame has a comment.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_capture_has_every_request_with_a_decoded_comment() {
     let folder = folder("pcap");
     let done = highwater(&folder, &["run", "kill-broker-1", "--seed", "7", "--json", "--pcap", "a.pcapng"]);
@@ -103,6 +104,7 @@ fn a_capture_has_every_request_with_a_decoded_comment() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_picture_shows_the_requested_partition_and_time() {
     let folder = folder("svg");
     let draw = |more: &[&str]| {
@@ -131,6 +133,7 @@ fn a_picture_shows_the_requested_partition_and_time() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_sweep_writes_pages_for_the_first_runs_that_failed() {
     let folder = folder("pages");
     let failing = LAB.replace(r#"{ "wait": "1s" }"#, r#"{ "expect": { "partition": "a-0", "leader": 1 } }"#);
@@ -167,6 +170,7 @@ fn a_sweep_writes_pages_for_the_first_runs_that_failed() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_page_has_the_films_of_all_its_runs() {
     let folder = folder("page");
     let done = highwater(&folder, &["run", "lab.json", "--seed", "7", "--json", "--html", "run.html"]);

@@ -88,6 +88,7 @@ fn run(scenario: &Scenario) -> Option<RunReport> {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn every_example_passes() {
     for Example { section, document, .. } in examples() {
         let file = parse(&document).unwrap_or_else(|error| panic!("{section}: {error}"));
@@ -124,6 +125,7 @@ fn every_verb_subject_and_client_has_an_example() {
 
 /// Writes each default out in an example that lacks its key. That must give the same model, or else the same run.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn stated_defaults_change_nothing() {
     let examples = examples();
     let mut occurrences = Vec::new();

@@ -204,6 +204,7 @@ mod on_madsim {
     }
 
     #[test]
+    #[ignore = "slow: cargo slow-tests"]
     fn an_error_or_a_panic_in_any_task_is_a_crash() {
         let main = async |context: Context| -> Outcome {
             connect(&context).await;
@@ -243,6 +244,7 @@ mod on_madsim {
     }
 
     #[test]
+    #[ignore = "slow: cargo slow-tests"]
     fn a_task_that_yields_without_end_fails_the_run() {
         let main = async |context: Context| -> Outcome {
             connect(&context).await;
@@ -259,7 +261,7 @@ mod on_madsim {
     }
 
     #[test]
-    #[ignore = "waits for ten seconds"]
+    #[ignore = "slow: cargo slow-tests"]
     fn a_function_that_blocks_its_thread_is_an_error() {
         let main = async |_: Context| -> Outcome {
             loop {
@@ -432,6 +434,7 @@ mod on_madsim {
     }
 
     #[test]
+    #[ignore = "slow: cargo slow-tests"]
     fn transactions_deliver_exactly_once_if_an_abort_is_rewound() {
         let steps = json!([
             { "wait": "2s" },
@@ -475,6 +478,7 @@ mod on_madsim {
     }
 
     #[test]
+    #[ignore = "slow: cargo slow-tests"]
     fn automatic_commits_deliver_at_least_once_in_chaos() {
         let faults = json!({
             "kill": 1, "pause": 1, "cut": 1, "link": 1, "clock": 1, "client_kill": 1, "client_stop": 1,

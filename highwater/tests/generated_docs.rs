@@ -7,7 +7,7 @@ use scenario::{Checker, HISTORY_ANOMALIES};
 
 use crate::docs::root;
 
-const UPDATE: &str = "UPDATE_DOCS=1 cargo test --test all generated_docs::";
+const UPDATE: &str = "tools/generate";
 
 /// The labs by subject, in the order in which to teach them.
 const SUBJECTS: &[(&str, &[&str])] = &[

@@ -181,6 +181,7 @@ fn current_and_original(world: &World, node: &str, path: &str) -> (Vec<u8>, Vec<
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn nodes_serve_and_extend_logs_written_by_kafka() {
     let result = run(kafkas_world(7), async |stage| {
         up(stage).await;

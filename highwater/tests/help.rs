@@ -28,6 +28,7 @@ fn every_command_is_in_one_group() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn every_command_has_examples_that_parse() {
     let reference = stdout("man --markdown");
     for path in paths(&highwater::cli::command(), "") {
@@ -51,7 +52,7 @@ fn every_command_has_examples_that_parse() {
 #[test]
 fn the_reference_is_up_to_date() {
     let page = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/cli.md")).unwrap();
-    assert!(page == stdout("man --markdown"), "the help has changed: highwater man --markdown > docs/cli.md");
+    assert!(page == stdout("man --markdown"), "the help has changed: run tools/generate");
 }
 
 #[cfg(unix)]

@@ -68,6 +68,7 @@ fn options_decide_what_is_allowed() {
 
 /// Runs whose guarantees hold produce a history without anomalies.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn histories_of_correct_runs_have_no_anomalies() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     for (file, variant, seed) in [
@@ -90,6 +91,7 @@ fn histories_of_correct_runs_have_no_anomalies() {
 
 /// Each violation of a run that a history can express is also found in that run's history.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn histories_show_the_violations_of_their_runs() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios");
     let mut compared = 0;
@@ -250,6 +252,7 @@ fn invalid_histories_are_rejected_with_a_location() {
 
 /// No input may take long to check, whatever it contains.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn hostile_histories_are_checked_or_rejected_quickly() {
     let mut many = String::new();
     // Huge offsets, keys and values, and as many processes as operations, all open at once, twice.

@@ -110,6 +110,7 @@ fn assert_cluster_works(scenario: &Path, options: &str) {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn up_starts_the_cluster_of_every_sample() {
     let files = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/import/tests/files");
     assert_eq!(SAMPLES.concat().len(), files.read_dir().unwrap().count(), "a new file needs a sample");
@@ -126,6 +127,7 @@ fn up_starts_the_cluster_of_every_sample() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn up_starts_one_of_several_clusters() {
     let file = folder("import-clusters").join("two.json");
     let clusters = json!({ "east": { "brokers": 2 }, "west": { "brokers": [7], "controllers": "combined" } });

@@ -59,6 +59,7 @@ fn index(file: &Path) -> usize {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn every_segment_and_index_of_every_node_is_valid() {
     let disks = Path::new(env!("CARGO_TARGET_TMPDIR")).join("keep-disks");
     let _ = std::fs::remove_dir_all(&disks);

@@ -47,6 +47,7 @@ fn highwater(words: &[&str]) -> Output {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 #[expect(
     clippy::disallowed_methods,
     reason = "it says how long the test is to take, and is no part of a run"

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 const ROOT: &str = "lib.rs";
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn no_import_cycle_spans_top_level_modules() {
     let mut report = String::new();
     for src in ["crates/client/src".into(), "broker-core/src".into(), "crates/service-test/src".into()]

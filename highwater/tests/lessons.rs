@@ -34,6 +34,7 @@ fn lesson(steps: Value) -> Value {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn the_terminal_names_lost_messages() {
     let folder = folder("lessons-lost");
     let run = |variant| {
@@ -125,6 +126,7 @@ fn a_course_names_the_answer_that_does_not_go_as_expected() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn the_course_is_one_small_file_with_a_film_of_every_answer() {
     let folder = folder("lessons-course");
     assert_eq!(highwater(&folder, &["learn", "--html", "course.html"]).0, 0);

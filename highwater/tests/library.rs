@@ -34,6 +34,7 @@ fn assert_command_repeats(report: &Report) {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn failed_run_panics_with_timeline_and_command() {
     let report = Scenario::from_json(WITH_VARIANT).unwrap().variant("two-replicas").seed(3).run().unwrap();
     assert_eq!(report.verdict(), Verdict::Expectation);
@@ -59,6 +60,7 @@ fn command_repeats_a_file_with_overrides_and_a_random_seed() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn sweep_reports_failed_seeds_in_order() {
     let scenario = Scenario::from_json(WITH_VARIANT).unwrap().variant("two-replicas");
     let sweep = scenario.sweep(5..=16).unwrap();

@@ -46,6 +46,7 @@ fn run(dir: &Path, text: &str, more: &[&str]) -> Output {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_scenario_has_its_verdict_on_real_nodes() {
     let dir = tempfile::tempdir().unwrap();
     let output = run(dir.path(), SCENARIO, &["--json"]);
@@ -120,6 +121,7 @@ fn summary_after_loss(steps: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn the_deletion_of_a_topic_hides_no_loss() {
     let steps = r#"{ "command": "kafka-topics --delete --topic t SERVER" },
         { "command": "kafka-topics --create --topic t --replica-assignment 2 SERVER" }"#;
@@ -127,6 +129,7 @@ fn the_deletion_of_a_topic_hides_no_loss() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn retention_hides_no_loss() {
     let steps = r#"{ "command": "kafka-configs --alter --topic t --add-config retention.ms=1 SERVER" },
         { "expect": { "node": "broker-2", "event": "LogStartOffsetAdvanced" }, "within": "60s" }"#;

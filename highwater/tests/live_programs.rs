@@ -55,6 +55,7 @@ fn expect(condition: Value) -> Value {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn program_that_is_killed_before_its_commit_repeats_results() {
     let mut app = program(CONSUME);
     app["start"] = json!("later");
@@ -131,6 +132,7 @@ fn intercept_applies_to_a_built_in_client() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn programs_that_do_not_work_never_pass() {
     let forever = json!([{ "wait": "120s" }]);
     let missing = json!({ "command": ["highwater-no-such-program"] });

@@ -8,6 +8,9 @@ mod audit_folder;
 #[cfg(unix)]
 mod broker;
 mod causes;
+mod cli {
+    mod new;
+}
 mod clusters;
 mod command_line;
 mod control;
@@ -46,6 +49,7 @@ mod scenario_errors;
 mod secrets;
 mod sheets;
 mod shell;
+mod short_runs;
 mod shrink;
 mod sweep_of_several;
 #[path = "../../sim/tests/sweeps.rs"]
@@ -57,6 +61,7 @@ mod test_command;
 mod ui;
 mod up;
 mod upgrade;
+mod verdict_first;
 mod verdicts;
 #[cfg(unix)]
 mod whole_files;

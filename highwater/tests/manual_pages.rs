@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use crate::docs::{read, regex, root};
 
-const UPDATE: &str = "UPDATE_DOCS=1 cargo test --test all manual_pages::";
+const UPDATE: &str = "tools/generate";
 const GLOSSARY: &str = "glossary.md";
 
 const GENERATED_PAGES: [&str; 5] = ["cli.md", "format.md", "labs.md", "incidents.md", "checker-names.md"];
@@ -113,6 +113,7 @@ fn only_prose_is_a_use_of_a_term() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 #[expect(clippy::disallowed_methods, reason = "a test has no command line of its own")]
 fn the_first_use_of_a_term_links_to_the_glossary() {
     let terms = glossary();

@@ -8,6 +8,7 @@ fn highwater(args: &[&str]) -> Output {
 
 /// Without replication a power loss destroys messages, and the reported seed reproduces the loss.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_cell_of_the_matrix_names_a_seed_that_shows_the_loss() {
     let args =
         ["matrix", "--seeds", "10..10", "--acks", "all", "--replicas", "1", "--flush", "no,yes", "--json"];

@@ -1,4 +1,4 @@
-//! The meta-test: a seed determines its run. CI runs it first.
+//! The meta-test: a seed determines its run.
 //!
 //! Two concurrent processes, with and without `RUST_LOG`, must produce the same digest and a byte-identical
 //! trace. If they differ, the first differing line is reported. A deliberately nondeterministic build shows
@@ -66,6 +66,7 @@ fn first_difference(a: &str, b: &str) -> Option<String> {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 #[cfg(not(feature = "nondeterministic"))]
 fn one_seed_is_one_run() {
     for scenario in SCENARIOS {

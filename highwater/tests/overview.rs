@@ -40,6 +40,7 @@ fn linked_pages(dir: &TempDir) -> Vec<usize> {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn each_kind_of_failure_gets_a_page_also_from_merged_shards() {
     let dir = project();
     let sweep = format!(
@@ -82,6 +83,7 @@ fn only_an_earlier_overview_is_replaced() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn an_audit_groups_topics_by_cause_and_names_skipped_faults() {
     let dir = project();
     std::fs::rename(dir.path().join(FILE), dir.path().join("shop.json")).unwrap();

@@ -52,9 +52,14 @@ impl Project {
         self.run(words)
     }
 
-    pub fn run<'a>(&self, words: impl IntoIterator<Item = &'a str>) -> Printed {
+    pub fn command<'a>(&self, words: impl IntoIterator<Item = &'a str>) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_highwater"));
-        let output = command.args(words).current_dir(self.0.path()).env("NO_COLOR", "1").output().unwrap();
+        command.args(words).current_dir(self.0.path()).env("NO_COLOR", "1");
+        command
+    }
+
+    pub fn run<'a>(&self, words: impl IntoIterator<Item = &'a str>) -> Printed {
+        let output = self.command(words).output().unwrap();
         Printed {
             code: output.status.code().unwrap(),
             stdout: String::from_utf8(output.stdout).unwrap(),

@@ -36,6 +36,7 @@ fn error_lines(text: &str) -> Vec<usize> {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn any_set_of_independent_mistakes_is_reported_exactly() {
     let choice = regex::Regex::new(r"<(.*)\|(.*)>").unwrap();
     let mut rng = world::rng::derive(1, "mistakes");
@@ -62,6 +63,7 @@ fn pointers(value: &Value, pointer: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn one_damaged_value_in_a_bundled_scenario_is_one_error() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios");
     let mut follow_ons = Vec::new();
@@ -95,6 +97,7 @@ fn one_damaged_value_in_a_bundled_scenario_is_one_error() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn the_number_of_errors_is_bounded() {
     for (step, count) in
         [json!({ "kill": 7 }), json!({ "kil": 1 })].iter().flat_map(|step| [20, 21, 2_000].map(|n| (step, n)))

@@ -69,6 +69,7 @@ fn assert_clean(what: &str, bytes: &[u8]) {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn no_output_contains_a_password() {
     for mechanism in ["PLAIN", "SCRAM-SHA-256"] {
         let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("secrets-{mechanism}"));
@@ -125,6 +126,7 @@ fn folder_with_a_program() -> tempfile::TempDir {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn refusals_name_the_variables_of_a_program_without_their_values() {
     let folder = folder_with_a_program();
     let refusal = |args: &str, more: &[&str]| {
@@ -153,6 +155,7 @@ fn refusals_name_the_variables_of_a_program_without_their_values() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 fn no_output_contains_a_password_that_a_program_was_given() {
     let folder = folder_with_a_program();
@@ -233,6 +236,7 @@ fn a_password_is_hidden_in_its_escaped_spellings() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 fn no_file_of_a_test_shows_an_escaped_password() {
     use std::os::unix::fs::PermissionsExt;

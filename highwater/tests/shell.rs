@@ -78,6 +78,7 @@ fn a_scenario_defines_the_cluster() {
 
 /// Exercise 4 of the course, with and without the kill.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn status_only_counts_the_topics_of_a_mirror() {
     let printed =
         text(&shell(&folder("shell-mirror"), &["fail-over", "--seed", "1"], "wait 5s\nstatus\n").stdout);
@@ -89,6 +90,7 @@ fn status_only_counts_the_topics_of_a_mirror() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_saved_session_is_graded() {
     let folder = folder("shell-grade");
     let grade = |exercise: &str, session: &str| {

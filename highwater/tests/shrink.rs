@@ -57,6 +57,7 @@ const LOSES_A_WRITE: &str = r#"{
 }"#;
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_record_shrinks_to_a_few_steps_with_the_same_violation() {
     let (scenario, record, out) = (temp("loses.json"), temp("loses.rec"), temp("shrunk.json"));
     std::fs::write(&scenario, LOSES_A_WRITE).unwrap();
@@ -89,6 +90,7 @@ fn a_record_shrinks_to_a_few_steps_with_the_same_violation() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn unshrinkable_input_is_rejected_with_help() {
     let scenario = temp("refused.json");
     std::fs::write(&scenario, LOSES_A_WRITE).unwrap();
@@ -134,6 +136,7 @@ const SHRUNK_ISR: &str = r#"{
 }"#;
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_shrunk_expectation_fails_for_the_same_reason() {
     let (scenario, out) = (temp("not-whole.json"), temp("not-whole-shrunk.json"));
     std::fs::write(&scenario, SHRUNK_ISR).unwrap();
@@ -167,6 +170,7 @@ fn slow_failover() -> Value {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_failover_stays_a_failover_and_is_described_with_its_new_figures() {
     let project = Project::with(&[("f.json", slow_failover())]);
     let shrunk = project.highwater("shrink f.json --seed 1 --out small.json --json").json();
@@ -185,6 +189,7 @@ fn a_failover_stays_a_failover_and_is_described_with_its_new_figures() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_loss_that_needs_all_replicas_keeps_them() {
     let scenario = json!({
         "cluster": { "brokers": 4 },
@@ -205,6 +210,7 @@ fn a_loss_that_needs_all_replicas_keeps_them() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_replica_that_never_returns_does_not_become_one_that_is_checked_too_early() {
     let scenario = json!({
         "cluster": { "brokers": 2 },

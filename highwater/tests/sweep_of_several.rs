@@ -21,6 +21,7 @@ fn project() -> Project {
 const FILES: [&str; 4] = ["all/a.json", "all/b.json", "all/deep/a.json", "loss.json"];
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn each_scenario_has_the_runs_of_its_own_sweep() {
     let project = project();
     let sweep = project.highwater("sweep all loss.json ./all/b.json --seeds 1..2 --json");
@@ -38,6 +39,7 @@ fn each_scenario_has_the_runs_of_its_own_sweep() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn there_is_one_verdict_and_each_report_names_the_failed_files() {
     let project = project();
     let sweep = project.highwater(
@@ -84,6 +86,7 @@ fn there_is_one_verdict_and_each_report_names_the_failed_files() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn merged_shards_are_the_whole_sweep() {
     let project = project();
     let sweep = "sweep all --seeds 1..3 --matrix /limit=1h,2h";

@@ -23,6 +23,7 @@ fn unwrapped(text: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn labs_are_short_and_keep_their_notes() {
     let entries = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/labs")).unwrap();
     let mut labs: Vec<_> = entries.map(|entry| entry.unwrap().path()).collect();
@@ -30,7 +31,7 @@ fn labs_are_short_and_keep_their_notes() {
     labs.sort();
 
     let mut lengths = Vec::new();
-    for path in crate::sweeps::one_in(8, &labs) {
+    for path in &labs {
         let file = scenario::parse(path, std::fs::read_to_string(path).unwrap()).unwrap();
         let page = printed(&format!("run {} --seed 7", file.name));
         assert!(page.contains("\nPASS  ") && page.lines().all(|line| line.chars().count() <= 80), "{page}");
@@ -40,14 +41,12 @@ fn labs_are_short_and_keep_their_notes() {
         lengths.push(page.lines().count());
     }
 
-    // The median of a few labs would say nothing.
-    if lengths.len() == labs.len() {
-        lengths.sort_unstable();
-        assert!(lengths[lengths.len() / 2] <= 60, "{lengths:?}");
-    }
+    lengths.sort_unstable();
+    assert!(lengths[lengths.len() / 2] <= 60, "{lengths:?}");
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn the_first_lab_shows_its_point_in_70_lines() {
     for seed in 1..=5 {
         let page = printed(&format!("run kill-broker-1 --seed {seed}"));
@@ -60,6 +59,7 @@ fn the_first_lab_shows_its_point_in_70_lines() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_run_without_a_question_has_a_picture_of_its_isr() {
     let page = printed("run kill-broker-1 --seed 1 --set /about=Failover");
     let (_, picture) = page.split_once("\nThe replicas of purchases-0\n").expect(&page);
@@ -69,18 +69,21 @@ fn a_run_without_a_question_has_a_picture_of_its_isr() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn the_picture_shows_the_partition_of_the_finding() {
     let page = printed("run tests/data/loss-after-other-elections.json --seed 1");
     assert!(page.contains("\nThe replicas of orders-0\n"), "{page}");
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn one_loss_is_reported_once() {
     assert_eq!(printed("run power-loss --seed 1").matches(", not guaranteed: ").count(), 1);
     assert_eq!(printed("run power-loss --seed 1 -v").matches(", not guaranteed: ").count(), 4);
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_failure_has_its_finding_its_cause_and_its_command() {
     let page = printed("run acks-1-loses --seed 1 --set /finally/violations=[]");
     for part in [
@@ -94,6 +97,7 @@ fn a_failure_has_its_finding_its_cause_and_its_command() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn quiet_takes_precedence_over_the_environment() {
     let run = "run sticky-partitioner --seed 1";
     assert!(output(run, "1").1.contains("\ndigest b3") && !printed(run).contains("\ndigest b3"));
@@ -113,6 +117,7 @@ fn a_quiet_verdict_names_a_fault_without_effect() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_sweep_has_default_seeds_and_ends_in_its_verdict() {
     let page = printed("sweep sticky-partitioner --variant none");
     assert!(
@@ -124,6 +129,7 @@ fn a_sweep_has_default_seeds_and_ends_in_its_verdict() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_shard_of_an_exploration_runs_only_its_seeds() {
     // The statistics tell scenarios apart. The real time follows them.
     let statistics = |options: &str| {
@@ -134,6 +140,7 @@ fn a_shard_of_an_exploration_runs_only_its_seeds() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_sweep_reports_equal_failures_once() {
     let page = printed("sweep acks-1-loses --seeds 1..3 --set /finally/violations=[]");
     assert!(page.contains("\n3 runs failed: lost-write (acks=1)\n  (no variant): seeds 1..3\n"), "{page}");
@@ -142,6 +149,7 @@ fn a_sweep_reports_equal_failures_once() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_group_and_its_reason_name_the_finding_that_fails_the_run() {
     for (allowed, checker) in [("[]", "lost-write"), (r#"["lost-write"]"#, "inconsistent-offsets")] {
         let page = printed(&format!(

@@ -21,6 +21,7 @@ fn kafka(cluster: &TestCluster, line: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn messages_survive_a_failover_and_the_cluster_is_removed() {
     let cluster = TestCluster::builder().topic("orders", 1, 3).start().unwrap();
     let produce = "kafka-producer-perf-test --topic orders --num-records 5 --record-size 10 --throughput -1";

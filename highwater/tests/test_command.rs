@@ -22,6 +22,7 @@ fn a_missing_command_is_one_error_and_leaves_no_scenario() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_missing_script_or_file_is_one_error_and_leaves_no_scenario() {
     for command in ["sh missing.sh", "env A=b sh ./src/missing.sh --fast", "cat missing.conf"] {
         let dir = TempDir::new().unwrap();
@@ -34,6 +35,7 @@ fn a_missing_script_or_file_is_one_error_and_leaves_no_scenario() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn the_first_failure_is_shrunk_saved_and_reported() {
     let dir = TempDir::new().unwrap();
     let words = "test --from a --to b --env CODE=3 --seeds 7..50 --json --junit j.xml --html pages -- sh -c";
@@ -143,6 +145,7 @@ fn an_error_in_the_options_file_names_its_line() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_crash_without_faults_is_quoted_once_and_blamed_on_no_fault() {
     let dir = TempDir::new().unwrap();
     let script = ["echo No module named $((6 * 7)) >&2; exit 1"];

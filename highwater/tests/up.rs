@@ -74,6 +74,7 @@ impl Drop for Up {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn partitions_of_internal_topics_are_printed_only_if_verbose() {
     for verbose in ["0", "1"] {
         let home = tempfile::tempdir().unwrap();
@@ -96,6 +97,7 @@ fn partitions_of_internal_topics_are_printed_only_if_verbose() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn ctl_injects_and_heals_faults() {
     let up = up();
     assert_eq!(up.after("status", "broker-1"), "running");
@@ -177,6 +179,7 @@ fn two_names_or_one_id_of_log_directories_are_refused() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn secured_cluster_keeps_its_options_and_takes_a_further_user() {
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path().to_str().unwrap();

@@ -50,6 +50,7 @@ fn isolated_leader(mutants: &[&str], before: Value) -> Value {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn each_producer_gets_the_verdict_of_its_own_acks() {
     for (mutants, exit, expected) in [
         (&[][..], 0, vec![json!("acks=1")]),
@@ -66,6 +67,7 @@ fn each_producer_gets_the_verdict_of_its_own_acks() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn faults_before_the_first_message_exempt_no_loss() {
     let replicas = ["broker-1", "broker-2", "broker-3"];
     let elect = "kafka-leader-election --bootstrap-server broker-4:9092 --election-type preferred --all-topic-partitions";
@@ -81,6 +83,7 @@ fn faults_before_the_first_message_exempt_no_loss() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_fault_of_the_replicas_exempts_only_what_it_destroyed() {
     let mut scenario = isolated_leader(&["ack-before-replication"], json!([]));
     let steps = scenario["steps"].as_array_mut().unwrap();
@@ -97,6 +100,7 @@ fn a_fault_of_the_replicas_exempts_only_what_it_destroyed() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn the_cause_is_the_election_if_the_old_leader_kept_the_records() {
     let elect = "kafka-leader-election --bootstrap-server broker-3:9092 --election-type unclean --topic orders --partition 0";
     let scenario = json!({
@@ -117,6 +121,7 @@ fn the_cause_is_the_election_if_the_old_leader_kept_the_records() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_broker_with_more_logs_than_one_step_opens_restarts_without_a_finding() {
     let mut steps = vec![json!({ "wait": "2s" })];
     for verb in ["stop", "kill", "power_off"] {
@@ -139,6 +144,7 @@ fn a_broker_with_more_logs_than_one_step_opens_restarts_without_a_finding() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_passing_run_reports_its_losses_and_a_sweep_counts_them() {
     let page = text(&highwater(&["run", "acks-1-loses", "--seed", "7"]));
     let (_, last_lines) = page.rsplit_once("PASS").unwrap();
@@ -155,6 +161,7 @@ fn a_passing_run_reports_its_losses_and_a_sweep_counts_them() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_run_a_sweep_and_the_library_say_the_same_about_what_they_cover() {
     let report = ::highwater::Scenario::builtin("acks-1-loses").unwrap().seed(7).run().unwrap();
     let (summary, ledger) = (report.summary(), report.ledger());
@@ -171,6 +178,7 @@ fn a_run_a_sweep_and_the_library_say_the_same_about_what_they_cover() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_loss_fails_the_run_although_no_broker_is_left_to_read_from() {
     let mut scenario = isolated_leader(&["ack-before-replication"], json!([]));
     scenario["steps"].as_array_mut().unwrap().push(json!({ "kill": ["broker-2", "broker-3"] }));

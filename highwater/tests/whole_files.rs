@@ -45,6 +45,7 @@ fn mode(path: &Path) -> u32 {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_failed_write_leaves_the_earlier_file_or_none() {
     // A limit on the size of files fails a write as a full disk does.
     let full_disk = "trap '' XFSZ; ulimit -f 0";
@@ -85,6 +86,7 @@ fn links_and_permissions_outlast_a_write() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn pipes_and_descriptors_are_written_in_place() {
     let folder = folder();
     for script in [
@@ -99,6 +101,7 @@ fn pipes_and_descriptors_are_written_in_place() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn only_the_owner_can_read_what_keeps_a_password() {
     let folder = folder();
     let mode_of = |name: &str| mode(&folder.path().join(name));

@@ -5,6 +5,7 @@ use serde_json::json;
 use crate::project::{Project, expects_leader, loses_ten_messages};
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn replay_runs_a_scenario() {
     let project = Project::with(&[("fails.json", expects_leader(2))]);
     project.highwater("replay fails.json").assert(1, &["is a scenario", "highwater run fails.json --seed"]);
@@ -15,6 +16,7 @@ fn replay_runs_a_scenario() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_file_of_another_kind_is_named_and_not_called_damaged() {
     let project = Project::with(&[("a.json", loses_ten_messages()), ("other.json", json!([1]))]);
     let outputs =
@@ -66,6 +68,7 @@ fn a_guessed_command_gets_a_suggestion() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_set_that_a_topic_overrides_gets_a_warning_whose_option_works() {
     let mut scenario = loses_ten_messages();
     scenario["topics"][0]["config"] = json!({ "unclean.leader.election.enable": true });

@@ -207,9 +207,11 @@ fn explanation_gaps(name: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn every_violation_has_an_explanation_and_a_verified_remedy() {
     let shown = files().into_iter().filter(|name| !name.ends_with("-repaired"));
-    let found = crate::sweeps::one_in(4, shown.filter(|name| !expected_violations(&read(name)).is_empty()));
+    let found: Vec<_> = shown.filter(|name| !expected_violations(&read(name)).is_empty()).collect();
+    assert!(!found.is_empty(), "no anomaly expects a violation");
     let next = AtomicUsize::new(0);
     let work = || {
         let mut missing = Vec::new();
@@ -228,6 +230,7 @@ fn every_violation_has_an_explanation_and_a_verified_remedy() {
 /// A run takes 0.1 s in a release build but several seconds in a debug build. This test therefore only loads
 /// the files, and `.ci/run` sweeps them.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn every_file_loads() {
     for name in files() {
         let document =

@@ -50,6 +50,7 @@ fn shop(topic: Value, config: Value, steps: Value) -> Value {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn the_terminal_and_the_page_blame_the_slow_link_and_credit_the_heal() {
     let slow = "link broker-1 to broker-2: latency 20s";
     for harmless in [
@@ -71,6 +72,7 @@ fn the_terminal_and_the_page_blame_the_slow_link_and_credit_the_heal() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn messages_are_refused_only_after_the_isr_has_shrunk() {
     let (report, story) = run(&lab("min-isr"), 13).unwrap();
     let told = chains(&story, "Why do messages fail?");
@@ -79,6 +81,7 @@ fn messages_are_refused_only_after_the_isr_has_shrunk() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_partition_without_its_only_replica_does_not_blame_min_isr() {
     let topic = json!({ "name": "t", "assignment": [[1]], "config": { "min.insync.replicas": 2 } });
     let config = json!({ "delivery.timeout.ms": 3000, "request.timeout.ms": 2000 });
@@ -97,6 +100,7 @@ fn a_partition_without_its_only_replica_does_not_blame_min_isr() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_duplicate_is_not_blamed_on_a_later_kill() {
     let steps = json!([{ "wait": "2s" }, { "intercept": { "api": "Produce", "do": "drop_response" } },
         { "wait": "5s" }, { "kill": "broker-3" }, { "wait": "1s" }]);
@@ -110,6 +114,7 @@ fn a_duplicate_is_not_blamed_on_a_later_kill() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_member_that_is_killed_before_its_assignment_is_out_because_of_that_kill() {
     let steps = json!([{ "wait": "2s" }, { "kill": "billing" }, { "start": "billing" }, { "wait": "30s" }]);
     let mut document = shop(json!({ "name": "t" }), json!({}), steps);
@@ -122,6 +127,7 @@ fn a_member_that_is_killed_before_its_assignment_is_out_because_of_that_kill() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_silence_lasts_at_least_a_session() {
     let (_, story) = run(&lab("zombie-leader"), 16).unwrap();
     let links = story.told(Subject::Isr(0)).chains().into_iter().flat_map(|chain| chain.links);
@@ -133,6 +139,7 @@ fn a_silence_lasts_at_least_a_session() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn the_note_of_a_command_appears_with_its_result() {
     let (_, film) = crate::film::filmed_with("quorum-of-three", 18, &[]);
     let fact = |index: &Value| &film["facts"][index.as_u64().unwrap() as usize];
@@ -143,6 +150,7 @@ fn the_note_of_a_command_appears_with_its_result() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_lost_record_is_told_from_the_one_that_took_its_offset() {
     let (report, _) = run(&lab("acks-1-loses"), 11).unwrap();
     let text = &report.violations.iter().find(|it| it.name == "lost-write").unwrap().explanation;
@@ -168,6 +176,7 @@ fn proved_links(chain: &Chain) -> Vec<&str> {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_power_loss_is_proved_on_the_page_and_no_broker_loses_power_because_of_another() {
     let (report, story) = run(&lab("power-loss"), 20).unwrap();
     let chain = first_chain(&story, "Why are acknowledged messages gone?");
@@ -178,6 +187,7 @@ fn a_power_loss_is_proved_on_the_page_and_no_broker_loses_power_because_of_anoth
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn refused_messages_have_the_cause_of_their_error_and_the_proof_of_their_outage() {
     let (report, story) = run(&lab("min-isr"), 13).unwrap();
     let (outage, chain) = (&report.outages[0], first_chain(&story, "Why do messages fail?"));
@@ -187,6 +197,7 @@ fn refused_messages_have_the_cause_of_their_error_and_the_proof_of_their_outage(
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_chain_follows_the_proof_of_the_report_and_not_its_own_rules() {
     let steps = json!([{ "wait": "2s" }, { "kill": "broker-4" }, { "kill": "broker-1" }, { "wipe": "broker-1" },
         { "wait": "1s" }, { "kill": "broker-3" }]);
@@ -343,6 +354,7 @@ fn insert_harmless_steps(draw: &mut Draw) -> std::ops::Range<usize> {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_harmless_fault_is_never_a_cause_and_no_cause_follows_its_effect() {
     for_all(13, |draw| {
         let added = insert_harmless_steps(draw);
@@ -357,6 +369,7 @@ fn a_harmless_fault_is_never_a_cause_and_no_cause_follows_its_effect() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn the_search_for_blame_finds_a_real_cause_in_every_output() {
     let steps = json!([{ "wait": "2s" }, { "kill": "broker-1" }, { "wait": "15s" }]);
     let (report, story) =

@@ -49,6 +49,7 @@ fn assert_fixed_steps_give_same_run(chaotic: &Value, seed: u64) -> RunReport {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn fixed_schedule_gives_the_same_run() {
     let small = json("chaos/chaos-small.json");
     (1..=10).for_each(|seed| drop(assert_fixed_steps_give_same_run(&small, seed)));
@@ -59,6 +60,7 @@ fn fixed_schedule_gives_the_same_run() {
 /// A violation is not exempted although chaos powers off one broker after another. Chaos chose them so that
 /// enough others held the lost data, and the fixed steps record this as `covered`.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn fixed_steps_reproduce_the_findings_of_chaos() {
     let mut chaotic = json("chaos/chaos-small.json");
     chaotic["cluster"]["mutants"] = json!(["high-watermark-is-log-end"]);
@@ -90,6 +92,7 @@ fn fixed_steps_reproduce_the_findings_of_chaos() {
 /// Whether enough other nodes hold the lost data is decided at the time of the loss, regardless of what the
 /// file claims.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn loss_is_covered_only_if_other_nodes_hold_the_data() {
     let exempt = |mutants: &[&str], faults: Value| {
         let mut steps = vec![json!({ "wait": "2s" })];
@@ -120,6 +123,7 @@ fn loss_is_covered_only_if_other_nodes_hold_the_data() {
 
 /// The kept properties hold at every instant, no guarantee is violated, and the cluster converges.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn kept_properties_are_never_broken() {
     let mut kinds = wire::sorted::SortedSet::new();
     for seed in 1..=crate::sweeps::size(3, 8) {
@@ -136,6 +140,7 @@ fn kept_properties_are_never_broken() {
 /// Each kind that `keep` can cover produces the expected scenario steps in the schedule, and violates no
 /// guarantee.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn each_fault_kind_produces_its_steps() {
     let kinds: [(&str, &[&str]); 7] = [
         ("crash_loop", &["kill", "start"]),
@@ -172,6 +177,7 @@ fn each_fault_kind_produces_its_steps() {
 /// A kind that `keep` cannot cover is drawn only if it has an explicit weight, and then exempts its
 /// consequences.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn uncoverable_kinds_need_an_explicit_weight() {
     let drawn = |scenario: &Value| {
         let file = scenario::parse(Path::new("chaos.json"), scenario.to_string()).unwrap();
@@ -201,6 +207,7 @@ fn uncoverable_kinds_need_an_explicit_weight() {
 
 /// Each seed draws its own cluster, and a scenario with the drawn values gives the same run.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_swarm_draws_clusters() {
     let mut scenario = json("chaos/chaos-small.json");
     scenario["steps"] = json!([{ "wait": "2s" }]);
@@ -225,6 +232,7 @@ fn a_swarm_draws_clusters() {
 
 /// The explanation of a finding refers to the cluster that the seed drew, and uses the times of that run.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn swarm_finding_is_explained_with_the_drawn_cluster() {
     let mut scenario = json("chaos/chaos-small.json");
     scenario["cluster"]["mutants"] = json!(["high-watermark-is-log-end"]);

@@ -141,6 +141,7 @@ fn observing_several_clusters_changes_nothing() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_loss_is_found_explained_and_filmed_in_its_own_cluster() {
     let (scenario, options) =
         (load(&loss_in_dc2()).unwrap(), RunOptions { film: true, ..RunOptions::of_seed(1) });

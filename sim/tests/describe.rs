@@ -36,6 +36,7 @@ fn masked(text: &str) -> (String, String) {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn describe_output_matches_kafka() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/labs/kill-broker-1.json");
     let scenario = scenario::load(&path).unwrap_or_else(|e| panic!("{e}")).variant(None).unwrap();

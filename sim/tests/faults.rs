@@ -23,6 +23,7 @@ fn parse_seeds(from: &str) -> Option<Vec<u64>> {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn former_bugs_stay_fixed() {
     let paths = scenario_paths();
     assert!(!paths.is_empty(), "scenarios/faults has no scenarios");

@@ -61,6 +61,7 @@ fn facts<'a>(film: &'a Value, kind: &'a str) -> impl DoubleEndedIterator<Item = 
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn final_state_of_a_film_matches_the_report() {
     let (report, film) = filmed("kill-broker-1", 7);
     let process = |id: i32| {
@@ -90,6 +91,7 @@ fn final_state_of_a_film_matches_the_report() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn causes_lead_from_the_acknowledgement_back_to_the_kill() {
     let (_, film) = filmed("kill-broker-1", 7);
     let mut fact = facts(&film, "acknowledged").next().expect("the film has an acknowledgement");
@@ -107,6 +109,7 @@ fn causes_lead_from_the_acknowledgement_back_to_the_kill() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn lost_messages_are_those_that_were_truncated() {
     let (report, film) = filmed("unclean-election", 7);
     let messages = rows(&film, "messages", ["offset", "fate"]);
@@ -121,6 +124,7 @@ fn lost_messages_are_those_that_were_truncated() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn each_frame_has_a_direction_and_an_earlier_cause() {
     for lab in ["consumer-group-of-two", "transaction-torn", "quorum-of-three"] {
         let (report, film) = filmed(lab, 3);
@@ -143,6 +147,7 @@ fn each_frame_has_a_direction_and_an_earlier_cause() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_copy_has_the_key_of_its_original() {
     let (_, film) = filmed("keys-and-order", 7);
     let messages = rows(&film, "messages", ["number", "key"]);
@@ -160,6 +165,7 @@ fn a_copy_has_the_key_of_its_original() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn initial_settings_and_their_changes_are_recorded() {
     let (_, film) = filmed("min-isr", 7);
     let settings: Vec<_> =

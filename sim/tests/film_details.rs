@@ -52,6 +52,7 @@ fn faults_have_their_sides_and_intervals() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn records_of_a_command_are_kept_as_short_text() {
     let long = "é".repeat(5_000);
     let film = film_of(
@@ -72,6 +73,7 @@ fn records_of_a_command_are_kept_as_short_text() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn offsets_that_transactions_commit_are_recorded() {
     let film = filmed_with("transaction-torn", 7, &[]).1;
     let commits = rows(&film, "commits", ["group", "partition", "offset"]);
@@ -88,6 +90,7 @@ fn offsets_that_transactions_commit_are_recorded() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn compaction_leaves_what_a_late_consumer_receives() {
     let (_, film) = filmed_with("compacted-topic", 7, &[]);
     assert_eq!(contents(&film).len(), 605);
@@ -103,6 +106,7 @@ fn compaction_leaves_what_a_late_consumer_receives() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn every_failed_message_has_its_error() {
     let (_, film) = filmed_with("min-isr", 7, &[]);
     let errors = rows(&film, "errors", ["count", "error", "outcome"]);
@@ -115,6 +119,7 @@ fn every_failed_message_has_its_error() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_log_is_short_from_the_moment_at_which_its_disk_loses_records() {
     let mut steps = vec![
         json!({ "wait": "1s" }),

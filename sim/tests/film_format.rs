@@ -57,6 +57,7 @@ fn collect_keys(value: &Value, keys: &mut BTreeSet<(String, &'static str)>) {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn films_have_every_key_that_the_page_declares() {
     let mut keys = BTreeSet::new();
     for lab in LABS {

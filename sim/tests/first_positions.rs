@@ -20,7 +20,7 @@ fn resets(mut consumer: Value, steps: Value) -> Vec<OutageReport> {
     let scenario = scenario::parse("t.json".as_ref(), document.to_string()).unwrap().variant(None).unwrap();
     let options = RunOptions::of_seed(1);
     let mut report = runner::run(&scenario, &options).unwrap().report;
-    search::try_remedies(&scenario, &options, &mut report, false).unwrap();
+    search::RemedyTrials::Few.run(&scenario, &options, &mut report, reports::outage::MAX_SHOWN).unwrap();
     report.outages.into_iter().filter(|outage| outage.kind == OutageKind::Reset).collect()
 }
 
@@ -39,6 +39,7 @@ fn a_group_that_starts_late_skips_the_earlier_records() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn the_first_records_of_an_added_partition_are_skipped() {
     let alter = "kafka-topics --bootstrap-server broker-1:9092 --alter --topic orders --partitions 2";
     let steps = json!([{ "wait": "5s" }, { "command": alter }, { "start": "shop" }, { "wait": "15s" }]);

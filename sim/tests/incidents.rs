@@ -32,6 +32,7 @@ macro_rules! incidents {
     ($($test:ident: $cause:literal,)*) => {
         $(
             #[test]
+            #[ignore = "slow: cargo slow-tests"]
             fn $test() {
                 check(&stringify!($test).replace('_', "-"), $cause);
             }

@@ -41,6 +41,7 @@ fn actors<'a>(report: &'a RunReport, text: &str) -> Vec<&'a str> {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn proxy_does_not_change_the_digest() {
     let rest = [
         json!({ "wait": "1s" }),
@@ -156,6 +157,7 @@ fn inject(api: &str, error: &str, config: Value) -> RunReport {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn error_after_an_append_doubles_a_message_without_idempotence() {
     for (error, idempotent, doubles) in [
         ("NOT_ENOUGH_REPLICAS_AFTER_APPEND", false, true),
@@ -170,6 +172,7 @@ fn error_after_an_append_doubles_a_message_without_idempotence() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn error_is_injected_only_for_a_sender_that_can_get_it() {
     for (api, error, setting, possible, impossible) in [
         ("Produce", "NOT_ENOUGH_REPLICAS", "acks", "all", "1"),
@@ -186,6 +189,7 @@ fn error_is_injected_only_for_a_sender_that_can_get_it() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn retry_that_is_overtaken_is_not_blamed_on_an_earlier_loss_of_its_offset() {
     let steps = json!([
         { "wait": "6s" }, { "kill": ["shop", "billing"] },

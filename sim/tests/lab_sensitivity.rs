@@ -118,6 +118,7 @@ fn holds(scenario: &Scenario, seed: u64) -> bool {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn every_step_of_a_lab_matters() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/labs");
     let mut paths: Vec<_> = std::fs::read_dir(folder).unwrap().map(|file| file.unwrap().path()).collect();

@@ -42,6 +42,7 @@ fn assert_no_burst(scenario: &Scenario, report: &reports::RunReport) {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn course_exercises_expect_steady_traffic() {
     for scenario in load_folder("course") {
         let has_rate = |step: &scenario::Step| match &step.verb {
@@ -71,6 +72,7 @@ fn load_folder(folder: &str) -> Vec<Scenario> {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn every_lab_and_variant_passes() {
     let labs = load_folder("labs");
     assert!(labs.len() >= 24, "only {} labs", labs.len());
@@ -83,6 +85,7 @@ fn every_lab_and_variant_passes() {
 
 /// Runs the example with which the manual explains the scenario format.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn format_example_passes() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/example.json");
     let file = scenario::load(&path).unwrap_or_else(|e| panic!("{e}"));
@@ -92,6 +95,7 @@ fn format_example_passes() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn kill_scenarios_pass_over_several_seeds() {
     for scenario in load_folder("kills") {
         for seed in 1..=crate::sweeps::size(1, 3) {
@@ -114,6 +118,7 @@ fn seconds_from(report: &reports::RunReport, step: &str, text: &str) -> f64 {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_kill_takes_nine_seconds_and_a_stop_less_than_one() {
     for seed in 1..=3 {
         let killed =
@@ -156,6 +161,7 @@ fn digests_of_a_clone(scenario: &Scenario, seed: u64, at: usize) -> (String, Str
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_world_that_was_cloned_at_any_step_ends_with_the_same_digest() {
     let scenario = load_lab("kill-broker-1").variant(None).unwrap();
     let never_cloned = runner::run(&scenario, &options(7)).unwrap().trail.end;

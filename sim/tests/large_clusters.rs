@@ -18,6 +18,7 @@ fn passes(file: &Value) -> RunReport {
 
 /// The first request of `a` has exactly 10,000 records, and fencing the broker changes more partitions than that.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_topic_beyond_one_batch_is_created_and_its_broker_is_fenced() {
     let report = passes(&json!({
         "title": "Beyond one batch",

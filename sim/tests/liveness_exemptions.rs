@@ -87,6 +87,7 @@ fn stable() -> Value {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn new_partitions_are_exempt_only_if_the_static_leader_returned_after_they_were_added() {
     assert_eq!(lag_exemption(&anomaly("A53")), Some(LivenessExemption::AddedUnseen));
     // The member returns first. It is cut off when the partitions are added, so only they stay unread.
@@ -106,6 +107,7 @@ fn new_partitions_are_exempt_only_if_the_static_leader_returned_after_they_were_
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_lost_rebalance_is_exempt_only_after_a_downgrade_and_a_move_of_the_coordinator() {
     let document = anomaly("A57");
     assert_eq!(lag_exemption(&document), Some(LivenessExemption::RebalanceForgotten));
@@ -191,6 +193,7 @@ fn stranded(then: &[Value]) -> Value {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_damaged_partition_exempts_only_what_depends_on_it() {
     let subjects = [
         Subject::Producer("shop".into()),
@@ -206,6 +209,7 @@ fn a_damaged_partition_exempts_only_what_depends_on_it() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_partition_without_a_leader_is_exempt_only_if_its_last_leader_lost_its_disk() {
     let of_shop = |steps: Value| {
         let mut document = stranded(&[]);
@@ -221,6 +225,7 @@ fn a_partition_without_a_leader_is_exempt_only_if_its_last_leader_lost_its_disk(
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_damaged_partition_of_the_offsets_topic_does_not_exempt_the_rest_of_the_cluster() {
     let verdict = |last: Value| {
         let set = "kafka-configs --bootstrap-server broker-1:9092 --alter --topic __consumer_offsets --add-config min.insync.replicas=1";
@@ -254,6 +259,7 @@ fn exempt_damage_is_not_the_cause_of_a_failure() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn lost_commits_exempt_only_the_records_that_had_been_committed() {
     let run = |last: Value| {
         let reader = json!({ "topics": ["purchases"], "group": "billing", "config": { "auto.offset.reset": "earliest" } });
@@ -280,6 +286,7 @@ fn lost_commits_exempt_only_the_records_that_had_been_committed() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_topic_without_a_reader_does_not_exempt_the_other_topics_of_its_group() {
     let run = |last: Value| {
         let reader = |topic: &str| json!({ "consumer": { "topics": [topic], "group": "billing", "config": { "auto.offset.reset": "earliest" } } });
@@ -298,6 +305,7 @@ fn a_topic_without_a_reader_does_not_exempt_the_other_topics_of_its_group() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_deadline_is_extended_only_while_a_commit_for_a_deleted_partition_is_retried() {
     let run = |mut steps: Vec<Value>| {
         steps.extend([
@@ -316,6 +324,7 @@ fn a_deadline_is_extended_only_while_a_commit_for_a_deleted_partition_is_retried
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn an_idle_group_gets_more_time_only_while_a_member_retries_its_commit() {
     let recreate = anomaly("A59")["steps"].as_array().unwrap()[..4].to_vec();
     let run = |mut steps: Vec<Value>| {
@@ -327,6 +336,7 @@ fn an_idle_group_gets_more_time_only_while_a_member_retries_its_commit() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_copier_to_a_compacted_topic_is_exempt_only_at_a_record_without_a_key() {
     let mut document = json!({
         "title": "t",

@@ -4,6 +4,7 @@
 mod anomalies;
 mod causes;
 mod chaos;
+mod checkpoints;
 mod claims;
 mod clusters;
 mod describe;

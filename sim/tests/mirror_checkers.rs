@@ -145,6 +145,7 @@ fn delete_orders() -> Value {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn records_that_are_removed_before_their_copy_are_missed() {
     let wait = || json!({ "wait": "15s" });
     for steps in [vec![wait()], vec![wait(), json!({ "start": "mm" }), wait()], vec![delete_orders(), wait()]]
@@ -160,6 +161,7 @@ fn records_that_are_removed_before_their_copy_are_missed() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 #[cfg(feature = "mutants")]
 fn nothing_that_follows_a_skip_hides_it() {
     let large = json!({ "command": "kafka-console-producer --bootstrap-server dc1:9092 --topic orders", "stdin": ["x".repeat(60_000)] });
@@ -182,6 +184,7 @@ fn nothing_that_follows_a_skip_hides_it() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 #[cfg(feature = "mutants")]
 fn a_deleted_topic_excuses_no_bug_in_the_next_one() {
     let command =
@@ -210,6 +213,7 @@ fn a_deleted_topic_excuses_no_bug_in_the_next_one() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn copies_that_are_deleted_with_their_topic_were_not_missed() {
     let mut file = document(json!({}));
     file["clients"]["shop"] = shop(600);
@@ -232,6 +236,7 @@ fn a_tolerated_error_exempts_its_own_record() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_mirror_that_copies_nothing_says_why() {
     for (properties, reason) in [
         (

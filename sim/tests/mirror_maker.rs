@@ -203,6 +203,7 @@ fn large_record_stops_the_task_unless_errors_are_tolerated() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn mirror_authenticates_and_copies_acls() {
     let login = "security.protocol = SASL_PLAINTEXT\nsasl.mechanism = SCRAM-SHA-256\nsasl.jaas.config = \
                  org.apache.kafka.common.security.scram.ScramLoginModule required username=\"mm\" password=\"one\";";

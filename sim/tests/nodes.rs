@@ -66,6 +66,7 @@ fn quick_restart(version: &str, faults: &[&str], broker: &str, checks: &[Value])
 
 /// `tests/interop/apache/quick-restart.json` shows the same on Apache Kafka.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn restarted_follower_fetches_before_it_has_registered() {
     let checks = [
         json!({ "expect": { "client": "shop", "acked": { "at_least": 25 } }, "within": "1s" }),
@@ -77,6 +78,7 @@ fn restarted_follower_fetches_before_it_has_registered() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn restarted_leader_takes_no_writes_before_it_has_registered() {
     let checks = [json!({ "expect": { "client": "shop", "acked": { "at_most": 21 } }, "for": "6s" })];
     quick_restart("4.3", &["kill"], "broker-1", &checks);
@@ -85,6 +87,7 @@ fn restarted_leader_takes_no_writes_before_it_has_registered() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn wiped_leader_is_replaced_as_soon_as_it_reports_its_new_directory() {
     let checks = [
         json!({ "expect": { "topic": "t", "leader": 2, "isr": [2] }, "within": "1s" }),
@@ -128,6 +131,7 @@ fn mutant_needs_a_version_with_the_mechanism_that_it_breaks() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn client_gets_the_advertised_address_of_its_listener() {
     let listeners = |id: u32| {
         json!({ "config": {

@@ -63,6 +63,7 @@ fn a_field_that_holds_does_not_move_the_opening() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn an_audit_opens_at_the_loss_of_its_topic() {
     let steps = json!([{ "wait": "2s" }, { "kill": "broker-3" }, { "wait": "12s" }, { "wipe": "broker-3" }, { "wait": "20s" }]);
     let story = story_of(steps, json!({ "client": "to-safe", "acked": 1 }), Some("weak"));

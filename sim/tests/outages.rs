@@ -69,11 +69,14 @@ fn a_healthy_run_has_none_although_its_group_needs_time_to_start() {
 fn remedies(changes: Value) -> Vec<String> {
     let (scenario, options) = (load(changes), RunOptions::of_seed(1));
     let mut report = runner::run(&scenario, &options).unwrap().report;
-    search::try_remedies(&scenario, &options, &mut report, true).unwrap();
+    search::RemedyTrials::Unlimited
+        .run(&scenario, &options, &mut report, reports::outage::MAX_SHOWN)
+        .unwrap();
     report.outages.into_iter().filter_map(|outage| Some(outage.remedy?.text)).collect()
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_remedy_names_a_value_that_holds_on_apache_kafka() {
     // Kafka's default for the first is the cause. Only a scenario's default adapts to the two brokers.
     let cases = [
@@ -94,6 +97,7 @@ fn a_remedy_names_a_value_that_holds_on_apache_kafka() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn an_offsets_topic_that_exists_needs_a_reassignment() {
     let found = remedies(json!({
         "cluster": { "config": { "offsets.topic.replication.factor": 1 } },
@@ -109,7 +113,7 @@ fn a_killed_leader_stalls_its_producer_for_the_session_and_stop_is_the_remedy() 
     let scenario = load(json!({ "steps": [{ "wait": "2s" }, { "kill": "broker-1" }, { "wait": "12s" }] }));
     let options = RunOptions::of_seed(1);
     let mut report = runner::run(&scenario, &options).unwrap().report;
-    search::try_remedies(&scenario, &options, &mut report, false).unwrap();
+    search::RemedyTrials::Few.run(&scenario, &options, &mut report, reports::outage::MAX_SHOWN).unwrap();
     let found = outage(&report, OutageKind::Stalled, &["leader_session", "down", "step"], "kill broker-1");
     let slowest = report.clients["shop"].latency_ms.unwrap()[2] / 1e3;
     assert!((found.seconds() - slowest).abs() < 0.05 && found.ended, "{found:?}, {slowest}");
@@ -136,6 +140,7 @@ fn an_unrelated_step_is_not_blamed() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn the_wait_after_a_long_cut_is_not_blamed_on_a_later_fault() {
     let pause = |node| json!([{ "pause": node }, { "wait": "60ms" }, { "resume": node }]);
     for (side, replicas, later) in [
@@ -157,6 +162,7 @@ fn the_wait_after_a_long_cut_is_not_blamed_on_a_later_fault() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn waits_of_producers_end_at_their_fault() {
     let quota = "kafka-configs --bootstrap-server broker-1:9092 --alter --entity-type clients --entity-name shop --add-config producer_byte_rate=100";
     for (faults, kinds, root) in [
@@ -328,6 +334,7 @@ fn a_consumer_that_is_busy_with_other_partitions_is_not_too_slow() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn small_transactions_do_not_keep_up() {
     let mut changes = copier(json!({}), json!([{ "wait": "13s" }]), "14s");
     changes["cluster"]["network"] = json!({ "latency": "20ms" });
@@ -448,6 +455,7 @@ fn a_changed_password_and_a_denied_follower_stall_a_producer() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_repeated_tool_cannot_commit_below_the_minimum_isr() {
     let command = "kafka-e2e-latency --bootstrap-server broker-1:9092 --topic orders --num-records 2 --producer-acks 1 --record-size 10";
     let offsets = json!({ "name": "__consumer_offsets", "assignment": [[1, 2]], "config": { "min.insync.replicas": 2 } });
@@ -461,6 +469,7 @@ fn a_repeated_tool_cannot_commit_below_the_minimum_isr() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn an_expectation_bounds_the_longest_outage() {
     let verdict = |subject: &str, name: &str, bound: &str| {
         let expect = json!({ subject: name, "longest_outage": { "at_most": bound } });
@@ -529,6 +538,7 @@ fn a_restarted_producer_has_recovered_once_it_gets_an_acknowledgement() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_long_stall_is_worse_than_a_short_crash_and_names_all_its_partitions() {
     let report = run(json!({
         "topics": [{ "name": "in", "assignment": [[1], [1]] }, { "name": "out", "assignment": [[1]] }],
@@ -549,6 +559,7 @@ fn a_long_stall_is_worse_than_a_short_crash_and_names_all_its_partitions() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_producer_that_is_too_fast_is_not_blamed_on_its_stop() {
     let config = json!({ "batch.size": 0, "linger.ms": 0, "max.in.flight.requests.per.connection": 1 });
     let clients = json!({ "shop": { "producer": { "rate": "1500/s", "config": config } } });

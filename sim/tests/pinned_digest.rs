@@ -9,6 +9,7 @@ use sim::runner::{self, RunOptions};
 const PINNED: &str = "b3fd7cf757a786416b70d7f1ad7c15491e";
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn pinned_digest_is_unchanged() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the crate is inside the workspace");
     let file = scenario::load(&root.join("scenarios/labs/stop-broker-1.json")).expect("the scenario loads");

@@ -62,6 +62,7 @@ fn omitting_a_step_without_an_effect_repeats_the_run() {
 
 /// Otherwise, what an experiment has forgotten would be put down to the step that it omits.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn the_recorded_steps_repeat_any_run() {
     crate::draws::for_all(8, |draw| {
         let (scenario, options) = (draw.scenario().unwrap(), RunOptions::of_seed(draw.seed));
@@ -89,6 +90,7 @@ fn a_recorded_step_keeps_its_place_among_events_of_the_same_time() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn the_repair_of_a_harmless_fault_sets_no_outage_off() {
     let sides = json!({ "between": ["broker-1", "rest"] });
     for [fault, repair] in [
@@ -114,6 +116,7 @@ fn the_repair_of_a_harmless_fault_sets_no_outage_off() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_fault_before_a_roll_is_not_blamed_for_it() {
     let report = investigated(json!({ "cluster": { "brokers": 3 }, "steps": [
         { "kill": "broker-3" }, { "wait": "1s" }, { "roll": "broker-1", "signal": "kill" },
@@ -154,6 +157,7 @@ fn two_faults_that_are_each_enough_are_both_named() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_loss_is_not_put_down_to_the_nearest_fault() {
     let clients =
         json!({ "shop": { "producer": { "config": { "acks": "1", "enable.idempotence": false } } } });
@@ -167,6 +171,7 @@ fn a_loss_is_not_put_down_to_the_nearest_fault() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn an_unmet_expectation_gets_its_fault_or_none() {
     let kills = [json!({ "kill": "broker-2" }), json!({ "kill": "broker-3" }), json!({ "wait": "12s" })];
     for (isr_size, expected) in [(2, &["kill broker-2"][..]), (3, &[])] {
@@ -210,6 +215,7 @@ fn an_interruption_keeps_the_verdict_and_leaves_the_cause_likely() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_slight_delay_that_matters_in_every_timing_is_proved() {
     let report = investigated(json!({ "clients": { "shop": { "producer": { "rate": "500/s" } } }, "steps": [
         { "wait": "1s" }, { "link": { "from": "shop", "to": "broker-1", "latency": "40ms" } }, { "wait": "1s" },
@@ -219,6 +225,7 @@ fn a_slight_delay_that_matters_in_every_timing_is_proved() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_remedy_changes_all_that_kafka_needs_for_it() {
     let remedy = |changes: Value| {
         let report = investigated(changes);
@@ -250,6 +257,7 @@ fn times(proof: &Option<Proof>) -> Vec<f64> {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_finding_of_two_equal_faults_is_put_down_to_both_or_limited_to_the_first() {
     let lost_response =
         json!([{ "intercept": { "api": "Produce", "do": "drop_response" } }, { "wait": "20s" }]);
@@ -277,6 +285,7 @@ fn refusals_that_are_close_in_time_each_get_their_own_fault() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn an_expectation_that_needs_one_fault_is_spoilt_by_another() {
     let report = investigated(json!({
         "cluster": { "brokers": 3 }, "topics": [{ "name": "orders", "assignment": [[1, 2, 3]] }],
@@ -299,6 +308,7 @@ fn a_new_setting_is_blamed_before_the_stop_that_it_needs() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_new_setting_is_blamed_before_the_later_stop_of_its_roll() {
     let report = investigated(json!({ "steps": [
         { "wait": "2s" }, { "roll": "brokers", "config": { "message.max.bytes": 50 } },
@@ -310,6 +320,7 @@ fn a_new_setting_is_blamed_before_the_later_stop_of_its_roll() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_reset_that_only_moves_is_neither_gone_nor_remedied() {
     let scenario = |last: &[Value]| {
         let steps = [&[json!({ "wait": "10s" }), json!({ "kill": "c.1" }), json!({ "wait": "10s" })], last];
@@ -332,6 +343,7 @@ fn a_reset_that_only_moves_is_neither_gone_nor_remedied() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_remedy_inside_a_repeat_is_said_to_change_every_round() {
     let steps = json!([{ "kill": { "leader_of": "orders-0" }, "as": "x" }, { "wait": "12s" }, { "start": "x" }, { "wait": "3s" }]);
     let steps = json!([{ "wait": "1s" }, { "repeat": { "times": 2, "steps": steps } }]);
@@ -378,6 +390,7 @@ fn an_experiment_gives_no_advice_on_within() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn one_of_three_voters_is_not_called_enough() {
     let report = investigated(json!({ "cluster": { "controllers": 3 }, "steps": [
         { "kill": "controller-101" }, { "kill": "controller-102" }, { "kill": "controller-103" }, { "wait": "5s" },
@@ -392,6 +405,7 @@ fn one_of_three_voters_is_not_called_enough() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_proof_leads_with_the_removal_of_a_throttle_and_names_the_move_as_its_condition() {
     let tool = |name: &str, rest: &str| format!("{name} --bootstrap-server broker-1:9092 {rest}");
     let plan =
@@ -424,6 +438,7 @@ fn a_proof_leads_with_the_removal_of_a_throttle_and_names_the_move_as_its_condit
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn wipes_that_replace_each_other_are_named_beside_the_power_loss() {
     let all = ["controller-101", "controller-102", "controller-103"];
     let report = investigated(json!({ "cluster": { "controllers": 3 }, "steps": [
@@ -450,6 +465,7 @@ fn a_name_that_a_restarted_follower_cannot_resolve_is_named_beside_the_restart()
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn kills_that_each_restart_a_recovery_are_all_named() {
     let report = investigated(json!({
         "cluster": { "host": { "recovery": "1KiB/s" } },
@@ -461,6 +477,7 @@ fn kills_that_each_restart_a_recovery_are_all_named() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_loss_that_a_later_kill_of_the_leader_repeats_is_not_put_down_to_the_first_alone() {
     let leader = json!({ "leader_of": "orders-0" });
     let follower = json!({ "follower_of": "orders-0" });
@@ -487,6 +504,7 @@ fn a_loss_that_a_later_kill_of_the_leader_repeats_is_not_put_down_to_the_first_a
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn an_expected_loss_that_does_not_occur_is_not_said_to_happen() {
     let steps =
         json!([{ "kill": "broker-2" }, { "wait": "1s" }, { "expect": { "client": "shop", "lost": 1 } }]);
@@ -495,6 +513,7 @@ fn an_expected_loss_that_does_not_occur_is_not_said_to_happen() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_start_that_sets_off_an_outage_is_named() {
     let report = investigated_with(
         Effort::Unlimited,

@@ -72,6 +72,7 @@ fn throttle_time_does_not_count_against_the_request_timeout() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn producer_is_throttled_to_its_quota() {
     let producer = |start: &str| {
         json!({ "producer": {

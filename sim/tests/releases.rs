@@ -27,6 +27,7 @@ fn run(file: &str, version: &str) -> reports::RunReport {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn each_release_has_its_own_behaviour() {
     for release in broker_core::config::RELEASES.map(ToString::to_string) {
         let reports = ["version.json", "version-quorum.json"].map(|file| run(file, &release));

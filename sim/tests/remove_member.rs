@@ -26,6 +26,7 @@ fn run(protocol: &str, steps: &[Value]) -> RunReport {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn removed_members_join_again() {
     for protocol in ["classic", "consumer"] {
         for (client, left) in [("billing.2", 1), ("billing", 0)] {

@@ -35,6 +35,7 @@ fn world_after(document: Value) -> World {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn slow_and_full_disks_do_what_they_did_on_apache_kafka() {
     for name in ["slow", "full"] {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../tests/interop/disks/{name}.json"));

@@ -8,6 +8,7 @@ use sim::runner::{self, RunOptions};
 use world::Runtime;
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn every_lab_has_one_digest_in_both_runtimes() {
     let labs = Path::new(env!("CARGO_MANIFEST_DIR"))
         .parent()

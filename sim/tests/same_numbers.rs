@@ -14,6 +14,7 @@ use crate::draws::{Draw, for_all};
 type Comparison = (String, u64, u64);
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn terminal_json_and_film_have_the_same_numbers() {
     for_all(8, check);
 }

@@ -28,6 +28,7 @@ fn first_lab_parses_to_the_expected_model() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn every_scenario_of_the_project_loads_with_all_its_variants() {
     let entries = |folder: &Path| std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     let folders: Vec<PathBuf> = entries(&root().join("scenarios")).filter(|path| path.is_dir()).collect();
@@ -44,7 +45,7 @@ fn every_scenario_of_the_project_loads_with_all_its_variants() {
     }
 }
 
-/// Each broken file in `tests/broken` has its expected message next to it. `UPDATE_EXPECTED=1 cargo test`
+/// Each broken file in `tests/broken` has its expected message next to it. `tools/generate`
 /// rewrites the messages.
 #[test]
 fn broken_files_are_refused_with_their_messages() {
@@ -87,9 +88,5 @@ fn schema_covers_every_verb_and_matches_the_committed_file() {
     if std::env::var_os("UPDATE_EXPECTED").is_some() {
         std::fs::write(&path, &text).unwrap();
     }
-    assert_eq!(
-        text,
-        std::fs::read_to_string(&path).unwrap_or_default(),
-        "run `highwater schema > scenarios/scenario.schema.json`"
-    );
+    assert_eq!(text, std::fs::read_to_string(&path).unwrap_or_default(), "run tools/generate");
 }

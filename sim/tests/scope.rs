@@ -24,6 +24,7 @@ fn run(steps: &Value) -> RunReport {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn only_faults_that_take_effect_are_applied() {
     let wait = json!({ "wait": "1s" });
     let intercept = |api| json!({ "intercept": { "api": api, "do": "hold", "optional": true } });

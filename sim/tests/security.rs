@@ -26,6 +26,7 @@ fn secured(mechanism: &str) -> Value {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn clients_and_nodes_log_in_and_renew_their_sessions() {
     for (mechanism, controllers) in
         [("PLAIN", json!(3)), ("SCRAM-SHA-256", json!("combined")), ("SCRAM-SHA-512", json!(1))]

@@ -41,6 +41,7 @@ fn deployment(heartbeat_ms: u32) -> Value {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_rebalance_waits_for_a_heartbeat_and_not_for_a_short_poll() {
     let report = run(deployment(9_000), 1);
     let stall = longest(&report, OutageKind::Stalled).unwrap();
@@ -122,6 +123,7 @@ fn a_chain_that_explains_less_than_half_of_an_outage_says_so() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_transaction_that_its_coordinator_has_aborted_names_its_timeout_with_every_seed() {
     let job = json!({ "from": "orders", "to": "out", "group": "copy", "transaction_size": 50, "processing": "300ms",
         "config": { "auto.offset.reset": "earliest", "transaction.timeout.ms": 2000 } });
@@ -140,6 +142,7 @@ fn a_transaction_that_its_coordinator_has_aborted_names_its_timeout_with_every_s
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn brokers_that_halt_because_the_controllers_have_lost_their_disks_are_in_the_chain() {
     let controllers = json!(["controller-101", "controller-102", "controller-103"]);
     let report = run(

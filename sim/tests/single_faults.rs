@@ -38,31 +38,37 @@ fn every_scenario_in_the_folder_has_a_test() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn broker_survives_a_failed_log_directory() {
     assert_passes("disk-write-error");
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_node_halts_without_its_metadata_log_or_its_last_directory() {
     assert_passes("disk-metadata-dir");
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_slow_disk_delays_its_requests_but_not_heartbeats() {
     assert_passes("disk-slow");
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn deleting_frees_a_disk_and_a_full_one_halts_its_broker() {
     assert_passes("disk-size");
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn recovery_takes_time_in_proportion_to_its_bytes() {
     assert_passes("recovery");
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn links_share_the_bandwidth_of_their_host() {
     assert_passes("host-bandwidth");
 }
@@ -73,56 +79,67 @@ fn a_load_balancer_forgets_idle_connections() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn replicas_move_between_log_directories() {
     assert_passes("log-dir-move");
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn flipped_bits_are_detected_on_read() {
     assert_passes("disk-bit-flip");
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn lying_sync_loses_acknowledged_records() {
     assert_passes("disk-lying-sync");
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn stale_disk_catches_up_and_foreign_disk_is_rejected() {
     assert_passes("disk-stale");
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn network_fault_scenarios_pass() {
     assert_passes("links");
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn processes_crash_in_loops_freeze_and_lose_their_disks() {
     assert_passes("processes");
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn timeouts_do_not_depend_on_wall_clocks() {
     assert_passes("clocks");
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn clients_survive_faults_on_single_requests() {
     assert_passes("requests");
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn held_end_txn_ends_the_next_transaction_only_before_kip_890() {
     assert_passes("held-end-txn");
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn hostile_client_crashes_no_node() {
     assert_passes("hostile-client");
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn hostile_client_uses_every_attack() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/single-faults/hostile-client.json");
     let scenario = Arc::new(scenario::load(&path).unwrap().variant(None).unwrap());

@@ -77,6 +77,7 @@ fn lossy_scenario(expect: Value) -> Value {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn lost_count_is_available_as_soon_as_records_are_lost() {
     let report = run(&lossy_scenario(json!([
         { "expect": { "violation": "lost-write" }, "within": "20s" },
@@ -160,6 +161,7 @@ fn records_whose_processing_takes_time_are_counted_when_they_are_done() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn run_without_progress_does_not_pass() {
     let (topic, steps) = (json!({ "name": "orders" }), json!([{ "wait": "3s" }]));
     let no_clients = json!({ "shop": { "producer": { "topic": "payments" } } });
@@ -185,6 +187,7 @@ fn run_without_progress_does_not_pass() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn wrong_name_or_address_of_a_client_is_reported() {
     let beside_shop = |client: Value| {
         let clients = json!({ "shop": { "producer": { "topic": "orders" } }, "other": client });

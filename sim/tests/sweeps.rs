@@ -1,5 +1,5 @@
-//! Keeps `cargo test` quick. A test that sweeps over many files or seeds takes a few of them, and all with
-//! `FULL_SWEEPS=1`, as in `.ci/nightly`.
+//! Keeps `cargo slow-tests` within minutes. A test that sweeps over many files or seeds takes a few of them, and all with
+//! `FULL_SWEEPS=1`, as in the nightly.
 
 /// Returns the everyday size of a sweep, or its full size.
 pub fn size<T>(everyday: T, full: T) -> T {

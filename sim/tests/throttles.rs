@@ -52,6 +52,7 @@ fn move_seconds(document: &Value, seed: u64) -> f64 {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn half_a_megabyte_at_50_kilobytes_a_second_takes_ten_seconds() {
     for seed in 1..=3 {
         let warning = "Warning: You must run --verify periodically, until the reassignment completes, to ensure the \

@@ -68,6 +68,7 @@ fn replicas_that_agree_have_no_lag() {
 /// Connections to the dead broker are refused immediately, and it disappears from the metadata once its
 /// session expires. The other replicas are compared in every round; the data that it lacks is not verified.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn dead_broker_does_not_block_replica_verification() {
     let dead = json!({ "kill": "broker-3" });
     let output = last_output(three_hundred(), &[json!({ "wait": "8s" }), dead, verify(20)]);
@@ -80,6 +81,7 @@ fn dead_broker_does_not_block_replica_verification() {
 /// broker-3 is up and responds, but receives nothing from its leaders, so new records reach only two
 /// replicas.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn lag_of_a_replica_is_reported() {
     let producer = json!({ "topic": "purchases", "rate": "100/s", "count": 1500 });
     let cut = json!({ "cut": { "between": [["broker-3"], ["broker-1", "broker-2"]] } });
@@ -139,6 +141,7 @@ fn consumed_all(output: &CommandOutput) -> Vec<Value> {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_verifiable_consumer_reads_commits_and_leaves() {
     for protocol in ["", "--group-protocol consumer"] {
         let output = last_output(three_hundred(), &[json!({ "wait": "8s" }), consume(protocol)]);
@@ -168,6 +171,7 @@ fn a_verifiable_consumer_reads_all_although_a_broker_dies() {
 
 /// Sends 1,000 records in transactions of 200 ms, all of which must be committed.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_producer_test_in_transactions_commits_all() {
     let perf = format!(
         "kafka-producer-perf-test --topic purchases --num-records 1000 --throughput 500 --record-size 10 \

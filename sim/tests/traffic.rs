@@ -6,6 +6,7 @@ use reports::RunReport;
 use sim::runner::{self, RunOptions};
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn report_is_the_same_on_the_fast_and_general_path() {
     let scenarios = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios");
     for name in

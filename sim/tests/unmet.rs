@@ -138,6 +138,7 @@ fn an_expectation_that_waiting_would_not_meet_gets_no_advice() {
 
 /// A busy run uses the frames of its copy within a moment, so looking ahead would show nothing.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_figure_that_only_grows_gets_advice_only_below_its_bound() {
     let advice = |bound: Value| {
         let report = run(json!({
@@ -153,6 +154,7 @@ fn a_figure_that_only_grows_gets_advice_only_below_its_bound() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn last_error_is_the_error_that_ended_a_client() {
     let copy = json!({ "transactional": { "from": "orders", "to": "out", "group": "g", "config": { "transactional.id": "t" } } });
     let mut twin = copy.clone();

@@ -186,6 +186,7 @@ async fn failover(sim: &mut Simulation, observed: &mut Observed) {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn cluster_fails_over_and_its_clone_has_the_same_digest() {
     let driver = |seed| {
         run(lab(seed), async move |sim| {
@@ -231,6 +232,7 @@ fn cluster_fails_over_and_its_clone_has_the_same_digest() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn broker_recovers_from_its_disk_after_a_power_loss() {
     let (world, observed) = run(lab(11), async move |sim| {
         up(sim).await;

@@ -413,7 +413,7 @@ impl<S: Shard> Runtime<S> {
 
     /// Handles a leadership change or a commit in a partition of the topic.
     pub fn on_signal(&mut self, parts: &mut BrokerParts<'_, '_>, signal: &StatePartitionEvent) {
-        debug_assert_eq!(signal.topic, self.topic);
+        assert_eq!(signal.topic, self.topic);
         match signal.change {
             StateChange::BecameLeader { epoch } => {
                 self.unload(parts, signal.partition);

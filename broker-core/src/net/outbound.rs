@@ -166,7 +166,7 @@ impl Channel {
         mechanism: Option<Mechanism>,
         out: &mut Outputs,
     ) {
-        debug_assert_eq!(self.conn(), Some(conn));
+        assert_eq!(self.conn(), Some(conn));
         self.state = State::Connected { conn };
         self.failures = 0;
         self.connect_timeouts = 0;

@@ -160,7 +160,10 @@ impl Node {
             core.check_cheap_invariants(&ctx);
             core.others_due = core.deadline_of_others();
         }
-        debug_assert_eq!(core.others_due, core.deadline_of_others());
+        // This check costs as much as the cache saves, so users' builds leave it out.
+        if cfg!(any(test, debug_assertions)) {
+            assert_eq!(core.others_due, core.deadline_of_others());
+        }
         *deadline = core.deadline(ctx.net);
     }
 

@@ -317,12 +317,14 @@ fn agreed_facts(text: &str) -> BTreeMap<&'static str, usize> {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn derived_events_agree_while_voters_change() {
     let agreed = agreed_facts(include_str!("../../../tests/interop/apache/hunt/quorum.json"));
     assert!(agreed["VotersChanged"] >= 10 * seeds().count(), "{agreed:?}");
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn derived_events_agree_with_the_true_ones() {
     let agreed = agreed_facts(include_str!("chaos.json"));
     for kind in
@@ -333,6 +335,7 @@ fn derived_events_agree_with_the_true_ones() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn changes_of_partitions_agree_when_one_log_directory_fails() {
     let scenario = r#"{
         "cluster": { "brokers": 3, "controllers": 1, "config": { "log.dirs": "/disks/a,/disks/b" } },
@@ -353,6 +356,7 @@ fn changes_of_partitions_agree_when_one_log_directory_fails() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn derived_events_agree_in_rare_cases() {
     let cases = [
         (56, "an empty log restarts inside a batch"),
@@ -377,6 +381,7 @@ fn behind_observer(text: &str) -> scenario::ScenarioFile {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_group_that_starts_at_the_end_has_an_outage_behind_the_observer() {
     let file = behind_observer(include_str!("../../../scenarios/labs/new-group-starts-at-the-end.json"));
     let report = runner::run(&file.variant(None).unwrap(), &RunOptions::of_seed(1)).unwrap().report;
@@ -386,6 +391,7 @@ fn a_group_that_starts_at_the_end_has_an_outage_behind_the_observer() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn chaos_keeps_its_promises_with_what_the_observer_shows() {
     /// This seed draws a one-way cut, through which a leader could still shrink its ISR.
     const ONE_WAY_CUT: u64 = 505;

@@ -81,6 +81,7 @@ fn assert_noticed(document: &Value, planted: &[Planted]) {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn planted_in_a_failover() {
     let document = json!({
         "cluster": cluster(2, json!(1)),
@@ -98,6 +99,7 @@ fn planted_in_a_failover() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn planted_in_replication() {
     let document = json!({
         "cluster": cluster(2, json!(1)),
@@ -117,6 +119,7 @@ fn planted_in_replication() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn planted_in_errors_and_counts() {
     let document = json!({
         "cluster": cluster(1, json!("combined")),
@@ -139,6 +142,7 @@ fn planted_in_errors_and_counts() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn planted_in_groups_and_transactions() {
     let config = json!({ "auto.offset.reset": "earliest", "isolation.level": "read_committed", "heartbeat.interval.ms": 500 });
     let document = json!({
@@ -164,6 +168,7 @@ fn planted_in_groups_and_transactions() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn planted_in_the_quorum() {
     let document = json!({
         "cluster": cluster(1, json!(3)),
@@ -180,6 +185,7 @@ fn planted_in_the_quorum() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn planted_in_the_output_of_commands() {
     let document = json!({
         "cluster": cluster(1, json!("combined")),
@@ -199,6 +205,7 @@ fn planted_in_the_output_of_commands() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn the_core_is_like_itself_with_other_seeds() {
     let scenarios: u64 = if is_full() { 100 } else { 6 };
     let file = parse(include_str!("drawn.json").to_owned());
@@ -245,6 +252,7 @@ fn the_waits_and_faults_of_a_variant_are_fixed() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_start_of_chaos_waits_for_a_slower_shutdown() {
     let document = json!({
         "cluster": cluster(2, json!(1)),

@@ -38,6 +38,7 @@ fn bytes_round_trip() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn levels_are_applied_and_clamped() {
     let bytes = sample(50_000);
     for codec in ALL {
@@ -67,6 +68,7 @@ fn decompression_bomb_stops_at_limit() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn corrupt_input_never_panics() {
     let bytes = sample(3_000);
     for codec in [Compression::Gzip, Compression::Snappy, Compression::Lz4, Compression::Zstd] {

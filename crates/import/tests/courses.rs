@@ -48,6 +48,7 @@ fn import_and_run(names: &[&str]) -> String {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn compose_files_of_all_images_are_imported() {
     assert!(import_and_run(&["apache-one.yml"]).contains("\"controllers\": \"combined\""));
     assert!(

@@ -112,6 +112,7 @@ fn apply(text: &mut Vec<char>, damage: &Damage) {
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
     #[test]
+    #[ignore = "slow: cargo slow-tests"]
     fn damaged_file_loads_or_is_rejected(which in any::<prop::sample::Index>(), damages in prop::collection::vec(damage(), 1..6)) {
         let (name, text) = which.get(&FILES);
         let mut text = text.chars().collect();

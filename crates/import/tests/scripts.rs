@@ -157,6 +157,7 @@ fn the_usual_ways_to_wait_and_to_check_are_no_difference() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn what_is_not_evaluated_is_a_difference() {
     for rest in [
         "kafka-topics --alter --topic a --partitions 2",
@@ -201,6 +202,7 @@ fn imported_value(entry_point: &str, child: &str) -> Option<String> {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn the_server_gets_the_variables_that_are_exported_when_it_starts() {
     for (script, child, expected) in [
         (". /child.sh; RUN", "export V=2", "2"),

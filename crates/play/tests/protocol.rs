@@ -74,6 +74,7 @@ impl Player {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn every_click_is_a_step_of_the_saved_scenario() {
     let mut player = Player::start(Platform::Native, None);
     player.add_topic();
@@ -148,6 +149,7 @@ fn a_pasted_sheet_shows_its_commands_and_goes_on_after_exit() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_session_continues_the_steps_of_a_lab_and_knows_what_is_lost() {
     let lab = json!({
         "title": "t",

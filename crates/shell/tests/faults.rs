@@ -93,6 +93,7 @@ fn only_the_compose_file_names_containers() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn data_survives_only_in_a_volume() {
     let mut shell = with_compose_file();
     check(
@@ -189,6 +190,7 @@ fn signals_have_their_own_effects() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_killed_consumer_stays_in_its_group() {
     let state =
         "kafka-consumer-groups --bootstrap-server localhost:9093 --describe --group g --state | xargs";
@@ -215,6 +217,7 @@ fn a_killed_consumer_stays_in_its_group() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_disconnected_broker_leaves_the_isr() {
     let describe = "kafka-topics --describe --zookeeper localhost:2181 --topic t";
     let mut shell = Shell::new(None, 7);
@@ -235,6 +238,7 @@ fn a_disconnected_broker_leaves_the_isr() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_server_reads_its_file_at_every_start() {
     let (start, topics) =
         ("kafka-server-start -daemon config/server.properties", "kafka-topics --bootstrap-server :9092");
@@ -266,6 +270,7 @@ fn a_server_reads_its_file_at_every_start() {
 /// The exercise of a public workshop: mirror a cluster to a single machine. Is the mirror identical in all ways
 /// that matter? After a netsplit, can readers fail over without disruption? Can writers?
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_mirror_to_a_single_machine() {
     let cluster = |brokers: u32| json!({ "brokers": brokers, "config": { "offsets.topic.num.partitions": 1, "group.initial.rebalance.delay.ms": 0 } });
     let mut shell =
@@ -355,6 +360,7 @@ fn a_client_moves_to_another_cluster() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn faults_can_be_typed_as_the_page_writes_them() {
     use shell::Act::{Cut, Heal, Isolate, Kill, Pause, PowerOff, Resume, Start, Stop};
     let (mut typed, mut clicked) = (Shell::new(None, 7), Shell::new(None, 7));

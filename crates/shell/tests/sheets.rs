@@ -52,11 +52,13 @@ fn run_sheet(name: &str) -> Shell {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn scaling_a_cluster() {
     run_sheet("scaling");
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn servers_on_one_host() {
     run_sheet("one-host");
 }
@@ -72,16 +74,19 @@ fn brokers_by_name() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn getting_started() {
     run_sheet("getting-started");
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn kafka_on_linux() {
     run_sheet("linux");
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_course_on_the_command_line() {
     run_sheet("command-line");
 }
@@ -97,6 +102,7 @@ fn a_university_with_prompts_and_sample_output() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn several_brokers_with_zookeeper() {
     run_sheet("several-brokers");
 }
@@ -107,6 +113,7 @@ fn a_sheet_for_powershell() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn functions_loops_and_kcat() {
     run_sheet("functions");
 }
@@ -122,12 +129,14 @@ fn offsets_and_settings() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn tools_print_advertised_addresses_and_the_session_replays() {
     let (saved, replayed) = digests(&mut run_sheet("advertised"));
     assert_eq!(saved, replayed);
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_rate_over_time() {
     run_sheet("rates");
 }
@@ -145,6 +154,7 @@ fn digests(shell: &mut Shell) -> (String, String) {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_saved_session_replays_to_the_same_digest() {
     for name in ["scaling", "one-host", "linux", "groups", "functions", "several-brokers"] {
         let (output, run) = digests(&mut run_sheet(name));
@@ -153,6 +163,7 @@ fn a_saved_session_replays_to_the_same_digest() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn different_command_after_back_changes_the_session() {
     let mut shell = Shell::new(None, 7);
     shell.line("kafka-topics --bootstrap-server localhost:9092 --create --topic t --replication-factor 3");
@@ -194,6 +205,7 @@ fn a_session_goes_back_to_a_command_by_its_number() {
 
 /// A long wait stores snapshots, so going back a little does not repeat all of it.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn back_into_a_long_wait_uses_a_snapshot() {
     let mut shell = Shell::new(None, 7);
     shell.line("docker compose up -d\nkafka-topics --bootstrap-server localhost:9092 --create --topic t");
@@ -275,6 +287,7 @@ fn aliases_resolve_container_names_and_ports() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn only_exit_ends_a_session() {
     let mut shell = Shell::new(None, 7);
     for (line, status) in [

@@ -9,19 +9,21 @@ fn scenario() -> Result<Scenario, Error> {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn billing_loses_no_invoice() -> Result<(), Error> {
     scenario()?.function("billing", billing).sweep(1..=24)?.assert_passed();
     Ok(())
 }
 
 #[test]
-#[ignore = "takes a minute or more"]
+#[ignore = "slow: cargo slow-tests"]
 fn billing_loses_no_invoice_in_a_thousand_runs() -> Result<(), Error> {
     scenario()?.function("billing", billing).sweep(1..=1000)?.assert_passed();
     Ok(())
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn an_early_commit_loses_an_invoice() -> Result<(), Error> {
     let scenario = scenario()?.function("billing", billing_with_early_commit);
     for seed in 1..=50 {
@@ -36,6 +38,7 @@ fn an_early_commit_loses_an_invoice() -> Result<(), Error> {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_seed_repeats_its_run() -> Result<(), Error> {
     let scenario = scenario()?.function("billing", billing);
     let digest = |seed| Ok::<_, Error>(scenario.clone().seed(seed).run()?.digest().to_owned());

@@ -41,6 +41,7 @@ mod programs;
 mod record;
 mod replay;
 mod run;
+mod run_output;
 mod saved_failure;
 mod shell;
 mod shrink;

@@ -160,30 +160,3 @@ fn scenario(brokers: u8, controllers: u8, fault: Fault) -> String {
     );
     text
 }
-
-#[cfg(test)]
-mod tests {
-    use std::path::Path;
-
-    use sim::runner::{self, RunOptions};
-
-    use super::*;
-
-    #[test]
-    fn every_generated_scenario_passes() {
-        for (brokers, controllers) in [(2, 1), (3, 1), (5, 3)] {
-            for fault in Fault::value_variants() {
-                let text = scenario(brokers, controllers, *fault);
-                let sheet = scenario::parse(Path::new("my.json"), text).unwrap_or_else(|e| panic!("{e}"));
-                let sheet = sheet.variant(None).expect("the base variant is valid");
-                let report = runner::run(&sheet, &RunOptions::of_seed(1)).expect("the scenario runs").report;
-                assert_eq!(
-                    report.verdict,
-                    reports::Verdict::Pass,
-                    "{brokers} {fault:?}: {:?}",
-                    report.reason
-                );
-            }
-        }
-    }
-}

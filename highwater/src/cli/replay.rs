@@ -1,6 +1,7 @@
 //! `highwater replay`: repeats a recorded run and compares the digests.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use clap::Args;
 use reports::Verdict;
@@ -11,8 +12,9 @@ use super::file_kind::FileKind;
 use super::record::RecordedKafka;
 use super::stacks::StacksArgs;
 use super::verbosity::VerbosityArgs;
-use super::{programs::Permission, record::Record, run::show};
+use super::{programs::Permission, record::Record, run_output::RunOutput};
 use scenario::text;
+use sim::runner::handle::Handle;
 use sim::runner::{self, RunOptions};
 
 /// Options of `highwater replay`.
@@ -88,9 +90,11 @@ pub fn replay(args: &ReplayArgs) -> Result<u8, String> {
         .map_err(|error| error.to_string())?;
     apache::check(&scenario, &file).map_err(|error| error.to_string())?;
     args.stacks.check(&scenario)?;
-    let options = RunOptions {
+    let handle = Arc::new(Handle::default());
+    let mut output = RunOutput::new(args.json, args.verbosity.level());
+    let mut options = RunOptions {
         seed: record.seed,
-        film: scenario.distribution().is_some() && !args.json,
+        handle: Some(handle.clone()),
         reproduce: format!(
             "highwater replay {}{}{}",
             text::quote_path(&args.record),
@@ -99,6 +103,7 @@ pub fn replay(args: &ReplayArgs) -> Result<u8, String> {
         ),
         ..RunOptions::default()
     };
+    output.extend_options(&scenario, &mut options);
     let mut outcome = runner::run(&scenario, &options).map_err(|error| format!("error: {error}"))?;
     let differs = outcome.trail != record.trail;
     if differs && same_build {
@@ -114,15 +119,16 @@ pub fn replay(args: &ReplayArgs) -> Result<u8, String> {
         outcome.report.reason =
             Some(format!("The recorded digest is {}. {location}{hint}", record.trail.end));
     }
-    let verbosity = args.verbosity.level();
-    let mut answer = None;
-    if !args.json {
-        search::investigate(&scenario, &options, &mut outcome, search::Effort::Causes)
-            .map_err(|error| format!("error: {error}"))?;
-        answer = super::answer::of_run(&scenario, &outcome, None, verbosity);
-    }
-    args.stacks.add(&scenario, &options, &mut outcome)?;
-    show(&outcome.report, answer.as_ref(), args.json, verbosity);
+    output.print_opening(&outcome.report);
+    output.during_experiments(&handle, &mut outcome, |outcome| {
+        if !args.json {
+            search::investigate(&scenario, &options, outcome, search::Effort::Causes)
+                .map_err(|error| format!("error: {error}"))?;
+        }
+        args.stacks.add(&scenario, &options, outcome)
+    })?;
+    let answer = output.answer(&scenario, &outcome);
+    output.finish(&outcome.report, answer.as_ref());
     if !args.json && !args.verbosity.quiet && !differs {
         super::out::eprintln("the digest matches the record");
     } else if !args.json && differs && !same_build {

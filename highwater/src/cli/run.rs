@@ -13,6 +13,7 @@ use super::changes::Changes;
 use super::ci::CiArgs;
 use super::experiment::ExperimentArgs;
 use super::live::{self, LiveArgs};
+use super::run_output::RunOutput;
 use super::saved_failure::{self, Retrial};
 use super::stacks::StacksArgs;
 use super::verbosity::VerbosityArgs;
@@ -22,7 +23,7 @@ use crate::{Error, ErrorKind, source};
 use render::svg;
 use scenario::text::quote_path;
 use scenario::{Implementation, Scenario, ScenarioFile};
-use search::Effort;
+use search::{Effort, RemedyTrials};
 use service_test::saved_failure::{SavedFailure, Timing};
 use sim::runner::experiment::Experiment;
 use sim::runner::handle::Handle;
@@ -159,15 +160,27 @@ fn run_in_timing(args: &RunArgs, retrial: Option<&Retrial>) -> Result<u8, Abort>
     }
 
     let handle = Arc::new(Handle::default());
+    let mut output = RunOutput::new(args.json, args.verbosity.level());
     if args.live.live {
         let mut report = live::run(args, scenario, *seed, run.reproduce.clone(), &handle)
             .map_err(|error| format!("error: {error}"))?;
         report.unproved = report.has_symptom().then_some(Unproved::RealNodes);
-        return Ok(publish_report(args, &file.path, &report, None));
+        return Ok(publish_report(args, &file.path, &output, &report, None));
     }
 
     let experiment = args.experiment.prepare(scenario, *seed, &handle, args.json)?;
-    let mut outcome = simulate(args, &run, experiment.clone(), &handle)?;
+    let mut options = run_options(args, &run, experiment, &handle);
+    output.extend_options(scenario, &mut options);
+    let mut outcome = simulate(args, &run, &options, &handle)?;
+
+    // A saved failure may yet be run in another timing, and gets warnings that belong above its timeline.
+    if run.failure.is_none() {
+        output.print_opening(&outcome.report);
+    }
+    let answer = output.during_experiments(&handle, &mut outcome, |outcome| {
+        investigate(args, scenario, &options, &output, outcome)
+    })?;
+
     let report = &mut outcome.report;
     match (&run.failure, retrial) {
         (_, Some(retrial)) => report.warnings.push(retrial.note.clone()),
@@ -191,12 +204,7 @@ fn run_in_timing(args: &RunArgs, retrial: Option<&Retrial>) -> Result<u8, Abort>
     }
     film::write(args, scenario, &file.text, overrides, &outcome)?;
     write_files(args, &run, &outcome)?;
-    let answer = if args.json {
-        None
-    } else {
-        super::answer::of_run(scenario, &outcome, experiment, args.verbosity.level())
-    };
-    Ok(publish_report(args, &file.path, &outcome.report, answer.as_ref()))
+    Ok(publish_report(args, &file.path, &output, &outcome.report, answer.as_ref()))
 }
 
 /// Loads the scenario, chooses the seed, and refuses what cannot run.
@@ -245,7 +253,7 @@ fn prepare(args: &RunArgs, timing: Option<&Timing>) -> Result<PreparedRun, Abort
 fn simulate(
     args: &RunArgs,
     run: &PreparedRun,
-    experiment: Option<Experiment>,
+    options: &RunOptions,
     handle: &Arc<Handle>,
 ) -> Result<Outcome, Abort> {
     if let Some(dir) = &args.keep_disks {
@@ -254,16 +262,29 @@ fn simulate(
             .map_err(|error| format!("error: --keep-disks {}: {error}", dir.display()))?;
     }
 
-    let options = RunOptions {
+    let simulated = wait::for_run(handle, args.json, || {
+        let mut outcome = runner::run(&run.scenario, options)?;
+        if args.check_determinism && outcome.report.verdict != Verdict::Interrupted {
+            check_determinism(&run.scenario, options, &mut outcome)?;
+        }
+        Ok(outcome)
+    });
+    Ok(simulated.map_err(|error: RunError| format!("error: {error}"))?)
+}
+
+fn run_options(
+    args: &RunArgs,
+    run: &PreparedRun,
+    experiment: Option<Experiment>,
+    handle: &Arc<Handle>,
+) -> RunOptions {
+    RunOptions {
         seed: run.seed,
         experiment,
         keep_disks: args.keep_disks.clone(),
         trace: args.trace.is_some() || args.check_determinism,
-        // A second run for the answer would take as long as this one.
-        film: args.film.is_some()
-            || args.html.is_some()
-            || args.svg.is_some()
-            || run.scenario.distribution().is_some() && !args.json,
+        film: args.film.is_some() || args.html.is_some() || args.svg.is_some(),
+        checkpoint: effort(args) >= Effort::Interactive,
         frame_bytes: args.pcap.is_some(),
         reproduce: run.reproduce.clone(),
         handle: Some(handle.clone()),
@@ -271,8 +292,7 @@ fn simulate(
         output: args.output.is_some(),
         node_logs: args.kafka_logs.is_some(),
         ..RunOptions::default()
-    };
-    Ok(wait::for_run(handle, args.json, || run_and_explain(args, &run.scenario, &options))?)
+    }
 }
 
 /// Returns true if the options leave the scenario as its file has it, and allow further runs.
@@ -287,8 +307,14 @@ fn is_unchanged(args: &RunArgs, failure: &SavedFailure) -> bool {
 }
 
 /// Prints the report, writes the CI output, and returns the exit code.
-fn publish_report(args: &RunArgs, path: &Path, report: &RunReport, answer: Option<&Answer>) -> u8 {
-    show(report, answer, args.json, args.verbosity.level());
+fn publish_report(
+    args: &RunArgs,
+    path: &Path,
+    output: &RunOutput,
+    report: &RunReport,
+    answer: Option<&Answer>,
+) -> u8 {
+    output.finish(report, answer);
     if args.ci.any() {
         let suite = reports::ci::run_suite(report, path.display().to_string());
         if let Err(error) = args.ci.write(&[suite], args.json) {
@@ -298,16 +324,28 @@ fn publish_report(args: &RunArgs, path: &Path, report: &RunReport, answer: Optio
     report.verdict.exit_code()
 }
 
-/// Runs the scenario and adds causes and remedies to the report.
-fn run_and_explain(args: &RunArgs, scenario: &Scenario, options: &RunOptions) -> Result<Outcome, String> {
+/// Adds causes and remedies to the report. Returns the answer to the scenario's question.
+fn investigate(
+    args: &RunArgs,
+    scenario: &Scenario,
+    options: &RunOptions,
+    output: &RunOutput,
+    outcome: &mut Outcome,
+) -> Result<Option<Answer>, String> {
     let message = |error: RunError| format!("error: {error}");
-    let mut outcome = runner::run(scenario, options).map_err(message)?;
-    if args.check_determinism && outcome.report.verdict != Verdict::Interrupted {
-        check_determinism(scenario, options, &mut outcome).map_err(message)?;
-    }
-    search::investigate(scenario, options, &mut outcome, effort(args)).map_err(message)?;
-    args.stacks.add(scenario, options, &mut outcome)?;
-    Ok(outcome)
+    let remedy_trials = search::find_causes(scenario, options, outcome, effort(args)).map_err(message)?;
+    let answer = output.answer(scenario, outcome);
+
+    // A remedy takes up to four runs, so none is tried that nobody would see.
+    let has_other_reader = args.html.is_some() || args.film.is_some() || args.ci.any();
+    let causes = match remedy_trials {
+        RemedyTrials::Few if !has_other_reader => output.remedies_shown(&outcome.report, answer.as_ref()),
+        _ => reports::outage::MAX_SHOWN,
+    };
+    remedy_trials.run(scenario, options, &mut outcome.report, causes).map_err(message)?;
+
+    args.stacks.add(scenario, options, outcome)?;
+    Ok(answer)
 }
 
 /// Remedies for outages are worth their runs without being asked for only if a person reads the result.
@@ -426,15 +464,4 @@ fn write_files(args: &RunArgs, run: &PreparedRun, outcome: &Outcome) -> Result<(
         write::log(path, &(outcome.trace.join("\n") + "\n")).map_err(fail(path))?;
     }
     Ok(())
-}
-
-/// Prints a report as JSON or for the terminal.
-pub fn show(report: &RunReport, answer: Option<&Answer>, json: bool, verbosity: Verbosity) {
-    if json {
-        let text =
-            serde_json::to_string(&reports::json::document(report)).expect("a JSON value always serializes");
-        out::json(&(text + "\n"));
-    } else {
-        out::styled(&reports::terminal::render_at(verbosity, report, answer, out::width()));
-    }
 }

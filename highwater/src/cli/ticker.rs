@@ -8,7 +8,7 @@ use indicatif::ProgressBar;
 use super::out;
 
 /// Often enough to show that a CI job is alive, and rarely enough for its log.
-const PRINT_INTERVAL: Duration = Duration::from_secs(30);
+pub const PRINT_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Prints the state of a hidden bar now and then, until it is dropped.
 pub struct Ticker {

@@ -65,6 +65,7 @@ fn printed(process: &str, line: &str) -> Value {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn no_command_executes_a_program_without_the_flag() {
     let project = Project::of(json!({ "command": ["./probe", "leftover"], "env": { "MODE": "a\u{1b}b" } }));
     project.run(" --record r.rec", 0);
@@ -100,6 +101,7 @@ fn no_command_executes_a_program_without_the_flag() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_program_takes_faults_and_its_run_repeats() {
     let app =
         json!({ "command": ["./probe", "client", "broker-2", "9092"], "instances": 2, "restart": "1s" });
@@ -145,6 +147,7 @@ fn a_program_gets_only_the_variables_that_it_needs() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_program_that_does_not_work_never_passes() {
     for (mode, restart, expected) in [
         ("crash", None, &["exited with 3 before it had connected", "no such module"][..]),
@@ -185,6 +188,7 @@ fn a_run_that_does_not_repeat_names_the_first_system_call_that_differs() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_shrunk_scenario_finds_its_program_from_another_folder() {
     let app = json!({ "program": { "command": ["./probe", "client", "localhost", "9092"] } });
     let steps = json!([{ "wait": "1s" }, { "kill": "app" }, { "wait": "1s" }, printed("app", "start 2")]);
@@ -200,6 +204,7 @@ fn a_shrunk_scenario_finds_its_program_from_another_folder() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_broker_stays_down_only_if_the_program_can_do_without_it() {
     let run = |replicas: &[i32], known: &str| {
         let app = json!({ "command": ["./probe", "client", known, "9092"], "delivery": { "to": "out" } });
@@ -239,6 +244,7 @@ fn the_limit_of_processor_time_ends_a_run_without_a_finding() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_program_may_spin_only_for_a_while_after_a_request() {
     let run = |mode: &str, seconds: &str, wait: &str, code: i32| {
         let clients = json!({ "app": { "program": { "command": ["./probe", mode, seconds] } } });
@@ -278,6 +284,7 @@ fn counting(intercept: Value, text: &str) -> Project {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_kill_lands_just_before_or_after_a_write() {
     // The first FileWrite creates the file.
     for (api, when, text) in [
@@ -310,6 +317,7 @@ fn impossible_intercepts_of_writes_are_refused() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn thread_delays_change_a_run_that_still_repeats() {
     let command = ["./probe", "client", "localhost", "9092"];
     let delayed = |range: &str| Project::of(json!({ "command": command, "thread_delays": range }));
@@ -323,6 +331,7 @@ fn thread_delays_change_a_run_that_still_repeats() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn the_whole_output_of_a_failed_run_is_saved_without_passwords() {
     let script = "seq 1000; echo $API_TOKEN pg://app:$((6 * 7))tiger@db; sleep 2; printf 'password\\033[0m=hunter22\\033' >&2; exit 3";
     let project =
@@ -365,6 +374,7 @@ fn share_groups_are_named_when_a_program_or_a_tool_needs_them() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_full_temporary_disk_is_not_the_fault_of_the_program() {
     let on_small_disk = |project: &Project, command: &str| {
         let script = format!("mount -t tmpfs -o size=64k,nr_inodes=32 none tmp && {command}");

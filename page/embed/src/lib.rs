@@ -64,9 +64,11 @@ fn base85(bytes: &[u8]) -> String {
     text
 }
 
+/// Higher levels save an eighth of a large film's bytes, but take as long as its run.
+const GZIP_LEVEL: u32 = 4;
+
 fn gzip(bytes: &[u8]) -> Vec<u8> {
-    // The highest level takes three times as long and saves only 3%.
-    let mut compressed = GzEncoder::new(Vec::new(), Compression::new(7));
+    let mut compressed = GzEncoder::new(Vec::new(), Compression::new(GZIP_LEVEL));
     compressed.write_all(bytes).expect("writing to a Vec cannot fail");
     compressed.finish().expect("writing to a Vec cannot fail")
 }

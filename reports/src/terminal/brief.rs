@@ -1,10 +1,12 @@
 //! The default report of a run: its steps and changes, each finding once, the answer and the verdict.
 
-use super::{Page, answer, changes, found, header, mirror, outages, programs, proofs, rates, verdict};
+use super::{Page, answer, found, mirror, outages, programs, proofs, rates, verdict};
 use crate::{Answer, RunReport, Tone, Verdict, condense};
 
 /// Optional sections are added while the report, with the line of its seed, stays within this many lines.
 const SCREEN_LINES: usize = 60;
+/// The number of causes of outages that are explained in full.
+const MAX_OUTAGES: usize = 1;
 
 /// The optional sections.
 #[derive(Clone, Copy)]
@@ -14,22 +16,32 @@ struct Sections {
     outages: bool,
 }
 
-pub(super) fn render(report: &RunReport, answer: Option<&Answer>, width: usize) -> Page {
+/// Adds everything after the timeline to the opening of a report.
+pub(super) fn render(opening: &Page, report: &RunReport, answer: Option<&Answer>) -> Page {
+    choose_sections(opening, report, answer).1
+}
+
+/// A remedy only adds lines, so a page that has no room for the outage without one has none with it either.
+pub(super) fn outages_shown(opening: &Page, report: &RunReport, answer: Option<&Answer>) -> usize {
+    let (sections, _) = choose_sections(opening, report, answer);
+    if sections.outages { MAX_OUTAGES } else { 0 }
+}
+
+/// Returns the sections that fit, and the page that has them.
+fn choose_sections(opening: &Page, report: &RunReport, answer: Option<&Answer>) -> (Sections, Page) {
     // The notes of a scenario explain the outages that it expects.
     let is_explained =
         report.verdict == Verdict::Pass && report.timeline.iter().any(|entry| entry.tone == Tone::Note);
     let required = Sections { rates: false, outages: !is_explained };
     let longer = [Sections { rates: true, outages: true }, Sections { rates: true, ..required }];
-    let render = |sections| render_sections(report, answer, width, sections);
-    let fitting = longer.into_iter().map(render).find(|page| page.text.lines().count() < SCREEN_LINES);
+    let render = |sections| (sections, render_sections(opening, report, answer, sections));
+    let fitting = longer.into_iter().map(render).find(|(_, page)| page.text.lines().count() < SCREEN_LINES);
     fitting.unwrap_or_else(|| render(required))
 }
 
-fn render_sections(report: &RunReport, answer: Option<&Answer>, width: usize, sections: Sections) -> Page {
-    let mut page = Page { text: String::new(), width };
+fn render_sections(opening: &Page, report: &RunReport, answer: Option<&Answer>, sections: Sections) -> Page {
+    let mut page = opening.clone();
     let named = condense::named(report);
-    header(&mut page, report);
-    changes::timeline(&mut page, report);
     if sections.rates {
         let clients: Vec<_> = report.clients.iter().collect();
         rates(&mut page, &condense::clients(&clients, &named).shown);
@@ -39,7 +51,7 @@ fn render_sections(report: &RunReport, answer: Option<&Answer>, width: usize, se
     found::each_once(&mut page, report);
     super::snapshots(&mut page, report);
     if sections.outages {
-        outages::worst(&mut page, &report.outages, 1);
+        outages::worst(&mut page, &report.outages, MAX_OUTAGES);
     }
     answer::ribbon_of_run(&mut page, report, answer);
     if let Some(answer) = answer {

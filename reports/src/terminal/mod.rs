@@ -47,6 +47,7 @@ pub enum Verbosity {
 }
 
 /// The report being rendered, and its width in columns.
+#[derive(Clone)]
 struct Page {
     text: String,
     width: usize,
@@ -80,16 +81,59 @@ pub fn render_with_width(report: &RunReport, width: usize) -> String {
 
 /// Renders as much of the report as `verbosity` asks for, with the answer to the scenario's question above the verdict.
 pub fn render_at(verbosity: Verbosity, report: &RunReport, answer: Option<&Answer>, width: usize) -> String {
-    let page = match verbosity {
-        Verbosity::Quiet => quiet(report, width),
-        Verbosity::Normal => brief::render(report, answer, width),
-        Verbosity::Verbose => verbose(report, answer, width),
-    };
-    plain::escape_workflow_commands(&page.text).into_owned()
+    let opening = Opening::new(verbosity, report, width);
+    opening.text() + &opening.rest(report, answer)
 }
 
-fn quiet(report: &RunReport, width: usize) -> Page {
-    let mut page = Page { text: String::new(), width };
+/// The first part of a report: the title and the timeline, which are known before any experiment.
+pub struct Opening {
+    page: Page,
+    verbosity: Verbosity,
+}
+
+impl Opening {
+    pub fn new(verbosity: Verbosity, report: &RunReport, width: usize) -> Opening {
+        let mut page = Page { text: String::new(), width };
+        match verbosity {
+            Verbosity::Quiet => {}
+            Verbosity::Normal => {
+                header(&mut page, report);
+                changes::timeline(&mut page, report);
+            }
+            Verbosity::Verbose => {
+                header(&mut page, report);
+                timeline(&mut page, report, &condense::named(report));
+            }
+        }
+        Opening { page, verbosity }
+    }
+
+    pub fn text(&self) -> String {
+        plain::escape_workflow_commands(&self.page.text).into_owned()
+    }
+
+    /// Renders the rest of the report, which may have got proofs and remedies since this part was rendered.
+    pub fn rest(&self, report: &RunReport, answer: Option<&Answer>) -> String {
+        let page = match self.verbosity {
+            Verbosity::Quiet => quiet(self.page.clone(), report),
+            Verbosity::Normal => brief::render(&self.page, report, answer),
+            Verbosity::Verbose => verbose(self.page.clone(), report, answer),
+        };
+        let rest = page.text.strip_prefix(&self.page.text).expect("sections only append to a page");
+        plain::escape_workflow_commands(rest).into_owned()
+    }
+
+    /// Returns the number of causes of outages for which the rest has room. Only their remedies are worth a trial.
+    pub fn outages_shown(&self, report: &RunReport, answer: Option<&Answer>) -> usize {
+        match self.verbosity {
+            Verbosity::Quiet => 0,
+            Verbosity::Normal => brief::outages_shown(&self.page, report, answer),
+            Verbosity::Verbose => crate::outage::MAX_SHOWN,
+        }
+    }
+}
+
+fn quiet(mut page: Page, report: &RunReport) -> Page {
     verdict::verdict(&mut page, report, report.reason.as_deref(), Verbosity::Quiet);
     warnings(&mut page, report);
     program_warnings(&mut page, report);
@@ -100,11 +144,8 @@ fn quiet(report: &RunReport, width: usize) -> Page {
     page
 }
 
-fn verbose(report: &RunReport, answer: Option<&Answer>, width: usize) -> Page {
-    let mut page = Page { text: String::new(), width };
-    header(&mut page, report);
+fn verbose(mut page: Page, report: &RunReport, answer: Option<&Answer>) -> Page {
     let named = condense::named(report);
-    timeline(&mut page, report, &named);
     partitions(&mut page, &report.partitions, &named);
     clients(&mut page, report, &named);
     groups(&mut page, report, &named);

@@ -1,10 +1,12 @@
 //! Decides which further runs a report is worth, and makes them: the replay that explains findings, the experiments that
 //! prove causes, and the trials of remedies.
 
+use reports::outage::MAX_SHOWN;
 use reports::{RunReport, Unproved, Verdict};
 use scenario::Scenario;
 use sim::runner::{self, Outcome, RunError, RunOptions};
 
+use crate::outage_trials::try_remedies;
 use crate::trial::Budget;
 
 /// The size up to which further runs hardly delay a report.
@@ -36,7 +38,42 @@ pub fn investigate(
     outcome: &mut Outcome,
     effort: Effort,
 ) -> Result<(), RunError> {
-    investigate_symptoms(scenario, options, outcome, effort)?;
+    find_causes(scenario, options, outcome, effort)?.run(scenario, options, &mut outcome.report, MAX_SHOWN)
+}
+
+/// The trials of remedies for outages that a run is worth.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[must_use]
+pub enum RemedyTrials {
+    Unwanted,
+    Few,
+    Unlimited,
+}
+
+impl RemedyTrials {
+    /// Adds a remedy to the worst outage of each of the `causes` worst causes.
+    pub fn run(
+        self,
+        scenario: &Scenario,
+        options: &RunOptions,
+        report: &mut RunReport,
+        causes: usize,
+    ) -> Result<(), RunError> {
+        if self == RemedyTrials::Unwanted {
+            return Ok(());
+        }
+        try_remedies(scenario, options, report, causes, self == RemedyTrials::Unlimited)
+    }
+}
+
+/// Does the first part of [`investigate`], for a caller that may show fewer remedies. Returns the second part.
+pub fn find_causes(
+    scenario: &Scenario,
+    options: &RunOptions,
+    outcome: &mut Outcome,
+    effort: Effort,
+) -> Result<RemedyTrials, RunError> {
+    let remedy_trials = investigate_symptoms(scenario, options, outcome, effort)?;
     if outcome.report.unproved != Some(Unproved::Unrepeatable) {
         // Without stacks, the verdict still stands.
         let _ = crate::stacks::add_to_stalls(scenario, options, outcome);
@@ -46,7 +83,7 @@ pub fn investigate(
     if !report.unsettled.out_of_sync.is_empty() {
         report.unproved.get_or_insert(Unproved::OutOfSync);
     }
-    Ok(())
+    Ok(remedy_trials)
 }
 
 fn investigate_symptoms(
@@ -54,14 +91,14 @@ fn investigate_symptoms(
     options: &RunOptions,
     outcome: &mut Outcome,
     effort: Effort,
-) -> Result<(), RunError> {
+) -> Result<RemedyTrials, RunError> {
     let has_question = outcome.report.has_symptom() || options.experiment.is_some();
     if !has_question || outcome.report.verdict == Verdict::Interrupted {
-        return Ok(());
+        return Ok(RemedyTrials::Unwanted);
     }
     outcome.report.unproved = obstacle(scenario, options, outcome, effort);
     if outcome.report.unproved.is_some() {
-        return Ok(());
+        return Ok(RemedyTrials::Unwanted);
     }
 
     let report = &mut outcome.report;
@@ -93,10 +130,13 @@ fn investigate_symptoms(
         Ok(budget) => crate::proof::prove(&runner::drawn(scenario, options)?, options, outcome, budget),
         Err(reason) => report.unproved = Some(reason),
     }
-    if is_unlimited || (wants_outages && effort >= Effort::Remedies) {
-        crate::outage_trials::try_remedies(scenario, options, &mut outcome.report, is_unlimited)?;
-    }
-    Ok(())
+    Ok(if is_unlimited {
+        RemedyTrials::Unlimited
+    } else if wants_outages && effort >= Effort::Remedies {
+        RemedyTrials::Few
+    } else {
+        RemedyTrials::Unwanted
+    })
 }
 
 /// Returns the reason why the seed cannot be run again at all.

@@ -24,6 +24,5 @@ mod outage_trials;
 mod investigate;
 pub mod stacks;
 
-pub use investigate::{Effort, investigate};
-pub use outage_trials::try_remedies;
+pub use investigate::{Effort, RemedyTrials, find_causes, investigate};
 pub use proof::names::{ExperimentRequest, OtherLatencies, UnknownStep};

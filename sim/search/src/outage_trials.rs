@@ -11,11 +11,13 @@ use crate::trial::{Budget, Remedy, Trials};
 /// The number of runs for all outages together, unless the effort is unlimited.
 const MAX_TRIALS: usize = 4;
 
-/// Adds a remedy to the worst outage of each of the worst causes. `unlimited` removes the limit on the number of runs.
-pub fn try_remedies(
+/// Adds a remedy to the worst outage of each of the `causes` worst causes. `unlimited` removes the limit on the number
+/// of runs.
+pub(crate) fn try_remedies(
     scenario: &Scenario,
     options: &RunOptions,
     report: &mut RunReport,
+    causes: usize,
     unlimited: bool,
 ) -> Result<(), RunError> {
     if report.outages.is_empty() || report.verdict == Verdict::Interrupted {
@@ -25,8 +27,7 @@ pub fn try_remedies(
     let index_of =
         |outage: &OutageReport| report.outages.iter().position(|known| std::ptr::eq(known, outage));
     let groups = reports::outage::grouped(&report.outages);
-    let worst: Vec<usize> =
-        groups.iter().take(reports::outage::MAX_SHOWN).filter_map(|group| index_of(group[0])).collect();
+    let worst: Vec<usize> = groups.iter().take(causes).filter_map(|group| index_of(group[0])).collect();
     let mut trials =
         Trials::new(options, report, if unlimited { Budget::Unlimited } else { Budget::Runs(MAX_TRIALS) });
     let try_for = |index: &usize| {

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use reports::{RunReport, StepReport};
 use scenario::{Duration, Scenario, VerbKind};
 use sim::runner::experiment::Experiment;
-use sim::runner::{self, RunFailure, RunOptions};
+use sim::runner::{self, Checkpoint, RunFailure, RunOptions};
 
 /// The virtual time for one trial, as a multiple of the original run's length.
 pub const TRIAL_RATIO: f64 = 2.0;
@@ -64,6 +64,7 @@ pub struct Trials<'a> {
     options: &'a RunOptions,
     original: &'a RunReport,
     budget: Budget,
+    checkpoint: Option<Checkpoint>,
     /// Each with the report of its trial, if that is comparable.
     tried: Vec<(Remedy, Option<RunReport>)>,
     /// Each experiment, the seconds at which it was cut off, and its result.
@@ -72,7 +73,12 @@ pub struct Trials<'a> {
 
 impl<'a> Trials<'a> {
     pub fn new(options: &'a RunOptions, original: &'a RunReport, budget: Budget) -> Trials<'a> {
-        Trials { options, original, budget, tried: Vec::new(), experiments: Vec::new() }
+        Trials { options, original, budget, checkpoint: None, tried: Vec::new(), experiments: Vec::new() }
+    }
+
+    /// Lets experiments continue from a checkpoint of the original run, instead of repeating its beginning.
+    pub(crate) fn with_checkpoint(self, checkpoint: Option<Checkpoint>) -> Trials<'a> {
+        Trials { checkpoint, ..self }
     }
 
     /// Returns `None` if the budget is spent, the handle is stopped, or the change has made the scenario invalid.
@@ -83,10 +89,14 @@ impl<'a> Trials<'a> {
             return None;
         }
         handle.iter().for_each(|handle| handle.begin_trial());
-        let time_limit = Some(Duration((limit * 1e9) as u64));
-        let outcome =
-            runner::run(scenario, &RunOptions { seed: self.options.seed, time_limit, handle, ..options })
-                .ok();
+
+        let time_limit = Duration((limit * 1e9) as u64);
+        let resumed = (self.checkpoint.as_ref().zip(options.experiment.as_ref())).and_then(
+            |(checkpoint, experiment)| checkpoint.run_experiment(experiment, time_limit, handle.clone()),
+        );
+        let options = RunOptions { seed: self.options.seed, time_limit: Some(time_limit), handle, ..options };
+        let outcome = resumed.unwrap_or_else(|| runner::run(scenario, &options)).ok();
+
         self.budget.spend(outcome.as_ref().map_or(0.0, |outcome| outcome.report.virtual_seconds));
         outcome.map(|outcome| Trial { report: outcome.report, failure: outcome.failure })
     }

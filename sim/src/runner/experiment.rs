@@ -118,7 +118,7 @@ pub struct Timing {
 }
 
 impl Experiment {
-    fn changes(&self, step: usize) -> bool {
+    pub(super) fn changes(&self, step: usize) -> bool {
         self.omitted.contains(&step) || self.timing.is_some_and(|timing| timing.from_step == step)
     }
 }

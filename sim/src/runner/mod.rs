@@ -8,6 +8,7 @@
 //! An environment only provides primitives. The simulated one is in `environment/simulated.rs`; the crate `live` has real nodes.
 
 mod census;
+mod checkpoint;
 mod clusters;
 mod cpu_limit;
 pub mod determinism;
@@ -45,6 +46,7 @@ use world::{DigestTrail, ProgramError, Runtime, SimTime, World, WorldError};
 use crate::build::BuildError;
 use crate::observer::recording::Recording;
 pub use census::CensusEntry;
+pub use checkpoint::Checkpoint;
 use environment::apache;
 pub use failure::{Mismatch, RunFailure, StepFailure};
 pub use finish::report::effective_options;
@@ -70,6 +72,10 @@ pub struct RunOptions {
     pub trace: bool,
     /// Fills [`Outcome::film`].
     pub film: bool,
+    /// Gives the film up soon after the run has delivered more frames than this.
+    pub max_film_frames: Option<u64>,
+    /// Fills [`Outcome::checkpoint`].
+    pub checkpoint: bool,
     /// Records a film that includes the bytes of all frames, for a packet capture.
     pub frame_bytes: bool,
     /// Fills [`Outcome::census`].
@@ -142,6 +148,8 @@ pub struct Outcome {
     pub findings: Vec<Finding>,
     /// The steps that were executed, for [`RunOptions::experiment`].
     pub steps: experiment::StepLog,
+    /// The run before its first fault, if [`RunOptions::checkpoint`] is set and the run was small and could be copied.
+    pub checkpoint: Option<Checkpoint>,
     /// The reason why the run ended early, or a final expectation that did not hold.
     pub failure: Option<RunFailure>,
     /// A failure after the last step that [`RunOptions::ignore_failed_expectations`] has suppressed.
@@ -204,7 +212,6 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
     let scenario = Arc::new(scenario);
     let mut runner = ScenarioRunner::with_options(scenario.clone(), options);
     runner.servers = servers::Servers::prepare(&scenario, options.handle.as_ref())?;
-    let elapsed = stopwatch();
     let mut world = crate::build::world(&scenario, options.seed)?;
     if world.has_functions() && options.runtime == Runtime::Plain {
         return Err(RunError::NeedsMadsim);
@@ -212,8 +219,15 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
     if options.trace {
         world.start_trace();
     }
+    complete(runner, world, options)
+}
+
+/// Takes a runner and its world to the end of the scenario.
+fn complete(mut runner: ScenarioRunner, world: World, options: &RunOptions) -> Result<Outcome, RunError> {
+    let scenario = runner.scenario.clone();
+    let elapsed = stopwatch();
     let script = options.script.clone();
-    let (mut world, (mut runner, result)) = world::run_in(options.runtime, world, async move |stage| {
+    let (world, (mut runner, result)) = world::run_in(options.runtime, world, async move |stage| {
         let mut guard =
             script.as_ref().map(|script| script.lock().expect("no earlier run of the script panicked"));
         let script = match &mut guard {
@@ -223,6 +237,21 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
         let result = runner.run_to_end(stage, script).await;
         (runner, result)
     })?;
+    check_has_run(&mut runner, &world, &scenario)?;
+    if let Some(dir) = &options.keep_disks {
+        keep_disks(&world, &scenario, dir)
+            .map_err(|error| RunError::KeepDisks { dir: dir.clone(), error })?;
+    }
+
+    let wall_seconds = elapsed();
+    if matches!(result, Err(RunFailure::Expectation(_))) {
+        runner.look_ahead();
+    }
+    Ok(outcome(runner, world, &scenario, result, options, wall_seconds))
+}
+
+/// Fails if a program or a node could not run, so that there is nothing to report.
+fn check_has_run(runner: &mut ScenarioRunner, world: &World, scenario: &Scenario) -> Result<(), RunError> {
     if let Some(WorldError::Program { name, error }) = world.failure()
         // If a node cannot go on, that says nothing about the scenario.
         && (error.prevents_start() || scenario.all_nodes().any(|node| node.name == *name))
@@ -236,21 +265,21 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
     if let Some(problem) = runner.not_ready.take() {
         return Err(problem.into());
     }
-    if let Some(problem) = apache::halted_node(&world).filter(|_| runner.observer.origin == SimTime::ZERO) {
+    if let Some(problem) = apache::halted_node(world).filter(|_| runner.observer.origin == SimTime::ZERO) {
         return Err(problem.into());
     }
-    runner.observer.programs.check_files(&scenario)?;
-    runner.observer.clients.check_encoded()?;
-    if let Some(dir) = &options.keep_disks {
-        keep_disks(&world, &scenario, dir)
-            .map_err(|error| RunError::KeepDisks { dir: dir.clone(), error })?;
-    }
+    runner.observer.programs.check_files(scenario)?;
+    Ok(runner.observer.clients.check_encoded()?)
+}
 
-    let wall_seconds = elapsed();
-    if matches!(result, Err(RunFailure::Expectation(_))) {
-        runner.look_ahead();
-    }
-
+fn outcome(
+    mut runner: ScenarioRunner,
+    mut world: World,
+    scenario: &Scenario,
+    result: Result<(), RunFailure>,
+    options: &RunOptions,
+    wall_seconds: f64,
+) -> Outcome {
     let (trail, counts) = (world.digest(), world.counts());
     let is_stuck = matches!(result, Err(RunFailure::Expectation(_) | RunFailure::Liveness(_)));
     let report = RunReport {
@@ -265,24 +294,25 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
 
     let mismatch = runner.violation_mismatch().map(|(mismatch, _)| mismatch);
     runner.replay.log.lacks_violation = result.is_ok() && matches!(mismatch, Some(Mismatch::Missing(_)));
-    Ok(Outcome {
+    Outcome {
         report,
         node_logs: if options.node_logs {
-            apache::logs(&world, &scenario, runner.observer.origin)
+            apache::logs(&world, scenario, runner.observer.origin)
         } else {
             Vec::new()
         },
         trail,
         trace,
         traced_calls,
-        census: census::entries(&world, &scenario, runner.observer.origin),
-        starts: census::starts(&runner.observer, &scenario),
+        census: census::entries(&world, scenario, runner.observer.origin),
+        starts: census::starts(&runner.observer, scenario),
         origin: runner.observer.origin,
         findings: runner.observer.findings().into_iter().map(|(_, finding)| finding.clone()).collect(),
         waits: if is_stuck { runner.pending_in_all_clusters(&world) } else { Vec::new() },
         only_lacks_progress: result.is_ok() && !runner.stalled_clients.is_empty() && mismatch.is_none(),
         mismatch,
         steps: std::mem::take(&mut runner.replay.log),
+        checkpoint: runner.checkpoint.take(),
         failure: result.err(),
         ignored_failure: runner.ignored_failure.take(),
         film: runner.observer.finish_film(&mut world),
@@ -291,7 +321,7 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
         output: runner.observer.take_transcript(),
         dumped: std::mem::take(&mut runner.snapshots.dumped),
         recordings: runner.observer.take_recordings(),
-    })
+    }
 }
 
 /// Returns the scenario with the values that the seed draws for its `swarm`. Without one, it is returned unchanged.

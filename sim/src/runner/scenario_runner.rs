@@ -9,9 +9,10 @@ use reports::{EntryKind, StepReport, Tone, VerbKind};
 use scenario::{ClusterId, Scenario, Step, Target, Verb};
 use wire::sans_io::Nanos;
 use wire::sorted::{SortedMap, SortedSet};
-use world::SimTime;
 use world::rng::{SimRng, derive};
+use world::{SimTime, World};
 
+use super::checkpoint::CheckpointState;
 use super::environment::{ConditionInputs, Environment};
 use super::experiment::{Ending, Replay};
 use super::finish::leave_down::LeftDown;
@@ -77,12 +78,13 @@ pub struct ScenarioRunner {
     pub(super) halts: Halts,
     pub(super) snapshots: Snapshots,
     pub(super) replay: Replay,
+    pub(super) checkpoint: CheckpointState,
     plan: Arc<Vec<PlannedStep>>,
     next_step: usize,
     /// The label and the path of the current step.
     pub(super) label: String,
     path: Vec<usize>,
-    handle: Option<Arc<Handle>>,
+    pub(super) handle: Option<Arc<Handle>>,
     ignore_failed_expectations: bool,
     pub(super) ignored_failure: Option<RunFailure>,
     /// The last failure whose causes were looked up, with what was found.
@@ -153,6 +155,7 @@ impl ScenarioRunner {
             halts: Halts::default(),
             snapshots: Snapshots::default(),
             replay: Replay::default(),
+            checkpoint: CheckpointState::default(),
             plan: Arc::new(plan),
             next_step: 0,
             label: String::new(),
@@ -199,7 +202,12 @@ impl ScenarioRunner {
             runner.observer.start_transcript(&runner.scenario);
         }
         if options.film || options.frame_bytes {
-            runner.observer.recorder.start(options.frame_bytes).set_scenario(&runner.scenario);
+            let builder = runner.observer.recorder.start(options.frame_bytes);
+            builder.set_scenario(&runner.scenario);
+            builder.max_frames = options.max_film_frames;
+        }
+        if options.checkpoint {
+            runner.checkpoint = CheckpointState::Wanted;
         }
         if options.skip_checkers {
             runner.for_each_cluster(|runner| runner.observer.checkers.disable_checks());
@@ -275,7 +283,9 @@ impl ScenarioRunner {
         env: &mut E,
         script: &mut dyn Script<E::Probe>,
     ) -> Result<(), RunFailure> {
-        self.begin(env).await?;
+        if !matches!(self.checkpoint, CheckpointState::Resumed) {
+            self.begin(env).await?;
+        }
         let stepped = self.run_steps(env, script).await;
         self.replay.end_steps(env.probe(), self.next_step);
         if !self.replay.has_diverged {
@@ -305,6 +315,7 @@ impl ScenarioRunner {
         script: &mut dyn Script<E::Probe>,
     ) -> Result<(), RunFailure> {
         loop {
+            self.take_checkpoint_if_due(env);
             match self.step(env).await {
                 Ok(true) => {}
                 Ok(false) if script.add_steps(self, env.probe()) => {}
@@ -490,6 +501,16 @@ impl ScenarioRunner {
         match &self.handle {
             Some(handle) if handle.update(now.0) => Err(RunFailure::Interrupted),
             _ => self.observer.clients.check_encoded().map_err(RunFailure::expectation),
+        }
+    }
+
+    /// Stops filming a run that has outgrown [`RunOptions::max_film_frames`].
+    #[inline]
+    pub(super) fn drop_long_film(&mut self, world: &mut World) {
+        let max_frames = self.observer.recorder.builder().and_then(|builder| builder.max_frames);
+        if max_frames.is_some_and(|max_frames| world.counts().frames > max_frames) {
+            self.observer.recorder.take();
+            world.take_capture();
         }
     }
 

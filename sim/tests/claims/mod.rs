@@ -3,7 +3,7 @@
 //! A scenario runs twice. The first run is filmed. The second is halted at each stop of the film's story and
 //! halfway between two, and every claim about every subject is compared with the state of the run.
 //!
-//! With `FULL_SWEEPS=1`, every lab, anomaly and incident is checked. These variables select other runs:
+//! Every lab, anomaly and incident is checked. These variables select other runs:
 //!
 //! - `CLAIMS_FILES=A1,mirror`: only the files whose name contains one of these. An
 //!   absolute path selects a file, or all files of a folder.
@@ -187,6 +187,7 @@ fn headline(story: &Story, key: &str, seconds: f64) -> String {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn labs_open_at_their_point_and_say_only_what_is_true() {
     let errors = POINTS.par_iter().flat_map(|(name, key, words)| {
         let checked = check(&scenarios().join(format!("labs/{name}.json")), None, 7);
@@ -227,15 +228,12 @@ fn selected(wanted: &str) -> Vec<PathBuf> {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn every_claim_of_every_lab_and_anomaly_is_true() {
     let variable = |name| std::env::var_os(name).map(|value| value.to_string_lossy().into_owned());
     let seeds = variable("CLAIMS_SEEDS").unwrap_or_else(|| "7".to_owned());
     let mut runs = Vec::new();
-    let paths = match variable("CLAIMS_FILES") {
-        Some(wanted) => selected(&wanted),
-        None => crate::sweeps::one_in(11, selected("")),
-    };
-    for path in paths {
+    for path in selected(&variable("CLAIMS_FILES").unwrap_or_default()) {
         let variants = variable("CLAIMS_VARIANTS").map(|_| scenario::load(&path).unwrap().variants);
         for variant in [None].into_iter().chain(variants.into_iter().flatten().map(Some)) {
             runs.extend(
@@ -254,12 +252,14 @@ fn every_claim_of_every_lab_and_anomaly_is_true() {
 /// Chaos beyond the guarantees: with seed 3 the coordinators lose their groups, with seed 5 the leader of a partition with
 /// transactions changes, and with seed 9 a broker runs on an empty disk before it has its replicas.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn claims_are_true_during_chaos() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/claims/groups-in-chaos.json");
     assert_true(&[3, 5, 9].par_iter().flat_map(|seed| check(&path, None, *seed).errors).collect::<Vec<_>>());
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_cut_and_a_setting_are_causes_of_a_loss() {
     let story = lab("acks-1-loses");
     assert_eq!(
@@ -280,6 +280,7 @@ fn a_cut_and_a_setting_are_causes_of_a_loss() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_change_of_the_isr_is_not_told_as_an_election() {
     let story = lab("slow-follower");
     let chains = story.told(Subject::Isr(0)).chains();
@@ -315,6 +316,7 @@ fn any_api_key_and_any_committed_offset_can_be_read() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_film_with_a_damaged_report_is_refused() {
     use serde_json::{Value, json};
     let mut film: Value = serde_json::from_str(&old_film()).unwrap();
@@ -338,6 +340,7 @@ fn a_film_with_a_damaged_report_is_refused() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_damaged_film_is_refused_or_told_but_never_panics() {
     use rand_core::{Rng, SeedableRng};
     let film = old_film();
@@ -364,6 +367,7 @@ fn a_damaged_film_is_refused_or_told_but_never_panics() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn the_commit_is_a_cause_of_messages_that_were_never_processed() {
     let because = lab("at-most-once").answer().unwrap().because;
     assert!(because.iter().any(|cause| cause.contains("committed before processing")), "{because:?}");

@@ -239,6 +239,7 @@ fn tally<T: Ord>(sets: impl Iterator<Item = BTreeSet<T>>) -> BTreeMap<T, usize> 
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn reports_agree_with_the_judge() {
     let judgements: Vec<Judgement> = numbers().into_par_iter().map(judge).collect();
 

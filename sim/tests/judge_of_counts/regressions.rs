@@ -15,56 +15,67 @@ fn harsh(number: u64) -> u64 {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_read_is_judged_by_the_transaction_of_its_own_record() {
     assert_accepted(&[3_309, 13_212, 13_469, 14_432, 17_179, 57_834]);
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_loss_is_taken_back_when_a_power_loss_undoes_the_truncation() {
     assert_accepted(&[3_149, 11_021, 18_505, harsh(1_407), harsh(7_034)]);
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn another_attempt_stands_for_a_dropped_retry() {
     assert_accepted(&[2_513, 10_303, 12_039, 12_376, 16_275, harsh(1_702), harsh(5_292)]);
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_truncation_takes_the_whole_batch() {
     assert_accepted(&[10_133, 18_369, 20_298, harsh(3_657)]);
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn what_no_disk_has_is_lost_and_cannot_be_deleted() {
     assert_accepted(&[10_924, 11_299, 14_736, 14_742, 14_873, 14_946]);
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn retention_goes_on_during_the_final_read() {
     assert_accepted(&[11_697, 12_978, 13_650, 14_062]);
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn removed_records_are_known_by_their_own_epochs() {
     assert_accepted(&[13_590, 24_417, harsh(7_769), harsh(10_113)]);
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn compaction_neither_hides_nor_invents_a_loss() {
     assert_accepted(&[2_623, 15_394, 28_671, 203_592, harsh(8_330)]);
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_member_that_has_joined_again_may_commit_an_old_position() {
     assert_accepted(&[19_068, 24_278, 120_805, harsh(10_005), harsh(15_851), harsh(16_068)]);
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_mirror_is_counted_right_when_a_source_or_a_copy_is_gone() {
     assert_accepted(&[19_507, 32_443, 35_446, 67_457, 109_643, 120_814, 125_420, 301_032]);
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_run_that_ends_early_counts_its_duplicates() {
     assert_accepted(&[54_798]);
 }

@@ -23,7 +23,7 @@ use generator::Draw;
 use table::Table;
 use verdict::Judgement;
 
-/// The number of draws in a plain `cargo test`, which has one of each family, and in a full sweep.
+/// The number of draws by default, which has one of each family, and in a full sweep.
 const EVERYDAY_DRAWS: u64 = 6;
 const FULL_DRAWS: u64 = 300;
 /// A page so wide that no sentence is wrapped.
@@ -67,6 +67,7 @@ fn judge(number: u64) -> Judgement {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn every_proof_agrees_with_the_subsets_of_its_faults() {
     let judged: Vec<(u64, Judgement)> =
         numbers().into_par_iter().map(|number| (number, judge(number))).collect();
@@ -96,6 +97,7 @@ fn every_proof_agrees_with_the_subsets_of_its_faults() {
 
 /// A judge that accepts everything would pass the test above.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn false_sentences_are_rejected() {
     let mut table = Table::new(Draw::three_voters());
     let (json, _) = reports_of(&table.document(), table.seed());

@@ -77,6 +77,7 @@ fn check(draw: &mut Draw) {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn appended_steps_hide_nothing() {
     for_all(4, check);
 }

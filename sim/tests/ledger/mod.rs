@@ -98,6 +98,7 @@ fn endings() -> [Value; 4] {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn the_last_step_decides_only_on_messages_that_were_not_lost() {
     let lost = Balance { acknowledged: 75, lost: 35, ..Balance::default() };
     let expected = [
@@ -115,6 +116,7 @@ fn the_last_step_decides_only_on_messages_that_were_not_lost() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 #[cfg(feature = "mutants")]
 fn no_last_step_excuses_a_broken_guarantee() {
     for ending in endings() {
@@ -128,6 +130,7 @@ fn no_last_step_excuses_a_broken_guarantee() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn no_last_step_hides_a_duplicate_or_a_loss_without_an_offset() {
     let intercept =
         |action| json!([{ "intercept": { "api": "Produce", "from": "shop", "skip": 5, "do": action } }]);
@@ -157,6 +160,7 @@ fn a_retry_is_a_duplicate_although_the_topic_expires_it() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_run_that_ends_early_has_its_losses() {
     let unmet = json!([{ "expect": { "client": "shop", "lost": 0 } }]);
     let report = run(&document(shop(json!({ "acks": 1 })), &[failover(), unmet]));
@@ -245,6 +249,7 @@ fn a_group_misses_what_expires_while_it_is_away() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 #[cfg(feature = "mutants")]
 fn records_that_a_diverged_follower_has_copied_are_not_lost() {
     let mut document: Value =
@@ -302,6 +307,7 @@ fn records_below_the_log_start_of_a_diverged_leader_are_lost_and_not_expired() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 #[cfg(feature = "mutants")]
 fn no_last_step_hides_aborted_records_that_the_index_lacks() {
     for (mutants, is_found) in [(json!([]), false), (json!(["aborted-transaction-not-indexed"]), true)] {

@@ -46,6 +46,7 @@ pub fn parallel_map<T: Send + Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn mutants_are_each_caught_by_the_checker_named_for_it() {
     let missed: Vec<String> = parallel_map(CATALOGUE, |entry| {
         let mutant = Mutant::find(entry.mutant).expect("a mutant of the catalogue exists");
@@ -111,6 +112,7 @@ fn entry_of(mutant: &str) -> &'static Entry {
 /// By default, a few mutants get a few draws. A full sweep takes all, and draws until each bug has shown.
 /// `MUTANT_DRAWS` is the least number of draws, and `MUTANTS_SHOWN` how often each bug must show. `MUTANT` chooses one.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn unrelated_faults_and_clients_exempt_no_mutant() {
     let least = count_from_environment("MUTANT_DRAWS", sweeps::size(2, DRAWS));
     let wanted = count_from_environment("MUTANTS_SHOWN", sweeps::size(0, 1));
@@ -141,6 +143,7 @@ fn unrelated_faults_and_clients_exempt_no_mutant() {
 
 /// In this draw, the bug shows while the former leader has restarted and is cut off from the controller.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_restarted_leader_without_metadata_exempts_no_mutant() {
     const SEED: u64 = 558;
     const DRAW: u64 = 553;
@@ -150,6 +153,7 @@ fn a_restarted_leader_without_metadata_exempts_no_mutant() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn no_checker_fires_without_a_mutant() {
     let scenarios: SortedMap<&str, Scenario> =
         hunt::SCENARIOS.iter().map(|name| (*name, hunt::scenario(name, None))).collect();

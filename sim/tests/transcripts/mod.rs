@@ -211,6 +211,7 @@ fn check(name: &str) -> (usize, usize) {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn tool_output_matches_kafka_transcripts() {
     let (mut equal, mut commands) = (0, 0);
     for name in ["session-1", "session-2", "session-3", "session-4"] {

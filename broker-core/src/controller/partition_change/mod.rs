@@ -111,7 +111,7 @@ impl<'a> PartitionChangeBuilder<'a> {
             partition_id: self.id.partition,
             ..PartitionChangeRecord::default()
         };
-        debug_assert_eq!((record.leader, record.leader_recovery_state), (NO_LEADER_CHANGE, -1));
+        assert_eq!((record.leader, record.leader_recovery_state), (NO_LEADER_CHANGE, -1));
 
         self.complete_reassignment();
         let mut elr = self.target_elr();

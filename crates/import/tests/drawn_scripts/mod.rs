@@ -65,6 +65,7 @@ struct Effects {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_script_without_a_caveat_has_the_effects_of_bash() {
     if !Command::new("bash")
         .args(["-c", "(( BASH_VERSINFO >= 5 )) && sed --version"])

@@ -12,6 +12,7 @@ const BROKER: &str =
     "process.roles=broker node.id=9 controller.quorum.voters=1@k:9093 controller.listener.names=C";
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn refusals_are_those_of_apache_kafka() {
     let mut bases = BTreeMap::new();
     let mut wrong = Vec::new();

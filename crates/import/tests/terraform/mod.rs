@@ -143,6 +143,7 @@ fn calls_dynamic_blocks_and_optional_attributes_decide_values() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn huge_lists_are_refused() {
     let huge = "length([for a in range(2000) : [for b in range(2000) : range(2000)]])";
     assert!(

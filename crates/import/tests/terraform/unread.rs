@@ -26,6 +26,7 @@ struct Tally {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn an_unknown_argument_or_block_shows_wherever_it_is_added() {
     let tally = try_every_line(|line| {
         let is_within_block = line.starts_with([' ', '}']);
@@ -36,6 +37,7 @@ fn an_unknown_argument_or_block_shows_wherever_it_is_added() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn every_changed_value_shows() {
     let tally = try_every_line(|line| {
         let mut variants = Vec::new();

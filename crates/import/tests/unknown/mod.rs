@@ -25,16 +25,19 @@ const SETS: [&[&str]; 2] = [
 ];
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn no_edit_of_a_compose_file_goes_unnoticed() {
     check_samples(".yml", 400);
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn no_edit_of_kubernetes_or_helm_goes_unnoticed() {
     check_samples(".yaml", 350);
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn no_edit_of_a_properties_file_goes_unnoticed() {
     check_samples(".properties", 100);
 }

@@ -63,6 +63,7 @@ fn drip(port: u16) {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn misbehaving_clients_are_disconnected_and_a_healthy_one_continues() {
     let (sender, warnings) = channel();
     let observer = move |_: &str, event: &Event| {

@@ -151,6 +151,7 @@ const TOPIC: &str = "kafka-topics --create --topic purchases --partitions 3 --re
                      --config min.insync.replicas=2";
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn nothing_acknowledged_is_lost_when_brokers_are_killed() {
     let cluster = up(None);
     kafka(&cluster, TOPIC);
@@ -169,6 +170,7 @@ fn nothing_acknowledged_is_lost_when_brokers_are_killed() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn power_loss_discards_only_unsynced_data() {
     let dir = tempfile::tempdir().unwrap();
     let settings = settings(&[("log.flush.interval.messages", "1")]);
@@ -192,6 +194,7 @@ fn power_loss_discards_only_unsynced_data() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn messages_survive_graceful_shutdown_and_kill() {
     let dir = tempfile::tempdir().unwrap();
     let mut sent = SortedSet::new();
@@ -214,6 +217,7 @@ fn messages_survive_graceful_shutdown_and_kill() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_paused_broker_leaves_the_isr_and_comes_back() {
     let cluster = up(None);
     kafka(&cluster, TOPIC);
@@ -252,6 +256,7 @@ fn value(page: &str, metric: &str, node: &str) -> i64 {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn partitioned_broker_leaves_the_isr_and_metrics_show_it() {
     let spec = ClusterSpec {
         collects_metrics: true,

@@ -45,6 +45,7 @@ fn refusal(cluster: &Cluster, lines: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn large_messages_replicate_over_tls_and_security_survives_a_restart() {
     let dir = tempfile::tempdir().unwrap();
     let cluster = secured(dir.path(), &[("alice", " s\"e\\cré:t")], true, &[]);

@@ -38,6 +38,7 @@ fn one_broker(spec: ClusterSpec) -> Cluster {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn tap_sees_only_outside_clients_and_survives_a_restart() {
     let (cluster, (sender, brokers)) = (up(None), channel());
     cluster.tap().attach(Box::new(Forwarder(sender)), Mode::Divert);

@@ -62,6 +62,7 @@ fn a_spin_beside_a_living_thread_lets_time_pass() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_loop_that_counts_is_preempted_with_a_notice() {
     assert_eq!(run("count_until_flag"), (Ok(Some(ExitStatus::Code(0))), vec![Notice::Preempted]));
 }

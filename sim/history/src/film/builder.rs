@@ -38,6 +38,8 @@ pub struct FilmBuilder {
     pub keeps_bytes: bool,
     /// True for an interactive session, whose clones are filmed too, and whose film has no frames.
     pub is_session: bool,
+    /// The number of frames after which the runner gives this film up.
+    pub max_frames: Option<u64>,
     pub(super) film: Film,
     pub(super) messages: Messages,
     /// The cluster of the current event.

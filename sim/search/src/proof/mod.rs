@@ -27,7 +27,8 @@ use symptom::{SLACK, Symptom, is_event};
 pub(crate) fn prove(scenario: &Scenario, options: &RunOptions, outcome: &mut Outcome, budget: Budget) {
     let original = outcome.report.clone();
     let log = Arc::new(outcome.steps.clone());
-    let mut bench = Bench { scenario, log, trials: Trials::new(options, &original, budget) };
+    let trials = Trials::new(options, &original, budget).with_checkpoint(outcome.checkpoint.take());
+    let mut bench = Bench { scenario, log, trials };
     let report = &mut outcome.report;
 
     // What has failed the run gets the budget first. Most findings are consequences of a loss, and share its experiments.

@@ -283,6 +283,7 @@ fn advance(
         }
         if interval != last_interval {
             runner.check_interrupt(now)?;
+            runner.drop_long_film(stage.world_mut());
         }
         last_interval = interval;
         runner.check_time_limit(now, "virtual time")?;

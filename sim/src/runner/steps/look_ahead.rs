@@ -48,11 +48,7 @@ impl ScenarioRunner {
         }
         self.set_advice(&Later::Unknown, E::EXPECTATION_GRACE);
 
-        // A program, and so a node of Apache Kafka, cannot be copied.
-        let has_programs = self.scenario.programs().next().is_some();
-        let world = env.simulator().map(|simulation| simulation.world());
-        let world = world.filter(|world| !has_programs && !world.has_observed_nodes());
-        if let Some(world) = world.filter(|_| self.reports_failed_step()) {
+        if let Some(world) = self.cloneable_world(env).filter(|_| self.reports_failed_step()) {
             let copy = CheckedAtOnce { expect: expect.clone(), runner: self.clone(), world: world.clone() };
             self.checked_at_once = Some(Box::new(copy));
         }

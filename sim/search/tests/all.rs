@@ -1,0 +1,5 @@
+//! The slow tests, in modules that follow those of `src`.
+
+mod explore {
+    mod tests;
+}

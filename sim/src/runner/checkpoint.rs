@@ -1,0 +1,110 @@
+//! A copy of a run before its first fault. Experiments continue from it, since they are equal to the run until then.
+
+use std::fmt;
+use std::sync::{Arc, Mutex};
+
+use reports::VerbKind;
+use scenario::{Duration, Scenario};
+use world::{Runtime, World};
+
+use super::environment::Environment;
+use super::experiment::Experiment;
+use super::handle::Handle;
+use super::{Outcome, RunError, RunOptions, ScenarioRunner};
+
+/// A run that has delivered more frames is not copied: its world may take much of the machine's memory.
+const MAX_FRAMES: u64 = 50_000;
+
+/// A runner and its world between two steps.
+#[derive(Clone)]
+pub struct Checkpoint(Arc<Mutex<(ScenarioRunner, World)>>);
+
+/// The part that a runner plays for checkpoints.
+#[derive(Clone, Debug, Default)]
+pub(super) enum CheckpointState {
+    #[default]
+    Unwanted,
+    /// The first fault is still to come.
+    Wanted,
+    Taken(Checkpoint),
+    /// The runner is a copy, whose cluster has started already.
+    Resumed,
+}
+
+impl CheckpointState {
+    pub fn take(&mut self) -> Option<Checkpoint> {
+        match std::mem::take(self) {
+            CheckpointState::Taken(checkpoint) => Some(checkpoint),
+            _ => None,
+        }
+    }
+}
+
+impl Checkpoint {
+    /// Runs an experiment to its end or to `time_limit`, with the same report as if it had run from the start.
+    ///
+    /// Returns `None` if the experiment differs from the original run before this checkpoint.
+    pub fn run_experiment(
+        &self,
+        experiment: &Experiment,
+        time_limit: Duration,
+        handle: Option<Arc<Handle>>,
+    ) -> Option<Result<Outcome, RunError>> {
+        let (mut runner, world) = self.0.lock().expect("cloning a run does not panic").clone();
+        let changes_earlier_step = (0..runner.replay.log.steps.len()).any(|step| experiment.changes(step));
+        let ends_earlier = time_limit.0 <= world.now().since(runner.observer.origin).0;
+        if changes_earlier_step || ends_earlier {
+            return None;
+        }
+
+        for scenario in runner.scenarios.iter_mut().chain([&mut runner.scenario]) {
+            let limit = scenario.limit.min(time_limit);
+            *scenario = Arc::new(Scenario { limit, ..Scenario::clone(scenario) });
+        }
+        runner.replay.experiment = Some(experiment.clone());
+        runner.handle = handle;
+
+        // madsim would need a task for each process that is running already.
+        let options = RunOptions { runtime: Runtime::Plain, ..RunOptions::of_seed(runner.seed) };
+        Some(super::complete(runner, world, &options))
+    }
+}
+
+impl fmt::Debug for Checkpoint {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("Checkpoint")
+    }
+}
+
+impl ScenarioRunner {
+    /// Takes the checkpoint, if one is wanted and the next step is the first fault.
+    pub(super) fn take_checkpoint_if_due<E: Environment>(&mut self, env: &mut E) {
+        let next_verb = self.remaining_steps().first().map(|planned| planned.step.verb.kind());
+        let is_fault_next = next_verb.is_some_and(|verb| verb.is_fault() || verb == VerbKind::Chaos);
+        if !matches!(self.checkpoint, CheckpointState::Wanted) || !is_fault_next {
+            return;
+        }
+
+        self.checkpoint = CheckpointState::Unwanted;
+        if let Some(world) = self.cloneable_world(env).filter(|world| world.counts().frames <= MAX_FRAMES) {
+            self.checkpoint = CheckpointState::Taken(self.checkpoint_with(world));
+        }
+    }
+
+    fn checkpoint_with(&self, world: &World) -> Checkpoint {
+        // The clone of a runner has no film, so its world need not capture frames.
+        let mut world = world.clone();
+        world.take_capture();
+
+        let mut runner = self.clone();
+        runner.checkpoint = CheckpointState::Resumed;
+        Checkpoint(Arc::new(Mutex::new((runner, world))))
+    }
+
+    /// Returns the simulated world, unless it has a program, and so also a node of Apache Kafka. Those cannot be copied.
+    pub(super) fn cloneable_world<'a, E: Environment>(&self, env: &'a mut E) -> Option<&'a World> {
+        let has_programs = self.scenario.programs().next().is_some();
+        let world = env.simulator()?.world();
+        (!has_programs && !world.has_observed_nodes()).then_some(world)
+    }
+}
