@@ -12,6 +12,10 @@ lab NAME="kill-broker-1":
 test:
     cargo test
 
+# Optimise and run the tests that simulate much
+slow-tests *NAMES:
+    cargo slow-tests {{NAMES}}
+
 # Run a lab with a thousand seeds
 sweep NAME="kill-broker-1" SEEDS="1..1000":
     cargo run --release -- sweep scenarios/labs/{{NAME}}.json --seeds {{SEEDS}}
@@ -26,8 +30,11 @@ bench:
 
 # Check formatting and lints
 check:
-    cargo fmt --all --check
-    cargo clippy --workspace --all-targets -- -D warnings
+    .ci/run format clippy
+
+# Regenerate every generated file
+generate *ARGS:
+    tools/generate {{ARGS}}
 
 # Generate the messages and records of wire from its schema tables
 wire:
@@ -39,22 +46,22 @@ compat:
 
 # Test third-party Kafka clients against Highwater, or against Apache Kafka with `--kafka-home DIR`
 clients *ARGS:
-    cargo build
+    cargo build --profile checked --bin highwater
     tests/interop/run {{ARGS}}
 
 # Run the test fixtures for pytest, JUnit, Go and Node; `--full` also measures their times
 fixtures *ARGS:
-    cargo build
+    cargo build --profile checked --bin highwater
     tests/interop/fixtures {{ARGS}}
 
 # Test that third-party clients connect with SASL and TLS, and are denied as Apache Kafka denies them
 security *ARGS:
-    cargo build
+    cargo build --profile checked --bin highwater
     tests/interop/security {{ARGS}}
 
 # Kill random nodes of a real cluster under load for ten minutes, and check the clients' history
 crash *ARGS:
-    cargo build
+    cargo build --profile checked --bin highwater
     tests/interop/crash {{ARGS}}
 
 # Compare the speed, processor time and memory of real nodes with those of the Apache Kafka in `--kafka-home DIR`
@@ -64,27 +71,27 @@ bench-kafka *ARGS:
 
 # Compare the output of the same commands on Apache Kafka (`--kafka-home DIR`) and on Highwater
 side-by-side *ARGS:
-    cargo build
+    cargo build --profile checked --bin highwater
     tests/interop/side-by-side {{ARGS}}
 
 # Test mixed clusters and shared log directories with the Apache Kafka in `--kafka-home DIR`
 mixed *ARGS:
-    cargo build
+    cargo build --profile checked --bin highwater
     tests/interop/mixed {{ARGS}}
 
 # Check that the mirror and Apache Kafka's MirrorMaker read each other's records; `--exactly-once` for that mode
 mirror *ARGS:
-    cargo build
+    cargo build --profile checked --bin highwater
     tests/interop/mirror {{ARGS}}
 
 # Reproduce the bugs of docs/kafka-bugs.md on Apache Kafka: all, or those named, such as A51
 kafka-bugs *ARGS:
     tests/interop/kafka-bugs {{ARGS}}
 
-# Fuzz a target of tests/fuzz/ for ten minutes, starting from SEEDS (needs nightly and `cargo install cargo-fuzz`)
+# Fuzz a target of tests/fuzz/ for ten minutes, starting from SEEDS (needs `cargo install cargo-fuzz`)
 fuzz TARGET *SEEDS:
     mkdir -p tests/fuzz/corpus/{{TARGET}}
-    cargo +nightly fuzz run --fuzz-dir tests/fuzz --dev --sanitizer none {{TARGET}} tests/fuzz/corpus/{{TARGET}} {{SEEDS}} -- -max_total_time=600
+    cargo fuzz run --fuzz-dir tests/fuzz --dev --sanitizer none {{TARGET}} tests/fuzz/corpus/{{TARGET}} {{SEEDS}} -- -max_total_time=600
 
 # Build and test a wheel, a tarball and, on Linux, a Debian package in target/package
 package:
@@ -95,10 +102,10 @@ package:
 site *ARGS:
     tools/site/build {{ARGS}}
 
-# Run everything that CI runs
-ci:
-    bash .ci/run
+# Run everything that a change must pass, or the named tiers and checks
+ci *WHAT:
+    bash .ci/run {{WHAT}}
 
 # Run the long checks of a nightly build
 nightly:
-    bash .ci/nightly
+    bash .ci/run nightly

@@ -10,8 +10,9 @@ permissions:
   contents: read
 
 jobs:
-  ci:
-    uses: ./.github/workflows/ci.yml
+  merge:
+    uses: ./.github/workflows/checks.yml
+    with: { tier: merge }
 
   # All platforms embed the same WebAssembly module.
   simulator:
@@ -28,12 +29,12 @@ jobs:
       - uses: actions/upload-artifact@v7
         with: { name: simulator, path: page/highwater.wasm.xz, if-no-files-found: error }
 
-  packages:
+  linux:
     needs: simulator
     strategy:
       fail-fast: false
       matrix:
-        runner: [ubuntu-24.04, ubuntu-24.04-arm, macos-15, macos-15-intel]
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 120
     steps:
@@ -41,8 +42,7 @@ jobs:
         with: { persist-credentials: false }
       - uses: ./.github/actions/setup
         with: { checks: "false" }
-      - if: runner.os == 'Linux'
-        run: .ci/install musl-gcc groff
+      - run: .ci/install musl-gcc groff
       - uses: actions/download-artifact@v7
         with: { name: simulator, path: target/simulator }
       - run: tools/package/release packages target/package
@@ -50,6 +50,35 @@ jobs:
           HIGHWATER_WASM: target/simulator/highwater.wasm.xz
       - uses: actions/upload-artifact@v7
         with: { name: "packages-${{ matrix.runner }}", path: target/package, if-no-files-found: error }
+
+  macos-tests:
+    uses: ./.github/workflows/readme.yml
+    with: { runner: macos-15 }
+
+  macos:
+    needs: [simulator, macos-tests]
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [macos-15, macos-15-intel]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v6
+        with: { persist-credentials: false }
+      - uses: ./.github/actions/setup
+        with: { checks: "false" }
+      - uses: actions/download-artifact@v7
+        with: { name: simulator, path: target/simulator }
+      - run: tools/package/release packages target/package
+        env:
+          HIGHWATER_WASM: target/simulator/highwater.wasm.xz
+      - uses: actions/upload-artifact@v7
+        with: { name: "packages-${{ matrix.runner }}", path: target/package, if-no-files-found: error }
+
+  windows-tests:
+    uses: ./.github/workflows/readme.yml
+    with: { runner: windows-2025 }
 
   windows-build:
     needs: simulator
@@ -70,7 +99,7 @@ jobs:
         with: { name: unchecked-windows, path: target/package, if-no-files-found: error }
 
   windows-check:
-    needs: windows-build
+    needs: [windows-build, windows-tests]
     runs-on: windows-2025
     timeout-minutes: 15
     steps:
@@ -85,8 +114,10 @@ jobs:
       - uses: actions/upload-artifact@v7
         with: { name: packages-windows, path: target/package, if-no-files-found: error }
 
+  # Waits for all platforms, but needs only Linux. A platform whose job has failed has uploaded no packages.
   release:
-    needs: [ci, packages, windows-check]
+    needs: [merge, linux, macos, windows-check]
+    if: ${{ !cancelled() && needs.merge.result == 'success' && needs.linux.result == 'success' }}
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:

@@ -12,7 +12,7 @@ import { disagreements } from "./cluster-results.ts";
 
 const skip = skipWithout(PROGRAM, existsSync(PROGRAM));
 
-// .ci/nightly sets the variable.
+// The nightly sets the variable.
 const kinds = process.env.HIGHWATER_LONG === undefined ? ["labs"] : ["labs", "anomalies"];
 
 for (const kind of kinds) {

@@ -14,7 +14,7 @@ import type { Film } from "../src/film/format.ts";
 const here = process.cwd();
 /** Paths of the simulator module and the binary. */
 export const MODULE = process.env.HIGHWATER_WASM ?? "highwater.wasm.xz";
-export const PROGRAM = process.env.HIGHWATER ?? "../target/debug/highwater";
+export const PROGRAM = process.env.HIGHWATER ?? "../target/checked/highwater";
 const folder = mkdtempSync(join(tmpdir(), "highwater-page-"));
 process.on("exit", () => rmSync(folder, { recursive: true, force: true }));
 

@@ -313,7 +313,9 @@ def check(parser: argparse.ArgumentParser, chosen: argparse.Namespace) -> None:
     """Exits with a usage error if the binary or the Kafka directory is missing."""
     program = shutil.which(chosen.highwater)
     if program is None:
-        parser.error(f"{chosen.highwater} is not a program: build it with `cargo build`, or name it with --highwater")
+        parser.error(
+            f"{chosen.highwater} is not a program: build it with `cargo build --profile checked`, or name it with --highwater"
+        )
     # Make the path absolute, because some callers change the working directory.
     chosen.highwater = pathlib.Path(program).resolve()
     check_kafka_home(parser, chosen.kafka_home)

@@ -8,7 +8,7 @@ import sys
 
 HERE = pathlib.Path(__file__).resolve().parent
 BUILT = HERE.parents[1] / "target" / "clients"
-HIGHWATER = str(HERE.parents[1] / "target" / "debug" / "highwater")
+HIGHWATER = str(HERE.parents[1] / "target" / "checked" / "highwater")
 PYTHON = BUILT / "venv" / "bin" / "python"
 
 
@@ -44,6 +44,11 @@ def kafka() -> pathlib.Path:
     if not fetched.exists() or fetched.read_text() != pom.read_text():
         shutil.rmtree(home, ignore_errors=True)
         goal = ["dependency:copy-dependencies", f"-DoutputDirectory={home / 'libs'}"]
-        subprocess.run(["mvn", "--quiet", "--batch-mode", "--file", pom, *goal], check=True, stdout=sys.stderr, timeout=1200)
+        subprocess.run(
+            ["mvn", "--quiet", "--batch-mode", "--strict-checksums", "--file", pom, *goal],
+            check=True,
+            stdout=sys.stderr,
+            timeout=1200,
+        )
         shutil.copyfile(pom, fetched)
     return home

@@ -5,6 +5,9 @@ inputs:
   checks:
     description: true also installs what the tests and the site need, on Ubuntu
     default: "true"
+  cache:
+    description: The name of a cache for compiled dependencies. Without it, as for a release, everything is compiled.
+    default: ""
 
 runs:
   using: composite
@@ -16,6 +19,13 @@ runs:
       run: |
         rustup toolchain install "$RUST" --profile minimal --component rust-src --no-self-update
         rustup default "$RUST"
+    # Caches are saved in reverse order, and this one removes from `target` what is not Cargo's. So it comes first.
+    - if: inputs.cache != ''
+      uses: Swatinem/rust-cache@v2
+      with:
+        shared-key: ${{ inputs.cache }}
+        cache-on-failure: true
+        save-if: ${{ github.ref == 'refs/heads/main' }}
     - uses: actions/setup-python@v6
       with: { python-version: "3.11" }
 
@@ -37,4 +47,4 @@ runs:
       uses: actions/cache@v5
       with:
         path: target/tools
-        key: tools-${{ github.job }}-${{ hashFiles('.ci/install') }}
+        key: tools-${{ inputs.cache || github.job }}-${{ hashFiles('.ci/install') }}

@@ -1,6 +1,4 @@
 //! Fuzzes the import of compose and properties files: the result is a scenario that loads, or an error.
-//!
-//! Start from real files: `just fuzz import crates/import/tests/files`.
 #![no_main]
 
 use std::path::Path;

@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 import pytest
 
-DEFAULT_BINARY = pathlib.Path(__file__).resolve().parents[3] / "target" / "debug" / "highwater"
+DEFAULT_BINARY = pathlib.Path(__file__).resolve().parents[3] / "target" / "checked" / "highwater"
 
 
 @pytest.fixture

@@ -1,0 +1,214 @@
+# shellcheck shell=bash
+# The table of all checks, which .ci/run reads. The workflows get their jobs from it too.
+#
+#   job TIER NAME [background]         begins a group of checks, which gets a machine of its own in a workflow
+#   check NAME MINUTES TOOLS COMMAND   a check of that job, with its time limit
+#   build NAME MINUTES TOOLS COMMAND   something that checks can list among their tools; it is built once
+#
+# Any other tool is one that .ci/install knows. Checks run in this order, and none may rely on an earlier one.
+#
+# The checks of a background job run beside the others, with a low priority. So they use the time in which other checks
+# wait for real nodes or a browser. They must not have real timeouts or fixed ports.
+
+checked=target/checked/highwater
+packaged=target/$(uname -m)-unknown-linux-musl/dist/highwater
+wheel='target/packages/*.whl'
+kafka_home=target/clients/apache-kafka
+# Cargo locks its directory, and the tests compile at the same time.
+aside="--target-dir target/checks"
+all_tests="cargo test --profile checked --no-fail-fast -- --include-ignored"
+databases="curl jq postgres redis-server sqlite3"
+languages="python go node java"
+
+build checked 40 "" "cargo build --profile checked --bin highwater"
+build packaged 90 "rust-src musl-gcc" "tools/package/static"
+build packages 10 "packaged python groff" "rm -rf target/packages && tools/package/build $packaged target/packages"
+build apache-kafka 20 "python java" "cd tests/interop && python3 -c 'import installed; installed.kafka()'"
+
+# quick: what to run before a commit. It needs no toolchain but Rust.
+
+job quick tests
+check format 5 rustfmt "cargo fmt --all --check"
+check first-lab 30 "" ".ci/first-lab"
+check test 30 "" "cargo test"
+
+job quick clippy background
+check clippy 80 clippy "cargo clippy --quiet --workspace --all-targets $aside -- -D warnings"
+
+# merge: what every change must pass, together with quick.
+
+job merge scripts
+check scripts 15 "$languages linters page-modules" ".ci/scripts"
+check workflows 5 "actionlint linters" "actionlint"
+check manual-links 5 "python mdbook" "tools/site/build --manual-only"
+check script-tests 5 "linters mdbook" "pytest --quiet -p no:cacheprovider .ci tools/site tools/package tests/test_known_findings.py"
+# Advisories are skipped: their database is not in a package registry.
+check licences 10 cargo-deny "cargo deny check --hide-inclusion-graph licenses bans sources"
+
+job merge slow-tests
+# The nightly has the thousand runs of the example, of which another test makes the first 24.
+check slow-tests 45 checked "cargo slow-tests --skip in_a_thousand_runs"
+check ignored-tests 45 "" ".ci/ignored-tests"
+
+job merge page
+# The nightly has the lessons' twenty seeds, and their 200 sequences of clicks.
+check page 20 "checked page-modules chromium kcat" \
+  "cd page && HIGHWATER=../$checked LESSON_SEEDS=3 CLICK_SEQUENCES=30 node check && git diff --exit-code dist"
+
+job merge clients
+check client-libraries 20 "checked python go node" "tests/interop/run --highwater $checked"
+check broker-kills 10 "checked python" ".ci/server $checked"
+check kafka-tools 10 "checked python" "tests/interop/side-by-side --highwater $checked"
+check shell 10 "checked python kcat" "tests/interop/shell/compare --highwater $checked"
+
+job merge programs
+# The manual's examples use a database, HTTP, Avro and the search. The nightly has all tests of those.
+check services 20 "checked python $databases" \
+  "tests/interop/services/run $checked --ignore=test_{deps,http,schemas,search,stack_dumps}.py"
+check programs 20 "checked $languages $databases" "tests/interop/programs --highwater $checked"
+# The digest comes first: it fetches the release, without which the lack of Maven is refused before that of Java.
+check simulated-kafka 20 "checked python java" "tests/interop/releases --highwater $checked digest refusals checksums"
+
+job merge manual
+check manual 20 "checked $languages kcat $databases" ".ci/manual $checked"
+
+job merge targets background
+check rustdoc 80 "" "RUSTDOCFLAGS='--cfg madsim -D warnings' cargo doc --quiet --workspace --no-deps $aside"
+check other-workspaces 80 "rustfmt clippy" "
+  cargo fmt --check --manifest-path tests/fuzz/Cargo.toml
+  cargo fmt --check --manifest-path tests/wire-compat/Cargo.toml
+  cargo clippy --quiet --locked --manifest-path tests/fuzz/Cargo.toml --all-targets $aside -- -D warnings"
+# The core has no clock, thread, socket or file.
+check bare-metal 80 aarch64-unknown-none \
+  "cargo check --quiet --target aarch64-unknown-none $aside -p highwater-wire -p highwater-broker-core -p highwater-client"
+# The supervisor's system calls, with the C library of the packages.
+check musl 80 "$(uname -m)-unknown-linux-musl" \
+  "cargo check --quiet --target $(uname -m)-unknown-linux-musl $aside -p highwater-supervisor"
+# A path is larger on Windows, which takes some types over the limits of two lints. The C libraries are never linked.
+# Only the unit tests of `os` have code for Windows. The nightly runs all tests under Wine.
+check windows 80 "clippy x86_64-pc-windows-gnu mingw" "
+  CFLAGS=-O0 cargo clippy --quiet --lib --bins --test all --target x86_64-pc-windows-gnu $aside -- \
+    -D warnings -A clippy::result_large_err -A clippy::large_enum_variant
+  cargo clippy --quiet --all-targets --target x86_64-pc-windows-gnu $aside -p highwater-os -- -D warnings"
+# The nightly checks all crates, whose C libraries need Apple's headers.
+check macos 80 "clippy aarch64-apple-darwin" \
+  "cargo clippy --quiet --all-targets --target aarch64-apple-darwin $aside -p highwater-os -- -D warnings"
+# RUSTFLAGS replaces the `--cfg madsim` of .cargo/config.toml. Users and packages build without it too.
+check webassembly 80 wasm32-unknown-unknown \
+  "RUSTFLAGS='-D warnings' cargo check --quiet --locked --target wasm32-unknown-unknown $aside -p highwater-page-wasm"
+
+job merge sweeps background
+check budgets 60 "checked valgrind" ".ci/budget $checked --checked"
+check sweeps 60 checked ".ci/sweeps $checked"
+
+# nightly: full sizes, with fixed seeds. A failure is a bug.
+
+job nightly sweeps
+check sweeps-full 180 checked ".ci/sweeps $checked 20"
+check more-seeds 60 checked "
+  $checked sweep scenarios/labs scenarios/kills --seeds 101..200
+  $checked sweep scenarios/lessons scenarios/challenges --seeds 1..1000"
+
+job nightly platforms
+minimum=$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml)
+check minimum-rust 30 "rust-$minimum" \
+  "RUSTFLAGS='-D warnings' cargo +$minimum check --quiet --locked --workspace --target-dir target/minimum"
+check other-platforms 45 python ".ci/platforms"
+check wine 150 "checked python node" ".ci/emulated windows $checked"
+check arm64 60 "checked python" ".ci/emulated arm64 $checked"
+
+job nightly packages
+check package-digests 30 packages "
+  report=\$(cargo run --quiet -- run kill-broker-1 --seed 7 --json)
+  digest=\$(grep -o '\"digest\":\"b3[0-9a-f]*\"' <<<\"\$report\" | cut -d '\"' -f 4)
+  tools/package/check target/packages \$digest"
+check page-simulator 30 "packaged page-modules chromium" "
+  page/check-wasm page/highwater.wasm $packaged 5
+  cd page && HIGHWATER=../$packaged node check simulator"
+check installed-wheel 15 packages ".ci/installed wheel $wheel"
+check installed-git 45 python ".ci/installed git"
+check site 30 "packaged python mdbook page-modules chromium" "
+  tools/site/build --binary $packaged --simulator page/highwater.wasm.xz
+  tools/site/check"
+check package-budgets 30 "packaged valgrind" ".ci/budget $packaged"
+check services-full 20 "packaged python $databases" "tests/interop/services/run $packaged"
+check package-programs 20 "packaged $languages $databases" "tests/interop/programs --highwater $packaged"
+check wheel-fixtures 10 "packages $languages" "tests/interop/fixtures --wheel $wheel"
+check manual-slow 180 "packaged $languages kcat $databases" ".ci/manual --slow $packaged"
+check ci-examples 20 packages ".ci/examples $packaged $wheel"
+check fleet 10 "packaged python" "fleet/test_paths.py $packaged"
+check hundred-brokers 30 "packaged valgrind time" "
+  .ci/budget $packaged --nightly
+  peak_kib=\$(/usr/bin/time -f %M $packaged run scenarios/bench/hundred-brokers.json --seed 1 2>&1 >/dev/null)
+  echo \"peak memory: \$((peak_kib / 1000)) MB, budget: 450 MB\"
+  [ \$peak_kib -le 450000 ]"
+
+job nightly tests
+check tests-full 120 "" "PROPTEST_CASES=2000 PROPERTY_DRAWS=300 FULL_SWEEPS=1 $all_tests"
+check counts 45 "" "COUNT_DRAWS=1000000..1002000 $all_tests reports_agree_with_the_judge"
+check mutants 90 "" "MUTANTS_SHOWN=20 FULL_SWEEPS=1 $all_tests unrelated"
+check node-kills 90 "" "KILLS=1000 $all_tests kills::"
+check observer 60 "" "OBSERVER_SEEDS=1..1000 cargo test --profile checked --test agreement -- --include-ignored"
+# A run that is not deterministic would be found.
+check nondeterminism 20 "" "cargo test --features highwater/nondeterministic --test meta -- --include-ignored"
+check unused-messages 15 "" "cargo test -p highwater-wire --features all-messages"
+check other-codecs 45 clippy "
+  cargo clippy --manifest-path tests/wire-compat/Cargo.toml --all-targets -- -D warnings
+  cargo test --release --manifest-path tests/wire-compat/Cargo.toml"
+check library 30 clippy "
+  RUSTFLAGS='' cargo clippy --quiet --locked -p highwater --no-default-features --target-dir target/library -- -D warnings
+  .ci/library"
+check rdkafka 30 rustfmt "tests/interop/rdkafka/run"
+
+job nightly kafka
+check releases 120 "checked python java kcat" "tests/interop/releases --highwater $checked"
+check lessons-on-kafka 70 "checked java page-modules chromium" "cd page && HIGHWATER=../$checked KAFKA=4.3.1 node check course"
+
+job nightly interop
+check kafka-bugs 60 "python java" "tests/interop/kafka-bugs"
+check disk-faults 20 "checked python java" "tests/interop/disk-faults --highwater $checked"
+check audit 15 "checked python java" "tests/interop/audit --highwater $checked"
+check fixtures-full 30 "checked $languages" "tests/interop/fixtures --full --highwater $checked"
+check shell-full 30 "checked python kcat" "tests/interop/shell/compare --highwater $checked --lines 2000"
+check security 30 "checked $languages kcat" "tests/interop/security --highwater $checked"
+check certificates 10 "python java" "tests/interop/certificates"
+check mirror 30 "checked python java" "
+  tests/interop/mirror --highwater $checked
+  tests/interop/mirror --highwater $checked --exactly-once"
+check java-labs 30 "checked python java" "tests/interop/java-labs --highwater $checked"
+check mixed 60 "checked apache-kafka" "tests/interop/mixed --highwater $checked --kafka-home $kafka_home"
+check crash 30 "checked python" "
+  tests/interop/crash --highwater $checked --seed 1 --rounds 100
+  tests/interop/crash --highwater $checked --seed 1 --rounds 20 --power"
+
+job nightly programs
+check programs-full 240 "checked $languages $databases" "tests/interop/programs --full --highwater $checked"
+check library-services 60 "checked $languages jq kcat" "
+  (cd tests/interop/hunt/go && go vet ./...)
+  tests/interop/hunt/run $checked -- --faults lost-ack,kill-before-commit,restart --seeds 1..3"
+check library-bugs 30 "checked $languages jq kcat" "tests/interop/hunt/run $checked --bugs"
+
+job nightly page
+check page-full 20 "checked page-modules chromium kcat" "cd page && HIGHWATER=../$checked HIGHWATER_LONG=1 node check"
+check page-seek 10 "checked page-modules chromium" "page/measure-seek --program \$PWD/$checked"
+
+# These print ratios, and set no limits on them, since machines differ.
+job nightly speed
+# Without --bench, cargo would also optimise the unit tests of every crate.
+check benchmarks 60 "" "
+  cargo bench --bench '*'
+  cargo bench --manifest-path tests/wire-compat/Cargo.toml --bench ratio"
+
+# hunt: new seeds. A check fails only for a finding that tests/known_findings.py does not list.
+# The log of each check names its seeds, and HUNT_SEED repeats them.
+
+seed=${HUNT_SEED:-$((RANDOM * 32768 + RANDOM))}
+
+job hunt fuzz
+check fuzz 180 "python cargo-fuzz" "tests/fuzz/fuzz --seed $seed --seconds ${FUZZ_SECONDS:-120}"
+
+job hunt properties
+check new-properties 120 "" "echo seed $seed && PROPTEST_RNG_SEED=$seed PROPTEST_CASES=2000 $all_tests"
+
+job hunt kafka
+check new-kafka-seeds 180 "checked python java" "tests/interop/releases --highwater $checked hunt --seeds $seed..$((seed + 19))"
