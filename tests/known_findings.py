@@ -22,7 +22,14 @@ class KnownCrash:
         return target == self.target and first_panic is not None and bool(re.search(self.panic, first_panic[1], re.DOTALL))
 
 
-CRASHES: list[KnownCrash] = []
+CRASHES = [
+    # Builds without debug assertions, such as the installed binary, do not have this assertion.
+    KnownCrash(
+        name="a debug assertion of protox-parse fails for an octal number with the digit 8 or 9",
+        target="schemas",
+        panic=r"protox-parse-0\.9\.0/src/lex/mod\.rs:191:.*assertion `left == right` failed",
+    ),
+]
 
 
 def is_undone_truncation(film: Json, violations: Sequence[Json]) -> bool:
