@@ -19,6 +19,7 @@ mod chunks;
 mod id;
 pub mod report;
 pub mod time;
+mod witness;
 
 pub mod clock;
 pub mod digest;
@@ -56,3 +57,4 @@ pub use id::ProcId;
 pub use link::{LinkSpec, Sites};
 pub use net::{BandwidthWait, ForgottenConnection};
 pub use time::{Between, SimTime};
+pub use witness::FaultId;

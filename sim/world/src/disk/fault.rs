@@ -13,6 +13,7 @@ use super::{Body, InodeId, ROOT, SimDisk};
 use crate::chunks::ChunkStore;
 use crate::queue::{EventQueue, Kind};
 use crate::time::{Between, SimTime};
+use crate::witness::FaultId;
 
 /// The kind of a disk fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -118,6 +119,7 @@ pub(super) struct ActiveFault {
     pub fault: DiskFault,
     started: bool,
     bytes_left: u64,
+    cause: Option<FaultId>,
 }
 
 /// Classification of an operation, for matching it against faults.
@@ -166,7 +168,7 @@ impl SimDisk {
             queue.push(now + time, Kind::FaultStarts, host, id);
         }
         let started = matches!(fault.after, After::Now | After::Bytes(0));
-        self.faults.push(ActiveFault { id, fault, started, bytes_left });
+        self.faults.push(ActiveFault { id, fault, started, bytes_left, cause: self.witnesses.current });
         id
     }
 
@@ -188,8 +190,10 @@ impl SimDisk {
         self.faults.iter().find(|f| f.id == id && f.started).map(|f| f.fault.clone())
     }
 
-    pub(crate) fn remove_fault(&mut self, id: u32) {
-        self.faults.retain(|f| f.id != id);
+    /// Removes a fault, and returns the id under which its hits are recorded.
+    pub(crate) fn remove_fault(&mut self, id: u32) -> Option<FaultId> {
+        let index = self.faults.iter().position(|f| f.id == id)?;
+        self.faults.remove(index).cause
     }
 
     /// Removes the faults that are confined to the paths `under`, or all faults if `under` is empty.
@@ -224,7 +228,7 @@ impl SimDisk {
         operation: Operation,
     ) -> Result<Nanos, DiskError> {
         let mut extra_latency = 0;
-        let SimDisk { faults, slow_rng, .. } = self;
+        let SimDisk { faults, slow_rng, witnesses, .. } = self;
         for active in faults {
             let fault = &active.fault;
             if !is_under(path, &fault.under) {
@@ -241,7 +245,9 @@ impl SimDisk {
             }
             if let FaultKind::Slow(stall) = fault.kind {
                 extra_latency += slow_rng.between(stall).0;
+                witnesses.hit(active.cause.take_if(|_| stall.high > Nanos::ZERO));
             } else if let Some(error) = fault.kind.error(operation) {
+                witnesses.hit(active.cause.take());
                 return Err(error);
             }
         }
@@ -249,27 +255,29 @@ impl SimDisk {
     }
 
     /// Returns true if `path` is on an offline disk.
-    pub(super) fn is_offline(&self, path: &str) -> bool {
-        let offline = |f: &ActiveFault| {
-            f.started && f.fault.kind == FaultKind::Offline && is_under(path, &f.fault.under)
-        };
-        self.faults.iter().any(offline)
+    pub(super) fn is_offline(&mut self, path: &str) -> bool {
+        self.meets_fault(FaultKind::Offline, |_, under| is_under(path, under))
     }
 
     /// Returns true if syncs of `path` are faked.
-    pub(super) fn fakes_sync(&self, path: &str) -> bool {
-        let is_lying = |f: &ActiveFault| {
-            f.started && f.fault.kind == FaultKind::LyingSync && is_under(path, &f.fault.under)
-        };
-        self.faults.iter().any(is_lying)
+    pub(super) fn fakes_sync(&mut self, path: &str) -> bool {
+        self.meets_fault(FaultKind::LyingSync, |_, under| is_under(path, under))
     }
 
     /// Returns true if an inode's dirty data cannot reach the medium because its syncs are faked.
-    pub(super) fn blocks_writeback(&self, inode: InodeId) -> bool {
-        let lying = |f: &&ActiveFault| f.started && f.fault.kind == FaultKind::LyingSync;
-        self.faults.iter().filter(lying).any(|f| {
-            f.fault.under.is_empty() || f.fault.under.iter().any(|top| self.contains_inode(top, inode))
+    pub(super) fn blocks_writeback(&mut self, inode: InodeId) -> bool {
+        self.meets_fault(FaultKind::LyingSync, |disk, under| {
+            under.is_empty() || under.iter().any(|top| disk.contains_inode(top, inode))
         })
+    }
+
+    /// Returns true if a fault of this kind has started on paths that `covers` accepts, and records its hit.
+    fn meets_fault(&mut self, kind: FaultKind, covers: impl Fn(&SimDisk, &[String]) -> bool) -> bool {
+        let applies = |f: &&ActiveFault| f.started && f.fault.kind == kind && covers(self, &f.fault.under);
+        let Some(active) = self.faults.iter().find(applies) else { return false };
+
+        self.witnesses.hit(active.cause);
+        true
     }
 
     fn contains_inode(&self, top: &str, inode: InodeId) -> bool {

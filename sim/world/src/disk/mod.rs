@@ -38,6 +38,7 @@ pub use stalls::{Stall, Stalls};
 use crate::chunks::ChunkStore;
 use crate::rng::{SimRng, derive};
 use crate::time::{Between, SimTime};
+use crate::witness::Witnesses;
 use fault::ActiveFault;
 use file::File;
 
@@ -157,6 +158,7 @@ pub struct SimDisk {
     recent_dir: Option<(String, InodeId)>,
     faults: Vec<ActiveFault>,
     next_fault: u32,
+    pub(crate) witnesses: Witnesses,
     /// True if the disk has ever had a `LyingSync` fault.
     has_faked_sync: bool,
     used: u64,
@@ -200,6 +202,7 @@ impl SimDisk {
             recent_dir: None,
             faults: Vec::new(),
             next_fault: 0,
+            witnesses: Witnesses::default(),
             has_faked_sync: false,
             used: 0,
             volumes: Vec::new(),
@@ -617,7 +620,7 @@ impl SimDisk {
 }
 
 /// A snapshot of a disk's content.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DiskImage {
     dirs: Vec<String>,
     files: Vec<(String, Bytes)>,

@@ -6,6 +6,7 @@ use broker_core::disk::DiskSpace;
 
 use super::fault::is_below;
 use super::{Body, InodeId, SimDisk};
+use crate::witness::FaultId;
 
 #[derive(Clone, Debug)]
 pub(super) struct Volume {
@@ -13,6 +14,8 @@ pub(super) struct Volume {
     size: u64,
     /// Lower bound on the free bytes. The files are measured again only when a write exceeds it.
     room: u64,
+    /// The fault that has set the size.
+    cause: Option<FaultId>,
 }
 
 impl SimDisk {
@@ -20,7 +23,7 @@ impl SimDisk {
     pub(crate) fn set_size(&mut self, path: &str, size: u64) {
         let path = path.trim_matches('/');
         self.volumes.retain(|volume| volume.path != path);
-        self.volumes.push(Volume { path: path.to_owned(), size, room: 0 });
+        self.volumes.push(Volume { path: path.to_owned(), size, room: 0, cause: self.witnesses.current });
         // The innermost of nested volumes must match first.
         self.volumes.sort_by_key(|volume| std::cmp::Reverse(volume.path.len()));
     }
@@ -38,8 +41,14 @@ impl SimDisk {
         if self.volumes[index].room < len {
             self.volumes[index].room = self.free_bytes(&self.volumes[index]);
         }
-        let room = &mut self.volumes[index].room;
-        room.checked_sub(len).map(|left| *room = left).is_some()
+
+        let volume = &mut self.volumes[index];
+        if volume.room < len {
+            self.witnesses.hit(volume.cause);
+            return false;
+        }
+        volume.room -= len;
+        true
     }
 
     /// Makes the next write measure the files, after some have appeared without a write.

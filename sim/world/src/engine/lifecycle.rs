@@ -1,5 +1,6 @@
 //! The beginning and the end of a process: formatting its disk, creating its state machine, and tearing it down.
 
+use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
@@ -91,7 +92,8 @@ impl World {
         }
         let World { procs, hosts, chunks, queue, digest, now, spec, net, .. } = self;
         let proc = &mut procs[p as usize];
-        let resolves = |name: &str| net.resolve(proc.host, name).is_some();
+        let net = RefCell::new(net);
+        let resolves = |name: &str| net.borrow_mut().look_up(proc.host, name).is_some();
         let host = &mut hosts[proc.host as usize];
         let clocks: Now = host.clock.now(*now);
         let seed = derive_seed(spec.seed, &format!("process/{}/{}", proc.name, proc.incarnation));
@@ -188,6 +190,7 @@ impl World {
 
     /// Releases the state, connections and open files of a process that has ended.
     pub(super) fn tear_down(&mut self, p: u32, state: ProcState, exit_kind: ExitKind) {
+        self.witness_pause(p);
         self.emit_final_events(p);
         self.flush_program_output(p);
         self.copy_all_indexes(p);

@@ -22,6 +22,7 @@ mod tests;
 pub mod traffic;
 pub mod verbs;
 pub mod waits;
+mod witnesses;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -175,6 +176,7 @@ impl World {
 
     /// Sets the size of the volume that holds one of a host's log directories, in bytes.
     pub fn set_disk_size(&mut self, host: u32, dir: &str, size: u64) {
+        self.attribute_disk(host);
         self.hosts[host as usize].disk.set_size(dir, size);
     }
 

@@ -391,6 +391,8 @@ pub(super) struct Proc {
     pub spec: ProcSpec,
     pub state: ProcState,
     pub paused: bool,
+    /// The fault that began the latest pause, and its time.
+    pub paused_by: Option<(crate::FaultId, SimTime)>,
     pub incarnation: u32,
     /// The last incarnation that the runtime has executed.
     pub executed: u32,
@@ -436,6 +438,7 @@ impl Proc {
             spec,
             state: ProcState::Down,
             paused: false,
+            paused_by: None,
             incarnation: 0,
             executed: 0,
             slot: Slot::Empty,

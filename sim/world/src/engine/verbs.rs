@@ -116,6 +116,7 @@ impl World {
     pub(super) fn paused(&mut self, id: ProcId) {
         self.digest_verb(id.0, "pause");
         self.procs[id.0 as usize].paused = true;
+        self.procs[id.0 as usize].paused_by = self.witnesses().current.zip(Some(self.now));
         self.emit(Some(id), SimEventKind::Proc(ProcEvent::Paused));
     }
 
@@ -126,6 +127,7 @@ impl World {
     /// Resumes a paused process. Events that became due in the meantime are handled at this instant.
     pub(super) fn resumed(&mut self, id: ProcId) {
         self.digest_verb(id.0, "resume");
+        self.witness_pause(id.0);
         let proc = &mut self.procs[id.0 as usize];
         proc.paused = false;
         let incarnation = proc.incarnation;
@@ -194,6 +196,10 @@ impl World {
             return Err(VerbError::NotDown(self.name(id).to_string()));
         }
         self.digest_verb(id.0, "wipe");
+        if cluster_id.is_some() || self.files(self.host_of(id)).iter().any(|path| path.ends_with(".log")) {
+            self.witnesses().hit_now();
+        }
+
         let proc = &mut self.procs[id.0 as usize];
         proc.wiped += 1;
         let (host, wiped) = (proc.host, proc.wiped);
@@ -302,7 +308,7 @@ impl World {
     pub fn cut(&mut self, a: &[u32], b: &[u32], direction: Direction, reset: bool) {
         self.record_link_verb(if reset { "cut with reset" } else { "cut" }, a, b, direction);
         for (from, to) in Self::pairs(a, b, direction) {
-            self.net.links.link_mut(from, to).cut = true;
+            self.net.links.begin_cut(from, to);
         }
         if reset {
             self.reset_connections(a, b);
@@ -313,7 +319,7 @@ impl World {
     pub fn jam(&mut self, a: &[u32], b: &[u32], direction: Direction) {
         self.record_link_verb("jam", a, b, direction);
         for (from, to) in Self::pairs(a, b, direction) {
-            self.net.links.link_mut(from, to).jam = true;
+            self.net.links.begin_jam(from, to);
         }
     }
 
@@ -343,6 +349,7 @@ impl World {
             };
             let proc = &self.procs[p as usize];
             if proc.incarnation == incarnation && proc.is_alive() {
+                self.witnesses().hit_now();
                 self.deliver(p, item);
             }
         }
@@ -418,6 +425,7 @@ impl World {
     pub fn disk_fault(&mut self, host: u32, fault: DiskFault) {
         let text = format!("{}: {fault}", self.hosts[host as usize].name);
         self.digest_verb(host, &text);
+        self.attribute_disk(host);
         let id = self.hosts[host as usize].disk.add_fault(&mut self.queue, self.now, host, fault);
         self.emit(None, SimEventKind::Disk(text));
         self.apply_bit_flips(host, id);
@@ -437,9 +445,10 @@ impl World {
     fn apply_bit_flips(&mut self, host: u32, id: u32) {
         let Some(fault) = self.hosts[host as usize].disk.started_fault(id) else { return };
         let FaultKind::BitFlip(bits, target) = fault.kind else { return };
-        self.hosts[host as usize].disk.remove_fault(id);
+        let cause = self.hosts[host as usize].disk.remove_fault(id);
         for _ in 0..bits {
             let drawn = self.hosts[host as usize].disk.draw_bit(&fault.under, target);
+            self.witnesses().hit(cause.filter(|_| drawn.is_some()));
             match drawn {
                 Some((path, offset, bit)) => self
                     .flip_bit(host, &path, offset, bit, target)
@@ -498,6 +507,9 @@ impl World {
         let image = image.ok_or_else(|| VerbError::NoSnapshot(snapshot.to_owned()))?;
         self.digest_verb(id.0, &format!("restore {snapshot}"));
         let host = self.procs[id.0 as usize].host;
+        if self.hosts[host as usize].disk.image(&self.chunks) != *image {
+            self.witnesses().hit_now();
+        }
         self.hosts[host as usize].disk.restore(&mut self.chunks, &image)?;
         self.emit(Some(id), SimEventKind::Proc(ProcEvent::Restored { snapshot: snapshot.to_owned() }));
         Ok(())

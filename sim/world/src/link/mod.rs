@@ -15,6 +15,7 @@ use wire::sans_io::Nanos;
 
 use crate::rng::{SimRng, derive};
 use crate::time::{Between, SimTime};
+use crate::witness::{FaultId, Witnesses};
 pub use sites::Sites;
 
 /// Behaviour of a link.
@@ -53,6 +54,16 @@ impl LinkSpec {
     pub(crate) const fn with_latency(latency: Between) -> LinkSpec {
         LinkSpec { latency, bandwidth: None, loss_ppm: 0, tail: None, connect: None, idle_timeout: None }
     }
+
+    fn has_only_latency(&self) -> bool {
+        self.bandwidth.is_none() && self.loss_ppm == 0 && self.tail.is_none()
+    }
+
+    /// Returns true if each packet shows the change from `old`. More loss, or a new tail, shows only in those that draw it.
+    fn changes_every_packet(&self, old: &LinkSpec) -> bool {
+        let has_improved = self.loss_ppm < old.loss_ppm || self.tail.is_none() && old.tail.is_some();
+        self.latency != old.latency || self.bandwidth != old.bandwidth || has_improved
+    }
 }
 
 impl Default for LinkSpec {
@@ -77,6 +88,12 @@ pub const SEGMENT_BYTES: u64 = 1_448;
 #[derive(Clone, Debug)]
 pub struct Link {
     spec: LinkSpec,
+    /// True if a packet only needs a latency: `spec` has nothing else, and no fault waits in `changed_by`.
+    is_plain: bool,
+    /// The fault that has set `spec`, with the previous behaviour. Like the next two, it is removed at its first hit.
+    changed_by: Option<Box<(FaultId, LinkSpec)>>,
+    cut_by: Option<FaultId>,
+    jammed_by: Option<FaultId>,
 
     /// If true, nothing arrives.
     pub cut: bool,
@@ -90,6 +107,16 @@ pub struct Link {
     connect: Option<Box<SimRng>>,
 }
 
+impl Link {
+    fn set_spec(&mut self, spec: LinkSpec, fault: Option<FaultId>) {
+        if spec != self.spec {
+            self.changed_by = fault.map(|fault| Box::new((fault, self.spec)));
+            self.is_plain = spec.has_only_latency() && fault.is_none();
+            self.spec = spec;
+        }
+    }
+}
+
 #[derive(Clone, Debug)]
 pub struct Links {
     seed: u64,
@@ -100,10 +127,11 @@ pub struct Links {
     /// does not exist yet.
     indexes: Vec<Vec<u32>>,
     links: Vec<Link>,
-    /// True if no link can be cut or jammed, because none has been borrowed mutably since all cuts ended.
+    /// True if no link has been cut or jammed since all cuts ended.
     all_open: bool,
     /// True once a link has had an idle timeout or a host a bandwidth.
     pub(crate) has_limits: bool,
+    pub(crate) witnesses: Witnesses,
 }
 
 impl Links {
@@ -117,6 +145,7 @@ impl Links {
             links: Vec::new(),
             all_open: true,
             has_limits: default.idle_timeout.is_some(),
+            witnesses: Witnesses::default(),
         }
     }
 
@@ -139,11 +168,26 @@ impl Links {
         self.links.get((index as usize).wrapping_sub(1))
     }
 
-    /// Returns the link from one host to another, for modification.
-    #[inline]
-    pub(crate) fn link_mut(&mut self, from: u32, to: u32) -> &mut Link {
+    /// Cuts a link. If it is cut already, its hits remain those of the earlier fault.
+    pub(crate) fn begin_cut(&mut self, from: u32, to: u32) {
         self.all_open = false;
-        self.link(from, to)
+        let fault = self.witnesses.current;
+        let link = self.link(from, to);
+        if !link.cut {
+            link.cut = true;
+            link.cut_by = fault;
+        }
+    }
+
+    /// Like [`Links::begin_cut`], for a jam.
+    pub(crate) fn begin_jam(&mut self, from: u32, to: u32) {
+        self.all_open = false;
+        let fault = self.witnesses.current;
+        let link = self.link(from, to);
+        if !link.jam {
+            link.jam = true;
+            link.jammed_by = fault;
+        }
     }
 
     #[inline]
@@ -169,6 +213,10 @@ impl Links {
         }
         self.links.push(Link {
             spec,
+            is_plain: spec.has_only_latency(),
+            changed_by: None,
+            cut_by: None,
+            jammed_by: None,
             cut: false,
             jam: false,
             free_at: SimTime::ZERO,
@@ -191,6 +239,42 @@ impl Links {
     #[inline]
     pub fn cut(&self, from: u32, to: u32) -> bool {
         !self.all_open && self.existing(from, to).is_some_and(|link| link.cut)
+    }
+
+    /// Like [`Links::blocked`], for data that is about to cross the link: records the hit.
+    #[inline]
+    pub(crate) fn blocks_data(&mut self, from: u32, to: u32) -> bool {
+        let is_blocked = self.blocked(from, to);
+        if is_blocked {
+            self.witness_block(from, to);
+        }
+        is_blocked
+    }
+
+    /// Like [`Links::cut`], for a packet without data that is about to cross the link: records the hit.
+    #[inline]
+    pub(crate) fn drops_packet(&mut self, from: u32, to: u32) -> bool {
+        let is_cut = self.cut(from, to);
+        if is_cut {
+            self.witness_block(from, to);
+        }
+        is_cut
+    }
+
+    #[cold]
+    fn witness_block(&mut self, from: u32, to: u32) {
+        let link = self.link(from, to);
+        let fault = if link.cut { link.cut_by.take() } else { link.jammed_by.take() };
+        self.witnesses.hit(fault);
+    }
+
+    /// Records a hit of the fault that has changed a link, if `differs` holds for the new and the old behaviour.
+    pub(crate) fn witness_change(&mut self, from: u32, to: u32, differs: fn(&LinkSpec, &LinkSpec) -> bool) {
+        let link = self.link(from, to);
+        if let Some(change) = link.changed_by.take_if(|change| differs(&link.spec, &change.1)) {
+            link.is_plain = link.spec.has_only_latency();
+            self.witnesses.hit(Some(change.0));
+        }
     }
 
     /// Returns one of a link's random streams, creating it on first use.
@@ -230,11 +314,9 @@ impl Links {
     #[inline(always)]
     pub(crate) fn transit(&mut self, now: SimTime, from: u32, to: u32, len: usize) -> SimTime {
         match self.link(from, to) {
-            Link {
-                spec: LinkSpec { bandwidth: None, loss_ppm: 0, tail: None, latency, .. },
-                latency: Some(rng),
-                ..
-            } => now + rng.between(*latency),
+            Link { is_plain: true, spec: LinkSpec { latency, .. }, latency: Some(rng), .. } => {
+                now + rng.between(*latency)
+            }
             _ => self.transit_general(now, from, to, len),
         }
     }
@@ -249,6 +331,10 @@ impl Links {
             link.free_at = departure;
         }
         let plain = link.spec.loss_ppm == 0 && link.spec.tail.is_none();
+        if link.changed_by.is_some() {
+            self.witness_change(from, to, LinkSpec::changes_every_packet);
+        }
+
         let latency = self.latency(from, to);
         if plain {
             return departure + latency;
@@ -261,12 +347,16 @@ impl Links {
     fn tail(&mut self, from: u32, to: u32) -> Option<Nanos> {
         let (share, latency) = self.link(from, to).spec.tail?;
         let rng = self.stream(from, to, "tail", |link| &mut link.tail);
-        rng.bool_ppm(share).then(|| rng.between(latency))
+        let latency = rng.bool_ppm(share).then(|| rng.between(latency))?;
+
+        self.witness_change(from, to, |new, old| new.tail != old.tail);
+        Some(latency)
     }
 
     /// Draws the extra time to establish a connection.
     pub(crate) fn connect_delay(&mut self, from: u32, to: u32) -> Nanos {
         let Some(extra) = self.link(from, to).spec.connect else { return Nanos::ZERO };
+        self.witness_change(from, to, |new, old| new.connect != old.connect);
         self.stream(from, to, "connect", |link| &mut link.connect).between(extra)
     }
 
@@ -292,6 +382,10 @@ impl Links {
                 first = false;
             }
         }
+
+        if delay > Nanos::ZERO {
+            self.witness_change(from, to, |new, old| new.loss_ppm != old.loss_ppm);
+        }
         delay
     }
 
@@ -299,8 +393,9 @@ impl Links {
     pub fn set(&mut self, from: u32, to: u32, spec: Option<LinkSpec>) {
         let spec = spec.unwrap_or_else(|| self.initial(from, to));
         self.has_limits |= spec.idle_timeout.is_some();
+        let fault = self.witnesses.current;
         let link = self.link(from, to);
-        link.spec = spec;
+        link.set_spec(spec, fault);
         if link.spec.bandwidth.is_none() {
             link.free_at = SimTime::ZERO;
         }
@@ -324,7 +419,8 @@ impl Links {
         self.end_cuts();
         for (from, indexes) in (0..).zip(&self.indexes) {
             for (to, index) in (0..).zip(indexes).filter(|(_, index)| **index != 0) {
-                self.links[*index as usize - 1].spec = self.initial(from, to);
+                let initial = self.initial(from, to);
+                self.links[*index as usize - 1].set_spec(initial, None);
             }
         }
     }
@@ -411,7 +507,7 @@ mod tests {
         assert_eq!((links.spec(1, 1), links.spec(1, 2)), (LOOPBACK, LinkSpec::default()));
         links.heal(5, 6);
         assert_eq!(links.links.len(), 0);
-        links.link_mut(2_999, 0).cut = true;
+        links.begin_cut(2_999, 0);
         links.transit(SimTime::ZERO, 0, 2_999, 1);
         assert_eq!((links.links.len(), links.indexes.iter().map(Vec::len).sum()), (2, 3_001));
         assert!(links.blocked(2_999, 0) && !links.blocked(0, 2_999));

@@ -104,7 +104,7 @@ impl Net {
             return;
         }
         let (local, remote) = (conn.ends[1 - sender.side()].host, conn.ends[sender.side()].host);
-        if conn.reset_pending || self.links.cut(local, remote) {
+        if conn.reset_pending || self.links.drops_packet(local, remote) {
             return;
         }
         conn.reset_pending = true;
@@ -117,7 +117,7 @@ impl Net {
         let conn = &mut self.conns[end.conn()];
         conn.reset_pending = false;
         let (local, remote) = (conn.ends[1 - end.side()].host, conn.ends[end.side()].host);
-        if self.links.cut(local, remote) || conn.ends[end.side()].state == State::Gone {
+        if self.links.drops_packet(local, remote) || conn.ends[end.side()].state == State::Gone {
             return None;
         }
         self.fail(end, ConnError::Reset)

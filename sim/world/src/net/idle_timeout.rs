@@ -27,6 +27,13 @@ impl Net {
         let conn = &mut self.conns[sender.conn()];
         let last_active = conn.pipes[0].last_arrival.max(conn.pipes[1].last_arrival);
         conn.forgotten = timeout.is_some_and(|timeout| conn.forgotten || now >= last_active + timeout);
+
+        if conn.forgotten {
+            let [a, b] = conn.ends.each_ref().map(|end| end.host);
+            for (from, to) in [(a, b), (b, a)] {
+                self.links.witness_change(from, to, |new, old| new.idle_timeout != old.idle_timeout);
+            }
+        }
         conn.forgotten
     }
 

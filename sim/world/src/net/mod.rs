@@ -36,6 +36,7 @@ use wire::sorted::{SortedMap, SortedSet};
 use crate::link::Links;
 use crate::queue::{EventQueue, Kind, Seq};
 use crate::time::SimTime;
+use crate::witness::FaultId;
 
 /// Combined size of both kernels' socket buffers, in bytes. Kafka requests 100 KiB on each side
 /// (`socket.send.buffer.bytes`, `socket.receive.buffer.bytes`). A larger frame can still be sent if nothing
@@ -255,8 +256,8 @@ pub struct Net {
     host_on: Vec<bool>,
     /// The hosts that have a bandwidth.
     interfaces: SortedMap<u32, bandwidth::Interface>,
-    /// Pairs of (resolving host, target host) for which name resolution fails.
-    unresolved: SortedSet<(u32, u32)>,
+    /// Pairs of (resolving host, target host) for which name resolution fails, each with the fault that did it.
+    unresolved: SortedMap<(u32, u32), Option<FaultId>>,
     /// Incremented whenever a name may resolve differently.
     names_generation: u64,
     listening: Vec<Listening>,
@@ -278,7 +279,7 @@ impl Net {
             addresses: Vec::new(),
             host_on: Vec::new(),
             interfaces: SortedMap::new(),
-            unresolved: SortedSet::new(),
+            unresolved: SortedMap::new(),
             names_generation: 0,
             listening: Vec::new(),
             published: SortedMap::new(),
@@ -313,7 +314,7 @@ impl Net {
         if resolved {
             self.unresolved.remove(&(at, of));
         } else {
-            self.unresolved.insert((at, of));
+            self.unresolved.entry((at, of)).or_insert(self.links.witnesses.current);
         }
     }
 
@@ -380,9 +381,34 @@ impl Net {
         if is_localhost(name) {
             return Some(at);
         }
+        self.host_named(name).filter(|of| !self.unresolved.contains_key(&(at, *of)))
+    }
+
+    /// Like [`Net::resolve`], for a lookup that a process makes: records the hit of a fault.
+    pub(crate) fn look_up(&mut self, at: u32, name: &str) -> Option<u32> {
+        let host = self.resolve(at, name);
+        if host.is_none() {
+            self.witness_lookup(at, name);
+        }
+        host
+    }
+
+    fn witness_lookup(&mut self, at: u32, name: &str) {
+        let fault = self.host_named(name).and_then(|of| *self.unresolved.get(&(at, of))?);
+        self.links.witnesses.hit(fault);
+    }
+
+    /// Records a hit for each name that a program's hosts file lacks. The world does not see the program's lookups.
+    pub(crate) fn witness_missing_names(&mut self, at: u32) {
+        for (_, fault) in self.unresolved.iter().filter(|((host, _), _)| *host == at) {
+            self.links.witnesses.hit(*fault);
+        }
+    }
+
+    fn host_named(&self, name: &str) -> Option<u32> {
         let found = self.hosts.iter().position(|known| **known == *name).map(|of| of as u32);
         let by_address = || self.addresses.iter().find(|(_, address)| address == name).map(|(of, _)| *of);
-        found.or_else(by_address).filter(|of| !self.unresolved.contains(&(at, *of)))
+        found.or_else(by_address)
     }
 
     #[inline]
@@ -568,7 +594,7 @@ impl Net {
         let side = sender.side();
         let (from, to) = (conn.ends[side].host, conn.ends[1 - side].host);
         conn.pipes[side].armed = false;
-        if self.links.blocked(from, to) || !self.host_on[to as usize] {
+        if self.links.blocks_data(from, to) || !self.host_on[to as usize] {
             self.stall(queue, now, sender);
             return None;
         }

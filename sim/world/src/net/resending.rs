@@ -28,7 +28,7 @@ impl Net {
         let sender = end.peer();
         let (local, remote) = (conn.ends[end.side()].host, conn.ends[sender.side()].host);
         let pipe = &mut conn.pipes[sender.side()];
-        let blocked = self.links.cut(local, remote);
+        let blocked = self.links.drops_packet(local, remote);
         if !blocked && pipe.ack_stall.is_none() {
             pipe.outstanding -= len + 4;
             if pipe.backlog.is_empty() || pipe.drain_armed {
@@ -97,7 +97,7 @@ impl Net {
         if now.since(stall.since) >= user_timeout.unwrap_or(RETRANSMIT_TIMEOUT) {
             return self.fail(sender, ConnError::TimedOut);
         }
-        if self.links.blocked(from, to) || !self.host_on[to as usize] || conn.forgotten {
+        if self.links.blocks_data(from, to) || !self.host_on[to as usize] || conn.forgotten {
             let timeout = Nanos((stall.timeout.0 * 2).min(RTO_MAX.0));
             pipe.stall = Some(Stall { timeout, ..stall });
             queue.push(
@@ -136,7 +136,7 @@ impl Net {
         let pipe = &mut conn.pipes[side];
         pipe.drain_armed = false;
         if let Some(stall) = pipe.ack_stall {
-            if self.links.cut(local, remote) {
+            if self.links.drops_packet(local, remote) {
                 pipe.lingers &= now.since(stall.since) < user_timeout.unwrap_or(ORPHAN_TIMEOUT);
                 if conn.ends[side].state == State::Gone && !pipe.lingers {
                     return None;

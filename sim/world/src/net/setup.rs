@@ -23,7 +23,11 @@ impl Net {
         id: ConnId,
         to: &Endpoint,
     ) {
-        self.connect_to_host(queue, now, from, id, self.destination(host, to));
+        let destination = self.destination(host, to);
+        if destination.0.is_none() {
+            self.witness_lookup(host, &to.host);
+        }
+        self.connect_to_host(queue, now, from, id, destination);
     }
 
     /// Returns the host, if its name resolves, and the port at which a connection from `host` arrives.
@@ -144,12 +148,15 @@ impl Net {
     ) -> Option<(u32, u32, Arrival)> {
         let conn = &mut self.conns[end.conn()];
         let (from, to) = (conn.ends[0].host, conn.ends[1].host);
-        if conn.ends[0].state != State::Opening || self.links.cut(from, to) || !self.host_on[to as usize] {
+        if conn.ends[0].state != State::Opening
+            || self.links.drops_packet(from, to)
+            || !self.host_on[to as usize]
+        {
             return None;
         }
         let listening = self.listening.iter().find(|l| (l.host, l.port) == (to, conn.port)).copied();
         let reply_at = self.links.transit(now, to, from, 64);
-        if self.links.cut(to, from) {
+        if self.links.drops_packet(to, from) {
             return None;
         }
         let kind = match listening {

@@ -95,7 +95,7 @@ impl Net {
     /// Sends a probe, and returns true if the peer's host responds. It does so also for a paused process.
     fn probe(&mut self, queue: &mut EventQueue, now: SimTime, end: EndRef) -> bool {
         let [local, remote] = [end, end.peer()].map(|end| self.conns[end.conn()].ends[end.side()].host);
-        let is_cut = self.links.cut(local, remote) || self.links.cut(remote, local);
+        let is_cut = self.links.drops_packet(local, remote) || self.links.drops_packet(remote, local);
         if is_cut || !self.host_on[remote as usize] || self.is_forgotten(now, end) {
             return false;
         }

@@ -393,6 +393,7 @@ impl World {
         if std::mem::replace(&mut program.names_generation, generation) != generation {
             let spec = program.spec.clone();
             inputs.push(Input::Hosts(self.hosts_file(self.procs[p as usize].host, &spec)));
+            self.net.witness_missing_names(self.procs[p as usize].host);
         }
         if let Some(capture) = self.capture.as_mut().filter(|_| timed_out) {
             capture.other_input(p);
