@@ -52,8 +52,10 @@ pub struct UnappliedFault {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum Unapplied {
-    /// An intercept matched no request, the delay of a disk fault did not pass, or chaos drew nothing.
+    /// An intercept matched no request, a disk fault met no operation, or chaos drew nothing.
     NeverFired,
+    /// No packet, connection, lookup or running process met the fault, or it left a disk as it was.
+    HitNothing,
     AlreadyDown,
     Failed,
     NotReached,

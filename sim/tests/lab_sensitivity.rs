@@ -58,7 +58,7 @@ fn effect(step: &Step) -> Option<String> {
             let changes = command.words.iter().any(|word| CHANGES.contains(&word.as_str()));
             let topic = command.words.iter().skip_while(|word| *word != "--topic").take(2).cloned();
             let told = std::iter::once(command.words[0].clone()).chain(topic).collect::<Vec<_>>().join(" ");
-            (changes && command.exit == 0).then_some(told)
+            (changes && command.exit.unwrap_or(0) == 0).then_some(told)
         }
         Verb::Stop(targets, _) => Some(format!("stop {}", names(targets))),
         verb => Some(verb.word().to_owned()),

@@ -27,6 +27,7 @@ mod liveness_exemptions;
 mod mirror_checkers;
 mod mirror_maker;
 mod mutants;
+mod no_effect;
 mod nodes;
 mod openings;
 mod operations;

@@ -148,7 +148,41 @@ checkers! {
     Crash = "program-crash",
 }
 
+/// What the violations of a checker are about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Concern {
+    Partition,
+    /// A partition that a mirror copies.
+    Mirror,
+    /// A node, or the quorum.
+    Nodes,
+    Program,
+}
+
 impl Checker {
+    pub(crate) fn named(name: &str) -> Option<Checker> {
+        Checker::ALL.iter().copied().find(|checker| checker.name() == name)
+    }
+
+    pub(crate) fn concern(self) -> Concern {
+        use Checker::*;
+        match self {
+            MirrorSkip | MirrorReorder | MirrorDuplicate | MirrorOffsetTooHigh => Concern::Mirror,
+            AuthorizedAccess
+            | CleanMarkHoldsOnce
+            | ElectionSafety
+            | OneVotePerEpoch
+            | OwnEpochFirst
+            | PreVoteBeforeVote
+            | MetadataLogMatching
+            | FlushedBeforeCounted
+            | CommittedMetadataNeverLost => Concern::Nodes,
+            MissingResult | AbortedInput | DuplicateResult | ReorderedResult | NoProgress
+            | DifferentState | WrongResult | WrongRoute | Crash => Concern::Program,
+            _ => Concern::Partition,
+        }
+    }
+
     /// The checkers that need more than a node's frames and files show, and so cannot judge Apache Kafka's nodes.
     pub const NEED_INNER_STATE: [Checker; 9] = [
         Checker::UncleanShutdownLeavesIsr,

@@ -11,7 +11,7 @@ use crate::format::build::{self, Timing};
 use crate::format::program::ProgramHost;
 use crate::format::saved_failure;
 use crate::format::settings::NodeConfigs;
-use crate::format::{self, override_warnings, overrides, settings, swarm};
+use crate::format::{self, no_effect, override_warnings, overrides, settings, swarm};
 use crate::fragment::Place;
 use crate::recovery::{Errors, MAX_ERRORS};
 use crate::secrets::Secrets;
@@ -32,6 +32,7 @@ pub struct ScenarioFile {
     pub path: PathBuf,
     pub text: String,
     root: Tree,
+    is_generated: bool,
     implementation: Implementation,
     /// Those of the scenario without a variant. Most variants have the same, so they are not parsed again.
     node_configs: Arc<NodeConfigs>,
@@ -150,6 +151,7 @@ pub fn parse_generated_on(
 ) -> Result<ScenarioFile, LoadError> {
     let implementation = if kafka.is_some() { Implementation::Kafka } else { Implementation::Core };
     let mut file = ScenarioFile::unvalidated(path, text, implementation)?;
+    file.is_generated = true;
     file.observed_nodes = kafka.cloned();
     file.validate().map_err(|error| file.invalid(error))?;
     Ok(file)
@@ -170,6 +172,7 @@ impl ScenarioFile {
             name,
             path: path.to_owned(),
             text,
+            is_generated: root.field(saved_failure::KEY).is_some(),
             root,
             implementation,
             node_configs: Arc::default(),
@@ -223,9 +226,12 @@ impl ScenarioFile {
         let changed = (!overrides.is_empty()).then(|| root.to_json().to_string());
         let secrets = self.secrets(overrides.iter().chain(&changed));
 
-        let warnings = override_warnings::warnings(&root, &scenario, overrides);
+        let mut warnings = override_warnings::warnings(&self.root, &root, &scenario, overrides);
+        if !self.is_generated {
+            warnings.extend(no_effect::warnings(&root, &scenario, &self.text));
+        }
         let override_warnings = warnings.iter().map(|text| secrets.hide(text).to_string()).collect();
-        Ok(Scenario { secrets, override_warnings, ..scenario })
+        Ok(Scenario { secrets, override_warnings, is_generated: self.is_generated, ..scenario })
     }
 
     /// Returns the versions of Apache Kafka that steps name after these overrides, in any variant and with any seed.

@@ -172,9 +172,6 @@ impl Observer {
             (SimEventKind::Client(client::ClientEvent::Mirror(event)), ..) => {
                 self.on_mirror_event(world, at, proc, &process.name, event);
             }
-            (SimEventKind::Disk(_) | SimEventKind::BitFlipped { .. }, _, Some(world)) => {
-                self.faults.on_disk_event(world, world.host_of(proc), &sim_event.kind);
-            }
             (SimEventKind::NotInjected(rule, reason), ..) => {
                 self.intercepts.on_not_injected(*rule, &process.name, *reason)
             }

@@ -1,96 +1,141 @@
-//! Counts the faults of a run, and follows those that take effect later than their step, or never.
+//! Counts the faults of a run. A fault is applied only if it has a witness: something that it has hit.
 
 use reports::VerbKind;
 use reports::scope::{Scope, Unapplied, UnappliedFault};
-use world::{DiskFault, FaultKind, SimEventKind, World};
-
-use super::intercepts::Intercepts;
+use world::{FaultId, ProcState, SimTime, World};
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Faults(Vec<Fault>);
+pub(crate) struct Faults {
+    /// A [`FaultId`] is an index in this list.
+    all: Vec<Fault>,
+    /// The changes of clocks with which no process has run yet.
+    clocks: Vec<ChangedClock>,
+}
 
 #[derive(Clone, Debug)]
 struct Fault {
     step: String,
     verb: VerbKind,
-    effect: Effect,
+    witness: Witness,
+}
+
+/// What shows that a fault has hit something.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Witness {
+    Found,
+    Missing(Unapplied),
+    /// A request that the intercept with this index has matched.
+    Intercept(usize),
+    /// A packet, connection, lookup, input or disk operation that the world has attributed to the fault.
+    World {
+        otherwise: Unapplied,
+    },
 }
 
 #[derive(Clone, Debug)]
-pub(crate) enum Effect {
-    Applied,
-    None(Unapplied),
-    /// At the first hit of the intercept with this index.
-    OnHit(usize),
-    /// When one of these faults starts on its host.
-    OnDisk(Vec<(u32, DiskFault)>),
+struct ChangedClock {
+    fault: FaultId,
+    host: u32,
+    /// The error of the clock before it was stepped, in nanoseconds. `None` if it was given a drift.
+    old_skew: Option<i64>,
+    /// The time of the last examination, if a process was then running with this clock.
+    in_use_at: Option<SimTime>,
+}
+
+impl ChangedClock {
+    fn is_undone(&self, world: &World) -> bool {
+        match self.old_skew {
+            Some(skew) => world.clock_skew(self.host) == skew,
+            None => !world.has_clock_fault(self.host),
+        }
+    }
+
+    fn is_in_use(&self, world: &World) -> bool {
+        let mut on_host = world.procs().filter(|proc| world.host_of(*proc) == self.host);
+        on_host
+            .any(|proc| !matches!(world.state(proc), ProcState::Down | ProcState::Halted | ProcState::Paused))
+    }
+
+    fn was_used(&self, now: SimTime) -> bool {
+        self.in_use_at.is_some_and(|at| at < now)
+    }
 }
 
 impl super::Observer {
-    /// Returns the faults so far, without idle clients.
-    pub fn fault_scope(&self) -> Scope {
-        self.faults.scope(&self.intercepts)
+    /// Returns the faults so far, without idle clients. Real nodes have no `world`.
+    pub fn fault_scope(&self, world: Option<&World>) -> Scope {
+        let mut faults = self.faults.clone();
+        if let Some(world) = world {
+            faults.examine_clocks(world);
+        }
+
+        let mut scope = Scope::default();
+        for (id, Fault { step, verb, witness }) in (0..).map(FaultId).zip(faults.all) {
+            let reason = match witness {
+                Witness::Found => None,
+                Witness::Missing(reason) => Some(reason),
+                Witness::Intercept(index) => self
+                    .intercepts
+                    .0
+                    .get(index)
+                    .is_none_or(|it| it.hits == 0)
+                    .then_some(Unapplied::NeverFired),
+                // What a fault does to real nodes is not observed.
+                Witness::World { otherwise } => {
+                    world.is_some_and(|world| !world.has_hit(id)).then_some(otherwise)
+                }
+            };
+            if let Some(reason) = reason {
+                scope.unapplied_faults.push(UnappliedFault { step, verb, reason });
+            } else {
+                scope.applied_faults += 1;
+                scope.applied_verbs.insert(verb.word());
+            }
+        }
+        scope
     }
 
     /// Counts a command that has acted on real nodes without the runner, if it is a fault.
     pub fn count_command(&mut self, verb: VerbKind) {
         if verb.is_fault() {
-            self.faults.add(verb.word(), verb, Effect::Applied);
+            self.faults.add(verb.word(), verb, Witness::Found);
         }
     }
 }
 
 impl Faults {
-    /// Adds a fault, and returns its index.
-    pub fn add(&mut self, step: &str, verb: VerbKind, effect: Effect) -> usize {
-        self.0.push(Fault { step: step.to_owned(), verb, effect });
-        self.0.len() - 1
+    pub fn add(&mut self, step: &str, verb: VerbKind, witness: Witness) -> FaultId {
+        self.all.push(Fault { step: step.to_owned(), verb, witness });
+        self.latest()
     }
 
-    pub fn set_effect(&mut self, index: usize, effect: Effect) {
-        self.0[index].effect = effect;
+    fn latest(&self) -> FaultId {
+        FaultId(self.all.len().checked_sub(1).expect("a fault is added before its step runs") as u32)
     }
 
-    /// Makes the latest fault wait for its start on the disk of a host.
-    pub fn await_disk(&mut self, host: u32, fault: DiskFault) {
-        match &mut self.0.last_mut().expect("a fault is added before its step runs").effect {
-            Effect::OnDisk(waiting) => waiting.push((host, fault)),
-            effect => *effect = Effect::OnDisk(vec![(host, fault)]),
-        }
+    pub fn set_witness(&mut self, fault: FaultId, witness: Witness) {
+        self.all[fault.0 as usize].witness = witness;
     }
 
-    #[cold]
-    pub(super) fn on_disk_event(&mut self, world: &World, host: u32, event: &SimEventKind) {
-        let disk = world.disk(host);
-        let has_started = |fault: &DiskFault| match fault.kind {
-            // The disk forgets a flip when it happens.
-            FaultKind::BitFlip(..) => {
-                matches!(event, SimEventKind::BitFlipped { .. }) && !disk.faults().any(|known| known == fault)
+    /// Returns true if there has been a fault with one of these verbs.
+    pub fn has_any(&self, verbs: &[VerbKind]) -> bool {
+        self.all.iter().any(|fault| verbs.contains(&fault.verb))
+    }
+
+    /// Makes the latest fault wait until a process has run with the clock of a host.
+    pub fn await_clock(&mut self, host: u32, old_skew: Option<i64>) {
+        self.clocks.push(ChangedClock { fault: self.latest(), host, old_skew, in_use_at: None });
+    }
+
+    /// Looks for the witnesses of changed clocks. Only steps change clocks, so this is called after each step.
+    pub fn examine_clocks(&mut self, world: &World) {
+        for mut clock in std::mem::take(&mut self.clocks) {
+            if clock.was_used(world.now()) {
+                self.set_witness(clock.fault, Witness::Found);
+            } else if !clock.is_undone(world) {
+                clock.in_use_at = clock.is_in_use(world).then_some(world.now());
+                self.clocks.push(clock);
             }
-            _ => disk.started_faults().any(|known| known == fault),
-        };
-        for Fault { effect, .. } in &mut self.0 {
-            if matches!(effect, Effect::OnDisk(all) if all.iter().any(|(on, it)| *on == host && has_started(it)))
-            {
-                *effect = Effect::Applied;
-            }
         }
-    }
-
-    pub fn scope(&self, intercepts: &Intercepts) -> Scope {
-        let unapplied = |fault: &Fault| {
-            let reason = match fault.effect {
-                Effect::Applied => return None,
-                Effect::OnHit(index) if intercepts.0.get(index).is_some_and(|it| it.hits > 0) => return None,
-                Effect::OnHit(_) | Effect::OnDisk(_) => Unapplied::NeverFired,
-                Effect::None(reason) => reason,
-            };
-            Some(UnappliedFault { step: fault.step.clone(), verb: fault.verb, reason })
-        };
-        let unapplied_faults: Vec<_> = self.0.iter().filter_map(unapplied).collect();
-        let applied_faults = (self.0.len() - unapplied_faults.len()) as u64;
-        let applied = self.0.iter().filter(|fault| unapplied(fault).is_none());
-        let applied_verbs = applied.map(|fault| fault.verb.word()).collect();
-        Scope { applied_faults, applied_verbs, unapplied_faults, ..Scope::default() }
     }
 }

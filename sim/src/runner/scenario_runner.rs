@@ -23,6 +23,7 @@ use super::servers::Servers;
 use super::snapshots::Snapshots;
 use super::startup::dependencies::NotReady;
 use super::steps::chaos::Scheduled;
+use super::steps::command::BackgroundCommand;
 use super::steps::look_ahead::CheckedAtOnce;
 use super::{RunFailure, RunOptions};
 use crate::observer::Observer;
@@ -100,10 +101,12 @@ pub struct ScenarioRunner {
     pub(super) changed_at: SimTime,
     /// The number of `command` steps so far, without those of chaos.
     pub(super) commands: u32,
+    pub(super) background_commands: Vec<BackgroundCommand>,
     /// The steps that chaos executed.
     pub(super) schedule: Vec<Scheduled>,
-    /// The breaches of chaos's `keep`. Each one is a bug in chaos or in the nodes. Also the kinds that were left out.
-    pub(super) chaos_warnings: Vec<String>,
+    /// The steps that had no effect, the kinds of faults that chaos left out, and the breaches of its `keep`. Each breach
+    /// is a bug in chaos or in the nodes.
+    pub(super) step_warnings: Vec<String>,
     /// The number of `chaos` steps that have ended.
     pub(super) chaos_count: u32,
     /// Whether chaos draws only faults that Apache Kafka's nodes can have.
@@ -171,8 +174,9 @@ impl ScenarioRunner {
             aliases: SortedMap::new(),
             changed_at: SimTime::ZERO,
             commands: 0,
+            background_commands: Vec::new(),
             schedule: Vec::new(),
-            chaos_warnings: Vec::new(),
+            step_warnings: Vec::new(),
             chaos_count: 0,
             draws_for_kafka: false,
             in_chaos: false,

@@ -2,37 +2,16 @@
 
 use reports::RunReport;
 use reports::scope::{IdleClient, Scope, Unapplied, UnappliedFault, Work};
-use scenario::{Client, ClientKind, Scenario, Step, Target, Verb};
+use scenario::{Client, ClientKind, Scenario, Target, Verb};
 
 use super::ScenarioRunner;
 use super::environment::ClusterProbe;
-use crate::observer::faults::Effect;
 use crate::observer::mirrors::StartedFlow;
 
 impl ScenarioRunner {
-    /// Counts the fault of a step that is about to run, and returns its index.
-    pub(super) fn count_fault(&mut self, probe: &impl ClusterProbe, step: &Step) -> Option<usize> {
-        let is_alive = |name: &String| probe.process(name).is_some_and(|proc| probe.is_alive(proc));
-        let is_down =
-            |target: &Target| self.resolve(probe, target).is_ok_and(|names| !names.iter().any(is_alive));
-        let effect = match &step.verb {
-            verb if !injects_fault(&self.scenario, verb) => return None,
-            // A roll counts as one fault.
-            Verb::Kill(_) | Verb::Stop(..) if self.is_in_roll() => return None,
-            Verb::Kill(targets) | Verb::Stop(targets, _) | Verb::Pause(targets)
-                if targets.iter().all(is_down) =>
-            {
-                Effect::None(Unapplied::AlreadyDown)
-            }
-            Verb::Intercept(_) => Effect::OnHit(self.observer.intercepts.0.len()),
-            _ => Effect::Applied,
-        };
-        Some(self.observer.faults.add(&self.label, step.verb.kind(), effect))
-    }
-
     /// Returns the scope of a report whose other parts are complete.
-    pub(super) fn scope(&self, report: &RunReport) -> Scope {
-        let mut scope = self.observer.fault_scope();
+    pub(super) fn scope(&self, probe: &impl ClusterProbe, report: &RunReport) -> Scope {
+        let mut scope = self.observer.fault_scope(probe.world());
         scope.kafka_version =
             self.scenario.distribution().map(|distribution| distribution.version().to_owned());
         scope.later_kafka_versions.clone_from(&self.later_kafka_versions);
@@ -119,7 +98,7 @@ fn idle_mirror(flows: &[StartedFlow], report: &RunReport) -> Option<IdleClient> 
 }
 
 /// To stop a producer only ends the workload.
-fn injects_fault(scenario: &Scenario, verb: &Verb) -> bool {
+pub(super) fn injects_fault(scenario: &Scenario, verb: &Verb) -> bool {
     let is_producer = |target: &Target| {
         let mut producers = scenario.clients.iter().filter(|it| it.kind.makes_inputs());
         matches!(target, Target::Name(name) if producers.any(|it| it.name == *name || it.processes().contains(name)))

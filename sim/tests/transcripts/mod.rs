@@ -153,7 +153,9 @@ fn play(name: &str) -> (BTreeMap<usize, String>, usize) {
             .find(|step| step.index == failed.index)
             .expect("the failed step is in the scenario");
         match (&mut step.verb, exit) {
-            (Verb::Command(command), Some(exit)) if command.exit != exit => command.exit = exit,
+            (Verb::Command(command), Some(exit)) if command.exit.unwrap_or(0) != exit => {
+                command.exit = Some(exit)
+            }
             _ => panic!("{name}, step {}: {}: {}", failed.index, failed.text, failed.detail),
         }
     };

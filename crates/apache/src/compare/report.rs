@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use reports::ledger::{Account, Balance, LedgerReport, Reader, Unread};
-use reports::scope::{IdleClient, Scope, UnappliedFault};
+use reports::scope::{IdleClient, Scope, Unapplied, UnappliedFault};
 use reports::{
     ClientReport, CommandOutput, CopyCounts, DeliveryReport, FailoverReads, FailoverReport, GroupFailover,
     GroupReport, MirrorReport, OutageKind, OutageReport, PartitionReport, ProgramReport, RunReport,
@@ -274,7 +274,13 @@ impl Outcomes {
             skipped_checkers: _,
             differences: _,
         } = scope;
-        for UnappliedFault { step, verb, reason } in unapplied_faults {
+        // Whether a packet or a disk operation meets a fault depends on timing, in which the two kinds of nodes differ.
+        let is_comparable = |it: &&UnappliedFault| match it.reason {
+            Unapplied::HitNothing => false,
+            Unapplied::NeverFired => it.verb != reports::VerbKind::Disk,
+            Unapplied::AlreadyDown | Unapplied::Failed | Unapplied::NotReached => true,
+        };
+        for UnappliedFault { step, verb, reason } in unapplied_faults.iter().filter(is_comparable) {
             let fault = format!("step {step} ({}): {}", verb.word(), <&str>::from(reason));
             self.add_fact(Section::Nodes.facts("faults without an effect"), &fault);
         }

@@ -173,7 +173,7 @@ impl Session {
         let Engine { recording, cluster, real, .. } = &*self.engine;
         let fired = self.engine.real.current_core().runner.check_intercepts_fired();
         let unmet: Vec<String> = fired.err().iter().map(ToString::to_string).collect();
-        let faults = real.current_core().runner.observer.fault_scope();
+        let faults = real.current_core().runner.observer.fault_scope(None);
         let mut outcome = check::check(recording, cluster, &real.scenario, options, &unmet, faults, &|| {
             self.engine.is_shut_down()
         })?;

@@ -118,10 +118,10 @@ impl CommandStep {
         if self.exit != 0 {
             step.insert("exit".into(), self.exit.into());
         }
-        step.insert("timeout".into(), COMMAND_TIMEOUT.to_string().into());
-        if let Some(name) = &self.background {
-            step.insert("background".into(), name.as_str().into());
-        }
+        match &self.background {
+            Some(name) => step.insert("background".into(), name.as_str().into()),
+            None => step.insert("timeout".into(), COMMAND_TIMEOUT.to_string().into()),
+        };
         Value::Object(step)
     }
 }

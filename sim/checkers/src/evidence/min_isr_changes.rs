@@ -4,11 +4,15 @@
 //! (`PartitionChangeBuilder.maybePopulateTargetElr`), but a leader commits by the value in its log
 //! configuration (`Partition.isUnderMinIsr`). Until the leader's metadata catches up, which takes
 //! milliseconds unless it is partitioned, it may commit records that an eligible replica does not have.
+//!
+//! Every topic may have its own value. So a poll looks only at the topics whose change can still reach a node.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use std::sync::Arc;
 
 use broker_core::metadata::{MetadataImage, ResourceType};
-use wire::sorted::{SortedMap, SortedSet};
+use wire::sorted::SortedMap;
 use world::SimTime;
 
 pub const MIN_ISR: &str = "min.insync.replicas";
@@ -22,85 +26,127 @@ const MAX_STEP_NANOS: u64 = 1_000_000;
 #[derive(Clone, Debug, Default)]
 pub struct MinIsrChanges {
     /// The latest value for each topic. The empty name denotes the cluster-wide default.
-    latest: SortedMap<String, Option<String>>,
+    latest: BTreeMap<Arc<str>, Option<String>>,
+    /// The topics that have changed since the last poll.
+    unpolled: Vec<Arc<str>>,
+    /// The topics that have changed more than once, or were deleted. After the values 2, 1 and 2, a node that has 2 may
+    /// still have to apply the 1.
+    changed_again: BTreeSet<Arc<str>>,
     /// The nodes at the last poll, each with the metadata offset that it had applied.
     last_polled: Vec<(i32, i64)>,
-    /// For each topic: the nodes that still have an old value (`None`), or had one until the given time. A
-    /// broker applies partition changes before settings, and emits the resulting events only at the end of
-    /// its step.
-    outdated: SortedMap<String, SortedMap<i32, Option<SimTime>>>,
-    /// The topics and nodes of `outdated` whose old value may have been lower than a later one.
-    too_low: SortedSet<(String, i32)>,
-    /// After this time, a node is removed from `outdated` even if no metadata arrives.
+    /// For each node: the topics for which it has an old value, or had one less than a step ago. No map is empty.
+    outdated: BTreeMap<i32, BTreeMap<Arc<str>, OldValue>>,
+    /// After this time, a value is removed from `outdated` even if no metadata arrives.
     next_expiry: Option<SimTime>,
     /// For each partition: the offsets that were committed under an old value, and that an eligible replica
     /// may lack.
     raced: SortedMap<(String, i32), Range<i64>>,
 }
 
+#[derive(Clone, Debug, Default)]
+struct OldValue {
+    /// The latest end of the step in which the node has replaced it. A broker applies partition changes before settings,
+    /// and emits the resulting events only at the end of its step.
+    expires: Option<SimTime>,
+    /// True if it may have been lower than a later value.
+    may_be_too_low: bool,
+}
+
 impl MinIsrChanges {
     /// Records a new value for a topic, or for the cluster-wide default if `topic` is empty.
     pub fn changed(&mut self, topic: &str, value: Option<&str>) {
-        self.latest.insert(topic.to_owned(), value.map(str::to_owned));
-        self.last_polled.clear();
+        let topic: Arc<str> = topic.into();
+        if self.latest.insert(topic.clone(), value.map(str::to_owned)).is_some() {
+            self.changed_again.insert(topic.clone());
+        }
+        self.unpolled.push(topic);
     }
 
     /// Forgets a deleted topic. A new topic of the same name has its own settings.
     pub fn topic_deleted(&mut self, topic: &str) {
-        self.latest.remove(topic);
-        self.outdated.remove(topic);
-        self.too_low.retain(|(other, _)| other != topic);
+        if self.latest.remove(topic).is_some() {
+            self.changed_again.insert(topic.into());
+        }
+        self.outdated.retain(|_, topics| {
+            topics.remove(topic);
+            !topics.is_empty()
+        });
         self.raced.retain(|(raced, _), _| raced != topic);
     }
 
-    /// Checks which nodes have applied the latest values.
+    /// Checks which of the running nodes have applied the latest values.
     pub fn poll<'a>(&mut self, at: SimTime, nodes: impl Iterator<Item = (i32, &'a MetadataImage)> + Clone) {
-        // Fast path: in most steps, no node applies new metadata.
+        // In most steps, no node applies new metadata.
         let applied = nodes.clone().map(|(id, image)| (id, image.offset));
-        if applied.clone().eq(self.last_polled.iter().copied()) && !self.last_polled.is_empty() {
-            if self.next_expiry.is_some_and(|expiry| at > expiry) {
-                self.expire(at);
-            }
-            return;
-        }
-        self.last_polled.clear();
-        self.last_polled.extend(applied);
-        for (topic, latest) in &self.latest {
-            let resource = if topic.is_empty() { ResourceType::Broker } else { ResourceType::Topic };
-            let mut unaware = SortedSet::new();
-            for (id, image) in nodes.clone() {
-                let known = image.configs.value(resource, topic, MIN_ISR).map(|value| &**value);
-                if known != latest.as_deref() {
-                    unaware.insert(id);
-                    if may_be_lower(known, latest.as_deref()) {
-                        self.too_low.insert((topic.clone(), id));
-                    }
+        if !self.unpolled.is_empty() || !applied.clone().eq(self.last_polled.iter().copied()) {
+            let mut before =
+                SortedMap::from_iter(std::mem::replace(&mut self.last_polled, applied.collect()));
+            for (id, image) in nodes {
+                for topic in self.topics_to_compare(id, before.remove(&id), image.offset) {
+                    self.compare(at, id, image, topic);
                 }
             }
+            self.unpolled.clear();
 
-            if !unaware.is_empty() || self.outdated.contains_key(topic) {
-                let known = self.outdated.entry(topic.clone()).or_default();
-                update_outdated(known, at, &unaware);
-                if known.is_empty() {
-                    self.outdated.remove(topic);
+            // The remaining nodes have ended, and their old values with them.
+            for id in before.keys() {
+                for topic in self.outdated_topics(*id) {
+                    self.replaced(at, *id, &topic);
                 }
             }
         }
-        self.expire(at);
+
+        if self.next_expiry.is_some_and(|expiry| at > expiry) {
+            self.expire(at);
+        }
     }
 
-    /// Removes the nodes that applied a value more than a step ago.
-    fn expire(&mut self, at: SimTime) {
-        self.outdated.retain(|_, nodes| {
-            nodes.retain(|_, applied_at| {
-                applied_at.is_none_or(|applied_at| at.0 <= applied_at.0 + MAX_STEP_NANOS)
-            });
-            !nodes.is_empty()
-        });
-        self.too_low.retain(|(topic, node)| self.outdated.get(topic).is_some_and(|it| it.contains_key(node)));
+    /// Returns the topics that need a look at a node whose metadata offset was `before` at the last poll.
+    fn topics_to_compare(&self, node: i32, before: Option<i64>, offset: i64) -> Vec<Arc<str>> {
+        match before {
+            Some(before) if before == offset => self.unpolled.clone(),
+            Some(before) if before < offset => {
+                let changed = self.unpolled.iter().chain(&self.changed_again).cloned();
+                changed.chain(self.outdated_topics(node)).collect()
+            }
+            // The node has started, and replays the metadata.
+            _ => self.latest.keys().cloned().collect(),
+        }
+    }
 
-        let applied_at = self.outdated.values().flat_map(|nodes| nodes.values().flatten());
-        self.next_expiry = applied_at.min().map(|applied_at| SimTime(applied_at.0 + MAX_STEP_NANOS));
+    fn outdated_topics(&self, node: i32) -> Vec<Arc<str>> {
+        self.outdated.get(&node).into_iter().flat_map(BTreeMap::keys).cloned().collect()
+    }
+
+    fn compare(&mut self, at: SimTime, node: i32, image: &MetadataImage, topic: Arc<str>) {
+        let Some(latest) = self.latest.get(&topic).map(Option::as_deref) else { return };
+        let resource = if topic.is_empty() { ResourceType::Broker } else { ResourceType::Topic };
+        let known = image.configs.value(resource, &topic, MIN_ISR).map(|value| &**value);
+        if known == latest {
+            return self.replaced(at, node, &topic);
+        }
+
+        let old = self.outdated.entry(node).or_default().entry(topic).or_default();
+        old.expires = None;
+        old.may_be_too_low |= may_be_lower(known, latest);
+    }
+
+    /// Records that a node no longer has an old value for a topic.
+    fn replaced(&mut self, at: SimTime, node: i32, topic: &str) {
+        if let Some(old) = self.outdated.get_mut(&node).and_then(|topics| topics.get_mut(topic)) {
+            let expires = *old.expires.get_or_insert(SimTime(at.0 + MAX_STEP_NANOS));
+            self.next_expiry = Some(self.next_expiry.map_or(expires, |next| next.min(expires)));
+        }
+    }
+
+    /// Removes the values that were replaced more than a step ago.
+    fn expire(&mut self, at: SimTime) {
+        self.outdated.retain(|_, topics| {
+            topics.retain(|_, old| old.expires.is_none_or(|expires| at <= expires));
+            !topics.is_empty()
+        });
+        self.next_expiry =
+            self.outdated.values().flat_map(BTreeMap::values).filter_map(|old| old.expires).min();
     }
 
     /// Returns true if a node has not applied a value yet, or applied it less than a step ago.
@@ -122,7 +168,8 @@ impl MinIsrChanges {
 
     /// Returns true if a broker has not applied the latest value for a topic, and may commit under a lower value.
     pub fn may_be_too_low(&self, topic: &str, broker: i32) -> bool {
-        [topic, ""].into_iter().any(|resource| self.too_low.contains(&(resource.to_owned(), broker)))
+        let Some(outdated) = self.outdated.get(&broker) else { return false };
+        [topic, ""].into_iter().any(|resource| outdated.get(resource).is_some_and(|old| old.may_be_too_low))
     }
 
     /// Returns true if the record at `offset` was committed under a value that the controller had already
@@ -138,14 +185,6 @@ fn may_be_lower(old: Option<&str>, new: Option<&str>) -> bool {
     number(old).unwrap_or(LOWEST_MIN_ISR) < number(new).unwrap_or(i32::MAX)
 }
 
-/// Updates the set of nodes that have an old value now, or had one less than a step ago.
-fn update_outdated(known: &mut SortedMap<i32, Option<SimTime>>, at: SimTime, unaware: &SortedSet<i32>) {
-    known.retain(|node, applied_at| {
-        unaware.contains(node) || at.0 <= applied_at.get_or_insert(at).0 + MAX_STEP_NANOS
-    });
-    known.extend(unaware.iter().map(|node| (*node, None)));
-}
-
 #[cfg(test)]
 mod tests {
     use broker_core::metadata::ImageDelta;
@@ -155,10 +194,15 @@ mod tests {
 
     #[test]
     fn broker_is_up_to_date_one_step_after_applying_the_value() {
-        let mut known = SortedMap::new();
+        let mut changes = MinIsrChanges::default();
+        for value in ["2", "1", "2"] {
+            changes.changed("t", Some(value));
+        }
         let mut at = |micros: u64, unaware: &[i32]| {
-            update_outdated(&mut known, SimTime(micros * 1_000), &unaware.iter().copied().collect());
-            known.keys().copied().collect::<Vec<i32>>()
+            let images = [1, 2]
+                .map(|id| image_with(Some(if unaware.contains(&id) { "1" } else { "2" }), micros as i64));
+            changes.poll(SimTime(micros * 1_000), (1..).zip(&images));
+            changes.outdated.keys().copied().collect::<Vec<i32>>()
         };
         assert_eq!(at(100, &[1, 2]), [1, 2]);
         assert_eq!(at(200, &[2]), [1, 2], "broker 1 stays outdated for one more step");
@@ -203,13 +247,23 @@ mod tests {
     }
 
     #[test]
+    fn a_change_that_has_arrived_is_compared_again_only_after_a_restart() {
+        let mut changes = MinIsrChanges::default();
+        changes.changed("t", Some("2"));
+        changes.poll(SimTime::ZERO, [(1, &image_with(Some("2"), 5))].into_iter());
+        assert!(changes.topics_to_compare(1, Some(5), 6).is_empty());
+
+        changes.poll(SimTime::ZERO, [(1, &image_with(None, 0))].into_iter());
+        assert!(changes.may_be_too_low("t", 1));
+    }
+
+    #[test]
     fn deleted_topic_is_no_longer_tracked() {
         let mut changes = MinIsrChanges::default();
         for topic in ["t", "u"] {
             changes.changed(topic, Some("2"));
-            changes.outdated.insert(topic.to_owned(), [(1, None)].into());
-            changes.too_low.insert((topic.to_owned(), 1));
         }
+        changes.poll(SimTime::ZERO, [(1, &MetadataImage::default())].into_iter());
         changes.topic_deleted("t");
         assert!(!changes.may_be_too_low("t", 1) && changes.may_be_too_low("u", 1));
         changes.topic_deleted("u");

@@ -3,6 +3,7 @@
 use super::names::Names;
 use super::value_sets::CHECKERS;
 use super::verbs::expect::{self, EXPECT_SCHEMA};
+use crate::checker_names::{Checker, Concern};
 use crate::diagnostic::Diagnostic;
 use crate::syntax::read;
 use crate::syntax::schema::{Object, ObjectId, Schema, opt, req};
@@ -31,8 +32,8 @@ pub struct Finally {
 pub enum ExpectedViolations {
     /// Exactly these.
     Exactly(Vec<ExpectedViolation>),
-    /// Requires all of the first list, and forbids all of the second. If the first is empty, a broken guarantee is
-    /// forbidden too.
+    /// Requires all of the first list, and forbids all of the second. A broken guarantee is forbidden too, unless it
+    /// belongs to the same event as a required violation.
     HasLacks(Vec<ExpectedViolation>, Vec<ExpectedViolation>),
 }
 
@@ -71,9 +72,8 @@ const VIOLATION: Schema = Schema::Either(
 const VIOLATIONS: Object = Object {
     id: ObjectId::Violations,
     name: "violations",
-    doc: "This form requires some violations and forbids others. If `has` names a violation, a violation \
-          that is in neither list does not fail the run, even if it breaks a guarantee. With only `lacks`, \
-          a broken guarantee still fails the run.",
+    doc: "This form requires some violations and forbids others. A broken guarantee that is in neither \
+          list still fails the run, unless it is a cause or an effect of a violation in `has`.",
     fields: &[
         opt("has", Schema::List(&VIOLATION), "The violations that the checkers must report.")
             .with_values(&[CHECKERS]),
@@ -189,6 +189,17 @@ fn expected_violation(tree: &Tree, names: &Names<'_>) -> Result<ExpectedViolatio
     let name_tree = tree.field("name").unwrap_or(tree);
     let name = read::string(name_tree)?;
     expect::check_checker_name(&name, &name_tree.span)?;
+    let Some(checker) = Checker::named(&name) else {
+        let text = format!("no run reports \"{name}\": only `highwater check` finds it, in a history");
+        return Err(name_tree
+            .error(text)
+            .help("remove it here, save the history with `run --history FILE`, and check that file"));
+    };
+
+    if let (Some(topic), Concern::Nodes | Concern::Program) = (tree.field("topic"), checker.concern()) {
+        let text = format!("a violation of {name} has no topic, so this entry can never match");
+        return Err(topic.error(text).help(format!("write only \"{name}\"")));
+    }
     let topic = tree.optional("topic", |topic| names.qualified(read::text(topic)?, &topic.span))?;
     Ok(ExpectedViolation { name, topic })
 }

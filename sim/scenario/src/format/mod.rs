@@ -22,6 +22,7 @@ pub mod liveness;
 pub(crate) mod mirror;
 pub(crate) mod model;
 pub(crate) mod names;
+pub(crate) mod no_effect;
 pub(crate) mod override_warnings;
 pub(crate) mod overrides;
 pub(crate) mod placement;

@@ -48,8 +48,10 @@ pub struct Scenario {
     pub cpu_limit: Option<Duration>,
     /// Warnings for the user, such as probable typos.
     pub warnings: Vec<String>,
-    /// Warnings about overrides that do not reach everything that they seem to change.
+    /// Warnings about lines that do nothing, and about overrides that do not reach everything that they seem to change.
     pub override_warnings: Vec<String>,
+    /// True if Highwater has written the file, so that no user is warned of its lines.
+    pub is_generated: bool,
     /// Values that each seed draws at random.
     pub swarm: Option<Arc<Swarm>>,
     /// JSON pointer and value of everything that the seed drew.
@@ -255,6 +257,24 @@ impl Client {
 }
 
 impl Scenario {
+    /// Returns true if `matches` accepts a step, also one inside `repeat`.
+    pub(crate) fn any_step(&self, matches: &dyn Fn(&Step) -> bool) -> bool {
+        fn any(steps: &[Step], matches: &dyn Fn(&Step) -> bool) -> bool {
+            steps
+                .iter()
+                .any(|step| matches(step) || step.verb.as_repeat().is_some_and(|it| any(&it.steps, matches)))
+        }
+        any(&self.steps, matches)
+    }
+
+    /// Returns true if `matches` accepts the words of a `command` step or of an admin client.
+    pub fn any_command(&self, matches: &dyn Fn(&[String]) -> bool) -> bool {
+        let is_of_admin =
+            |client: &Client| matches!(&client.kind, ClientKind::Admin { words, .. } if matches(words));
+        self.clients.iter().any(is_of_admin)
+            || self.any_step(&|step| step.verb.as_command().is_some_and(|it| matches(&it.words)))
+    }
+
     /// Returns the names of all producer processes and HTTP clients in file order. They identify the origin of a
     /// record's value.
     pub fn producer_names(&self) -> Vec<String> {

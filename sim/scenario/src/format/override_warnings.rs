@@ -1,4 +1,4 @@
-//! Warns of a `--set` that is valid, but does not reach what it seems to change.
+//! Warns of a valid change, by `--set`, a variant or `swarm`, that does not reach what it seems to change.
 //!
 //! As in Kafka, a topic's own value wins over that of the nodes, a node's own value over that of its cluster, and
 //! `log.retention.ms` over `log.retention.hours`. The file can have such a value where the user does not look.
@@ -6,17 +6,26 @@
 use broker_core::config::{TOPIC_KEYS, node_key};
 use reports::condense;
 
-use super::overrides::{SettingOwner, parse_value, pointer_segment};
+use super::overrides::{SettingOwner, child, parse_value, pointer_segment};
 use crate::syntax::read;
-use crate::syntax::tree::{Kind, Tree};
+use crate::syntax::tree::{Entry, Kind, Tree};
 use crate::text::quote_argument;
 use crate::{ClientKind, Cluster, Scenario};
 
 /// The endings of the node settings that give one time in several units. The first that is set wins.
 const TIME_UNITS: [(&str, i64); 3] = [(".ms", 1), (".minutes", 60_000), (".hours", 3_600_000)];
 
-/// A single value that a `--set` gives. One whose value is an object gives several.
+/// What changes a value of the file.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ChangedBy {
+    Option,
+    Variant,
+    Swarm,
+}
+
+/// A single value that a change gives. One whose value is an object gives several.
 struct Assignment {
+    by: ChangedBy,
     /// A JSON pointer, or the name of a setting.
     key: String,
     value: String,
@@ -33,37 +42,83 @@ struct Winner {
     wanted: String,
 }
 
-/// Returns a warning for each override that is outranked. `root` and `scenario` have all overrides applied.
-pub(crate) fn warnings(root: &Tree, scenario: &Scenario, overrides: &[String]) -> Vec<String> {
+/// Returns a warning for each override that is outranked. `root` and `scenario` have the variant and all overrides
+/// applied, and `file` has none.
+pub(crate) fn warnings(file: &Tree, root: &Tree, scenario: &Scenario, overrides: &[String]) -> Vec<String> {
+    let variant = scenario.variant.as_ref().and_then(|name| file.field("variants")?.field(name));
+    let of_variant = variant.and_then(|variant| variant.field("set")).map_or(&[][..], Tree::entries);
+    let draws = root.field("swarm").map_or(&[][..], Tree::entries);
+
     let mut assignments = Vec::new();
+    for change in of_variant {
+        flatten(ChangedBy::Variant, change.key.clone(), &change.value, &mut assignments);
+    }
+    for draw in draws {
+        assignments.push(Assignment {
+            by: ChangedBy::Swarm,
+            key: draw.key.clone(),
+            value: draw.value.to_json().to_string(),
+        });
+    }
     for (key, value) in overrides.iter().filter_map(|change| change.split_once('=')) {
-        flatten(key.trim().to_owned(), &parse_value(value), &mut assignments);
+        flatten(ChangedBy::Option, key.trim().to_owned(), &parse_value(value), &mut assignments);
     }
     // Whoever sets both values wants them to differ.
-    let is_intended = |winner: &Winner| {
-        assignments.iter().any(|other| other.key == winner.pointer)
+    let is_intended = |assignment: &Assignment, winner: &Winner| {
+        // Whoever writes an option may not know what the file's variant sets.
+        let is_known =
+            |other: &Assignment| other.by == ChangedBy::Option || assignment.by != ChangedBy::Option;
+        assignments.iter().any(|other| other.key == winner.pointer && is_known(other))
             || assignments.iter().any(|other| other.key == winner.name)
                 && SettingOwner::of(&winner.name) == SettingOwner::Topics
     };
 
-    let mut warnings = Vec::new();
+    let mut warnings = of_unused_changes(file, of_variant, draws);
     for assignment in &assignments {
+        // A variant that replaces an object repeats the values that it keeps.
+        let old = value_at(file, &assignment.key).and_then(|old| read::protocol_string(old).ok());
+        if assignment.by == ChangedBy::Variant && old.as_ref() == Some(&assignment.value) {
+            continue;
+        }
+
         let mut winners = winners(root, scenario, assignment);
-        winners.retain(|winner| !is_intended(winner));
+        winners.retain(|winner| !is_intended(assignment, winner));
         warnings.extend(describe(assignment, &winners));
         warnings.extend(of_unreached_clients(scenario, assignment));
     }
     warnings
 }
 
-fn flatten(key: String, value: &Tree, assignments: &mut Vec<Assignment>) {
+/// Warns of the changes of a variant that `swarm` replaces, or that all leave the file as it is.
+fn of_unused_changes(file: &Tree, changes: &[Entry], draws: &[Entry]) -> Vec<String> {
+    let is_unchanged = |change: &Entry| {
+        value_at(file, &change.key).is_some_and(|old| old.to_json() == change.value.to_json())
+    };
+    let changes_nothing = changes.iter().all(is_unchanged);
+
+    let mut warnings = Vec::new();
+    for Entry { key, .. } in changes {
+        if draws.iter().any(|draw| draw.key == *key) {
+            warnings.push(format!("the variant's {key} has no effect: \"swarm\" draws that value. Let the variant set /swarm too"));
+        } else if changes_nothing {
+            warnings.push(format!("the variant's {key} has no effect: the file has that value already"));
+        }
+    }
+    warnings
+}
+
+fn value_at<'t>(root: &'t Tree, pointer: &str) -> Option<&'t Tree> {
+    pointer.strip_prefix('/')?.split('/').try_fold(root, child)
+}
+
+fn flatten(by: ChangedBy, key: String, value: &Tree, assignments: &mut Vec<Assignment>) {
     if let Kind::Map(entries) = &value.kind {
         for entry in entries {
-            flatten(format!("{key}/{}", pointer_segment(&entry.key)), &entry.value, assignments);
+            flatten(by, format!("{key}/{}", pointer_segment(&entry.key)), &entry.value, assignments);
         }
     } else if let Ok(value) = read::protocol_string(value) {
         assignments.retain(|earlier| earlier.key != key);
-        assignments.push(Assignment { key, value });
+        assignments.push(Assignment { by, key, value });
     }
 }
 
@@ -71,19 +126,27 @@ fn describe(assignment: &Assignment, winners: &[Winner]) -> Option<String> {
     let Winner { name, pointer, wanted, .. } = winners.first()?;
     let setting = assignment.key.rsplit('/').next().unwrap_or_default();
     let owners = condense::list(winners.iter().map(|winner| &winner.owner), ", ");
-    let option = format!("--set {}", quote_argument(&format!("{pointer}={wanted}")));
+    let (origin, kind, remedy) = match assignment.by {
+        ChangedBy::Option => {
+            ("--set", "an option", format!("--set {}", quote_argument(&format!("{pointer}={wanted}"))))
+        }
+        ChangedBy::Variant => (
+            "the variant's",
+            "an entry",
+            format!("\"{pointer}\": {} in its \"set\"", parse_value(wanted).to_json()),
+        ),
+        ChangedBy::Swarm => ("the drawn", "an entry", format!("\"{pointer}\": {wanted} in \"swarm\"")),
+    };
+
+    let problem = format!("{origin} {setting} has no effect on {owners}");
     Some(match winners.len() {
-        1 => format!(
-            "--set {setting} has no effect on {owners}, whose own {name} wins. To change that value, add {option}"
-        ),
-        _ => format!(
-            "--set {setting} has no effect on {owners}, whose own values win. Change each with an option such as {option}"
-        ),
+        1 => format!("{problem}, whose own {name} wins. To change that value, add {remedy}"),
+        _ => format!("{problem}, whose own values win. Change each with {kind} such as {remedy}"),
     })
 }
 
 fn winners(root: &Tree, scenario: &Scenario, assignment: &Assignment) -> Vec<Winner> {
-    let Assignment { key, value } = assignment;
+    let Assignment { key, value, .. } = assignment;
     let name = key.rsplit('/').next().unwrap_or_default();
     let mut winners = Vec::new();
     if node_key(name).is_none() {
@@ -195,7 +258,7 @@ fn of_nodes(root: &Tree, cluster: &Cluster, name: &str, value: &str) -> Vec<Winn
 
 /// Returns the node settings that give the same time as `name` in finer units, each with `value` in its unit. The finest
 /// comes first.
-fn finer_units(name: &str, value: &str) -> Vec<(String, String)> {
+pub(super) fn finer_units(name: &str, value: &str) -> Vec<(String, String)> {
     let coarse = TIME_UNITS.iter().find_map(|(unit, ms)| Some((name.strip_suffix(unit)?, *ms)));
     let (Some((stem, coarse_ms)), Ok(number)) = (coarse, value.trim().parse::<i64>()) else {
         return Vec::new();

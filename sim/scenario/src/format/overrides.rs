@@ -188,7 +188,7 @@ pub(crate) fn set(root: &mut Tree, pointer: &str, span: Range<usize>, value: Tre
 }
 
 /// Returns the element or the value that one segment of a JSON pointer names.
-fn child<'t>(tree: &'t Tree, segment: &str) -> Option<&'t Tree> {
+pub(crate) fn child<'t>(tree: &'t Tree, segment: &str) -> Option<&'t Tree> {
     match &tree.kind {
         Kind::List(items) => items.get(segment.parse::<usize>().ok()?),
         _ => tree

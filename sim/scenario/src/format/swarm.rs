@@ -133,6 +133,7 @@ impl Scenario {
             about: swarm.about.clone().or(scenario.about),
             drawn,
             override_warnings: self.override_warnings.clone(),
+            is_generated: self.is_generated,
             secrets: self.secrets.clone(),
             program_host,
             observed_nodes: self.observed_nodes.clone(),

@@ -12,6 +12,7 @@ pub(crate) mod report;
 mod requests;
 mod results;
 mod routes;
+mod same_event;
 pub mod unread;
 
 use scenario::{ClientKind, ClusterId};
@@ -49,6 +50,8 @@ impl ScenarioRunner {
         }
         self.check_result_commands()?;
         self.check_intercepts_fired()?;
+        self.check_background_commands(env.probe())?;
+        self.check_topics_of_violations()?;
         self.check_final_expectations(env)?;
         self.for_each_cluster(|runner| runner.stalled_clients.extend(runner.clients_without_progress()));
         Ok(())

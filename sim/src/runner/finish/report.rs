@@ -1,6 +1,6 @@
 //! Builds the report of a run, and decides its verdict.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use checkers::suite::Finding;
 use checkers::{Checker, Detail, Subject};
@@ -9,6 +9,7 @@ use reports::{ClientReport, GroupReport, PartitionReport, RunReport, Verdict, Vi
 use scenario::{ClientKind, Cluster, ClusterId, ExpectedViolation, ExpectedViolations, Scenario};
 
 use super::liveness;
+use super::same_event::is_same_event;
 use super::unread::{GroupAccounts, unread_by_groups};
 use crate::runner::environment::ClusterProbe;
 use crate::runner::steps::chaos::Scheduled;
@@ -100,7 +101,7 @@ impl ScenarioRunner {
                 .warnings
                 .iter()
                 .chain(&scenario.override_warnings)
-                .chain(&self.chaos_warnings)
+                .chain(&self.step_warnings)
                 .chain(&self.left_down.warning)
                 .cloned()
                 .chain(self.observer.programs.warnings())
@@ -121,7 +122,7 @@ impl ScenarioRunner {
             report.warnings.extend(crate::runner::environment::apache_settings::warnings(scenario));
         }
         self.lead_with_missing_feature(&mut report);
-        report.scope = self.scope(&report);
+        report.scope = self.scope(probe, &report);
         scenario.secrets.hide_in_report(&mut report);
         report
     }
@@ -220,7 +221,7 @@ impl ScenarioRunner {
     }
 
     /// Describes the first difference between the findings and `finally.violations`. A broken guarantee is a
-    /// difference too, unless that key is a list or has `has`.
+    /// difference too, unless that key names it or another finding of the same event.
     fn mismatch_of_findings(&self) -> Option<(Mismatch, String)> {
         type Found<'a> = (ClusterId, &'a Finding);
         let findings = self.observer.findings();
@@ -254,9 +255,13 @@ impl ScenarioRunner {
             Some((Mismatch::Unexpected(index?), format!("{} on {subject} {problem}", violation.checker)))
         };
         let restricted = (0..findings.len()).filter(|index| !findings[*index].1.is_always_tolerated());
-        let broken_guarantee = || {
+        let broken_guarantee = |required: &[ExpectedViolation]| {
+            let is_expected = |found: &Found<'_>| {
+                let mut listed = findings.iter().filter(|it| it.0 == found.0 && is_listed(required, it));
+                is_listed(required, found) || listed.any(|(_, expected)| is_same_event(expected, found.1))
+            };
             let broken = (0..findings.len()).filter(|index| findings[*index].1.exemption_kind.is_none());
-            let index = self.most_direct(broken.collect())?;
+            let index = self.most_direct(broken.filter(|index| !is_expected(&findings[*index])).collect())?;
             match &findings[index].1.violation.detail {
                 Detail::Program { summary, .. } => Some((Mismatch::Unexpected(index), summary.clone())),
                 _ => describe(Some(index), "violates a guarantee of this configuration"),
@@ -264,7 +269,7 @@ impl ScenarioRunner {
         };
 
         match &self.scenario.finally.violations {
-            None => broken_guarantee(),
+            None => broken_guarantee(&[]),
             Some(ExpectedViolations::Exactly(allowed)) => {
                 let extra = restricted.filter(|index| !is_listed(allowed, &findings[*index]));
                 describe(self.most_direct(extra.collect()), "is not listed in finally.violations")
@@ -273,10 +278,51 @@ impl ScenarioRunner {
             Some(ExpectedViolations::HasLacks(required, forbidden)) => {
                 let forbidden = restricted.filter(|index| is_listed(forbidden, &findings[*index]));
                 describe(self.most_direct(forbidden.collect()), "is ruled out by finally.violations")
-                    // A prohibition alone must not make a run pass that fails without it.
-                    .or_else(|| if required.is_empty() { broken_guarantee() } else { missing(required) })
+                    .or_else(|| broken_guarantee(required).map(|broken| self.advise_on_has(broken, required)))
+                    .or_else(|| missing(required))
             }
         }
+    }
+
+    /// Adds to the reason for a broken guarantee how `has` could expect it too.
+    fn advise_on_has(
+        &self,
+        (mismatch, reason): (Mismatch, String),
+        has: &[ExpectedViolation],
+    ) -> (Mismatch, String) {
+        let (Mismatch::Unexpected(index), [_, ..]) = (&mismatch, has) else { return (mismatch, reason) };
+
+        let checker = self.observer.findings()[*index].1.violation.checker;
+        let advice = format!("If you expect this too, add \"{checker}\" to \"has\" in finally.violations");
+        (mismatch, format!("{}. {advice}", reason.trim_end_matches('.')))
+    }
+
+    /// Fails if `lacks` forbids a violation on a topic that has never existed, and so has checked nothing.
+    pub(super) fn check_topics_of_violations(&self) -> Result<(), RunFailure> {
+        let Some(ExpectedViolations::HasLacks(_, forbidden)) = &self.scenario.finally.violations else {
+            return Ok(());
+        };
+
+        let mut known = BTreeSet::new();
+        self.inspect_each_cluster(|runner| {
+            let declared = runner.scenario.topics.iter().map(|topic| &topic.name);
+            let existing = runner.observer.cluster.partitions.keys().map(|(topic, _)| topic);
+            known.extend(declared.chain(existing).map(|topic| runner.scenario.cluster.qualify(topic)));
+        });
+        // A topic that is gone by now was named by the command that deleted it.
+        let is_in_command = |topic: &str| {
+            let (_, local) = self.scenario.split_name(topic);
+            self.scenario.any_command(&|words| words.iter().any(|word| word == local))
+        };
+
+        let mut topics = forbidden.iter().filter_map(|violation| violation.topic.as_ref());
+        let Some(topic) = topics.find(|topic| !known.contains(*topic) && !is_in_command(topic)) else {
+            return Ok(());
+        };
+        Err(RunFailure::expectation(format!(
+            "finally.violations forbids a violation on the topic \"{topic}\", which this run does not have; remove \"topic\", or name one of: {}",
+            condense::list(known.iter(), ", ")
+        )))
     }
 
     /// Returns the one among these findings that names the event of the first most directly. The effects of a loss are

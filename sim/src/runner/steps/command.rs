@@ -35,6 +35,23 @@ enum CommandError {
     Forbidden { pattern: String },
     #[error("it exited with {found}, expected {expected}")]
     ExitCode { found: i32, expected: i32 },
+    #[error(
+        "it has no exit code, expected {expected}; wait until it ends, end it with \"stop\", or remove \"exit\""
+    )]
+    NoExitCode { expected: i32 },
+    #[error(
+        "the output of a background command is checked when a scenario ends, and this step is not part of one; use \"expect\" with \"printed\""
+    )]
+    NeverChecked,
+}
+
+/// A command that a step has started in the background.
+#[derive(Clone)]
+pub(crate) struct BackgroundCommand {
+    /// The label of the step.
+    step: String,
+    proc: ProcId,
+    command: Arc<Command>,
 }
 
 /// A tool that is about to start.
@@ -47,7 +64,7 @@ pub(crate) struct Launch<'a> {
 }
 
 impl ScenarioRunner {
-    /// Runs a command and checks its output. A background command is only started.
+    /// Runs a command and checks its output. A background command is only started, and checked when the run ends.
     pub(crate) async fn command<E: Environment>(
         &mut self,
         env: &mut E,
@@ -55,6 +72,10 @@ impl ScenarioRunner {
         command: &Command,
         report: &mut StepReport,
     ) -> Result<(), RunFailure> {
+        if command.background.is_some() && command.has_checks() && self.step_count() == 0 {
+            return Err(RunFailure::expectation(CommandError::NeverChecked));
+        }
+
         self.log_step(env.now(), step, command.line.clone());
         let host = command.on.as_deref().and_then(|host| self.scenario.cluster_of_node(host));
         let cluster = self
@@ -72,6 +93,10 @@ impl ScenarioRunner {
             if name != requested {
                 // The requested name always refers to the latest process.
                 self.aliases.insert(requested, vec![name]);
+            }
+            if !self.in_chaos && self.step_count() > 0 {
+                let command = Arc::new(command.clone());
+                self.background_commands.push(BackgroundCommand { step: self.label.clone(), proc, command });
             }
             return Ok(());
         }
@@ -96,6 +121,31 @@ impl ScenarioRunner {
         }
         report.output = Some(output);
         result.map_err(RunFailure::expectation)
+    }
+
+    /// Checks all that the commands in the background have printed, and their exit codes.
+    pub(crate) fn check_background_commands(&mut self, probe: &impl ClusterProbe) -> Result<(), RunFailure> {
+        // Their output may have been the consequence of an omitted fault.
+        if self.replay.has_diverged {
+            return Ok(());
+        }
+
+        for BackgroundCommand { step, proc, command } in &self.background_commands {
+            let subject = format!("the background command of step {step} ({})", command.words[0]);
+            let console = self.observer.consoles.get(proc);
+            let (stdout, stderr) = console.map_or(("", ""), |console| (&console.stdout, &console.stderr));
+            let exit = probe.exit_code(*proc);
+            check_patterns(command, stdout, stderr)
+                .and_then(|()| command.exit.map_or(Ok(()), |expected| check_exit(exit, expected)))
+                .map_err(|error| RunFailure::in_verb(&subject, error))?;
+
+            let has_failed = |code: &i32| ![0, TERMINATED].contains(code);
+            if let Some(code) = exit.filter(has_failed).filter(|_| command.exit.is_none()) {
+                let advice = "To fail the run for that, add \"exit\": 0";
+                self.step_warnings.push(format!("{subject} exited with {code}. {advice}"));
+            }
+        }
+        Ok(())
     }
 
     /// Writes to the standard input of a background command.
@@ -275,18 +325,27 @@ fn check_output(command: &Command, output: &CommandOutput, ended: bool) -> Resul
     if !ended {
         return Err(CommandError::Timeout { tool: command.words[0].clone(), timeout: command.timeout });
     }
-    find_in_order(&command.prints, &output.stdout, "standard output")?;
-    find_in_order(&command.prints_error, &output.stderr, "standard error")?;
+    check_patterns(command, &output.stdout, &output.stderr)?;
+    check_exit(output.exit, command.exit.unwrap_or(0))
+}
+
+fn check_patterns(command: &Command, stdout: &str, stderr: &str) -> Result<(), CommandError> {
+    find_in_order(&command.prints, stdout, "standard output")?;
+    find_in_order(&command.prints_error, stderr, "standard error")?;
     for pattern in &command.lacks {
-        if pattern.find(&output.stdout, 0).is_some() || pattern.find(&output.stderr, 0).is_some() {
+        if pattern.find(stdout, 0).is_some() || pattern.find(stderr, 0).is_some() {
             return Err(CommandError::Forbidden { pattern: pattern.to_string() });
         }
     }
-    let found = output.exit.unwrap_or(0);
-    if found != command.exit {
-        return Err(CommandError::ExitCode { found, expected: command.exit });
-    }
     Ok(())
+}
+
+fn check_exit(exit: Option<i32>, expected: i32) -> Result<(), CommandError> {
+    match exit {
+        Some(found) if found == expected => Ok(()),
+        Some(found) => Err(CommandError::ExitCode { found, expected }),
+        None => Err(CommandError::NoExitCode { expected }),
+    }
 }
 
 fn find_in_order(patterns: &[Pattern], text: &str, stream: &'static str) -> Result<(), CommandError> {

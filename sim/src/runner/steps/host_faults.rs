@@ -5,7 +5,7 @@ use std::slice;
 
 use reports::{StepReport, Tone};
 use scenario::{Clock, DiskFault, Restore, RestoreSource, Snapshot, Step, Target, same_dir};
-use world::{After, FaultKind, Simulation, World};
+use world::{FaultKind, Simulation, World};
 
 use crate::runner::target::process_named;
 use crate::runner::{RunFailure, ScenarioRunner, TargetError};
@@ -119,10 +119,6 @@ impl ScenarioRunner {
             if !matches!(kind, FaultKind::BitFlip(..)) {
                 self.observer.add_entry(stage.world().now(), &name, format!("its disk: {fault}"), Tone::Bad);
             }
-            if matches!(kind, FaultKind::BitFlip(..)) || !matches!(fault.after, After::Now | After::Bytes(0))
-            {
-                self.observer.faults.await_disk(host, fault.clone());
-            }
             stage.world_mut().disk_fault(host, fault);
             self.observer.outages.history.add_disk_fault(stage.world().now(), proc, kind);
         }
@@ -198,6 +194,9 @@ impl ScenarioRunner {
             let world = stage.world_mut();
             if clock.reset {
                 world.heal_clock(host);
+            } else {
+                let old_skew = clock.drift_ppm.is_none().then(|| world.clock_skew(host));
+                self.observer.faults.await_clock(host, old_skew);
             }
             if let Some(nanos) = clock.step {
                 world.step_clock(host, nanos);

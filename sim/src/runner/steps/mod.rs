@@ -13,6 +13,7 @@ mod members;
 pub(crate) mod network_faults;
 mod reconfigure;
 mod roll;
+mod witness;
 
 use reports::StepReport;
 use reports::scope::Unapplied;
@@ -25,7 +26,7 @@ use super::environment::{ClusterProbe, Environment, ProcessAction};
 use super::target::process_named;
 use super::{RunFailure, ScenarioRunner, startup};
 use crate::build;
-use crate::observer::faults::Effect;
+use crate::observer::faults::Witness;
 
 /// The time that a process gets to exit after SIGTERM, in nanoseconds. A controlled shutdown gives up after five minutes,
 /// and a producer's `close` after its delivery timeout.
@@ -46,18 +47,28 @@ impl ScenarioRunner {
         if let Some(world) = env.probe().world().filter(|_| is_due) {
             self.observer.establish_mirror_violations(world, |_| true);
         }
+
         let fault = self.count_fault(env.probe(), step);
+        if let Some(simulation) = env.simulator() {
+            self.warn_of_needless_repair(simulation.world(), step);
+            simulation.world_mut().attribute_to(fault);
+        }
         let scheduled = self.schedule.len();
         let result = self.apply(env, step, report).await;
+
         let faults = &mut self.observer.faults;
+        if let Some(simulation) = env.simulator() {
+            simulation.world_mut().attribute_to(None);
+            faults.examine_clocks(simulation.world());
+        }
         match (&step.verb, fault, &result) {
             (Verb::Chaos(_), ..) if self.schedule.len() == scheduled => {
-                faults.add(&self.label, step.verb.kind(), Effect::None(Unapplied::NeverFired));
+                faults.add(&self.label, step.verb.kind(), Witness::Missing(Unapplied::NeverFired));
             }
             // A roll fails when a node that it has restarted does not recover.
             (Verb::Roll(_), ..) => {}
             (_, Some(fault), Err(RunFailure::Expectation(_))) => {
-                faults.set_effect(fault, Effect::None(Unapplied::Failed))
+                faults.set_witness(fault, Witness::Missing(Unapplied::Failed))
             }
             _ => {}
         }

@@ -88,6 +88,7 @@ pub(crate) fn scenario(
         cpu_limit: root.optional("cpu_limit", read::duration)?,
         warnings: names.warnings,
         override_warnings: Vec::new(),
+        is_generated: false,
         swarm: None,
         drawn: Vec::new(),
         secrets: Default::default(),

@@ -103,7 +103,9 @@ pub(super) const EXTRA_KEYS: [Field; 13] = [
     opt(
         "background",
         Schema::Text,
-        "command: Runs the command in the background under this name. A later step can `stop` it.",
+        "command: Runs the command in the background under this name. A later step can `stop` it. \
+         `prints`, `prints_error`, `lacks` and an explicit `exit` are then checked when the run ends, and \
+         `timeout` does not apply.",
     ),
     opt(
         "user",
@@ -130,8 +132,8 @@ pub struct Command {
     pub prints_error: Vec<Pattern>,
     /// Patterns that must not appear in either output.
     pub lacks: Vec<Pattern>,
-    /// Expected exit status.
-    pub exit: i32,
+    /// Expected exit status. Without one, a command in the foreground must exit with 0.
+    pub exit: Option<i32>,
     pub stdin: Option<String>,
     /// If true, standard input stays open for later `type` steps.
     pub stdin_open: bool,
@@ -143,6 +145,14 @@ pub struct Command {
     pub background: Option<String>,
     /// The keys `user` and `password`.
     pub login: Option<UserLogin>,
+}
+
+impl Command {
+    /// Returns true if the step says anything about the output or the exit status.
+    pub fn has_checks(&self) -> bool {
+        self.exit.is_some()
+            || [&self.prints, &self.prints_error, &self.lacks].iter().any(|list| !list.is_empty())
+    }
 }
 
 /// Input for a command that runs in the background.
@@ -212,7 +222,7 @@ fn command(verb: &VerbInput<'_>, names: &mut Names<'_>) -> Result<Command, Diagn
         prints: patterns(step.field("prints"))?,
         prints_error: patterns(step.field("prints_error"))?,
         lacks: patterns(step.field("lacks"))?,
-        exit: step.optional("exit", read::integer)?.unwrap_or(0),
+        exit: step.optional("exit", read::integer)?,
         stdin: step.field("stdin").map(lines),
         stdin_open: open_input(step)?,
         files: step

@@ -143,7 +143,7 @@ pub async fn play(
     runner.for_each_cluster(|runner| runner.observer.checkers.covered(false));
     runner.in_chaos = false;
     runner.chaos_count += 1;
-    runner.chaos_warnings.extend(nemesis.monitors.into_iter().flat_map(|monitor| monitor.violations));
+    runner.step_warnings.extend(nemesis.monitors.into_iter().flat_map(|monitor| monitor.violations));
     result
 }
 
@@ -164,8 +164,8 @@ fn limited_to_kafka(runner: &mut ScenarioRunner, chaos: &Chaos) -> Result<Chaos,
     let names: Vec<&str> = lacking.iter().map(|(kind, _)| kind.word()).collect();
     let warning =
         format!("chaos left out the faults that Apache Kafka's nodes do not support: {}", names.join(", "));
-    if !names.is_empty() && !runner.chaos_warnings.contains(&warning) {
-        runner.chaos_warnings.push(warning);
+    if !names.is_empty() && !runner.step_warnings.contains(&warning) {
+        runner.step_warnings.push(warning);
     }
     Ok(Chaos { faults, ..chaos.clone() })
 }
