@@ -99,6 +99,7 @@ check webassembly 80 wasm32-unknown-unknown \
 
 job merge sweeps background
 check budgets 60 "checked valgrind" ".ci/budget $checked --checked"
+check budget-pairs 60 "checked valgrind python" ".ci/budget $checked --pairs"
 check sweeps 60 checked ".ci/sweeps $checked"
 
 # nightly: full sizes, with fixed seeds. A failure is a bug.

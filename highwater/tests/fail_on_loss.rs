@@ -21,6 +21,26 @@ fn an_allowed_loss_passes_and_the_verdict_says_how_to_forbid_it() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
+fn expecting_another_violation_does_not_excuse_a_loss() {
+    let expecting = |has: &[&str]| {
+        let mut file = loses_ten_messages();
+        file["cluster"]["mutants"] = json!(["ack-before-replication"]);
+        file["clients"]["shop"]["producer"]["config"] = json!({ "acks": "all" });
+        file["finally"] = json!({ "violations": { "has": has } });
+        file
+    };
+
+    let project = Project::with(&[
+        ("other.json", expecting(&["duplicate"])),
+        ("loss.json", expecting(&["lost-write"])),
+    ]);
+    project.highwater("run loss.json --seed 1 -q").assert(0, &["10 lost"]);
+    let other = project.highwater("run other.json --seed 1 --json");
+    other.assert(3, &["lost-write on orders-0 violates a guarantee", "If you expect this too"]);
+}
+
+#[test]
 fn a_loss_whose_records_return_does_not_fail_the_run() {
     let mut returns = loses_ten_messages();
     returns["topics"][0]["config"] = json!({ "unclean.leader.election.enable": true, "flush.messages": 1 });

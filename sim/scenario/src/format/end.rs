@@ -193,7 +193,7 @@ fn expected_violation(tree: &Tree, names: &Names<'_>) -> Result<ExpectedViolatio
         let text = format!("no run reports \"{name}\": only `highwater check` finds it, in a history");
         return Err(name_tree
             .error(text)
-            .help("remove it here, save the history with `run --history FILE`, and check that file"));
+            .help("remove it here, save the history with `run --edn FILE`, and check that file"));
     };
 
     if let (Some(topic), Concern::Nodes | Concern::Program) = (tree.field("topic"), checker.concern()) {
