@@ -93,7 +93,7 @@ impl CommandStep {
             prints: Vec::new(),
             prints_error: Vec::new(),
             lacks: Vec::new(),
-            exit: self.exit,
+            exit: (self.exit != 0).then_some(self.exit),
             stdin: self.stdin.clone(),
             stdin_open: self.stdin_open,
             files: self.files.clone(),
