@@ -1,7 +1,10 @@
 //! The result of a run or sweep as test cases for a CI system, with a line of the scenario file for each
 //! failure. [`crate::junit`], [`crate::github`] and [`crate::sarif`] serialize it.
 
-use crate::{ProgramWarning, RunReport, StepReport, Verdict, ViolationReport};
+use crate::{
+    INVARIANT, InvariantKind, InvariantReport, InvariantStatus, ProgramWarning, RunReport, StepReport,
+    Verdict, ViolationReport, outage,
+};
 
 /// The rules of the warnings about a program's crashes.
 pub const CRASH_WARNING: &str = "recovered-crash";
@@ -12,6 +15,8 @@ pub const AUDIT_FINDING: &str = "audit";
 pub const DIFFERENCE_WARNING: &str = "difference";
 /// The warning about something in a folder that a sweep has left out.
 pub const SKIPPED_WARNING: &str = "skipped";
+/// The rule of a `sometimes` invariant that no run of a sweep has reached.
+pub const UNREACHED_INVARIANT: &str = "unreached-invariant";
 
 /// A scenario as a test suite.
 #[derive(Clone, Debug, PartialEq)]
@@ -89,14 +94,21 @@ impl Failure {
     }
 }
 
-/// Returns the line at which a failed run is reported: that of the failed step, or of the last step before
+/// Returns the line at which a failed run is reported: that of the failed invariant or step, or of the last step before
 /// the first violation.
 pub fn failure_line(report: &RunReport) -> usize {
+    if let Some(invariant) = report.deciding_invariant() {
+        return invariant.line.max(1);
+    }
+
     let failed = report.steps.iter().find(|s| s.held == Some(false));
     let violation = report.violations.iter().find(|v| v.guaranteed).or(report.violations.first());
     let line = match (failed, violation) {
         (Some(step), _) => step.line,
-        (None, Some(violation)) => line_at(report, violation.at_seconds),
+        (None, Some(violation)) => match report.invariant_of(violation) {
+            Some(invariant) => invariant.line,
+            None => line_at(report, violation.at_seconds),
+        },
         (None, None) => report.steps.iter().rfind(|s| s.held.is_some()).map_or(1, |s| s.line),
     };
     line.max(1)
@@ -107,8 +119,8 @@ fn line_at(report: &RunReport, seconds: f64) -> usize {
     started.map_or(1, |step| step.line.max(1))
 }
 
-/// Builds the suite of a run: a case for each step that checks something, one for the checkers, and one for
-/// any other failure.
+/// Builds the suite of a run: a case for each step that checks something, one for the checkers, one for
+/// each invariant, and one for any other failure.
 pub fn run_suite(report: &RunReport, file: String) -> Suite {
     let mut name = report.scenario.clone();
     if let Some(variant) = &report.variant {
@@ -117,10 +129,13 @@ pub fn run_suite(report: &RunReport, file: String) -> Suite {
     let mut cases: Vec<Case> =
         report.steps.iter().enumerate().filter_map(|(index, s)| step_case(report, index, s)).collect();
     cases.push(checkers_case(report));
-    if report.verdict != Verdict::Violation && !cases.iter().any(|c| matches!(c.outcome, Outcome::Failed(_)))
+    if report.verdict != Verdict::Violation
+        && report.deciding_invariant().is_none()
+        && !cases.iter().any(|c| matches!(c.outcome, Outcome::Failed(_)))
     {
         cases.push(verdict_case(report));
     }
+    cases.extend(report.invariants.iter().map(|invariant| invariant_case(report, invariant)));
     for (program, warnings) in report.programs.iter().map(|(name, program)| (name, &program.warnings)) {
         cases.extend(warnings.iter().map(|warning| warning_case(program, warning, &report.reproduce)));
     }
@@ -186,15 +201,60 @@ fn step_case(report: &RunReport, index: usize, step_case: &StepReport) -> Option
     })
 }
 
+fn invariant_case(report: &RunReport, invariant: &InvariantReport) -> Case {
+    let line = invariant.line.max(1);
+    let name = crate::invariant_title(&invariant.name, 0);
+    let failed = |rule: &str, problem: &str| {
+        let causes = report.invariant_causes(invariant);
+        let mut detail = invariant.statement();
+        if !causes.is_empty() {
+            detail += &format!("\nWhy: {}.", outage::because(&causes));
+        }
+        let message = format!("{name} {problem}");
+        let reproduce = report.reproduce.clone();
+        Outcome::Failed(vec![Failure {
+            rule: rule.to_owned(),
+            error: false,
+            file: None,
+            line,
+            message,
+            detail,
+            reproduce,
+        }])
+    };
+
+    // A failed step ends a run, perhaps before the first measurement or the fault that matters.
+    let has_all_steps = report.steps.iter().all(|step| step.held == Some(true));
+    let outcome = match invariant.status() {
+        // The run passes only if `finally.violations` requires the violation.
+        InvariantStatus::Broken if report.verdict == Verdict::Pass => Outcome::Passed,
+        InvariantStatus::Broken => failed(INVARIANT, "is broken"),
+        InvariantStatus::Reached => Outcome::Passed,
+        _ if !has_all_steps && report.verdict != Verdict::Pass => {
+            Outcome::Skipped("the run ended before its last step".to_owned())
+        }
+        InvariantStatus::Held => Outcome::Passed,
+        InvariantStatus::NeverMeasured if invariant.kind != InvariantKind::Sometimes => {
+            failed(Verdict::Expectation.name(), "was never measured")
+        }
+        InvariantStatus::NeverMeasured | InvariantStatus::NotReached => {
+            Outcome::Skipped("this run did not reach it".to_owned())
+        }
+    };
+    Case { name, seconds: 0.0, line, outcome }
+}
+
 fn checkers_case(report: &RunReport) -> Case {
-    let failed = report.verdict == Verdict::Violation;
+    let built_in: Vec<&ViolationReport> =
+        report.violations.iter().filter(|v| v.invariant().is_none()).collect();
+    let is_only_own = report.deciding_invariant().is_some() && built_in.iter().all(|v| !v.guaranteed);
+    let failed = report.verdict == Verdict::Violation && !is_only_own;
     let outcome = if failed {
-        let mut failures: Vec<Failure> =
-            report.violations.iter().map(|v| violation_failure(report, v)).collect();
+        let mut failures: Vec<Failure> = built_in.iter().map(|v| violation_failure(report, v)).collect();
         // If Kafka allows the finding that fails the run, only the run's reason says why it does.
         let reason = report.reason.as_deref().unwrap_or_default();
-        let is_deciding = |v: &ViolationReport| reason.starts_with(&format!("{} on {}", v.name, v.subject));
-        if let Some(index) = report.violations.iter().position(|v| !v.guaranteed && is_deciding(v)) {
+        let is_deciding = |v: &ViolationReport| reason.starts_with(&v.title());
+        if let Some(index) = built_in.iter().position(|v| !v.guaranteed && is_deciding(v)) {
             failures[..=index].rotate_right(1);
             failures[0].detail = format!("{reason}\n{}", failures[0].detail);
         }

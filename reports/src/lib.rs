@@ -14,6 +14,7 @@ pub mod condense;
 pub mod coverage;
 pub mod fold;
 pub mod github;
+mod invariant;
 pub mod json;
 pub mod junit;
 pub mod ledger;
@@ -35,6 +36,10 @@ use std::collections::BTreeMap;
 
 pub use answer::{Answer, ReplicaPhase, Ribbon, RibbonRow};
 pub use cause::{Cause, CausingStep};
+pub use invariant::{
+    Extreme, INVARIANT, InvariantCounts, InvariantKind, InvariantOutcome, InvariantReport, InvariantStatus,
+    Side, invariant_title,
+};
 pub use mirror::{CopyCounts, FailoverReads, FailoverReport, GroupFailover, MirrorReport, MissedRecords};
 pub use outage::{OutageKind, OutagePhase, OutageReport};
 pub use program::{
@@ -147,6 +152,8 @@ pub struct RunReport {
     pub clusters: Vec<String>,
     pub steps: Vec<StepReport>,
     pub violations: Vec<ViolationReport>,
+    /// The scenario's own invariants, in the order of the file, and then the closures.
+    pub invariants: Vec<InvariantReport>,
     /// In the order of their start. Empty with real nodes.
     pub outages: Vec<OutageReport>,
     pub ledger: ledger::LedgerReport,
@@ -241,7 +248,7 @@ pub struct ViolationReport {
     pub evidence: Option<String>,
     /// Time of detection, in virtual seconds.
     pub at_seconds: f64,
-    /// The affected partition or client, or the quorum.
+    /// The affected partition or client, the quorum, or the name of a broken invariant.
     pub subject: String,
     /// The name of its cluster, if the scenario has `clusters`.
     pub cluster: Option<String>,

@@ -48,10 +48,10 @@ pub(crate) fn grouped(report: &RunReport) -> Vec<Related<'_>> {
     let mut groups: Vec<Related<'_>> = Vec::new();
     for finding in &report.violations {
         let primary = finding.primary(&report.violations);
-        // Two programs can make different mistakes with the same effect.
-        let is_of_program = report.programs.contains_key(&primary.subject);
+        // Two programs can make different mistakes with the same effect, and each invariant has its own condition.
+        let stands_alone = report.programs.contains_key(&primary.subject) || primary.invariant().is_some();
         let known =
-            groups.iter().position(|group| !is_of_program && has_same_cause(group.findings[0], primary));
+            groups.iter().position(|group| !stands_alone && has_same_cause(group.findings[0], primary));
         let index = known.unwrap_or_else(|| {
             groups.push(Related { findings: Vec::new(), other_checkers: Vec::new() });
             groups.len() - 1

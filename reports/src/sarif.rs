@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::Verdict;
 use crate::ci::{
     AUDIT_FINDING, CRASH_WARNING, DIFFERENCE_WARNING, Failure, Outcome, RETRIABLE_CRASH_WARNING,
-    SKIPPED_WARNING, Suite,
+    SKIPPED_WARNING, Suite, UNREACHED_INVARIANT,
 };
 use crate::plain::sanitize;
 
@@ -88,6 +88,11 @@ fn describe(rule: &str) -> Option<(&'static str, &'static str)> {
             AUDIT_FINDING => Some((
                 "The cluster is broken, or does not survive a fault",
                 "Make the change that the message names, and audit the cluster again.",
+            )),
+            crate::INVARIANT => Some(("An invariant of the scenario is broken", REPRODUCE)),
+            UNREACHED_INVARIANT => Some((
+                "No run of a sweep has reached a \"sometimes\" invariant",
+                "Use more seeds, or change the scenario so that the condition can occur.",
             )),
             "untested" => Some(("No fault of a test has fired", "Choose other --faults, or more --seeds.")),
             "sweep" => {

@@ -23,6 +23,8 @@ pub struct Scope {
     pub later_kafka_versions: Vec<String>,
     /// The file names of the jars that were added to each release.
     pub kafka_jars: Vec<String>,
+    /// The built-in checkers that ran, and had something to check.
+    pub checkers: Vec<&'static str>,
     /// The checkers that cannot judge such nodes.
     pub skipped_checkers: Vec<&'static str>,
     /// The scenario's differences from the real cluster, including the defects that only that one has.

@@ -1,6 +1,6 @@
 //! Explains the state in which a run has ended, whether or not a client was waiting.
 
-use crate::{Cause, RunReport, outage};
+use crate::{Cause, Proof, RunReport, outage};
 
 /// Why the cluster was not in the state that a run waited for. Each chain is empty if no cause was found.
 #[derive(Clone, Debug, PartialEq, Default)]
@@ -13,19 +13,17 @@ pub struct Unsettled {
     pub would_have_held: bool,
     /// In a run that has reached its end: the chain of a replica that stays out of sync although its broker runs.
     pub out_of_sync: Vec<Cause>,
+    /// The name of the invariant that has decided the verdict.
+    pub invariant: Option<String>,
 }
 
 impl RunReport {
     /// Returns the chain of the run's failure, in which a step is proved if the proof of the failure has it.
     pub fn failure_causes(&self) -> Vec<Cause> {
-        let proved = || self.proof.iter().flat_map(|proof| &proof.faults);
-        let is_proved = |cause: &Cause| {
-            let label = |cause: &Cause| cause.step.as_ref().map(|step| step.label.clone());
-            proved().any(|fault| label(fault) == label(cause) && fault.text == cause.text)
-        };
-
-        let causes = self.unsettled.causes.iter();
-        causes.map(|cause| Cause { is_proved: is_proved(cause), ..cause.clone() }).collect()
+        match self.deciding_invariant() {
+            Some(invariant) => self.invariant_causes(invariant),
+            None => with_proof(&self.unsettled.causes, self.proof.as_ref()),
+        }
     }
 
     /// Returns the description of a failure, followed by a line for its chain and a line for the advice.
@@ -36,4 +34,15 @@ impl RunReport {
         let lines = [Some(failure), why.as_deref(), self.unsettled.advice.as_deref()];
         lines.into_iter().flatten().collect::<Vec<_>>().join("\n")
     }
+}
+
+/// Marks the steps of a chain that a proof has.
+pub(crate) fn with_proof(causes: &[Cause], proof: Option<&Proof>) -> Vec<Cause> {
+    let proved = || proof.iter().flat_map(|proof| &proof.faults);
+    let is_proved = |cause: &Cause| {
+        let label = |cause: &Cause| cause.step.as_ref().map(|step| step.label.clone());
+        proved().any(|fault| label(fault) == label(cause) && fault.text == cause.text)
+    };
+
+    causes.iter().map(|cause| Cause { is_proved: is_proved(cause), ..cause.clone() }).collect()
 }

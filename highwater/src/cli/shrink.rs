@@ -46,7 +46,7 @@ pub struct ShrinkArgs {
     pub changes: Changes,
     #[command(flatten)]
     pub kafka: KafkaArgs,
-    /// The violation to preserve [default: the one that decided the verdict]
+    /// The checker or the invariant whose violation to preserve [default: the one that decided the verdict]
     #[arg(long, value_name = "NAME")]
     pub violation: Option<String>,
     /// The file to write [default: ./NAME-seed-N.json]
@@ -203,7 +203,8 @@ fn with_fixed_steps(origin: &Origin, violation: Option<&str>) -> Result<(Value, 
     let report = &attempt.report;
     let goal = Goal::from_run(&attempt, violation).ok_or_else(|| match violation {
         Some(name) => {
-            let found: Vec<&str> = report.violations.iter().map(|v| v.name.as_str()).collect();
+            let found: Vec<&str> =
+                report.violations.iter().map(|v| v.invariant().unwrap_or(&v.name)).collect();
             let found = if found.is_empty() { "nothing".to_owned() } else { found.join(", ") };
             format!("error: the run does not show {name}; its checkers found {found}\n{help}")
         }
@@ -262,6 +263,7 @@ fn without_cover(origin: &Origin, document: Value, goal: &Goal) -> Option<(Value
     let goal = Goal {
         verdict: Verdict::Violation,
         violation,
+        invariant: None,
         exemption: None,
         lacks_finding: false,
         assertion: None,

@@ -204,7 +204,7 @@ fn run(args: &SweepArgs, files: &[ScenarioFile], plan: &Arc<Plan>) -> Result<u8,
 
 /// Returns the exit code of a sweep that has ended.
 pub(super) fn exit_code(totals: &SweepTotals, info: &SweepInfo) -> u8 {
-    match totals.worst() {
+    match info.verdict(totals) {
         _ if info.ended == StopReason::Interrupted => INTERRUPTED,
         Verdict::Pass if info.lacks_runs(totals) => UNFINISHED,
         worst => worst.exit_code(),
@@ -239,7 +239,7 @@ fn merge(args: &SweepArgs, files: &[ScenarioFile], plan: &Plan) -> Result<u8, St
             plan.total_runs(),
             plan.cases[case].member_name().map_or(String::new(), |name| format!(" of {name}"))
         )),
-        _ => Ok(totals.worst().exit_code()),
+        _ => Ok(info.verdict(&totals).exit_code()),
     }
 }
 

@@ -31,8 +31,8 @@ export interface FilmOutput {
 }
 
 export interface FilmDetails {
-  /** Present if the page is about an unmet expectation, or about the finding of an audit. */
-  readonly focus?: { readonly unmet: readonly string[] | null };
+  /** Present if the page is about an unmet expectation, a broken invariant or the finding of an audit. */
+  readonly focus?: { readonly unmet: readonly string[] | null; readonly harms: readonly string[] };
   readonly output?: FilmOutput;
   /** The times from the first to the last request of a process that an intercept has harmed. */
   readonly intercepts?: readonly {

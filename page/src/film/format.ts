@@ -162,6 +162,7 @@ export interface FilmViolation {
 /** The part of a film's `results` that the page uses. `docs/output.md` describes it. */
 export interface Results {
   readonly summary?: string;
+  readonly invariants?: readonly Record<"name" | "kind" | "condition" | "outcome" | "summary", string>[];
   readonly ledger?: Record<"acknowledged" | "lost", number>;
   readonly clients?: Record<
     string,

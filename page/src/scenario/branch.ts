@@ -79,7 +79,7 @@ export function createBranch(
     marked,
     ...padAndMergeWaits(rest, replaced === undefined ? MIN_TIME_AFTER_CHANGE : 0),
   ].map(withOptionalIntercept);
-  return { scenario: { ...scenario, finally: finallyForBranch(scenario.finally), steps }, at: when };
+  return { scenario: withoutChecks({ ...scenario, steps }), at: when };
 }
 
 /**
@@ -99,12 +99,12 @@ export function createReplay(run: Run, marks: readonly string[]): Scenario {
     ...marks.map((words) => ({ wait: "1us", label: `${WHAT_IF_PREFIX}${words}` })),
     ...padAndMergeWaits(replaySteps(statuses, { words: "" }, undefined, all), 0),
   ].map(withOptionalIntercept);
-  return { ...scenario, finally: finallyForBranch(scenario.finally), steps };
+  return withoutChecks({ ...scenario, steps });
 }
 
 /** Returns the scenario that does what a run did until `at`, or until the end of the step that cannot be cut there. */
 export function scenarioUntil(run: Run, at: Micros): Scenario {
-  const { finally: _, ...scenario } = scenarioOf(run.lab);
+  const { finally: _, invariants: __, ...scenario } = scenarioOf(run.lab);
   const timedSteps = timedStepsOf(run, scenario);
   let next = timedSteps.findIndex(({ to, held }) => to > at || !held);
   if (next < 0) next = timedSteps.length;
@@ -116,6 +116,11 @@ export function scenarioUntil(run: Run, at: Micros): Scenario {
     else if (running.held) next++;
   }
   return { ...scenario, steps: [...stepsBefore(scenario, timedSteps, next), ...rest].map(withOptionalIntercept) };
+}
+
+/** Removes the invariants and the final checks, which describe the original run as its expectations do. */
+function withoutChecks({ invariants: _, ...scenario }: Scenario): Scenario {
+  return { ...scenario, finally: finallyForBranch(scenario.finally) };
 }
 
 /** Lets an intercept stay unfired, since the action may prevent the request that it waits for. */

@@ -23,7 +23,8 @@ export function Explanation({ run, subject }: { run: Run; subject: Subject }) {
   const text = note?.fact.text ?? run.lab.about;
   const summary = run.film.results?.summary;
   // An unmet expectation opens at its harm, which may be long before the end.
-  const isAtHarm = Boolean(run.film.focus?.unmet) && time.value === storyOf(run, subject)?.opening;
+  const isAboutCheck = Boolean(run.film.focus?.unmet || run.film.focus?.harms.includes("invariant"));
+  const isAtHarm = isAboutCheck && time.value === storyOf(run, subject)?.opening;
   // The headline has room only for the beginning of a long reason.
   const failure = isAtHarm || time.value >= run.end ? run.why : null;
   // The pane has room for about one long section, so the others are folded.

@@ -8,7 +8,7 @@ import { formatCount, formatTime, pluralize } from "../run/format.ts";
 import { exists } from "../run/lifetime.ts";
 import { messageName, NEVER } from "../run/messages.ts";
 import { firstReads } from "../run/reads.ts";
-import type { Run } from "../run/run.ts";
+import type { Run, Violation } from "../run/run.ts";
 import { type Micros, spanAt, upperBound } from "../run/spans.ts";
 import { Frames } from "./frames.tsx";
 import { SkippedCheckers } from "./skipped-checkers.tsx";
@@ -21,6 +21,11 @@ export function Tables({ run }: { run: Run }) {
       {run.violations.length > 0 && (
         <Section title={`What the checkers found: ${list(run)}`}>
           <Findings run={run} />
+        </Section>
+      )}
+      {run.film.results?.invariants !== undefined && (
+        <Section title="The scenario's invariants">
+          <Invariants run={run} />
         </Section>
       )}
       {run.frames.sent.length > 0 && (
@@ -100,16 +105,35 @@ function Moment({ at }: { at: Micros }) {
   );
 }
 
+/** The name of the violation of a scenario's own invariant. Its subject is the invariant's name. */
+const INVARIANT = "invariant";
+
+function guaranteeOf({ name, promised, reason }: Violation): string {
+  if (name === INVARIANT) return "The scenario states that this must not happen.";
+  return promised ? "The configuration guarantees that this cannot happen." : `Not guaranteed: ${reason}.`;
+}
+
+function Invariants({ run }: { run: Run }) {
+  return (
+    <ul class="findings">
+      {run.film.results?.invariants?.map(({ name, kind, condition, outcome, summary }) => (
+        <li key={name}>
+          <strong class={outcome === "broken" || outcome === "never_measured" ? "bad" : ""}>{name}</strong> {summary}
+          {!name.includes(condition) && <p>{`${kind} ${condition}`}</p>}
+        </li>
+      ))}
+    </ul>
+  );
+}
+
 function Findings({ run }: { run: Run }) {
   return (
     <ul class="findings">
       {run.violations.map((found) => (
         <li key={`${found.name} ${found.subject} ${found.at}`}>
-          <strong class={found.promised ? "bad" : ""}>{found.name}</strong> on {found.subject}
-          {found.count > 1 && `, ${formatCount(found.count)} times`}, at <Moment at={found.at} />{" "}
-          {found.promised
-            ? "The configuration guarantees that this cannot happen."
-            : `Not guaranteed: ${found.reason}.`}
+          <strong class={found.promised ? "bad" : ""}>{found.name}</strong>{" "}
+          {found.name === INVARIANT ? `"${found.subject}"` : `on ${found.subject}`}
+          {found.count > 1 && `, ${formatCount(found.count)} times`}, at <Moment at={found.at} /> {guaranteeOf(found)}
           <p>{found.explanation}</p>
           {found.proof !== null && <p>{found.proof}</p>}
           {found.remedy !== null && <p>What would have prevented it: {found.remedy}.</p>}

@@ -167,7 +167,7 @@ pub(crate) fn findings(all: &[ViolationReport]) -> Findings<'_> {
     for finding in all {
         let (seen, omitted) = kinds.entry((!finding.guaranteed, &finding.name, &finding.reason)).or_default();
         *seen += 1;
-        if *seen <= SHOWN_FINDINGS || finding.analysis.is_some() {
+        if *seen <= SHOWN_FINDINGS || finding.analysis.is_some() || finding.invariant().is_some() {
             shown.push(finding);
         } else {
             omitted.push(finding);

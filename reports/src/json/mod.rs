@@ -3,6 +3,7 @@
 //! The structs here are its format. Scripts rely on the names and the order of their fields, so they are kept apart from
 //! [`RunReport`], which may change freely. `None` is written as `null` unless a field says otherwise.
 
+mod invariant;
 mod mirror;
 mod outage;
 mod proof;
@@ -65,6 +66,11 @@ struct Document<'a> {
     differences: &'a [String],
     steps: Vec<Step<'a>>,
     violations: Vec<Violation<'a>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    invariants: Vec<invariant::Invariant<'a>>,
+    /// Only a run that has passed is sure to have made all checks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    invariant_counts: Option<crate::InvariantCounts>,
     outages: Vec<Outage<'a>>,
     clients: Named<'a, Client<'a>>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -281,6 +287,9 @@ impl<'a> Document<'a> {
             differences: &report.scope.differences,
             steps: report.steps.iter().map(step).collect(),
             violations: report.violations.iter().map(violation).collect(),
+            invariants: report.invariants.iter().map(invariant::invariant).collect(),
+            invariant_counts: Some(report.invariant_counts())
+                .filter(|counts| report.verdict == crate::Verdict::Pass && counts.built_in > 0),
             outages: outages(&report.outages),
             clients: Named(report.clients.iter().map(|(name, c)| (name.as_str(), client(c))).collect()),
             programs: report.programs.iter().map(|(name, p)| (name.as_str(), program(p))).collect(),

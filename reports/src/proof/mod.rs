@@ -38,6 +38,7 @@ pub enum ProvedSymptom {
     #[default]
     Outage,
     UnmetExpectation,
+    BrokenInvariant,
     NoRecovery,
 }
 

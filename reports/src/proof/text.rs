@@ -101,7 +101,7 @@ impl Proof {
     fn sufficiency(&self, need: &ExperimentReport) -> Option<String> {
         let is_enough = |step: &usize| self.occurs_with_only(&StepSet::from([*step])).is_some();
         let symptom = match self.symptom {
-            ProvedSymptom::Finding(_) => "the violation",
+            ProvedSymptom::Finding(_) | ProvedSymptom::BrokenInvariant => "the violation",
             ProvedSymptom::Outage => "the outage",
             ProvedSymptom::UnmetExpectation | ProvedSymptom::NoRecovery => "the failure",
         };
@@ -143,6 +143,9 @@ impl Proof {
     /// Says what a user finds who deletes only the steps of `need`.
     fn recurrence(&self, need: &ExperimentReport) -> Option<String> {
         let seen = &self.with_later_faults(&need.without)?.seen;
+        if let (ProvedSymptom::BrokenInvariant, Seen::Finding(_)) = (&self.symptom, seen) {
+            return Some("With the later faults, the invariant is still broken.".to_owned());
+        }
         let (ProvedSymptom::Finding(subject), Seen::Finding(count)) = (&self.symptom, seen) else {
             return None;
         };

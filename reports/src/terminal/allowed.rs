@@ -35,12 +35,15 @@ pub(super) fn sentences(report: &RunReport) -> Vec<String> {
     }
     // With a loss or a duplicate, the other findings are nearly always the same event as other checkers see it.
     if sentences.is_empty() {
-        for (reason, findings) in by_reason(report.violations.iter()) {
+        for (reason, findings) in by_reason(report.violations.iter().filter(|v| v.invariant().is_none())) {
             let mut names: Vec<&str> = findings.iter().map(|v| v.name.as_str()).collect();
             names.sort_unstable();
             names.dedup();
             sentences.push(format!("The checkers found {}. {}", names.join(", "), justification(reason)));
         }
+    }
+    for broken in named(crate::INVARIANT) {
+        sentences.push(format!("The {} is broken, as the scenario's \"finally\" requires.", broken.title()));
     }
     if lost_messages > 0 {
         sentences.push(HOW_TO_FORBID_LOSS.to_owned());

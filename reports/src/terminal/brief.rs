@@ -1,6 +1,6 @@
 //! The default report of a run: its steps and changes, each finding once, the answer and the verdict.
 
-use super::{Page, answer, found, mirror, outages, programs, proofs, rates, verdict};
+use super::{Page, answer, found, invariants, mirror, outages, programs, proofs, rates, verdict};
 use crate::{Answer, RunReport, Tone, Verdict, condense};
 
 /// Optional sections are added while the report, with the line of its seed, stays within this many lines.
@@ -70,6 +70,7 @@ fn render_sections(opening: &Page, report: &RunReport, answer: Option<&Answer>, 
     if !sections.outages {
         outages::cause_of_worst(&mut page, &report.outages);
     }
+    invariants::conclude(&mut page, report, super::Verbosity::Normal);
     proofs::why_unproved(&mut page, report);
     verdict::advice(&mut page, report);
     verdict::command(&mut page, report);

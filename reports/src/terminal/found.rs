@@ -3,7 +3,7 @@
 
 use std::fmt::Write;
 
-use super::{BAD, BOLD, DIM, GOOD, Page, Style, proofs, wrap_lines, wrapped};
+use super::{BAD, BOLD, DIM, GOOD, Page, Style, outages, proofs, wrap_lines, wrapped};
 use crate::condense;
 use crate::plain::{self, sanitize};
 use crate::related::{self, Related};
@@ -22,13 +22,7 @@ pub(super) fn each_once(page: &mut Page, report: &RunReport) {
             0 => first.subject.clone(),
             others => format!("{} and {others} more", first.subject),
         };
-        title(
-            page,
-            &report.programs,
-            first,
-            &subjects,
-            group.findings.iter().map(|finding| finding.count).sum(),
-        );
+        title(page, report, first, &subjects, group.findings.iter().map(|finding| finding.count).sum());
         if index < MAX_EXPLAINED {
             explain(page, report, group);
         }
@@ -44,7 +38,7 @@ pub(super) fn short_reason(report: &RunReport) -> Option<String> {
     let groups = related::grouped(report);
     let mut explained = groups.iter().take(MAX_EXPLAINED).map(|group| group.findings[0]);
     Some(match explained.find(|finding| finding.explanation.starts_with(reason)) {
-        Some(finding) => format!("{} on {}, as explained above", finding.name, finding.subject),
+        Some(finding) => format!("{}, as explained above", finding.title()),
         None => reason.to_owned(),
     })
 }
@@ -55,6 +49,7 @@ fn explain(page: &mut Page, report: &RunReport, group: &Related<'_>) {
     // The evidence for an allowed loss is its cause in short.
     let evidence = first.evidence.as_ref().filter(|_| has_passed && first.is_loss());
     wrapped(page, "  ", "  ", evidence.unwrap_or(&first.explanation), Style::new());
+    why(page, report, first);
     // The verdict may name any of these, and `finally.violations` needs them all.
     if !has_passed && !group.other_checkers.is_empty() {
         wrapped(page, "  ", "    ", &format!("Also reported as {}.", group.other_checkers.join(", ")), DIM);
@@ -73,6 +68,13 @@ fn explain(page: &mut Page, report: &RunReport, group: &Related<'_>) {
     }
 }
 
+/// Renders the chain of causes of a broken invariant. Any other finding has its causes in its explanation.
+fn why(page: &mut Page, report: &RunReport, finding: &ViolationReport) {
+    if let Some(invariant) = report.invariant_of(finding) {
+        outages::why(page, "", &report.invariant_causes(invariant));
+    }
+}
+
 type Programs = std::collections::BTreeMap<String, crate::ProgramReport>;
 
 /// Returns the figure in the table of programs of which a finding counts a part.
@@ -85,8 +87,12 @@ fn total_in_table(programs: &Programs, finding: &ViolationReport) -> Option<(u64
     }
 }
 
-fn title(page: &mut Page, programs: &Programs, finding: &ViolationReport, subjects: &str, count: u64) {
-    let times = match total_in_table(programs, finding) {
+fn title(page: &mut Page, report: &RunReport, finding: &ViolationReport, subjects: &str, count: u64) {
+    if let Some(invariant) = report.invariant_of(finding) {
+        return wrapped(page, "", "  ", &format!("{} is broken", invariant.title()), BAD.bold());
+    }
+
+    let times = match total_in_table(&report.programs, finding) {
         Some((total, column)) if count < total => format!(" ({count} of the {total} {column})"),
         _ if count > 1 => format!(" ({count} times)"),
         _ => String::new(),
@@ -106,15 +112,16 @@ pub(super) fn violations(page: &mut Page, report: &RunReport) {
         wrapped(page, "", "", &format!("No checker found a violation.{outages}"), GOOD);
         return;
     }
-    findings(page, &report.violations, &report.programs);
+    findings(page, report);
 }
 
-fn findings(page: &mut Page, violations: &[ViolationReport], programs: &Programs) {
-    let findings = condense::findings(violations);
+fn findings(page: &mut Page, report: &RunReport) {
+    let findings = condense::findings(&report.violations);
     for (i, v) in findings.shown.iter().enumerate() {
         let above = &findings.shown[..i];
-        title(page, programs, v, &v.subject, v.count);
+        title(page, report, v, &v.subject, v.count);
         wrapped(page, "  ", "  ", &new_sentences(v, above), Style::new());
+        why(page, report, v);
         if let Some(evidence) = &v.evidence {
             let first = above.iter().find(|other| other.evidence == v.evidence);
             let evidence = first.map_or_else(|| evidence.clone(), |first| reference_to(first));
@@ -165,7 +172,7 @@ fn guarantee(violation: &ViolationReport) -> String {
 
 /// Refers to an earlier finding by name, since several different ones may be above.
 fn reference_to(first: &ViolationReport) -> String {
-    format!("as for {} on {}.", first.name, first.subject)
+    format!("as for {}.", first.title())
 }
 
 /// Returns the explanation without the sentences that were printed for an earlier finding.
@@ -260,7 +267,7 @@ mod tests {
 
     fn page(found: &[ViolationReport]) -> String {
         let mut page = Page { text: String::new(), width: 80 };
-        findings(&mut page, found, &Programs::new());
+        findings(&mut page, &RunReport { violations: found.to_vec(), ..crate::terminal::tests::report() });
         anstream::adapter::strip_str(&page.text).to_string()
     }
 

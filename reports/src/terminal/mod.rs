@@ -21,6 +21,7 @@ mod brief;
 mod changes;
 mod found;
 mod gaps;
+mod invariants;
 mod mirror;
 mod outages;
 mod proofs;
@@ -135,6 +136,7 @@ impl Opening {
 
 fn quiet(mut page: Page, report: &RunReport) -> Page {
     verdict::verdict(&mut page, report, report.reason.as_deref(), Verbosity::Quiet);
+    invariants::conclude(&mut page, report, Verbosity::Quiet);
     warnings(&mut page, report);
     program_warnings(&mut page, report);
     verdict::advice(&mut page, report);
@@ -161,6 +163,7 @@ fn verbose(mut page: Page, report: &RunReport, answer: Option<&Answer>) -> Page 
     }
     verdict::verdict(&mut page, report, report.reason.as_deref(), Verbosity::Verbose);
     outages::conclude(&mut page, &report.outages);
+    invariants::conclude(&mut page, report, Verbosity::Verbose);
     proofs::why_unproved(&mut page, report);
     verdict::advice(&mut page, report);
     verdict::speed_and_digest(&mut page, report);

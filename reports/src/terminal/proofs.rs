@@ -50,7 +50,7 @@ fn shown_proofs(report: &RunReport) -> Vec<(String, &Proof)> {
         if report.verdict == Verdict::Liveness { "the failure to recover" } else { "the expectation" };
     let mut symptoms = vec![(verdict.to_owned(), &report.proof)];
     for finding in condense::findings(&report.violations).shown {
-        symptoms.push((format!("{} on {}", finding.name, finding.subject), &finding.proof));
+        symptoms.push((finding.title(), &finding.proof));
     }
     for group in outage::grouped(&report.outages).iter().take(outage::MAX_SHOWN) {
         let worst = group[0];

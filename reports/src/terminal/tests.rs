@@ -6,7 +6,7 @@ use crate::{
     ViolationReport,
 };
 
-fn report() -> RunReport {
+pub(super) fn report() -> RunReport {
     let long = "a sentence that is much too long for one line of a terminal of eighty columns, so that it has to be wrapped";
     RunReport {
         scenario: "kill-broker-1".into(),
@@ -66,6 +66,7 @@ fn report() -> RunReport {
             },
         )]
         .into(),
+        invariants: Vec::new(),
         outages: Vec::new(),
         ledger: Default::default(),
         programs: Default::default(),

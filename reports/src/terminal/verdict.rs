@@ -27,7 +27,10 @@ pub(super) fn verdict(page: &mut Page, report: &RunReport, reason: Option<&str>,
     if let Some(reason) = reason {
         wrapped(page, "  ", "  ", reason, Style::new());
     }
-    outages::why(page, "", &report.failure_causes());
+    // The chain of a broken invariant is shown with its violation.
+    if verbosity == Verbosity::Quiet || report.deciding_invariant().is_none() {
+        outages::why(page, "", &report.failure_causes());
+    }
     // If the expectation has only come too early, its proof would distract from the advice.
     let shows_proof = !report.unsettled.would_have_held || matches!(verbosity, Verbosity::Verbose);
     if let Some(proof) = report.proof.as_ref().filter(|_| shows_proof) {

@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use wire::TopicPartition;
 use world::SimTime;
 
 use crate::Checker;
@@ -14,7 +15,7 @@ use crate::history::Message;
 use crate::mistake::Mistake;
 use crate::transactions::Outcome;
 
-/// The partition, quorum, broker or program that a finding concerns.
+/// The partition, quorum, broker, program or invariant that a finding concerns.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Subject {
     Partition(String, i32),
@@ -22,6 +23,8 @@ pub enum Subject {
     Node(i32),
     /// A user's program, by the name of its client.
     Program(String),
+    /// One of the scenario's own invariants, by its name.
+    Invariant(String),
 }
 
 impl Subject {
@@ -29,7 +32,7 @@ impl Subject {
     pub fn topic(&self) -> Option<&str> {
         match self {
             Subject::Partition(topic, _) => Some(topic),
-            Subject::Quorum | Subject::Node(_) | Subject::Program(_) => None,
+            Subject::Quorum | Subject::Node(_) | Subject::Program(_) | Subject::Invariant(_) => None,
         }
     }
 }
@@ -40,7 +43,7 @@ impl std::fmt::Display for Subject {
             Subject::Partition(topic, partition) => write!(f, "{topic}-{partition}"),
             Subject::Quorum => f.write_str("the metadata quorum"),
             Subject::Node(id) => write!(f, "broker-{id}"),
-            Subject::Program(name) => f.write_str(name),
+            Subject::Program(name) | Subject::Invariant(name) => f.write_str(name),
         }
     }
 }
@@ -65,6 +68,8 @@ pub enum Detail {
     None,
     /// The broker whose log shows the finding.
     Replica(i32),
+    /// The partition that has broken one of the scenario's own invariants.
+    Partition(TopicPartition),
     /// An epoch of the quorum.
     Epoch(i32),
     /// A vote in the quorum.
@@ -176,6 +181,15 @@ impl Observation {
 }
 
 impl Violation {
+    /// Returns the partition that is the subject, or that has broken an invariant of the scenario.
+    pub fn partition(&self) -> Option<TopicPartition> {
+        match (&self.subject, &self.detail) {
+            (Subject::Partition(topic, index), _) => Some(TopicPartition::new(topic.as_str(), *index)),
+            (_, Detail::Partition(partition)) => Some(partition.clone()),
+            _ => None,
+        }
+    }
+
     /// Marks the violation as exempt.
     pub(crate) fn allowed_by(self, kind: ExemptionKind) -> Violation {
         Violation { cause: Cause::Allowed(kind), ..self }

@@ -146,6 +146,8 @@ checkers! {
     WrongRoute = "wrong-route",
     /// A program with `"crashes": "fail"` has crashed.
     Crash = "program-crash",
+    /// One of the scenario's own `invariants` is broken.
+    Invariant = "invariant",
 }
 
 /// What the violations of a checker are about.
@@ -157,6 +159,8 @@ pub(crate) enum Concern {
     /// A node, or the quorum.
     Nodes,
     Program,
+    /// One of the scenario's own invariants.
+    Invariant,
 }
 
 impl Checker {
@@ -179,6 +183,7 @@ impl Checker {
             | CommittedMetadataNeverLost => Concern::Nodes,
             MissingResult | AbortedInput | DuplicateResult | ReorderedResult | NoProgress
             | DifferentState | WrongResult | WrongRoute | Crash => Concern::Program,
+            Invariant => Concern::Invariant,
             _ => Concern::Partition,
         }
     }
@@ -246,5 +251,6 @@ mod tests {
         names.sort_unstable();
         names.dedup();
         assert_eq!(names.len(), Checker::ALL.len());
+        assert_eq!(Checker::Invariant.name(), reports::INVARIANT);
     }
 }

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use broker_core::event::Event;
+use checkers::Checker;
 use checkers::suite::Nodes;
 use reports::{CHECKER, Tone};
 use world::{ProcId, SimEvent, SimEventKind, SimTime, World};
@@ -231,7 +232,12 @@ impl Observer {
     }
 
     fn finding_headline(&self, index: usize) -> String {
-        let headline = self.checkers.findings[index].headline();
+        let finding = &self.checkers.findings[index];
+        let headline = match finding.violation.checker {
+            // The name of an invariant can quote its condition.
+            Checker::Invariant => self.secrets.hide_known(&finding.headline()).into_owned(),
+            _ => finding.headline(),
+        };
         match self.cluster_names[self.selected.index()].as_str() {
             "" => headline,
             cluster => format!("{cluster}: {headline}"),

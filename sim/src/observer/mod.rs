@@ -51,6 +51,7 @@ use std::sync::Arc;
 use checkers::history::{FinalRead, PartitionIndex};
 use checkers::suite::{Checkers, ClientInfo};
 use checkers::transactions::OpenTransactions;
+use checkers::{Checker, Detail, Observation, Subject};
 use client::workload::Names;
 use history::ClusterState;
 use history::film::{Film, Recorder};
@@ -58,6 +59,7 @@ use history::outage::Outages;
 use reports::{EntryKind, Tone};
 use scenario::secrets::Secrets;
 use scenario::{ClusterId, Scenario};
+use wire::TopicPartition;
 use wire::sorted::SortedSet;
 use world::{ProcId, SimEvent, SimTime, World};
 
@@ -414,6 +416,24 @@ impl Observer {
     pub fn hanging(&mut self, at: SimTime, hanging: &OpenTransactions) {
         let first_new = self.checkers.findings.len();
         self.checkers.hanging(at, hanging);
+        self.add_finding_entries(at, first_new);
+    }
+
+    /// Reports that one of the scenario's own invariants is broken in the selected cluster. `partition` is the one that
+    /// has broken it, without the prefix of the cluster. `text` has the condition, the moment and the value, as sentences.
+    pub fn report_broken_invariant(
+        &mut self,
+        at: SimTime,
+        name: &str,
+        partition: Option<TopicPartition>,
+        text: String,
+    ) {
+        let subject = Subject::Invariant(name.to_owned());
+        let detail = partition.map_or(Detail::None, Detail::Partition);
+        let violation = Observation::new(Checker::Invariant, text).with(detail).on(subject);
+
+        let first_new = self.checkers.findings.len();
+        self.checkers.add_finding(at, violation, None);
         self.add_finding_entries(at, first_new);
     }
 

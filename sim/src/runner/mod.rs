@@ -7,6 +7,7 @@
 //! [`ScenarioRunner`] defines what each step means, and is the same in every [`Environment`](environment::Environment).
 //! An environment only provides primitives. The simulated one is in `environment/simulated.rs`; the crate `live` has real nodes.
 
+mod active_checkers;
 mod census;
 mod checkpoint;
 mod clusters;

@@ -33,7 +33,9 @@ impl Failure {
         // `finally.violations` can also rule out a finding that the settings allow.
         let is_named = |found: &Finding| why.starts_with(&found.name) && why.contains(&found.subject);
         let named = run.findings.iter().position(|found| is_named(found) && !found.guaranteed);
-        if let Some(index) = run.findings.iter().position(|found| found.guaranteed).or(named) {
+        if let Some(index) =
+            run.findings.iter().position(|found| found.guaranteed && !found.is_invariant()).or(named)
+        {
             return Failure::of_finding(run, index, fallback);
         }
         let (first, rest) = why.split_once(". ").unwrap_or((why, ""));
@@ -84,6 +86,10 @@ impl Failure {
     }
 
     fn of_focus(run: &Run, focus: &Focus, fallback: &dyn Fn() -> Option<Subject>) -> Option<Failure> {
+        if focus.harms.contains(&Harm::Invariant) {
+            return Failure::of_invariant(run, focus, fallback);
+        }
+
         let unmet = focus.unmet.clone().map(|(expected, found)| Claim::Unmet { expected, found });
         if let Some(mut failure) = focus.harms.iter().find_map(|harm| Failure::of_harm(run, focus, *harm)) {
             if let Some((headline, _)) = &mut failure.headline {
@@ -96,6 +102,18 @@ impl Failure {
         let state = headline::narrator(run, subject).headline(run.end);
         let detail = state.summary.into_iter().chain(state.warning);
         Some(Failure::new(subject, run.end).saying(run, unmet, detail))
+    }
+
+    /// Opens on the invariant that has failed the run. A run that requires broken invariants opens on the first.
+    fn of_invariant(run: &Run, focus: &Focus, fallback: &dyn Fn() -> Option<Subject>) -> Option<Failure> {
+        let is_reason = |found: &Finding| {
+            run.failure
+                .as_ref()
+                .is_none_or(|why| why.starts_with(&reports::invariant_title(&found.subject, 0)))
+        };
+        let index = run.findings.iter().position(|found| found.is_invariant() && is_reason(found))?;
+        let subject = subject_of(run, focus, partitions_of(run, focus), run.findings[index].at);
+        Failure::of_finding(run, index, &|| subject.or_else(fallback))
     }
 
     fn of_harm(run: &Run, focus: &Focus, harm: Harm) -> Option<Failure> {
@@ -129,7 +147,7 @@ impl Failure {
                         .saying(run, claim, None),
                 )
             }
-            Harm::Other => None,
+            Harm::Invariant | Harm::Other => None,
         }
     }
 
@@ -185,7 +203,7 @@ impl Failure {
         if let Some(lane) = run.lanes.iter().position(|lane| lane.finding == *found) {
             return Some(Failure::new(Subject::Program(lane), run.lanes[lane].opening));
         }
-        let partition = run.partition_named(&found.subject);
+        let partition = run.partition_named(&found.subject).filter(|_| !found.is_invariant());
         if matches!(found.checker(), Some(Checker::LostWrite | Checker::Unseen))
             && let Some(loss) = Failure::of_loss(run, partition.as_slice())
         {

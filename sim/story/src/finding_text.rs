@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::run::Lane;
 use crate::spans::Micros;
 
-/// Returns a finding in plain words. `it` is its partition, node or program.
+/// Returns a finding in plain words. `it` is its partition, node, program or invariant.
 pub(crate) fn finding(checker: Checker, it: &str) -> String {
     use Checker::*;
     match checker {
@@ -64,6 +64,7 @@ pub(crate) fn finding(checker: Checker, it: &str) -> String {
         WrongResult => format!("{it} has made a result with a wrong value."),
         WrongRoute => format!("{it} has not returned to the usual route of its inputs."),
         Crash => format!("{it} has crashed."),
+        Invariant => format!("The invariant \"{it}\" is broken."),
         NoProgress => format!("{it} has not caught up with its inputs."),
     }
 }

@@ -63,15 +63,22 @@ impl Chain {
 
 /// Returns the facts of the steps in a proof of the report, or `None` if nothing was proved.
 fn proved_steps(run: &Run, proof: &Value) -> Option<Vec<usize>> {
-    let fact = |fault: &Value| {
-        let at = fault["step"]["at_seconds"].as_f64()? * 1e6;
-        // The report rounds to milliseconds.
-        let is_then = |it: &Fact| (it.at as f64 - at).abs() < 1e3;
-        run.facts
-            .iter()
-            .position(|it| is_then(it) && fault["step"]["label"] == it.who && fault["text"] == it.text())
-    };
-    proof["faults"].as_array().filter(|_| proof["certainty"] == "proved")?.iter().map(fact).collect()
+    proof["faults"]
+        .as_array()
+        .filter(|_| proof["certainty"] == "proved")?
+        .iter()
+        .map(|fault| fact_of_step(run, fault))
+        .collect()
+}
+
+/// Returns the fact of a cause in the report, if that cause is a step.
+fn fact_of_step(run: &Run, fault: &Value) -> Option<usize> {
+    let at = fault["step"]["at_seconds"].as_f64()? * 1e6;
+    // The report rounds to milliseconds.
+    let is_then = |it: &Fact| (it.at as f64 - at).abs() < 1e3;
+    run.facts
+        .iter()
+        .position(|it| is_then(it) && fault["step"]["label"] == it.who && fault["text"] == it.text())
 }
 
 /// A cause with its place in the film.
@@ -200,6 +207,13 @@ fn chain_of(run: &Run, index: usize) -> Chain {
     };
     let mut chain = Chain::new(&title, causes(run, index));
     if let Kind::Violation { violation } = fact.kind {
+        let link = |cause: &Value| match fact_of_step(run, cause) {
+            Some(step) => Dated::fact(run, step),
+            None => Dated::at(fact.at, cause["text"].as_str().unwrap_or_default().to_owned()),
+        };
+        chain
+            .links
+            .extend(run.results.invariant_causes(&run.findings[violation]).into_iter().flatten().map(link));
         chain.adopt(run, &run.findings[violation].proof);
     }
     // Alone under a question, the fact would read as the answer.

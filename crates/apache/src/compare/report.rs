@@ -9,8 +9,8 @@ use reports::ledger::{Account, Balance, LedgerReport, Reader, Unread};
 use reports::scope::{IdleClient, Scope, Unapplied, UnappliedFault};
 use reports::{
     ClientReport, CommandOutput, CopyCounts, DeliveryReport, FailoverReads, FailoverReport, GroupFailover,
-    GroupReport, MirrorReport, OutageKind, OutageReport, PartitionReport, ProgramReport, RunReport,
-    StepReport, VerbKind, ViolationReport,
+    GroupReport, InvariantReport, InvariantStatus, MirrorReport, OutageKind, OutageReport, PartitionReport,
+    ProgramReport, RunReport, StepReport, VerbKind, ViolationReport,
 };
 use scenario::Checker;
 use sim::runner::Outcome;
@@ -27,6 +27,7 @@ impl Outcomes {
             reason,
             steps,
             violations,
+            invariants,
             outages,
             ledger,
             scope,
@@ -72,6 +73,7 @@ impl Outcomes {
         self.add_ledger(ledger);
         self.add_scope(scope);
         violations.iter().for_each(|violation| self.add_violation(violation));
+        invariants.iter().for_each(|invariant| self.add_invariant(invariant));
         outages.iter().for_each(|outage| self.add_outage(outage));
         clients.iter().for_each(|(name, client)| self.add_client(name, client));
         programs.iter().for_each(|(name, program)| self.add_program(name, program));
@@ -173,7 +175,9 @@ impl Outcomes {
             analysis: _,
             proof: _,
         } = violation;
-        if Checker::NEED_INNER_STATE.iter().any(|checker| checker.name() == name) {
+        if violation.invariant().is_some()
+            || Checker::NEED_INNER_STATE.iter().any(|checker| checker.name() == name)
+        {
             return;
         }
         if !guaranteed {
@@ -183,6 +187,37 @@ impl Outcomes {
         self.leave_out("where, when and how often a guarantee is broken");
         let remark = format!("on {subject} at {at_seconds:.1} s");
         self.set(Section::Verdict.facts(format!("the guarantee {name}")), "broken", &remark);
+    }
+
+    fn add_invariant(&mut self, invariant: &InvariantReport) {
+        let InvariantReport {
+            name,
+            outcome: _,
+            // These repeat the scenario.
+            kind: _,
+            condition: _,
+            line: _,
+            grace_seconds: _,
+            // These are left out.
+            closest: _,
+            longest_breach_seconds: _,
+            unmeasured_seconds: _,
+            unmeasured_reason: _,
+        } = invariant;
+        self.leave_out("the moments and values of invariants");
+
+        let subject = format!("the {}", reports::invariant_title(name, 0));
+        let status = match invariant.status() {
+            InvariantStatus::Held => "held",
+            InvariantStatus::Broken => "broken",
+            InvariantStatus::NeverMeasured => "never measured",
+            InvariantStatus::Reached => "reached",
+            InvariantStatus::NotReached => "not reached",
+        };
+        if invariant.status() == InvariantStatus::Broken {
+            self.result.insert(format!("a violation of {subject}"));
+        }
+        self.set(Section::Verdict.facts(subject), status, &invariant.result());
     }
 
     fn add_outage(&mut self, outage: &OutageReport) {
@@ -271,6 +306,7 @@ impl Outcomes {
             kafka_version: _,
             later_kafka_versions: _,
             kafka_jars: _,
+            checkers: _,
             skipped_checkers: _,
             differences: _,
         } = scope;

@@ -15,6 +15,7 @@ const MAX_SEED_RANGES: usize = 40;
 pub fn overview(plan: &Plan, totals: &SweepTotals, info: &SweepInfo, pages: &[Page]) -> Overview {
     let groups = totals.failure_groups(plan);
     let mut scope = show::scope(plan, totals, info);
+    scope.extend(show::invariants(plan, totals, info));
     let grouped: u64 = groups.iter().map(|group| group.runs()).sum();
     let omitted = totals.runs - totals.count(Verdict::Pass) - grouped;
     if omitted > 0 {

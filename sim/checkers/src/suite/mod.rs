@@ -41,7 +41,7 @@ use crate::positions::Positions;
 use crate::quorum::Quorum;
 use crate::replicas::Replicas;
 use crate::transactions::{OpenTransactions, Transactions};
-use crate::{Cause, Checker, ExemptionKind, Observation, Violation};
+use crate::{Cause, Checker, ExemptionKind, Observation, Subject, Violation};
 pub use clients::ClientInfo;
 pub use exemptions::mirror::{RouteEnd, RouteEvidence};
 use ledger::EarlierFindings;
@@ -68,6 +68,13 @@ impl Finding {
     /// Returns true if `name` in a scenario file refers to this finding. Files from release 0.1.0 use
     /// `precommitted-read` for an aborted record that a `read_uncommitted` consumer read.
     pub fn matches_name(&self, name: &str) -> bool {
+        // An invariant that is called like a checker must not stand in for that checker.
+        if let Subject::Invariant(own) = &self.violation.subject
+            && Checker::ALL.iter().all(|checker| checker.name() != name)
+        {
+            return own == name;
+        }
+
         let read_uncommitted = (self.violation.checker, self.exemption_kind)
             == (Checker::AbortedRead, Some(ExemptionKind::ReadsUncommitted));
         name == self.violation.checker.name() || read_uncommitted && name == Checker::PrecommittedRead.name()
@@ -89,6 +96,9 @@ impl Finding {
 
     /// Returns the finding's line in the timeline.
     pub fn headline(&self) -> String {
+        if let Subject::Invariant(name) = &self.violation.subject {
+            return format!("{} is broken", reports::invariant_title(name, 0));
+        }
         let suffix = if self.exemption_kind.is_none() { ", guarantee broken" } else { "" };
         format!("{} on {}{suffix}", self.violation.checker, self.violation.subject)
     }
@@ -291,7 +301,7 @@ impl Checkers {
     /// Records that a node has served a request without permission.
     pub fn on_unauthorized(&mut self, at: SimTime, node: i32, text: &str) {
         let observation = Observation::new(crate::Checker::AuthorizedAccess, text.to_owned());
-        self.add_violation(at, observation.on(crate::Subject::Node(node)));
+        self.add_violation(at, observation.on(Subject::Node(node)));
     }
 
     fn add_violation(&mut self, at: SimTime, violation: Violation) {

@@ -244,7 +244,7 @@ fn scenario_of(metadata: &FilmMetadata<'_>) -> format::Scenario {
 /// Takes the figures out of the document of `run --json`. That has `mirrors` only if there are any.
 fn take_results(report: &mut Value) -> Map<String, Value> {
     let entry = |key: &str| Some((key.to_owned(), report.get_mut(key)?.take()));
-    ["clients", "groups", "options", "mirrors", "summary", "ledger", "faults", "idle"]
+    ["clients", "groups", "options", "mirrors", "summary", "ledger", "faults", "idle", "invariants"]
         .into_iter()
         .filter_map(entry)
         .collect()

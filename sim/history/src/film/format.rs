@@ -249,7 +249,7 @@ pub struct Intercept {
     pub until: Micros,
 }
 
-/// What an unmet expectation, or the finding of an audit, is about.
+/// What an unmet expectation, a broken invariant or the finding of an audit, is about.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Focus {
     pub kind: FocusKind,
@@ -276,6 +276,8 @@ pub enum FocusKind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Harm {
+    /// One of the scenario's own invariants is broken.
+    Invariant,
     Loss,
     Missed,
     Reprocessed,

@@ -122,6 +122,7 @@ fn damaged_part_of_report(document: &Document) -> Option<&'static str> {
         ("results.groups", each_value(result("groups"), is_group)),
         ("results.options", each_value(result("options"), Value::is_string)),
         ("results.mirrors", document.results.get("mirrors").is_none_or(are_mirrors)),
+        ("results.invariants", document.results.get("invariants").is_none_or(are_invariants)),
         ("steps", document.steps.iter().all(is_step)),
         ("violations", document.violations.iter().all(is_violation)),
     ];
@@ -138,6 +139,12 @@ fn is_mirror(mirror: &Value) -> bool {
     has(mirror, &["source", "target", "topic", "remote_topic"], Value::is_string)
         && has(mirror, &["copied", "duplicated", "aborted", "shifted"], Value::is_i64)
         && (failover.is_null() || failover["missing"].is_i64() && has_groups)
+}
+
+fn are_invariants(list: &Value) -> bool {
+    let is_invariant =
+        |it: &Value| has(it, &["name", "kind", "condition", "outcome", "summary"], Value::is_string);
+    list.as_array().is_some_and(|all| all.iter().all(is_invariant))
 }
 
 fn is_step(step: &Value) -> bool {

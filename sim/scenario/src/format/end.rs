@@ -5,6 +5,7 @@ use super::value_sets::CHECKERS;
 use super::verbs::expect::{self, EXPECT_SCHEMA};
 use crate::checker_names::{Checker, Concern};
 use crate::diagnostic::Diagnostic;
+use crate::syntax::nearest::suggestion;
 use crate::syntax::read;
 use crate::syntax::schema::{Object, ObjectId, Schema, opt, req};
 use crate::syntax::tree::{Kind, Tree};
@@ -46,7 +47,7 @@ impl ExpectedViolations {
     }
 }
 
-/// An expected violation: a checker's name, optionally restricted to one topic.
+/// An expected violation: the name of an invariant, or that of a checker, optionally restricted to one topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExpectedViolation {
     pub name: String,
@@ -139,21 +140,18 @@ pub(crate) const FINALLY: Schema = Schema::Object(&Object {
     ],
 });
 
-pub(crate) fn finally(
-    tree: Option<&Tree>,
-    clients: &[Client],
-    names: &mut Names<'_>,
-) -> Result<Finally, Diagnostic> {
-    let field = |key: &str| tree.and_then(|t| t.field(key));
+pub(crate) fn finally(root: &Tree, clients: &[Client], names: &mut Names<'_>) -> Result<Finally, Diagnostic> {
+    let field = |key: &str| root.field("finally")?.field(key);
+    let invariants = root.field("invariants").map_or(&[][..], Tree::one_or_many);
     let within = field("within").map(read::duration).transpose()?;
     let violations = match field("violations") {
         None => None,
         Some(list) if matches!(list.kind, Kind::List(_)) => {
-            Some(ExpectedViolations::Exactly(expected_violations(Some(list), names)?))
+            Some(ExpectedViolations::Exactly(expected_violations(Some(list), invariants, names)?))
         }
         Some(both) => Some(ExpectedViolations::HasLacks(
-            expected_violations(both.field("has"), names)?,
-            expected_violations(both.field("lacks"), names)?,
+            expected_violations(both.field("has"), invariants, names)?,
+            expected_violations(both.field("lacks"), invariants, names)?,
         )),
     };
     let expect = match field("expect") {
@@ -181,25 +179,59 @@ pub(crate) fn finally(
     })
 }
 
-fn expected_violations(tree: Option<&Tree>, names: &Names<'_>) -> Result<Vec<ExpectedViolation>, Diagnostic> {
-    tree.map_or(&[][..], Tree::one_or_many).iter().map(|tree| expected_violation(tree, names)).collect()
+fn expected_violations(
+    tree: Option<&Tree>,
+    invariants: &[Tree],
+    names: &Names<'_>,
+) -> Result<Vec<ExpectedViolation>, Diagnostic> {
+    tree.map_or(&[][..], Tree::one_or_many)
+        .iter()
+        .map(|tree| expected_violation(tree, invariants, names))
+        .collect()
 }
 
-fn expected_violation(tree: &Tree, names: &Names<'_>) -> Result<ExpectedViolation, Diagnostic> {
+fn expected_violation(
+    tree: &Tree,
+    invariants: &[Tree],
+    names: &Names<'_>,
+) -> Result<ExpectedViolation, Diagnostic> {
     let name_tree = tree.field("name").unwrap_or(tree);
     let name = read::string(name_tree)?;
-    expect::check_checker_name(&name, &name_tree.span)?;
-    let Some(checker) = Checker::named(&name) else {
+    let own = names_invariant(name_tree, invariants)?.then_some(Checker::Invariant);
+    let Some(checker) = own.or(Checker::named(&name)) else {
         let text = format!("no run reports \"{name}\": only `highwater check` finds it, in a history");
         return Err(name_tree
             .error(text)
             .help("remove it here, save the history with `run --edn FILE`, and check that file"));
     };
 
-    if let (Some(topic), Concern::Nodes | Concern::Program) = (tree.field("topic"), checker.concern()) {
+    if let (Some(topic), Concern::Nodes | Concern::Program | Concern::Invariant) =
+        (tree.field("topic"), checker.concern())
+    {
         let text = format!("a violation of {name} has no topic, so this entry can never match");
         return Err(topic.error(text).help(format!("write only \"{name}\"")));
     }
     let topic = tree.optional("topic", |topic| names.qualified(read::text(topic)?, &topic.span))?;
     Ok(ExpectedViolation { name, topic })
+}
+
+/// Returns true if the name of a violation refers to the scenario's own invariants, and false for a built-in checker.
+fn names_invariant(tree: &Tree, invariants: &[Tree]) -> Result<bool, Diagnostic> {
+    let name = read::text(tree)?;
+    let Err(unknown) = expect::check_checker_name(name, &tree.span) else {
+        return Ok(name == Checker::Invariant.name());
+    };
+
+    match invariants.iter().find(|it| it.field("name").and_then(Tree::text) == Some(name)) {
+        Some(invariant) if invariant.field("sometimes").is_some() => {
+            let problem = tree.error(format!("\"{name}\" has \"sometimes\", and so is never a violation"));
+            Err(problem.help("name an invariant with \"always\" or \"never\""))
+        }
+        Some(_) => Ok(true),
+        None => {
+            let own: Vec<&str> = invariants.iter().filter_map(|it| it.field("name")?.text()).collect();
+            let misspelled = |help| tree.error(format!("there is no invariant \"{name}\"")).help(help);
+            Err(suggestion(name, &own).map_or(unknown, misspelled))
+        }
+    }
 }

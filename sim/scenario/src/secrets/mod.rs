@@ -145,7 +145,12 @@ impl Secrets {
     /// Replaces the known passwords in the sentences that quote steps, or a program's output or records.
     pub fn hide_in_report(&self, report: &mut RunReport) {
         let steps = report.steps.iter_mut().flat_map(|step| [&mut step.text, &mut step.detail]);
-        let violations = report.violations.iter_mut().map(|violation| &mut violation.explanation);
+        let violations = report.violations.iter_mut().flat_map(|violation| {
+            let invariant = violation.invariant().is_some().then_some(&mut violation.subject);
+            invariant.into_iter().chain([&mut violation.explanation])
+        });
+        let invariants = report.invariants.iter_mut().flat_map(reports::InvariantReport::texts_mut);
+        let violations = violations.chain(invariants).chain(&mut report.unsettled.invariant);
         let crashes = report.programs.values_mut().flat_map(|program| &mut program.crashes);
         let crashes = crashes.flat_map(|crash| [&mut crash.text, &mut crash.error, &mut crash.signature]);
         for text in

@@ -19,6 +19,7 @@ pub(crate) fn prevents(
         after.get(key).is_some_and(|after| 2 * after.0 >= before.0 && 2 * after.1 >= before.1)
     };
     trial.violations.iter().all(|found| is_known(found) && !is_same(found, finding))
+        && crate::proof::symptom::is_measured(finding, trial)
         && progress(scenario, original).iter().all(is_half)
 }
 

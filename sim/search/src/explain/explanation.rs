@@ -294,7 +294,11 @@ impl Context<'_> {
             rows.drain(head..rows.len() - (MAX_ROWS - head));
         }
         let offset = self.violation.offset.map_or(String::new(), |offset| offset.to_string());
-        rows.push(row(self.found_at, reports::CHECKER, format!("finds {}", self.violation.checker), offset));
+        let event = match self.violation.checker {
+            Checker::Invariant => "finds the invariant broken".to_owned(),
+            checker => format!("finds {checker}"),
+        };
+        rows.push(row(self.found_at, reports::CHECKER, event, offset));
         rows
     }
 }

@@ -11,7 +11,7 @@ pub mod explanation;
 
 use checkers::evidence::settings::Settings;
 use checkers::suite::Finding;
-use checkers::{Detail, ExemptionKind};
+use checkers::{Detail, ExemptionKind, Subject};
 use reports::{ExplanationReport, RemedyReport, RunReport, ViolationReport};
 use scenario::Scenario;
 use sim::observer::recording::{Recording, Watch};
@@ -42,7 +42,6 @@ pub fn explain(
     }
     // Remedies apply to the scenario as resolved for this seed.
     let scenario = &runner::drawn(scenario, options)?;
-    let watched = |f: &Finding| Watch { subject: f.violation.subject.clone(), offset: f.violation.offset };
     let cluster_of = |violation: &ViolationReport| {
         violation
             .cluster
@@ -82,16 +81,26 @@ pub fn explain(
             &report.steps,
             violation.at_seconds,
         ));
+        if let Some(invariant) = report.invariant_of(violation) {
+            remedies.extend(crate::remedy::finding::for_invariant(scenario, finding, invariant.causes()));
+        }
         let helps = |trial: &RunReport| effect::prevents(scenario, violation, report, trial).then_some(());
         let remedy = trials.first_effective(remedies, helps);
         let remedy =
             remedy.map(|(r, ())| RemedyReport { text: r.text, settings: r.settings, helps: Some(true) });
-        explanations.push((explanation.text, ExplanationReport { rows: explanation.rows, remedy }));
+        let text = scenario.secrets.hide_known(&explanation.text).into_owned();
+        explanations.push((text, ExplanationReport { rows: explanation.rows, remedy }));
     }
     for (violation, (text, explanation)) in report.violations.iter_mut().zip(explanations) {
         (violation.explanation, violation.analysis) = (text, Some(explanation));
     }
     Ok(())
+}
+
+/// The events behind a broken invariant are those of the partition that has broken it.
+fn watched(Finding { violation, .. }: &Finding) -> Watch {
+    let partition = violation.partition().map(|it| Subject::Partition(it.topic.to_string(), it.partition));
+    Watch { subject: partition.unwrap_or_else(|| violation.subject.clone()), offset: violation.offset }
 }
 
 fn budget(scenario: &Scenario, report: &RunReport, unlimited: bool) -> Budget {

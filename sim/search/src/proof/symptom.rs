@@ -1,7 +1,7 @@
 //! Recognises a finding, an outage or a failure of one run in another run of the same seed.
 
 use reports::proof::{ProvedSymptom, Seen};
-use reports::{OutageKind, OutageReport, RunReport, ViolationReport};
+use reports::{InvariantReport, InvariantStatus, OutageKind, OutageReport, RunReport, ViolationReport};
 use scenario::secrets::Secrets;
 use sim::runner::RunFailure;
 
@@ -30,6 +30,7 @@ pub(super) enum Symptom<'a> {
 impl<'a> Symptom<'a> {
     pub fn kind(self) -> ProvedSymptom {
         match self {
+            Symptom::Finding(finding) if finding.invariant().is_some() => ProvedSymptom::BrokenInvariant,
             Symptom::Finding(finding) => ProvedSymptom::Finding(finding.subject.clone()),
             Symptom::Outage(_) => ProvedSymptom::Outage,
             Symptom::Failure(RunFailure::Expectation(_)) => ProvedSymptom::UnmetExpectation,
@@ -52,11 +53,14 @@ impl<'a> Symptom<'a> {
                 let related = || original.violations.iter().filter(|other| other.subject == finding.subject);
                 let rows = related().flat_map(|it| &it.analysis).flat_map(|analysis| &analysis.rows);
                 let proofs = related().filter(|it| it.reason == finding.reason).flat_map(|it| &it.proof);
+                let chain = original.invariant_of(finding).map_or(&[][..], InvariantReport::causes);
+                let causes = proofs.flat_map(|proof| &proof.faults).chain(chain);
+                let actors = chain.iter().filter_map(|cause| cause.actor.as_deref());
                 Clues {
                     until_seconds: finding.at_seconds,
                     onset_seconds: None,
-                    roots: proofs.flat_map(|proof| &proof.faults).flat_map(|fault| &fault.step).collect(),
-                    actors: rows.map(|row| row.actor.as_str()).collect(),
+                    roots: causes.flat_map(|cause| &cause.step).collect(),
+                    actors: rows.map(|row| row.actor.as_str()).chain(actors).collect(),
                 }
             }
             Symptom::Outage(outage) => {
@@ -97,7 +101,7 @@ impl<'a> Symptom<'a> {
             Symptom::Finding(finding) => {
                 let same = report.violations.iter().filter(|other| is_same_finding(finding, other, original));
                 let count = same.map(|other| other.count).reduce(|sum, count| sum + count);
-                (count.map_or(Seen::Gone, Seen::Finding), is_complete)
+                (count.map_or(Seen::Gone, Seen::Finding), is_complete && is_measured(finding, report))
             }
             Symptom::Outage(outage) => {
                 let others = counterparts(outage, report, original, next_fault);
@@ -123,6 +127,12 @@ fn rest_of_failure(failure: &RunFailure, other: Option<&RunFailure>, secrets: &S
         (RunFailure::Liveness(_), Some(RunFailure::Liveness(_))) => Seen::Failure(None),
         _ => Seen::Gone,
     }
+}
+
+/// Returns false if another run lacks the finding of an invariant only because it had nothing to measure.
+pub(crate) fn is_measured(finding: &ViolationReport, other: &RunReport) -> bool {
+    finding.invariant().is_none()
+        || other.invariant_of(finding).is_some_and(|it| it.status() != InvariantStatus::NeverMeasured)
 }
 
 fn is_same_finding(finding: &ViolationReport, other: &ViolationReport, original: &RunReport) -> bool {

@@ -2,7 +2,7 @@
 
 use checkers::suite::Finding;
 use checkers::{Checker, ExemptionKind};
-use reports::StepReport;
+use reports::{Cause, StepReport};
 use scenario::{ClientKind, Scenario, Step};
 use wire::sorted::SortedSet;
 
@@ -49,6 +49,20 @@ pub fn candidates(
     all.extend(rules.iter().filter_map(|(changes, text)| explained(changes, text)));
     all.extend(without_commands(scenario, steps, found_at));
     all
+}
+
+/// Returns the further candidates for one of the scenario's own invariants, which has a chain of causes like an outage.
+pub(crate) fn for_invariant(scenario: &Scenario, finding: &Finding, causes: &[Cause]) -> Vec<Remedy> {
+    let one_more_replica = || {
+        let topic = finding.violation.partition()?.topic.to_string();
+        let count = SAFE_REPLICAS.max(replicas(scenario, &topic)? + 1);
+        remedy(scenario, &[Change::Brokers(count), Change::Reassign { topic, count }])
+    };
+
+    let mut all = super::outage::for_chain(scenario, causes, Some(scenario.cluster.id), None);
+    all.extend(one_more_replica());
+    let holds = |remedy: Remedy| Remedy { text: format!("{}, the invariant holds", remedy.text), ..remedy };
+    all.into_iter().map(holds).collect()
 }
 
 /// Returns the changes that remove the cause of an exemption in a topic, and why they do.

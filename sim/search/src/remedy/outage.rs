@@ -1,7 +1,7 @@
 //! The changes that address the causes of an outage.
 
 use reports::{Cause, OutageReport};
-use scenario::{BROKER_PORT, Client, ClientKind, Scenario, Step, Verb};
+use scenario::{BROKER_PORT, Client, ClientKind, ClusterId, Scenario, Step, Verb};
 
 use super::change::{StepEdit, step_name};
 use super::{Change, MIN_ISR, SAFE_REPLICAS, Scope, finding, remedy, replicas};
@@ -9,7 +9,18 @@ use crate::trial::Remedy;
 
 /// Returns the candidate remedies for an outage, the most promising first.
 pub fn candidates(scenario: &Scenario, outage: &OutageReport) -> Vec<Remedy> {
-    let causes = outage.causes();
+    let own = outage.partitions.first().map(|partition| scenario.split_name(partition).0);
+    for_chain(scenario, outage.causes(), own, outage.root())
+}
+
+/// Returns the remedies for a chain of causes, those in the cluster `own` first. `origin` is the cause that a report
+/// names, which need not be the end of the chain.
+pub(super) fn for_chain(
+    scenario: &Scenario,
+    causes: &[Cause],
+    own: Option<ClusterId>,
+    origin: Option<&Cause>,
+) -> Vec<Remedy> {
     let root = causes.last().and_then(|cause| cause.step.as_ref());
     let edit_root = |edit| remedy(scenario, &[Change::Step { path: root?.path.clone(), edit }]);
     let mut all = Vec::new();
@@ -19,7 +30,6 @@ pub fn candidates(scenario: &Scenario, outage: &OutageReport) -> Vec<Remedy> {
         all.extend(edit_root(StepEdit::StopInsteadOfKill));
     }
     all.extend(edit_root(StepEdit::AwaitIsr));
-    let own = outage.partitions.first().map(|partition| scenario.split_name(partition).0);
     let mut views: Vec<Scenario> = scenario.clusters().map(|it| scenario.seen_from(it.id)).collect();
     views.sort_by_key(|view| Some(view.cluster.id) != own);
     for view in &views {
@@ -34,7 +44,7 @@ pub fn candidates(scenario: &Scenario, outage: &OutageReport) -> Vec<Remedy> {
     all.extend(edit_root(StepEdit::KeepSettings));
 
     // An earlier step may only have made the last one harmful, as the start of a move does the removal of its throttle.
-    let steps = outage.root().and_then(|cause| cause.step.as_ref()).into_iter().chain(root);
+    let steps = origin.and_then(|cause| cause.step.as_ref()).into_iter().chain(root);
     for step in steps.filter(|step| is_decision(&scenario.steps, &step.path)) {
         let text = format!("without {}", step_name(&step.path));
         let removal = remedy(scenario, &[Change::Step { path: step.path.clone(), edit: StepEdit::Remove }]);

@@ -1,6 +1,6 @@
 //! What must stay as it is, so that a smaller scenario fails for the same reason and not only with the same words.
 //!
-//! A weaker cluster makes almost any expectation fail. For example:
+//! A weaker cluster makes almost any expectation fail, and breaks almost any invariant. For example:
 //!
 //! 1. A leader of three replicas dies, and the failover takes 12 s where 10 s are expected.
 //! 2. With a single replica, the producer waits until the broker is back. That also takes more than 10 s.
@@ -59,7 +59,7 @@ impl Circumstances {
     /// no expectation but the one that has failed.
     pub(super) fn of(goal: &Goal, scenario: &Scenario, report: &RunReport) -> Option<Circumstances> {
         let breaks_guarantee = goal.violation.as_ref().is_some_and(|(_, is_guaranteed)| *is_guaranteed);
-        if breaks_guarantee || goal.assertion.is_some() {
+        if breaks_guarantee && goal.invariant.is_none() || goal.assertion.is_some() {
             return None;
         }
 

@@ -35,6 +35,8 @@ pub struct Goal {
     pub verdict: Verdict,
     /// The checker that fired, and whether it found a broken guarantee.
     pub violation: Option<(String, bool)>,
+    /// The scenario's own invariant, if the violation is that this one is broken.
+    pub invariant: Option<String>,
     /// Why Kafka allows that finding. `None` stands for any reason.
     pub exemption: Option<String>,
     /// True if the run failed because it lacks a finding that the scenario requires.
@@ -89,32 +91,43 @@ impl Goal {
         let verdict = report.verdict;
         let goal = |violation: Option<&ViolationReport>, assertion| {
             let exemption = violation.and_then(|v| v.reason.clone());
+            let invariant = violation.and_then(ViolationReport::invariant).map(str::to_owned);
             let violation = violation.map(|v| (v.name.clone(), v.guaranteed));
             let ended = matches!(verdict, Verdict::Expectation | Verdict::Liveness | Verdict::Violation);
             let cause = (ended && violation.is_none()).then(|| Signature::from_run(run));
-            Some(Goal { verdict, violation, exemption, lacks_finding: run.lacks_finding(), assertion, cause })
+            Some(Goal {
+                verdict,
+                violation,
+                invariant,
+                exemption,
+                lacks_finding: run.lacks_finding(),
+                assertion,
+                cause,
+            })
         };
         if let Some(name) = named {
-            let found = report.violations.iter().filter(|v| v.name == name);
+            let found = report.violations.iter().filter(|v| v.name == name || v.invariant() == Some(name));
             let found: Vec<_> = found.collect();
             let best = found.iter().find(|v| v.guaranteed).or(found.first())?;
             return goal(Some(best), None);
         }
+        let broken_guarantee = report.violations.iter().find(|v| v.guaranteed && v.invariant().is_none());
         match verdict {
             Verdict::Crash => goal(None, report.reason.as_deref().map(mask_numbers)),
             Verdict::Violation => match &run.mismatch {
-                Some(Mismatch::Unexpected(index)) if !report.violations[*index].guaranteed => {
+                Some(Mismatch::Unexpected(index))
+                    if !report.violations[*index].guaranteed || report.deciding_invariant().is_some() =>
+                {
                     goal(Some(&report.violations[*index]), None)
                 }
                 Some(Mismatch::Missing(_) | Mismatch::Loss) => goal(None, None),
                 Some(Mismatch::Unexpected(_)) | None => {
-                    let promised = report.violations.iter().find(|v| v.guaranteed);
-                    goal(promised.or(report.violations.first()), None)
+                    goal(broken_guarantee.or(report.violations.first()), None)
                 }
             },
             Verdict::Liveness | Verdict::Expectation => {
                 // A checker's finding is more specific than the point at which the run got stuck.
-                goal(report.violations.iter().find(|v| v.guaranteed), None)
+                goal(broken_guarantee, None)
             }
             Verdict::Pass | Verdict::Nondeterministic | Verdict::Interrupted => {
                 let promised = report.violations.iter().find(|v| v.guaranteed);
@@ -127,16 +140,12 @@ impl Goal {
     /// originally got stuck.
     pub fn is_reproduced_by(&self, run: &CandidateRun) -> bool {
         let report = &run.report;
-        let found = |name: &str, promised: bool| {
-            let has_exemption = |v: &ViolationReport| self.exemption.is_none() || v.reason == self.exemption;
-            report.violations.iter().any(|v| v.name == name && v.guaranteed == promised && has_exemption(v))
-        };
         match (&self.violation, &self.assertion) {
-            (Some((name, promised)), _) => {
+            (Some(_), _) => {
                 let ended = report.verdict == self.verdict
                     || matches!(self.verdict, Verdict::Expectation | Verdict::Liveness)
                         && report.verdict == Verdict::Violation;
-                ended && found(name, *promised) && (self.lacks_finding || !run.lacks_finding())
+                ended && self.violation_in(report).is_some() && (self.lacks_finding || !run.lacks_finding())
             }
             (None, Some(text)) => {
                 report.verdict == Verdict::Crash
@@ -146,6 +155,18 @@ impl Goal {
                 report.verdict == self.verdict && self.cause.as_ref().is_none_or(|cause| cause.matches(run))
             }
         }
+    }
+
+    /// Returns the first violation of a run that is the one to reproduce.
+    pub(super) fn violation_in<'a>(&self, report: &'a RunReport) -> Option<&'a ViolationReport> {
+        let (name, promised) = self.violation.as_ref()?;
+        report.violations.iter().find(|v| {
+            let has_exemption = self.exemption.is_none() || v.reason == self.exemption;
+            v.name == *name
+                && v.guaranteed == *promised
+                && v.invariant() == self.invariant.as_deref()
+                && has_exemption
+        })
     }
 
     /// Describes this failure as it appears in a run that reproduces it, with the figures of that run.
@@ -158,6 +179,9 @@ impl Goal {
 
 impl std::fmt::Display for Goal {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        if let Some(name) = &self.invariant {
+            return write!(f, "the broken {}", reports::invariant_title(name, 0));
+        }
         match (&self.violation, &self.assertion, &self.cause) {
             (Some((name, true)), ..) => write!(f, "{name} with a broken guarantee"),
             (Some((name, false)), ..) => write!(f, "{name}"),

@@ -9,8 +9,10 @@ use serde_json::{Map, Value, json};
 /// not happen, since a shorter deadline would reproduce those trivially.
 pub fn candidates(file: &Value, keep_deadline: bool) -> Vec<Value> {
     let mut all = Vec::new();
+    invariants(file, &mut all);
     if keys(&file["clients"]).iter().any(|name| is_program(file, name)) {
-        return candidates_with_programs(file);
+        all.extend(candidates_with_programs(file));
+        return all;
     }
     if !keep_deadline {
         shorter_deadlines(file, &mut all);
@@ -23,6 +25,20 @@ pub fn candidates(file: &Value, keep_deadline: bool) -> Vec<Value> {
     in_each_cluster(file, &mut all, cluster_settings);
     settings(file, &mut all);
     all
+}
+
+/// Removes all invariants, or one. They go first, since each keeps the topic or the client that it names.
+fn invariants(file: &Value, all: &mut Vec<Value>) {
+    if file.get("invariants").is_some() {
+        all.push(changed(file, |map| drop(map.shift_remove("invariants"))));
+    }
+
+    let Some(list) = file["invariants"].as_array().filter(|list| list.len() > 1) else { return };
+    for index in 0..list.len() {
+        let mut others = list.clone();
+        others.remove(index);
+        all.push(changed(file, |map| map["invariants"] = others.into()));
+    }
 }
 
 /// Removes a cluster with its links, or the settings of a link.

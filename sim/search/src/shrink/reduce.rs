@@ -119,9 +119,7 @@ pub fn shrink(
     let (best, report) = initial_schedule(document, &report, target, goal, limit)?;
     let reproduces =
         |schedule: &FixedSteps| run_if_reproduces(&schedule.document(), target, limit, goal).is_some();
-    let needs_faults = goal
-        .cause
-        .is_some()
+    let needs_faults = (goal.cause.is_some() || goal.invariant.is_some())
         .then(|| best.without_faults())
         .filter(|needs_faults| !reproduces(needs_faults))
         .is_some();
@@ -332,8 +330,7 @@ impl Reducer<'_> {
 
     /// Removes the steps after the violation, which cannot have caused it.
     fn remove_steps_after_violation(&mut self) {
-        let Some((name, _)) = &self.criteria.goal.violation else { return };
-        let Some(found) = self.report.violations.iter().find(|v| v.name == *name) else { return };
+        let Some(found) = self.criteria.goal.violation_in(&self.report) else { return };
         let (mut now, until) = (0, (found.at_seconds * 1e9) as u64);
         let after = self.best.events.iter().position(|event| {
             now += event.gap;

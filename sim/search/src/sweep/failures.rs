@@ -25,6 +25,10 @@ pub enum FailureKind {
         checker: String,
         cause: Option<String>,
     },
+    /// One of the scenario's own invariants, which is broken or was never measured.
+    Invariant {
+        name: String,
+    },
     /// A finding that the scenario requires.
     MissingFinding {
         checker: String,
@@ -53,8 +57,15 @@ impl FailureKind {
     /// Returns `None` if the run passed, or if only its message identifies the failure.
     pub fn of(outcome: &Outcome) -> Option<FailureKind> {
         let report = &outcome.report;
+        if let Some(invariant) = report.deciding_invariant() {
+            return Some(FailureKind::Invariant { name: invariant.name.clone() });
+        }
+
         let all = &report.violations;
-        let primary = all.iter().find(|finding| finding.guaranteed).map(|finding| finding.primary(all));
+        let primary = all
+            .iter()
+            .find(|finding| finding.guaranteed && finding.invariant().is_none())
+            .map(|finding| finding.primary(all));
         let broken = all.iter().position(|finding| Some(finding) == primary);
         let step = report.steps.iter().find(|step| step.held == Some(false));
         Some(match (&outcome.failure, &outcome.mismatch) {
@@ -173,6 +184,11 @@ impl FailureGroup {
         let what = match &self.first.failure {
             Some(FailureKind::Finding { checker, cause: None }) => format!("{checker}, guarantee broken"),
             Some(FailureKind::Finding { checker, cause: Some(cause) }) => format!("{checker} ({cause})"),
+            Some(FailureKind::Invariant { name }) => {
+                let problem =
+                    if self.first.verdict == Verdict::Violation { "is broken" } else { "was never measured" };
+                format!("{} {problem}", reports::invariant_title(name, self.first.source_line))
+            }
             Some(FailureKind::MissingFinding { checker }) => format!("no {checker}"),
             Some(FailureKind::Step { index, line }) => format!("step {index} (line {line}) did not hold"),
             Some(FailureKind::Finally { .. }) => "an expectation of \"finally\" did not hold".to_owned(),

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use reports::Verdict;
+use reports::{InvariantKind, InvariantStatus, Verdict};
 use scenario::event_names;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
+use super::invariants::{InvariantTally, Margin, RunKey};
 use super::outages::{OutageDistribution, OutageQuantiles};
 use super::plan::Plan;
 use super::pool::StopReason;
@@ -29,6 +30,29 @@ struct Summary<'a> {
     cases: Vec<Case<'a>>,
     violations: Vec<Violation<'a>>,
     coverage: Coverage<'a>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    invariants: Vec<Invariant<'a>>,
+}
+
+#[derive(Serialize)]
+struct Invariant<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    scenario: Option<&'a str>,
+    name: &'a str,
+    kind: InvariantKind,
+    line: usize,
+    outcomes: &'a BTreeMap<InvariantStatus, u64>,
+    /// True for a `sometimes` that no run of the whole sweep has reached.
+    unreached: bool,
+    closest: Vec<Closest<'a>>,
+    runs_with_gaps: u64,
+}
+
+#[derive(Serialize)]
+struct Closest<'a> {
+    #[serde(flatten)]
+    margin: &'a Margin,
+    first: FirstRun<'a>,
 }
 
 /// Numbers of runs, written as an object with a key for each verdict.
@@ -101,6 +125,7 @@ pub fn tail(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> Map<String, 
                 .collect(),
             sometimes_missed: totals.sometimes_missed(plan),
         },
+        invariants: invariants(plan, totals, info),
     };
     match reports::json::to_value(&summary) {
         Value::Object(keys) => keys,
@@ -122,17 +147,42 @@ fn case<'a>(plan: &'a Plan, fold: &SweepTotals, index: usize) -> Case<'a> {
 }
 
 fn violation<'a>(plan: &'a Plan, name: &'a str, tally: &Tally) -> Violation<'a> {
-    let (seed, index) = tally.first;
+    Violation {
+        name,
+        runs: tally.runs,
+        promised: tally.broken_guarantees,
+        first: first_run(plan, tally.first),
+    }
+}
+
+fn invariants<'a>(plan: &'a Plan, totals: &'a SweepTotals, info: &SweepInfo) -> Vec<Invariant<'a>> {
+    let closest = |(margin, run): &'a (Margin, RunKey)| Closest { margin, first: first_run(plan, *run) };
+    let mut all = Vec::new();
+    for (cases, own) in totals.by_scenario(plan) {
+        all.extend(own.invariants.tallies().into_iter().map(|tally: &'a InvariantTally| Invariant {
+            scenario: plan.cases[cases.start].member_name(),
+            name: &tally.name,
+            kind: tally.kind,
+            line: tally.line,
+            outcomes: &tally.outcomes,
+            unreached: tally.is_unreached() && info.is_whole(totals),
+            closest: tally.closest.values().map(closest).collect(),
+            runs_with_gaps: tally.runs_with_gaps,
+        }));
+    }
+    all
+}
+
+fn first_run(plan: &Plan, (seed, index): RunKey) -> FirstRun<'_> {
     let case = &plan.cases[index];
     let reproduce = plan.reproduce(seed, index);
-    let first = FirstRun {
+    FirstRun {
         scenario: case.member_name(),
         seed,
         variant: case.variant.as_deref(),
         matrix: &case.matrix,
         reproduce,
-    };
-    Violation { name, runs: tally.runs, promised: tally.broken_guarantees, first }
+    }
 }
 
 fn ended(reason: StopReason) -> &'static str {

@@ -10,6 +10,7 @@
 //! that of the whole sweep.
 
 pub mod failures;
+pub mod invariants;
 pub mod json;
 pub mod merge;
 pub mod outages;

@@ -3,14 +3,15 @@
 use std::fmt::Write;
 use std::ops::Range;
 
-use reports::Verdict;
-use reports::ci::{Case as CiCase, Failure, Outcome, SKIPPED_WARNING, Suite};
+use reports::ci::{Case as CiCase, Failure, Outcome, SKIPPED_WARNING, Suite, UNREACHED_INVARIANT};
 use reports::plain::{counted, thousands};
 use reports::terminal::{Verbosity, WIDTH};
+use reports::{INVARIANT, InvariantKind, Verdict, invariant_title};
 use scenario::event_names;
 use sim::runner::environment::apache;
 
 use super::failures::FailureKind;
+use super::invariants::{InvariantTally, RunKey};
 use super::plan::{Plan, Skipped};
 use super::pool::StopReason;
 use super::summary::RunSummary;
@@ -68,7 +69,22 @@ impl SweepInfo {
     pub fn status(&self, totals: &SweepTotals) -> Status {
         let is_cut_short = matches!(self.ended, StopReason::Stopped | StopReason::OutputClosed)
             && totals.runs < self.planned;
-        Status::of(totals.worst(), self.ended, is_cut_short || self.lacks_runs(totals))
+        Status::of(self.verdict(totals), self.ended, is_cut_short || self.lacks_runs(totals))
+    }
+
+    /// Returns the verdict that decides the exit code. A `sometimes` that no run has reached is an unmet expectation.
+    pub fn verdict(&self, totals: &SweepTotals) -> Verdict {
+        match totals.worst() {
+            Verdict::Pass if self.is_whole(totals) && totals.unreached_invariants() > 0 => {
+                Verdict::Expectation
+            }
+            worst => worst,
+        }
+    }
+
+    /// Returns true if the totals have every run of every shard. Otherwise a missing run may reach a `sometimes`.
+    pub(super) fn is_whole(&self, totals: &SweepTotals) -> bool {
+        !totals.is_shard && totals.runs >= self.planned
     }
 
     /// Returns true if runs are missing that should have been executed.
@@ -130,6 +146,9 @@ pub fn footer(verbosity: Verbosity, plan: &Plan, totals: &SweepTotals, info: &Sw
     } else if let Some((seed, case)) = totals.failing.keys().next() {
         let _ = writeln!(page, "{}", plan.reproduce(*seed, *case));
     }
+    if verbosity != Verbosity::Quiet || totals.has_own_invariants() {
+        invariants(plan, totals, info).iter().for_each(|line| wrapped(&mut page, "", line));
+    }
     scope(plan, totals, info).iter().for_each(|line| wrapped(&mut page, "", line));
     let _ = writeln!(page, "{}  {}", info.status(totals).word(), result(plan, totals, info));
     page
@@ -151,6 +170,11 @@ pub fn result(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> String {
             0 => write!(text, " in {started} of {all}"),
             failed => write!(text, " in {failed} of {all}"),
         };
+    }
+    if let unreached @ 1.. = totals.unreached_invariants()
+        && info.is_whole(totals)
+    {
+        let _ = write!(text, ", {} never reached", counted(unreached as u64, "invariant"));
     }
     if totals.runs < info.planned {
         let _ = write!(text, ", {} not run", thousands(info.planned - totals.runs));
@@ -342,6 +366,35 @@ pub fn scope(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> Vec<String>
     lines
 }
 
+/// Returns the lines on how many invariants held, how close each own one came, and which were never reached.
+pub fn invariants(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> Vec<String> {
+    let has_passed = totals.worst() == Verdict::Pass;
+    let mut lines = Vec::from_iter(totals.invariant_counts().summary().filter(|_| has_passed));
+
+    for (cases, own) in totals.by_scenario(plan) {
+        let first = &plan.cases[cases.start];
+        let name_run = |(seed, index): RunKey| match &plan.cases[index] {
+            case if case.variant.is_none() && case.matrix.is_empty() => format!("seed {seed}"),
+            case => format!("seed {seed} of {}", case.name()),
+        };
+        lines.extend(own.invariants.tallies().iter().map(|tally| first.label(&tally.describe(name_run))));
+        lines.extend(own.invariants.unreached().map(|tally| first.label(&unreached(tally, totals, info))));
+    }
+    lines
+}
+
+/// Says what it means for the sweep that none of these runs has reached a `sometimes`.
+fn unreached(tally: &InvariantTally, totals: &SweepTotals, info: &SweepInfo) -> String {
+    let title = invariant_title(&tally.name, tally.line);
+    if info.is_whole(totals) {
+        format!("no run reached {title}: use more seeds, or change the scenario so that it can occur")
+    } else if totals.is_shard {
+        format!("this shard did not reach {title}; --merge fails if no shard does")
+    } else {
+        format!("{title} is not reached yet; the remaining runs may reach it")
+    }
+}
+
 /// Returns the lines on what the checkers found in runs that passed, and why those passed all the same.
 fn allowed(totals: &SweepTotals) -> Vec<String> {
     let passed = totals.count(Verdict::Pass);
@@ -385,6 +438,8 @@ pub fn suites(plan: &Plan, totals: &SweepTotals, info: &SweepInfo, file: &str) -
             None => (&plan.scenario, file, info.planned),
         };
         let mut cases = ci_cases(plan, own, indexes);
+        let sometimes = own.invariants.tallies().into_iter().filter(|it| it.kind == InvariantKind::Sometimes);
+        cases.extend(sometimes.map(|tally| sometimes_case(tally, totals, info)));
         if info.lacks_runs(totals) && own.runs < planned {
             cases.push(unfinished(own, &SweepInfo { planned, ..*info }));
         }
@@ -397,6 +452,28 @@ pub fn suites(plan: &Plan, totals: &SweepTotals, info: &SweepInfo, file: &str) -
     let mut suites: Vec<Suite> = totals.by_scenario(plan).into_iter().map(of_scenario).collect();
     suites.extend(plan.skipped.iter().map(skipped_suite));
     suites
+}
+
+/// Returns the test case of a `sometimes` invariant. The other kinds fail the cases of their runs.
+fn sometimes_case(tally: &InvariantTally, totals: &SweepTotals, info: &SweepInfo) -> CiCase {
+    let name = invariant_title(&tally.name, 0);
+    let line = tally.line.max(1);
+    let outcome = if !tally.is_unreached() {
+        Outcome::Passed
+    } else if info.is_whole(totals) {
+        Outcome::Failed(vec![Failure {
+            rule: UNREACHED_INVARIANT.to_owned(),
+            error: false,
+            file: None,
+            line,
+            message: format!("{name} was never reached"),
+            detail: unreached(tally, totals, info),
+            reproduce: String::new(),
+        }])
+    } else {
+        Outcome::Skipped(unreached(tally, totals, info))
+    };
+    CiCase { name, seconds: 0.0, line, outcome }
 }
 
 /// Returns a suite with nothing but the warning about a skipped path.
@@ -471,7 +548,12 @@ pub fn failure(plan: &Plan, summary: &RunSummary) -> Failure {
         (None, Some(FailureKind::Finding { checker, .. })) => Some(checker),
         _ => promised.or(summary.violations.first()).map(|found| &found.name),
     };
+    let invariant = match &summary.failure {
+        Some(FailureKind::Invariant { name }) => Some(invariant_title(name, 0)),
+        _ => None,
+    };
     let rule = match (summary.verdict, deciding) {
+        (Verdict::Violation, _) if invariant.is_some() => INVARIANT.to_owned(),
         (Verdict::Violation, Some(checker)) => checker.clone(),
         (verdict, _) => verdict.name().to_owned(),
     };
@@ -479,7 +561,7 @@ pub fn failure(plan: &Plan, summary: &RunSummary) -> Failure {
         error: matches!(summary.verdict, Verdict::Crash | Verdict::Nondeterministic),
         file: None,
         line: summary.source_line,
-        message: format!("seed {}: {rule}", summary.seed),
+        message: format!("seed {}: {}", summary.seed, invariant.as_ref().unwrap_or(&rule)),
         rule,
         detail: summary.reason.clone(),
         reproduce: plan.reproduce(summary.seed, summary.case),

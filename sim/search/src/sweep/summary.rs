@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::Path;
 
+use checkers::Checker;
 use reports::coverage::Sketch;
 use reports::scope::Counts;
 use reports::{RunReport, Verdict};
@@ -13,6 +14,7 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 
 use super::failures::FailureKind;
+use super::invariants::InvariantSummary;
 use super::plan::{Case, Plan};
 
 /// The result of one run.
@@ -32,6 +34,9 @@ pub struct RunSummary {
     /// `None` if the run has no report, or if an earlier release wrote its line.
     pub counts: Option<Counts>,
     pub violations: Vec<FindingSummary>,
+    pub invariants: Vec<InvariantSummary>,
+    /// The number of built-in invariants that were checked; 0 if an earlier release wrote the line.
+    pub built_in_invariants: usize,
     /// The duration of the longest outage in seconds, if there was one.
     pub longest_outage: Option<f64>,
     /// Names of the domain events.
@@ -110,6 +115,9 @@ struct LineJson<'a> {
     failure: Option<&'a FailureKind>,
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     later_kafka_versions: &'a BTreeSet<String>,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    invariants: &'a [InvariantSummary],
+    built_in_invariants: usize,
 }
 
 #[derive(Serialize)]
@@ -127,7 +135,7 @@ pub fn failure_reason(report: &RunReport) -> String {
     match (&report.reason, failed_step, report.violations.iter().find(|v| v.guaranteed)) {
         (Some(reason), _, _) => reason.clone(),
         (None, Some(step), _) => format!("step {} ({}): {}", step.index, step.verb, step.detail),
-        (None, None, Some(v)) => format!("{} on {}: {}", v.name, v.subject, v.explanation),
+        (None, None, Some(v)) => format!("{}: {}", v.title(), v.explanation),
         (None, None, None) => String::new(),
     }
 }
@@ -158,6 +166,8 @@ impl RunSummary {
             frames: report.frames,
             counts: Some(report.counts()),
             violations: violations.collect(),
+            invariants: report.invariants.iter().map(InvariantSummary::of).collect(),
+            built_in_invariants: report.scope.checkers.len(),
             longest_outage: report.outages.iter().map(|outage| round(outage.seconds())).reduce(f64::max),
             events: report.coverage.events.iter().map(|name| (*name).to_owned()).collect(),
             states: report.coverage.states.clone(),
@@ -181,6 +191,8 @@ impl RunSummary {
             frames: 0,
             counts: None,
             violations: Vec::new(),
+            invariants: Vec::new(),
+            built_in_invariants: 0,
             longest_outage: None,
             events: BTreeSet::new(),
             states: Sketch::default(),
@@ -219,6 +231,8 @@ impl RunSummary {
             faults: &self.faults,
             failure: self.failure.as_ref(),
             later_kafka_versions: &self.later_kafka_versions,
+            invariants: &self.invariants,
+            built_in_invariants: self.built_in_invariants,
         };
         reports::json::to_value(&json)
     }
@@ -267,6 +281,8 @@ impl RunSummary {
         };
         let optional_strings =
             |key: &'static str| if value[key].is_null() { Ok(BTreeSet::new()) } else { strings(key) };
+        let invariants: Option<Vec<InvariantSummary>> =
+            serde_json::from_value(value["invariants"].clone()).map_err(|_| lacks("invariants"))?;
 
         Ok(RunSummary {
             case,
@@ -285,6 +301,11 @@ impl RunSummary {
                 .map(FindingSummary::parse)
                 .collect::<Option<_>>()
                 .ok_or_else(|| lacks("violations"))?,
+            invariants: invariants.unwrap_or_default(),
+            built_in_invariants: value["built_in_invariants"]
+                .as_u64()
+                .unwrap_or(0)
+                .min(Checker::ALL.len() as u64) as usize,
             longest_outage: value["longest_outage_seconds"].as_f64(),
             events: strings("events")?,
             states: Sketch::parse(&string("sketch")?).ok_or_else(|| lacks("sketch"))?,

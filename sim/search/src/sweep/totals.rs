@@ -5,11 +5,12 @@ use std::ops::Range;
 use std::sync::LazyLock;
 
 use checkers::Checker;
-use reports::Verdict;
 use reports::coverage::Sketch;
 use reports::scope::Counts;
+use reports::{INVARIANT, InvariantCounts, InvariantKind, InvariantStatus, Verdict};
 
 use super::failures::{FailureGroup, Failures};
+use super::invariants::InvariantTotals;
 use super::outages::OutageDistribution;
 use super::plan::{Case, Plan};
 use super::summary::RunSummary;
@@ -32,6 +33,12 @@ pub struct SweepTotals {
     pub counted_runs: u64,
     /// The findings by checker name.
     pub violations: BTreeMap<String, Tally>,
+    /// Empty in the totals of several scenarios, whose invariants may have equal names.
+    pub invariants: InvariantTotals,
+    /// The most built-in invariants that any run has checked.
+    built_in_invariants: usize,
+    /// True if other shards have further runs.
+    pub(super) is_shard: bool,
     /// The number of runs that passed although acknowledged messages were lost.
     pub passed_with_loss: u64,
     /// The number of runs that passed although messages are in a log more than once.
@@ -77,8 +84,42 @@ impl SweepTotals {
     /// Adds a run.
     pub fn add(&mut self, plan: &Plan, summary: &RunSummary) {
         self.add_run(plan, summary);
-        if let Some(member) = &plan.cases[summary.case].member {
-            self.members.entry(member.index).or_default().add_run(plan, summary);
+        self.is_shard = plan.shard.1 > 1;
+
+        let of_scenario = match &plan.cases[summary.case].member {
+            Some(member) => {
+                let totals = self.members.entry(member.index).or_default();
+                totals.add_run(plan, summary);
+                totals
+            }
+            None => self,
+        };
+        of_scenario.invariants.add((summary.seed, summary.case), &summary.invariants);
+    }
+
+    fn invariants_of_each_scenario(&self) -> impl Iterator<Item = &InvariantTotals> {
+        self.members.values().chain([self]).map(|totals| &totals.invariants)
+    }
+
+    pub(super) fn has_own_invariants(&self) -> bool {
+        self.invariants_of_each_scenario().any(|own| !own.tallies().is_empty())
+    }
+
+    /// Returns the number of `sometimes` invariants that no run of their scenario has reached.
+    pub(super) fn unreached_invariants(&self) -> usize {
+        self.invariants_of_each_scenario().flat_map(InvariantTotals::unreached).count()
+    }
+
+    /// Counts the invariants that were checked, and those that held in every run.
+    pub(super) fn invariant_counts(&self) -> InvariantCounts {
+        let fired = self.violations.keys().filter(|name| *name != INVARIANT).count();
+        let all = self.invariants_of_each_scenario().flat_map(InvariantTotals::tallies);
+        let own = Vec::from_iter(all.filter(|tally| tally.kind != InvariantKind::Sometimes));
+        InvariantCounts {
+            built_in: self.built_in_invariants,
+            built_in_held: self.built_in_invariants.saturating_sub(fired),
+            own: own.len(),
+            own_held: own.iter().filter(|tally| tally.count(InvariantStatus::Held) == tally.runs()).count(),
         }
     }
 
@@ -141,6 +182,7 @@ impl SweepTotals {
             self.counted_runs += 1;
         }
         self.frames += summary.frames;
+        self.built_in_invariants = self.built_in_invariants.max(summary.built_in_invariants);
         self.add_to_digest(plan, summary);
         for fault in &summary.faults {
             *self.faults.entry(fault.clone()).or_default().entry(summary.verdict).or_default() += 1;
@@ -186,7 +228,7 @@ impl SweepTotals {
         format!("b3{}", bytes.concat())
     }
 
-    /// Returns the verdict that decides the exit code.
+    /// Returns the worst verdict of any run.
     pub fn worst(&self) -> Verdict {
         self.verdicts
             .keys()

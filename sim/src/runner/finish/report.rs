@@ -85,6 +85,7 @@ impl ScenarioRunner {
                 .collect(),
             steps: self.reports.iter().cloned().chain(self.skipped_steps()).collect(),
             violations: self.violation_reports(),
+            invariants: Vec::new(),
             outages: self.observer.outages.reports(self.observer.origin, probe.now()),
             ledger,
             clients: self.client_reports(),
@@ -121,10 +122,23 @@ impl ScenarioRunner {
                 .extend(crate::runner::environment::releases::ignored_settings(world, &self.scenario));
             report.warnings.extend(crate::runner::environment::apache_settings::warnings(scenario));
         }
+        self.name_deciding_invariant(&mut report);
         self.lead_with_missing_feature(&mut report);
         report.scope = self.scope(probe, &report);
+        report.scope.checkers = self.active_checkers(&report, probe.world().is_some());
         scenario.secrets.hide_in_report(&mut report);
         report
+    }
+
+    /// Makes a broken invariant that fails the run the reason for the verdict, with its line, moment and value.
+    fn name_deciding_invariant(&self, report: &mut RunReport) {
+        if report.verdict == Verdict::Violation
+            && let Some((Mismatch::Unexpected(index), _)) = self.violation_mismatch()
+            && let Some(invariant) = report.invariant_of(&report.violations[index]).cloned()
+        {
+            report.reason = Some(invariant.statement());
+            report.unsettled.invariant = Some(invariant.name);
+        }
     }
 
     /// Moves the warning about a missing feature, such as TLS, to the front of a failed run's reason. A client that needs
@@ -163,10 +177,7 @@ impl ScenarioRunner {
             Some((Mismatch::Unexpected(index), _)) => index,
             _ => 0,
         };
-        let partition = match self.observer.findings().get(index).map(|(_, it)| &it.violation.subject) {
-            Some(Subject::Partition(topic, index)) => Some(wire::TopicPartition::new(topic.as_str(), *index)),
-            _ => None,
-        };
+        let partition = self.observer.findings().get(index).and_then(|(_, it)| it.violation.partition());
         self.observer
             .timeline
             .isr_history
@@ -416,7 +427,7 @@ fn describe_subject(cluster: &Cluster, subject: &Subject) -> String {
     match subject {
         Subject::Quorum if !cluster.name.is_empty() => format!("{subject} of {}", cluster.name),
         Subject::Node(_) => cluster.host_name(&subject.to_string()),
-        Subject::Program(name) => name.clone(),
+        Subject::Program(name) | Subject::Invariant(name) => name.clone(),
         _ => cluster.qualify(&subject.to_string()),
     }
 }

@@ -52,6 +52,11 @@ impl Finding {
         checker_named(&self.name)
     }
 
+    /// Returns true for one of the scenario's own invariants, whose name is the subject.
+    pub(crate) fn is_invariant(&self) -> bool {
+        self.checker() == Some(Checker::Invariant)
+    }
+
     pub(crate) fn is_of_quorum(&self) -> bool {
         use Checker::*;
         matches!(
@@ -95,6 +100,12 @@ impl Results {
 
     pub fn missed(&self, group: &str) -> Option<i64> {
         self.figures["groups"][group]["missed"].as_i64()
+    }
+
+    /// Returns the chain of causes of a finding that is a broken invariant, as in `run --json`.
+    pub(crate) fn invariant_causes(&self, found: &Finding) -> Option<&Vec<Value>> {
+        let all = self.figures["invariants"].as_array().filter(|_| found.is_invariant())?;
+        all.iter().find(|invariant| invariant["name"] == found.subject)?["causes"].as_array()
     }
 
     /// Returns a setting that the scenario gives to a client.

@@ -61,6 +61,7 @@ pub(super) fn write(check: &Check<'_>, mut round: Round, scope: reports::scope::
         frame_bytes: 0,
         steps: Vec::new(),
         violations: findings.iter().map(|found| violation(found, now, causes)).collect(),
+        invariants: Vec::new(),
         outages: Vec::new(),
         ledger: round.clients.ledger.clone(),
         clients: round.clients.clients.clone(),

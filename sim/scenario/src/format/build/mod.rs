@@ -61,7 +61,7 @@ pub(crate) fn scenario(
         expect::check_rate_windows(&steps, trees, &mut 0)?;
         totals::check(trees, &steps, limit)?;
     }
-    let finally = end::finally(root.field("finally"), &clients, &mut names)?;
+    let finally = end::finally(root, &clients, &mut names)?;
     program_expectations::check(root, &clients)?;
     let optional_text = |key: &str| root.field(key).and_then(Tree::text).map(str::to_owned);
     let mut other_clusters: Vec<_> = clusters.into_iter().zip(topics).collect();

@@ -1,0 +1,40 @@
+//! The lines below a verdict that say how many invariants held, and how close the scenario's own ones came.
+
+use super::{CAUTION, Page, Style, Verbosity, wrapped};
+use crate::{InvariantStatus, RunReport, Verdict};
+
+const UNREACHED: &str = "A sweep fails if none of its runs reaches a \"sometimes\" invariant.";
+
+pub(super) fn conclude(page: &mut Page, report: &RunReport, verbosity: Verbosity) {
+    if report.verdict != Verdict::Pass {
+        return other_failures(page, report);
+    }
+    if verbosity == Verbosity::Quiet && report.invariants.is_empty() {
+        return;
+    }
+
+    if let Some(summary) = report.invariant_counts().summary() {
+        wrapped(page, "  ", "    ", &summary, Style::new());
+    }
+    for invariant in &report.invariants {
+        let mut line = |predicate: &str, style| {
+            wrapped(page, "    ", "      ", &format!("\"{}\" {predicate}", invariant.name), style);
+        };
+        let is_good = matches!(invariant.status(), InvariantStatus::Held | InvariantStatus::Reached);
+        line(&invariant.result(), if is_good { Style::new() } else { CAUTION });
+        if let Some(gap) = invariant.gap() {
+            line(&gap, CAUTION);
+        }
+    }
+    if report.invariants.iter().any(|it| it.status() == InvariantStatus::NotReached) {
+        wrapped(page, "  ", "    ", UNREACHED, CAUTION);
+    }
+}
+
+/// Names the broken invariants besides the reason for the verdict. The others may not have seen the whole scenario.
+fn other_failures(page: &mut Page, report: &RunReport) {
+    let broken = report.invariants.iter().filter(|it| it.status() == InvariantStatus::Broken);
+    for invariant in broken.filter(|it| Some(*it) != report.deciding_invariant()) {
+        wrapped(page, "  ", "    ", &format!("Also, {}", invariant.statement()), Style::new());
+    }
+}
