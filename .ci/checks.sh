@@ -109,6 +109,7 @@ check sweeps-full 180 checked ".ci/sweeps $checked 20"
 check more-seeds 60 checked "
   $checked sweep scenarios/labs scenarios/kills --seeds 101..200
   $checked sweep scenarios/lessons scenarios/challenges --seeds 1..1000"
+check false-alarms 120 checked "$checked sweep scenarios/chaos/sound-*.json --seeds 10001..14000"
 
 job nightly platforms
 minimum=$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml)

@@ -215,3 +215,23 @@ fn the_verdict_and_the_expectation_agree_on_what_a_group_has_skipped() {
         assert!(page.contains(expected), "{page}");
     }
 }
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn two_sessions_that_expire_in_turn_fail_only_a_given_deadline() {
+    let restart = json!([{ "wait": "5s" }, { "kill": "reader" }, { "start": "reader" }]);
+    let mut scenario = json!({
+        "cluster": { "brokers": 3 },
+        "topics": [{ "name": "orders", "replication_factor": 3 }],
+        "clients": {
+            "shop": { "producer": { "topic": "orders" } },
+            "reader": { "consumer": { "topics": ["orders"], "group": "billing" } },
+        },
+        "steps": [{ "repeat": { "times": 2, "steps": restart } }],
+        "finally": { "restore": true },
+    });
+    assert_eq!(run("two-sessions", &scenario).0, 0);
+
+    scenario["finally"]["within"] = json!("60s");
+    assert_eq!(run("two-sessions-in-a-minute", &scenario).0, 4);
+}

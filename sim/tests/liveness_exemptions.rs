@@ -6,11 +6,11 @@ use std::sync::{Arc, Mutex};
 
 use reports::Verdict;
 use scenario::Scenario;
-use search::explore::excuse::{self, LivenessExemption, Subject};
 use serde_json::{Value, json};
 use sim::observer::group_history::GroupHistory;
 use sim::runner::ScenarioRunner;
 use sim::runner::environment::view::SimView;
+use sim::runner::recovery::exemptions::{self, LivenessExemption, Subject};
 use sim::runner::script::Script;
 use sim::runner::{self, RunOptions};
 use world::World;
@@ -30,9 +30,11 @@ impl Script for Probe {
     }
 
     fn add_steps(&mut self, runner: &mut ScenarioRunner, world: &World) -> bool {
-        self.found = self.subjects.iter().map(|of| excuse::find(of, &SimView { runner, world })).collect();
+        self.found =
+            self.subjects.iter().map(|of| exemptions::find(of, &SimView { runner, world })).collect();
         let view = SimView { runner, world };
-        let endless = runner.scenario.clients.iter().filter(|client| excuse::repeats_forever(client, &view));
+        let endless =
+            runner.scenario.clients.iter().filter(|client| exemptions::repeats_forever(client, &view));
         self.endless = endless.map(|client| client.name.clone()).collect();
         false
     }
@@ -242,6 +244,23 @@ fn a_damaged_partition_of_the_offsets_topic_does_not_exempt_the_rest_of_the_clus
     };
     assert_eq!(verdict(json!({ "wait": "1s" })), Verdict::Pass);
     assert_eq!(verdict(json!({ "start": "slow" })), Verdict::Liveness);
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_bug_of_kafka_excuses_a_stall_with_a_warning_but_no_missed_deadline() {
+    for name in ["A53", "A57"] {
+        let run = |finally: Value| {
+            let mut document = anomaly(name);
+            document["finally"] = finally;
+            runner::run(&parse(&document), &RunOptions::of_seed(1)).unwrap().report
+        };
+
+        let report = run(json!({ "restore": true }));
+        assert_eq!(report.verdict, Verdict::Pass, "{name}: {:?}", report.reason);
+        assert!(report.warnings.iter().any(|warning| warning.contains(name)), "{:?}", report.warnings);
+        assert_eq!(run(json!({ "restore": true, "within": "5s" })).verdict, Verdict::Liveness);
+    }
 }
 
 #[test]

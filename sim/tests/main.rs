@@ -36,6 +36,7 @@ mod overrides;
 mod pinned_digest;
 mod proofs;
 mod quotas;
+mod recovery;
 mod releases;
 mod remove_member;
 mod resources;

@@ -7,6 +7,7 @@ use client::TopicPartition;
 use scenario::{Client, ClientKind, LOG_DIR, NodeDef, Scenario};
 use sim::observer::logs::LogContent;
 use sim::runner::environment::ClusterProbe;
+use sim::runner::recovery::UnreadCursor;
 use sim::runner::steps::evaluate::View;
 use sim::runner::{RunFailure, ScenarioRunner};
 use wire::sorted::SortedSet;
@@ -169,7 +170,7 @@ impl ClusterProbe for RealEnvironment<'_> {
         segments.is_some_and(|segments| segments.scan().1.is_some())
     }
 
-    fn consumers_caught_up(&self, _: &ScenarioRunner) -> bool {
+    fn consumers_caught_up(&self, _: &ScenarioRunner, _: &mut UnreadCursor) -> bool {
         let is_idle = self.core().now.since(self.core().last_activity).0 >= IDLE_TIME;
         self.real.scenario.clients.iter().all(|client| match &client.kind {
             ClientKind::Consumer { group, topics, .. } if self.has_running_process(client) => {

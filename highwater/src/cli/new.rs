@@ -150,7 +150,8 @@ fn scenario(brokers: u8, controllers: u8, fault: Fault) -> String {
     {{ "{heal}": "victim" }},
     {{ "expect": {{ "partition": "orders-0", "isr_size": {replicas} }}, "within": "60s" }},
     {{ "stop": "shop" }},
-    {{ "expect": {{ "group": "billing", "lag": 0 }}, "within": "60s" }}
+    // A consumer that has lost a response during a rebalance waits five minutes for it.
+    {{ "expect": {{ "group": "billing", "lag": 0 }}, "within": "15m" }}
   ],
 
   // No checker may find anything: no message lost, none out of order.

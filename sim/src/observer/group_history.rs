@@ -1,7 +1,7 @@
 //! The sequences of events by which Kafka's own consumer groups stop reading or keep rebalancing.
 //!
-//! `explore` waives an expectation on a group only if the run shows such a sequence for that group
-//! (`sim/search/src/explore/excuse/`). Other runs do not record this history. Its size does not grow with virtual time.
+//! A group is exempt from making progress only if the run shows such a sequence for that group
+//! (`sim/src/runner/recovery/exemptions`). The size of this history does not grow with virtual time.
 
 use std::sync::Arc;
 

@@ -181,7 +181,7 @@ pub struct Observer {
     pub node_events: NodeEvents,
     /// The events after which a partition or a transaction may not recover by itself.
     pub(crate) damage: DamageEvents,
-    /// Recorded only if a script sets it.
+    /// Recorded only if a script or the judge of recovery may need it.
     pub group_history: Option<Box<GroupHistory>>,
     /// History for external checkers, if requested.
     export: Option<Box<Export>>,

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex};
 
 use reports::VerbKind;
-use scenario::{Duration, Scenario};
+use scenario::Duration;
 use world::{Runtime, World};
 
 use super::environment::Environment;
@@ -58,9 +58,9 @@ impl Checkpoint {
         }
 
         for scenario in runner.scenarios.iter_mut().chain([&mut runner.scenario]) {
-            let limit = scenario.limit.min(time_limit);
-            *scenario = Arc::new(Scenario { limit, ..Scenario::clone(scenario) });
+            Arc::make_mut(scenario).lower_limit(time_limit);
         }
+        runner.time_limit = runner.scenario.limit;
         runner.replay.experiment = Some(experiment.clone());
         runner.handle = handle;
 

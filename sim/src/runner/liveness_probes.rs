@@ -51,7 +51,7 @@ impl ScenarioRunner {
     /// Returns the time that a program has to recover at the end of a run. Its probe must get the chance to restart it.
     pub(super) fn time_to_recover(&self, program: &Program) -> Nanos {
         let reaction = program.liveness.as_ref().map_or(0, |liveness| liveness.reaction_time().0);
-        Nanos(self.scenario.finally.within.0.saturating_add(reaction))
+        Nanos(self.scenario.finally.catch_up_time().0.saturating_add(reaction))
     }
 }
 

@@ -22,6 +22,7 @@ pub mod handle;
 mod liveness_probes;
 mod mirror;
 mod outages;
+pub mod recovery;
 mod restart;
 mod scenario_runner;
 mod scope;
@@ -209,7 +210,9 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
     let mut scenario = drawn(scenario, options)?;
     scenario.check_programs_allowed()?;
     environment::releases::check(&scenario, &scenario.steps)?;
-    scenario.limit = options.time_limit.map_or(scenario.limit, |limit| limit.min(scenario.limit));
+    if let Some(limit) = options.time_limit {
+        scenario.lower_limit(limit);
+    }
     let scenario = Arc::new(scenario);
     let mut runner = ScenarioRunner::with_options(scenario.clone(), options);
     runner.servers = servers::Servers::prepare(&scenario, options.handle.as_ref())?;
@@ -248,6 +251,7 @@ fn complete(mut runner: ScenarioRunner, world: World, options: &RunOptions) -> R
     if matches!(result, Err(RunFailure::Expectation(_))) {
         runner.look_ahead();
     }
+    runner.follow_overdue_recovery();
     Ok(outcome(runner, world, &scenario, result, options, wall_seconds))
 }
 

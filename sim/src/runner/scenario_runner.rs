@@ -6,7 +6,7 @@ use std::task::{Context, Poll, Waker};
 
 use checkers::Checker;
 use reports::{EntryKind, StepReport, Tone, VerbKind};
-use scenario::{ClusterId, Scenario, Step, Target, Verb};
+use scenario::{ClusterId, Duration, Scenario, Step, Target, Verb};
 use wire::sans_io::Nanos;
 use wire::sorted::{SortedMap, SortedSet};
 use world::rng::{SimRng, derive};
@@ -18,6 +18,7 @@ use super::experiment::{Ending, Replay};
 use super::finish::leave_down::LeftDown;
 use super::halts::Halts;
 use super::handle::Handle;
+use super::recovery::overdue::OverdueRecovery;
 use super::script::{NoScript, Script};
 use super::servers::Servers;
 use super::snapshots::Snapshots;
@@ -125,6 +126,12 @@ pub struct ScenarioRunner {
     /// The nodes that start later, and that no step has started yet.
     pub(super) not_joined: SortedSet<String>,
     pub(super) left_down: LeftDown,
+    /// The scenario's `limit`, and from the final recovery on its `recovery_limit`.
+    pub(super) time_limit: Duration,
+    /// A copy of the run, if it has ended because `finally.within` has passed.
+    pub(super) overdue_recovery: Option<Box<OverdueRecovery>>,
+    /// The stalls that a known bug of Kafka has excused.
+    pub(super) recovery_warnings: Vec<String>,
     /// The ids of the nodes that have lost power or their disk.
     pub(super) damaged: SortedSet<(ClusterId, i32)>,
 }
@@ -147,6 +154,9 @@ impl ScenarioRunner {
                 .map(|node| node.name.clone())
                 .collect(),
             left_down: LeftDown::default(),
+            time_limit: scenario.limit,
+            overdue_recovery: None,
+            recovery_warnings: Vec::new(),
             scenarios,
             moved: SortedMap::new(),
             scenario,
@@ -199,6 +209,7 @@ impl ScenarioRunner {
         runner.snapshots.stacks_at = options.stacks_at;
         runner.ignore_failed_expectations = options.ignore_failed_expectations;
         runner.observer.start_recordings(options.recordings.clone());
+        runner.record_evidence_for_recovery();
         if options.history {
             runner.observer.start_export(Export::new(&runner.scenario, options.seed));
         }
@@ -521,7 +532,7 @@ impl ScenarioRunner {
     /// Fails if the run has exceeded the scenario's `limit`. `clock` names the kind of time in the message.
     #[inline]
     pub fn check_time_limit(&self, now: SimTime, clock: &str) -> Result<(), RunFailure> {
-        if now.since(self.observer.origin).0 > self.scenario.limit.0 {
+        if now.since(self.observer.origin).0 > self.time_limit.0 {
             return Err(self.time_limit_exceeded(clock));
         }
         Ok(())
@@ -529,7 +540,7 @@ impl ScenarioRunner {
 
     #[cold]
     fn time_limit_exceeded(&self, clock: &str) -> RunFailure {
-        RunFailure::Liveness(format!("the run exceeded its limit of {} {clock}", self.scenario.limit))
+        RunFailure::Liveness(format!("the run exceeded its limit of {} {clock}", self.time_limit))
     }
 }
 

@@ -20,12 +20,21 @@ pub struct Finally {
     pub fail_on_loss: bool,
     /// Expectations for the very end of the run.
     pub expect: Vec<Expect>,
-    /// Maximum time for consumers to catch up.
-    pub within: Duration,
+    /// The user's deadline for catching up and for the recovery.
+    pub within: Option<Duration>,
     /// If true, all nodes are started and all faults are healed first.
     pub restore: bool,
     /// If true, the brokers that are down after the last step stay down while programs catch up.
     pub leave_down: bool,
+}
+
+impl Finally {
+    /// Returns the time to catch up where no setting bounds it: for programs, for mirrors, and for consumers whose faults
+    /// may never end.
+    pub fn catch_up_time(&self) -> Duration {
+        const DEFAULT: Duration = Duration(60_000_000_000);
+        self.within.unwrap_or(DEFAULT)
+    }
 }
 
 /// Violations that the checkers must find.
@@ -122,7 +131,8 @@ pub(crate) const FINALLY: Schema = Schema::Object(&Object {
             "within",
             Schema::Duration,
             "How long to wait after the last step for consumers, mirrors and programs to catch up, and for \
-             a restored cluster to recover. It does not apply to `expect`. Default: `\"60s\"`.",
+             a restored cluster to recover. It does not apply to `expect`. Default: a restored cluster and its \
+             consumers get as long as their settings require, and all others get 60 seconds.",
         ),
         opt(
             "restore",
@@ -173,7 +183,7 @@ pub(crate) fn finally(root: &Tree, clients: &[Client], names: &mut Names<'_>) ->
         violations,
         fail_on_loss: field("fail_on_loss").and_then(Tree::boolean).unwrap_or(false),
         expect,
-        within: within.unwrap_or(Duration(60_000_000_000)),
+        within,
         restore: field("restore").and_then(Tree::boolean).unwrap_or(false),
         leave_down: leave_down.is_some(),
     })

@@ -109,7 +109,12 @@ const SCENARIO_OBJECT: Object = Object {
             Schema::Map(&VARIANT),
             "Variations of this scenario, each under a name that you choose.",
         ),
-        opt("limit", Schema::Duration, "The longest virtual time that a run may take. Default: `\"1h\"`."),
+        opt(
+            "limit",
+            Schema::Duration,
+            "The longest virtual time that a run may take. Default: one hour, and six hours including the \
+             recovery of a restored cluster.",
+        ),
         opt(
             "cpu_limit",
             Schema::Duration,

@@ -44,6 +44,8 @@ pub struct Scenario {
     pub sometimes: Vec<String>,
     /// Maximum virtual time of a run.
     pub limit: Duration,
+    /// Takes the place of `limit` when the final recovery begins. The two differ only in their defaults.
+    pub recovery_limit: Duration,
     /// Maximum real processor time of all programs of a run together.
     pub cpu_limit: Option<Duration>,
     /// Warnings for the user, such as probable typos.
@@ -257,6 +259,16 @@ impl Client {
 }
 
 impl Scenario {
+    pub(crate) const DEFAULT_LIMIT: Duration = Duration(3_600_000_000_000);
+    /// Each jump of a clock in chaos can delay the recovery by an hour.
+    pub(crate) const DEFAULT_RECOVERY_LIMIT: Duration = Duration(6 * Scenario::DEFAULT_LIMIT.0);
+
+    /// Makes a run end after this virtual time at the latest.
+    pub fn lower_limit(&mut self, limit: Duration) {
+        self.limit = self.limit.min(limit);
+        self.recovery_limit = self.recovery_limit.min(limit);
+    }
+
     /// Returns true if `matches` accepts a step, also one inside `repeat`.
     pub(crate) fn any_step(&self, matches: &dyn Fn(&Step) -> bool) -> bool {
         fn any(steps: &[Step], matches: &dyn Fn(&Step) -> bool) -> bool {

@@ -3,12 +3,11 @@
 //! Settings, topics and the network are generated independently. The rules here depend on several of them, and
 //! use no randomness, so other scenarios are unchanged.
 
+use super::size::LARGE;
 use scenario::{Client, ClientKind, Commit, Scenario};
 use serde_json::{Value, json};
+use sim::runner::recovery::bounds::{client_setting, node_setting};
 use world::link::{RTO_MIN, SEGMENT_BYTES};
-
-use super::bounds::{client_setting, node_setting};
-use super::size::LARGE;
 
 /// An upper bound for the size of one partition's record in an offset commit.
 const COMMIT_RECORD_BYTES: u64 = 100;

@@ -13,7 +13,7 @@
 //!    and 3 and 4 are repeated. Only this exercises Kafka's slow timers: those for rebalances, idle
 //!    connections, metadata age, retention and producer ids.
 //!
-//! `LivenessBounds` sets the deadlines and [`excuse`] the exemptions. These are ordinary steps, so the
+//! The deadlines and exemptions are those of [`sim::runner::recovery`]. These are ordinary steps, so the
 //! saved scenario file expects the same of any other build.
 
 use std::collections::VecDeque;
@@ -24,14 +24,14 @@ use serde_json::{Value, json};
 use sim::observer::group_history::GroupHistory;
 use sim::runner::ScenarioRunner;
 use sim::runner::environment::view::SimView;
+use sim::runner::recovery::bounds::LivenessBounds;
+use sim::runner::recovery::exemptions::{self, LivenessExemption, Subject};
 use sim::runner::script::Script;
 use sim::runner::steps::evaluate::View;
 use wire::sorted::{SortedMap, SortedSet};
 use world::{ProcState, SimTime, World};
 
 use super::GeneratedScenario;
-use super::bounds::LivenessBounds;
-use super::excuse::{self, LivenessExemption, Subject};
 
 /// Deadline for all partitions to have a leader. A longer outage is diagnosed at the end of the run.
 const LEADER_DEADLINE: Duration = Duration(10 * MINUTE);
@@ -245,16 +245,16 @@ impl LivenessPhase {
         for client in &view.runner.scenario.clients {
             let subject = Subject::Producer(client.name.clone());
             if matches!(client.kind, ClientKind::Producer { .. })
-                && excuse::find_in_advance(&subject, view).is_none()
+                && exemptions::find_in_advance(&subject, view).is_none()
             {
                 let progress = json!({ "at_least": "1/s", "over": "1s" });
                 let progress = json!({ "client": client.name, "acked_rate": progress });
                 self.expect(progress, bounds.for_producer(client), subject);
             }
         }
-        for group in excuse::groups(view) {
+        for group in exemptions::groups(view) {
             let subject = Subject::Group(group.clone());
-            if excuse::find_in_advance(&subject, view).is_none() {
+            if exemptions::find_in_advance(&subject, view).is_none() {
                 let stable = json!({ "group": group, "state": "Stable" });
                 self.expect(stable, bounds.for_stable_group(&group), subject);
             }
@@ -264,9 +264,9 @@ impl LivenessPhase {
 
     fn stop_producers(&mut self, view: &SimView<'_>) -> Stage {
         for client in &view.runner.scenario.clients {
-            let is_running = |name: &String| excuse::is_running(view, name);
-            let never_ends =
-                matches!(client.kind, ClientKind::Producer { .. }) || excuse::repeats_forever(client, view);
+            let is_running = |name: &String| exemptions::is_running(view, name);
+            let never_ends = matches!(client.kind, ClientKind::Producer { .. })
+                || exemptions::repeats_forever(client, view);
             if never_ends && client.processes().iter().any(is_running) {
                 self.add(json!({ "stop": client.name }));
                 self.stopped_producers.push(client.name.clone());
@@ -277,11 +277,12 @@ impl LivenessPhase {
 
     fn expect_caught_up(&mut self, view: &SimView<'_>) -> Stage {
         let bounds = LivenessBounds::of(view.runner);
-        for group in excuse::groups(view) {
+        for group in exemptions::groups(view) {
             let subject = Subject::Lag(group.clone());
-            if excuse::find_in_advance(&subject, view).is_none() {
+            if exemptions::find_in_advance(&subject, view).is_none() {
                 let lag = view.group(&group).ok().and_then(|group| group.lag).unwrap_or(0);
-                let read = json!({ "group": group, "lag": { "at_most": excuse::allowed_lag(&group, view) } });
+                let read =
+                    json!({ "group": group, "lag": { "at_most": exemptions::allowed_lag(&group, view) } });
                 self.expect(read, bounds.for_lag(&group, lag), subject);
             }
         }
@@ -289,7 +290,7 @@ impl LivenessPhase {
             let subject = Subject::Commits(client.name.clone());
             if let ClientKind::Consumer { group: Some(group), topics, .. } = &client.kind
                 && topics.is_empty()
-                && excuse::find_in_advance(&subject, view).is_none()
+                && exemptions::find_in_advance(&subject, view).is_none()
             {
                 self.expect(
                     json!({ "group": group, "committed": { "at_least": 1 } }),
@@ -302,12 +303,12 @@ impl LivenessPhase {
     }
 
     fn idle(&mut self, view: &SimView<'_>) -> Stage {
-        let (bounds, groups) = (LivenessBounds::of(view.runner), excuse::groups(view));
+        let (bounds, groups) = (LivenessBounds::of(view.runner), exemptions::groups(view));
         let quiet_after = groups.iter().map(|group| bounds.until_quiet(group).0).max();
         self.add(json!({ "wait": Duration(quiet_after.unwrap_or(MAX_STEP_WAIT)).to_string() }));
         for group in groups {
             let subject = Subject::StaysStable(group.clone());
-            if excuse::find_in_advance(&subject, view).is_none() {
+            if exemptions::find_in_advance(&subject, view).is_none() {
                 let stable = json!({ "group": group, "state": "Stable" });
                 let step = json!({ "expect": stable, "for": bounds.for_rebalance(&group).to_string() });
                 self.queue.push_back(PendingStep { step, subject: Some(subject), remaining: 0 });
@@ -374,7 +375,7 @@ impl Script for LivenessPhase {
         let only_damage =
             subject == Subject::Cluster && self.stage == Stage::Progress && only_damaged_lack_leaders(&view);
         let exemption =
-            if only_damage { Some(LivenessExemption::Damaged) } else { excuse::find(&subject, &view) };
+            if only_damage { Some(LivenessExemption::Damaged) } else { exemptions::find(&subject, &view) };
         let (exemption, remaining) = match (&subject, exemption) {
             (Subject::Lag(group), Some(LivenessExemption::CommitRetried)) => {
                 (None, self.extend_deadline(group, remaining, &view))

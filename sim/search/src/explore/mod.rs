@@ -11,9 +11,7 @@
 //! progress after healing ([`liveness`]), and that the cluster settles at the end.
 
 pub(crate) mod acls;
-pub(crate) mod bounds;
 pub mod commands;
-pub mod excuse;
 pub(crate) mod feasibility;
 pub mod findings;
 pub mod generator;
@@ -97,7 +95,7 @@ fn draw_document(seed: u64, generator: &mut ScenarioGenerator) -> Option<(Value,
     file.insert("clients".to_owned(), generator.draw_clients()?);
     generator.switch_stream(seed, "steps");
     file.insert("steps".to_owned(), generator.steps()?);
-    file.insert("finally".to_owned(), json!({ "restore": true, "within": "10m" }));
+    file.insert("finally".to_owned(), json!({ "restore": true }));
     file.insert("limit".to_owned(), json!("24h"));
     let (mut document, mut scenario) = prune_invalid::prune(Value::Object(file))?;
     if feasibility::correct(&mut document, &scenario) {

@@ -120,10 +120,9 @@ fn keys(value: &Value) -> Vec<String> {
 /// Shortens the final deadline, which dominates the duration of a short scenario and so the cost of every
 /// later attempt.
 fn shorter_deadlines(file: &Value, all: &mut Vec<Value>) {
-    let current = file["finally"]["within"].as_str().map_or("60s", |text| text);
-    let current = scenario::units::duration(current).unwrap_or_default();
+    let current = file["finally"]["within"].as_str().and_then(scenario::units::duration);
     for less in ["1s", "5s", "20s"] {
-        if scenario::units::duration(less).unwrap_or_default() < current {
+        if current.is_none_or(|current| scenario::units::duration(less).unwrap_or_default() < current) {
             all.push(changed(file, |map| {
                 let finally = map.entry("finally").or_insert_with(|| json!({}));
                 finally["within"] = json!(less);

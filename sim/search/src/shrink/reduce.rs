@@ -89,7 +89,7 @@ pub fn attempt(
 ) -> Result<CandidateRun, AttemptError> {
     let mut scenario = parse(document, target)?;
     if let Some(limit) = limit {
-        scenario.limit = scenario.limit.min(limit);
+        scenario.lower_limit(limit);
     }
     let options = RunOptions::of_seed(target.seed);
     let outcome = runner::run(&scenario, &options)?;

@@ -21,6 +21,7 @@ use scenario::{Client, Direction, Duration, LinkSettings, Scenario};
 use world::intercept::Control;
 use world::{ProcId, ProcSpec, ProcState, ProcessFactory, SimTime, Simulation, Unsynced, VerbError};
 
+use super::recovery::UnreadCursor;
 use super::steps::evaluate::View;
 use super::{RunFailure, ScenarioRunner};
 use crate::observer::logs::LogContent;
@@ -214,8 +215,8 @@ pub trait ClusterProbe {
         OpenTransactions::default()
     }
 
-    /// Returns whether the running consumers have read all committed records.
-    fn consumers_caught_up(&self, runner: &ScenarioRunner) -> bool;
+    /// Returns whether the running consumers have read all committed records. Keep `cursor` for the next call.
+    fn consumers_caught_up(&self, runner: &ScenarioRunner, cursor: &mut UnreadCursor) -> bool;
 
     /// Describes records that a running consumer has not read, if there are any.
     fn unread_by(&self, runner: &ScenarioRunner, consumer: &Client) -> Option<String>;

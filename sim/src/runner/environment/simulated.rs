@@ -22,7 +22,7 @@ use super::{
 };
 use crate::build;
 use crate::observer::logs::LogContent;
-use crate::runner::finish::liveness;
+use crate::runner::recovery::{UnreadCursor, pending, readers};
 use crate::runner::startup::topic_maker::TopicCreator;
 use crate::runner::steps::evaluate::View;
 use crate::runner::{RunFailure, ScenarioRunner};
@@ -316,7 +316,7 @@ pub(crate) fn next_poll(runner: &ScenarioRunner, now: SimTime) -> SimTime {
         return now;
     }
     let processed = runner.observer.clients.processing.due().map_or(SimTime::END, SimTime);
-    let over_limit = runner.observer.origin.0.saturating_add(runner.scenario.limit.0).saturating_add(1);
+    let over_limit = runner.observer.origin.0.saturating_add(runner.time_limit.0).saturating_add(1);
     next_interval(now).min(processed).min(SimTime(over_limit))
 }
 
@@ -426,16 +426,16 @@ impl ClusterProbe for World {
         hanging
     }
 
-    fn consumers_caught_up(&self, runner: &ScenarioRunner) -> bool {
-        liveness::is_all_read(runner, self)
+    fn consumers_caught_up(&self, runner: &ScenarioRunner, cursor: &mut UnreadCursor) -> bool {
+        readers::is_all_read(&sim_view(self, runner), cursor)
     }
 
     fn unread_by(&self, runner: &ScenarioRunner, consumer: &Client) -> Option<String> {
-        liveness::unread_by(&sim_view(self, runner), consumer)
+        readers::unread_by(&sim_view(self, runner), consumer)
     }
 
     fn pending(&self, runner: &ScenarioRunner) -> Vec<String> {
-        liveness::pending(runner, self)
+        pending::pending(runner, self)
     }
 
     fn is_only_damaged(&self, runner: &ScenarioRunner) -> bool {

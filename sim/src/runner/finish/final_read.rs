@@ -1,13 +1,15 @@
 //! The final read, which finds out what the logs contain at the end of a run.
 
 use reports::condense;
-use world::ProcState;
+use scenario::Duration;
+use world::{ProcId, ProcState};
 
 use super::control;
-use super::damage::PartitionKey;
 use crate::build;
+use crate::observer::logs::LogContent;
 use crate::runner::environment::capabilities::Capability;
 use crate::runner::environment::{ClusterProbe, ConditionInputs, Environment, ProcessAction};
+use crate::runner::recovery::damage::PartitionKey;
 use crate::runner::steps::evaluate::View;
 use crate::runner::{RunFailure, ScenarioRunner};
 
@@ -24,19 +26,7 @@ impl ScenarioRunner {
         let reader = env.add_process(build::reader(&self.scenario, &topics, &self.topics_read_in_full()));
         self.observer.register_reader(reader);
         control(env, reader, ProcessAction::Start).await?;
-        let within = self.scenario.finally.within;
-        // The search starts at the partition that was unread last time, which it usually still is.
-        let mut from = (String::new(), 0);
-        let finished = self.run_until(env, within.0, |runner, probe| {
-            if probe.process_state(reader) == ProcState::Down {
-                return true;
-            }
-            let all = &runner.observer.cluster.partitions;
-            let mut keys = all.range(from.clone()..).chain(all.range(..from.clone())).map(|(key, _)| key);
-            let unread = keys.find(|key| runner.is_unread(probe, &topics, key));
-            unread.inspect(|key| from.clone_from(key)).is_none()
-        })?;
-        env.refresh(self, &ConditionInputs { offsets: true, ..ConditionInputs::metadata() });
+        let timed_out = self.await_reader(env, reader, &topics)?;
         self.mark_blocked_reads(env.probe());
         self.read_uncommitted_tails(env, &topics);
         let keys = self.observer.cluster.partitions.keys();
@@ -46,7 +36,8 @@ impl ScenarioRunner {
         if env.probe().process_state(reader) != ProcState::Down {
             control(env, reader, ProcessAction::Kill).await?;
         }
-        if finished || unread.is_empty() || env.probe().is_only_damaged(self) {
+        let Some(within) = timed_out else { return Ok(()) };
+        if unread.is_empty() || env.probe().is_only_damaged(self) {
             return Ok(());
         }
         let describe = |(topic, partition): &PartitionKey| {
@@ -60,6 +51,68 @@ impl ScenarioRunner {
         let partitions = condense::list(unread.iter().map(describe), ", ");
         let help = if self.authorizes_without_logins() { ANONYMOUS_READER } else { "" };
         Err(RunFailure::Liveness(format!("{partitions} could not be read to the end within {within}{help}")))
+    }
+
+    /// Waits for the reader. Returns the time that it was given, if it has not finished.
+    ///
+    /// Without `finally.within`, a reader that is merely slow gets further rounds, as a recovering cluster does.
+    fn await_reader<E: Environment>(
+        &mut self,
+        env: &mut E,
+        reader: ProcId,
+        topics: &[String],
+    ) -> Result<Option<Duration>, RunFailure> {
+        let mut round = self.scenario.finally.catch_up_time();
+        let mut given = round;
+        // Faults that were not healed can block the reader for good, so there it must earn its second round too.
+        let mut read_before = if self.must_recover() { None } else { Some(0) };
+
+        while !self.reads_within(env, reader, topics, round)? {
+            let probe = env.probe();
+            let mut keys = self.observer.cluster.partitions.keys();
+            let offsets =
+                keys.clone().filter_map(|(topic, index)| self.observer.final_read_offset(topic, *index));
+            let read = Some(offsets.sum::<i64>());
+
+            let goes_on = self.scenario.finally.within.is_none()
+                && read > read_before
+                && keys.any(|key| {
+                    self.is_unread(probe, topics, key) && self.log_without_end_offset(probe, key).is_none()
+                })
+                && !probe.is_only_damaged(self);
+            if !goes_on {
+                return Ok(Some(given));
+            }
+
+            read_before = read;
+            if self.must_recover() {
+                round = self.time_for_nodes();
+            }
+            given.0 += round.0;
+        }
+        Ok(None)
+    }
+
+    fn reads_within<E: Environment>(
+        &mut self,
+        env: &mut E,
+        reader: ProcId,
+        topics: &[String],
+        within: Duration,
+    ) -> Result<bool, RunFailure> {
+        // The search starts at the partition that was unread last time, which it usually still is.
+        let mut from = (String::new(), 0);
+        let finished = self.run_until(env, within.0, |runner, probe| {
+            if probe.process_state(reader) == ProcState::Down {
+                return true;
+            }
+            let all = &runner.observer.cluster.partitions;
+            let mut keys = all.range(from.clone()..).chain(all.range(..from.clone())).map(|(key, _)| key);
+            let unread = keys.find(|key| runner.is_unread(probe, topics, key));
+            unread.inspect(|key| from.clone_from(key)).is_none()
+        })?;
+        env.refresh(self, &ConditionInputs { offsets: true, ..ConditionInputs::metadata() });
+        Ok(finished)
     }
 
     /// Returns true if ACLs apply to the final reader. With `security`, it is a super user.
@@ -95,23 +148,28 @@ impl ScenarioRunner {
             && probe.has_running_leader(self, topic, *partition)
     }
 
-    /// Finishes a partition from its leader's log if the reader has read all that it can, but cannot learn so: a new leader
-    /// returns no end offset while its high watermark is below the start of its epoch (KIP-207), which lasts as long as
-    /// the ISR is below its minimum. Returns whether that was the case.
+    /// Finishes a partition from its leader's log if only its end offset is missing. Returns whether that was the case.
     fn read_without_end_offset(&mut self, probe: &impl ClusterProbe, key: &PartitionKey) -> bool {
+        let Some(log) = self.log_without_end_offset(probe, key) else { return false };
+        self.observer.extend_final_read(&key.0, key.1, &log, &build::names(&self.scenario));
+        true
+    }
+
+    /// Returns the leader's log if the reader has read all that it can, but cannot learn so: a new leader returns no end
+    /// offset while its high watermark is below the start of its epoch (KIP-207), which lasts as long as the ISR is below
+    /// its minimum.
+    fn log_without_end_offset(&self, probe: &impl ClusterProbe, key: &PartitionKey) -> Option<LogContent> {
         let (topic, partition) = (&key.0, key.1);
-        let position = self.observer.final_read_offset(topic, partition);
-        let Some((position, log)) = position.zip(probe.log_content(self, topic, partition)) else {
-            return false;
-        };
+        let position = self.observer.final_read_offset(topic, partition)?;
+        let log = probe.log_content(self, topic, partition)?;
+
         // Apache Kafka's nodes do not tell their high watermark either.
         let high = probe.view(self).leader_log(topic, partition).map_or(position, |(_, high)| high);
         let is_withheld = log.epoch_start(self.observer.cluster.partitions[key].leader_epoch) > high;
         if !is_withheld || log.offsets(true).iter().any(|offset| (position..high).contains(offset)) {
-            return false;
+            return None;
         }
-        self.observer.extend_final_read(topic, partition, &log, &build::names(&self.scenario));
-        true
+        Some(log)
     }
 
     /// Adds the records that a leader has beyond the end of the final read. With `acks=1` they can be acknowledged while
@@ -135,9 +193,9 @@ impl ScenarioRunner {
         }
     }
 
-    /// Requires that each written partition with a full ISR commits its whole log within `finally.within`.
+    /// Requires that each written partition with a full ISR commits its whole log.
     pub(crate) fn await_high_watermarks<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
-        let (topics, within) = (self.written_topics(), self.scenario.finally.within);
+        let topics = self.written_topics();
         let lagging = |runner: &ScenarioRunner, probe: &E::Probe| {
             let all = runner.observer.cluster.partitions.iter();
             let mut replicated = all.filter(|((topic, _), state)| {
@@ -151,9 +209,12 @@ impl ScenarioRunner {
                 })
             })
         };
-        if lagging(self, env.probe()).is_some() {
-            self.run_until(env, within.0, |runner, probe| lagging(runner, probe).is_none())?;
+        if lagging(self, env.probe()).is_none() {
+            return Ok(());
         }
+
+        let within = self.time_for_nodes();
+        self.run_until(env, within.0, |runner, probe| lagging(runner, probe).is_none())?;
         match lagging(self, env.probe()) {
             Some(state) => Err(RunFailure::Liveness(format!("the high watermark of {state} for {within}"))),
             None => Ok(()),

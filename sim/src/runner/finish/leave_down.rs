@@ -128,7 +128,8 @@ impl ScenarioRunner {
     }
 
     fn await_full_isrs<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
-        let (deadline, mut next) = (env.now() + Nanos(self.scenario.finally.within.0), SimTime::ZERO);
+        let (deadline, mut next) =
+            (env.now() + Nanos(self.scenario.finally.catch_up_time().0), SimTime::ZERO);
         let inputs = ConditionInputs { quorum: true, ..ConditionInputs::metadata() };
         self.advance(env, deadline, &inputs, |runner, probe| {
             if probe.now() < next {
@@ -142,7 +143,7 @@ impl ScenarioRunner {
 
     /// Describes why the time to catch up cannot begin without the brokers.
     fn obstacle(&self, probe: &impl ClusterProbe) -> Option<String> {
-        let within = self.scenario.finally.within;
+        let within = self.scenario.finally.catch_up_time();
         self.shortage(probe)
             .or_else(|| self.stranded(MAX_STRANDED_STARTS))
             .or_else(|| Some(format!("{} after {within}", self.pending_failover(probe)?)))

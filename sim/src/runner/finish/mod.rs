@@ -1,11 +1,9 @@
 //! The phase after the last step: producers stop, consumers catch up, a reader reads all topics, and the checkers
 //! validate the history.
 
-pub mod damage;
 mod final_read;
 pub(super) mod leave_down;
 mod ledger;
-pub mod liveness;
 mod programs;
 mod progress;
 pub(crate) mod report;
@@ -20,7 +18,7 @@ use wire::sans_io::Nanos;
 use world::{ProcId, ProcState};
 
 use super::environment::{ClusterProbe, ConditionInputs, Environment, ProcessAction};
-use super::steps::chaos;
+use super::recovery::UnreadCursor;
 use super::steps::evaluate::View;
 use super::{RunFailure, ScenarioRunner};
 
@@ -92,6 +90,7 @@ impl ScenarioRunner {
 
     /// Stops all clients and reads all written topics.
     async fn drain<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+        let restores = self.must_recover();
         let is_consumer = |kind: &ClientKind| matches!(kind, ClientKind::Consumer { .. });
         // A program can be expected to catch up only with a healthy cluster.
         let has_delivery = self.scenario.programs().any(|(_, program)| program.delivery.is_some());
@@ -106,14 +105,15 @@ impl ScenarioRunner {
                 || !is_consumer(kind) && !matches!(kind, ClientKind::Program(_) | ClientKind::Mirror(_))
         })
         .await?;
-        let restores =
-            has_delivery || self.scenario.finally.restore || chaos::contains_chaos(&self.scenario.steps);
         if restores {
             self.restore_cluster(env).await?;
         }
         self.finish_mirrors(env).await?;
         self.select(self.observer.cluster_of_programs());
         self.finish_programs(env, &feeders).await?;
+        if restores && env.simulator().is_some() {
+            self.time_limit = self.scenario.recovery_limit;
+        }
         for id in self.cluster_ids() {
             self.select(id);
             if restores {
@@ -190,26 +190,21 @@ impl ScenarioRunner {
         self.await_launch(env, &procs)
     }
 
-    /// Requires that the restored cluster becomes healthy and idle within `finally.within`.
-    async fn await_recovery<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
-        // The simulator has faults of clocks and disks, which extend the deadline or exempt a partition.
-        if let Some(stage) = env.simulator() {
-            return self.await_convergence(stage).await;
-        }
-        let within = self.scenario.finally.within;
-        let (deadline, inputs) = (env.now() + Nanos(within.0), ConditionInputs::metadata());
-        if !self.advance(env, deadline, &inputs, |runner, probe| probe.pending(runner).is_empty())? {
-            return Err(RunFailure::not_recovered(within));
-        }
-        self.await_consumers(env)
-    }
-
-    /// Waits, at most for `finally.within`, until the consumers have read all committed records.
-    fn await_consumers<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
-        let deadline = env.now() + Nanos(self.scenario.finally.within.0);
+    /// Gives the consumers time to read all committed records. It is no failure if they do not.
+    pub(super) fn await_consumers<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+        let deadline = env.now() + Nanos(self.scenario.finally.catch_up_time().0);
         let inputs = ConditionInputs::consumption(&self.scenario);
+
+        // Whatever was missing at the last event is checked first.
+        let mut cursor = UnreadCursor::default();
+        let mut awaits_transaction = false;
         self.advance(env, deadline, &inputs, |runner, probe| {
-            probe.consumers_caught_up(runner) && !runner.has_open_transactions(probe)
+            if awaits_transaction && runner.has_open_transactions(probe) {
+                return false;
+            }
+            let is_read = probe.consumers_caught_up(runner, &mut cursor);
+            awaits_transaction = is_read && runner.has_open_transactions(probe);
+            is_read && !awaits_transaction
         })?;
         Ok(())
     }

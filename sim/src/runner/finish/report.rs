@@ -8,10 +8,10 @@ use reports::plain::counted;
 use reports::{ClientReport, GroupReport, PartitionReport, RunReport, Verdict, ViolationReport, condense};
 use scenario::{ClientKind, Cluster, ClusterId, ExpectedViolation, ExpectedViolations, Scenario};
 
-use super::liveness;
 use super::same_event::is_same_event;
 use super::unread::{GroupAccounts, unread_by_groups};
 use crate::runner::environment::ClusterProbe;
+use crate::runner::recovery::pending;
 use crate::runner::steps::chaos::Scheduled;
 use crate::runner::steps::evaluate::View;
 use crate::runner::{Mismatch, RunFailure, ScenarioRunner};
@@ -30,7 +30,7 @@ impl ScenarioRunner {
             Err(RunFailure::Expectation(reason)) => (Verdict::Expectation, Some(reason.to_string())),
             Err(RunFailure::Liveness(reason)) => (
                 Verdict::Liveness,
-                Some(liveness::failure_message(reason, &self.pending_in_all_clusters(probe))),
+                Some(pending::failure_message(reason, &self.pending_in_all_clusters(probe))),
             ),
             Err(RunFailure::CpuLimit(reason)) => (Verdict::Liveness, Some(reason.clone())),
             Err(RunFailure::Crash(reason)) => (Verdict::Crash, Some(reason.clone())),
@@ -104,6 +104,7 @@ impl ScenarioRunner {
                 .chain(&scenario.override_warnings)
                 .chain(&self.step_warnings)
                 .chain(&self.left_down.warning)
+                .chain(&self.recovery_warnings)
                 .cloned()
                 .chain(self.observer.programs.warnings())
                 .chain(crash_warnings)

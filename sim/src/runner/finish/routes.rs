@@ -51,7 +51,7 @@ impl ScenarioRunner {
         rounds: &mut Rounds,
     ) -> Result<bool, RunFailure> {
         let times = self.scenario.programs().map(|(_, program)| self.time_to_recover(program));
-        let within = times.max().unwrap_or(Nanos(self.scenario.finally.within.0));
+        let within = times.max().unwrap_or(Nanos(self.scenario.finally.catch_up_time().0));
         let Some(verdicts) = &mut self.observer.verdicts else { return Ok(false) };
         let has_detour = |program: &usize| verdicts.programs.has_recent_detour(*program, &feeders.0);
         if matches!(rounds, Rounds::Over) || !programs.iter().any(has_detour) {

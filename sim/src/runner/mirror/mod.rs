@@ -34,7 +34,7 @@ impl ScenarioRunner {
         if self.observer.mirrors.is_none() {
             return Ok(());
         }
-        let (mut left, mut wait) = (self.scenario.finally.within.0, FIRST_WAIT.0);
+        let (mut left, mut wait) = (self.scenario.finally.catch_up_time().0, FIRST_WAIT.0);
         while left > 0
             && env.probe().world().is_some_and(|world| mirror_routes::may_catch_up(&self.observer, world))
         {

@@ -20,7 +20,7 @@ use crate::diagnostic::Diagnostic;
 use crate::syntax::nearest::nearest;
 use crate::syntax::read;
 use crate::syntax::tree::Tree;
-use crate::{Caveat, Duration, Implementation, Scenario};
+use crate::{Caveat, Implementation, Scenario};
 pub(crate) use clusters::short_forms;
 pub(crate) use topics::{check_topic_name, topics};
 
@@ -55,7 +55,8 @@ pub(crate) fn scenario(
     let steps = steps(trees, &mut names, variant)?;
     placement::record_moves(&steps, trees, &names, &mut clients)?;
     super::security::check_clients(root, &clusters, &clients)?;
-    let limit = root.optional("limit", read::duration)?.unwrap_or(Duration(3_600_000_000_000));
+    let given_limit = root.optional("limit", read::duration)?;
+    let limit = given_limit.unwrap_or(Scenario::DEFAULT_LIMIT);
     super::ids::check(root, &clients, limit)?;
     if timing == Timing::Checked {
         expect::check_rate_windows(&steps, trees, &mut 0)?;
@@ -85,6 +86,7 @@ pub(crate) fn scenario(
         finally,
         sometimes: sometimes(root.field("sometimes"))?,
         limit,
+        recovery_limit: given_limit.unwrap_or(Scenario::DEFAULT_RECOVERY_LIMIT),
         cpu_limit: root.optional("cpu_limit", read::duration)?,
         warnings: names.warnings,
         override_warnings: Vec::new(),

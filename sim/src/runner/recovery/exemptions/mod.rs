@@ -1,4 +1,4 @@
-//! Exemptions from the liveness that `explore` expects once all faults are healed.
+//! Exemptions from the progress that is expected once all faults are healed.
 //!
 //! An exemption applies to one client, group or partition, and needs evidence from the run for that one. For a known bug
 //! of Kafka the evidence is the bug's sequence of events ([`GroupHistory`]), and for lost data it is [`Damage`]. A
@@ -29,15 +29,16 @@ mod lag;
 use broker_core::config::Dynamic;
 use broker_core::coordinator::GROUP_TOPIC;
 use scenario::{Client, ClientKind, Commit};
-use sim::observer::group_history::GroupHistory;
-use sim::runner::environment::view::SimView;
-use sim::runner::finish::damage::Damage;
-use sim::runner::steps::evaluate::View;
 use wire::sorted::SortedSet;
 use world::ProcState;
 
+pub(super) use self::lag::{abandoned_partition, may_abandon_partitions};
 pub use self::lag::{allowed_lag, repeats_forever};
 use super::bounds::{client_setting, is_member};
+use crate::observer::group_history::GroupHistory;
+use crate::runner::environment::view::SimView;
+use crate::runner::recovery::damage::Damage;
+use crate::runner::steps::evaluate::View;
 
 /// The subject of an expectation in the liveness phase.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -139,7 +140,7 @@ impl LivenessExemption {
 }
 
 /// Returns the reason why an expectation need not be attempted at all, if there is one.
-pub(crate) fn find_in_advance(subject: &Subject, view: &SimView<'_>) -> Option<LivenessExemption> {
+pub fn find_in_advance(subject: &Subject, view: &SimView<'_>) -> Option<LivenessExemption> {
     find(subject, view).filter(|exemption| !exemption.applies_after_failure())
 }
 

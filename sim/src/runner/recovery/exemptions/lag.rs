@@ -4,18 +4,19 @@
 use broker_core::coordinator::group::GroupView;
 use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC};
 use client::TopicPartition;
-use scenario::{Client, ClientKind};
-use sim::build::transactional_id;
-use sim::runner::environment::view::SimView;
-use sim::runner::finish::damage::Damage;
-use sim::runner::steps::evaluate::View;
+use scenario::{Client, ClientKind, Scenario};
 use wire::sorted::SortedSet;
 
 use super::{
     LivenessExemption, blocks_writes, for_all, history, is_alive, is_compacted, is_keyless, markers,
     never_commits,
 };
-use crate::explore::bounds::is_member;
+use crate::build::transactional_id;
+use crate::observer::group_history::is_classic;
+use crate::runner::environment::view::SimView;
+use crate::runner::recovery::bounds::is_member;
+use crate::runner::recovery::damage::Damage;
+use crate::runner::steps::evaluate::View;
 
 /// Returns why a group need not have read everything, if there is a reason for each of its partitions.
 pub(super) fn exemption(name: &str, sim: &SimView<'_>) -> Option<LivenessExemption> {
@@ -32,6 +33,28 @@ pub(super) fn exemption(name: &str, sim: &SimView<'_>) -> Option<LivenessExempti
         return Some(LivenessExemption::NoKeys);
     }
     for_all(group.partitions().iter().map(|partition| group.partition_exemption(partition, &damage)))
+}
+
+/// Returns the bug of Kafka by which no member of a group has a partition, if the run shows one.
+pub(crate) fn abandoned_partition(
+    name: &str,
+    partition: &TopicPartition,
+    sim: &SimView<'_>,
+) -> Option<LivenessExemption> {
+    Group { name, view: sim.group_view(name)?, members: members(name, sim), sim }.abandoned(partition)
+}
+
+/// Returns true if a scenario has what those bugs need: a static member, or a group with both protocols.
+pub(crate) fn may_abandon_partitions(scenario: &Scenario) -> bool {
+    scenario.clients.iter().filter(|client| is_classic(client)).any(|client| {
+        let (ClientKind::Consumer { group: Some(group), .. } | ClientKind::Transactional { group, .. }) =
+            &client.kind
+        else {
+            return false;
+        };
+        client.config.contains_key("group.instance.id")
+            || scenario.clients.iter().any(|other| is_member(other, group) && !is_classic(other))
+    })
 }
 
 /// Returns the lag that a group may keep: trailing markers, and the lag of partitions that no member is to commit.
@@ -181,6 +204,11 @@ impl Group<'_> {
         if sim.runner.lost_records(&offsets) && is_read(topic, index, acknowledged, sim) {
             return Some(LivenessExemption::CommitsLost);
         }
+        self.abandoned(partition)
+    }
+
+    fn abandoned(&self, partition: &TopicPartition) -> Option<LivenessExemption> {
+        let history = history(self.sim)?;
         // Both bugs of Kafka leave a stable group in which no member has the partition.
         if self.view.state != "Stable" || self.owner(partition).is_some() {
             return None;

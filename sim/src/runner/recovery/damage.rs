@@ -8,7 +8,9 @@ use broker_core::event::PartitionState;
 use checkers::suite::Finding;
 use checkers::{Checker, Subject};
 use wire::sorted::SortedSet;
+use world::World;
 
+use super::pending::{Pending, Reason, reasons};
 use crate::observer::group_history::partition_count;
 use crate::runner::ScenarioRunner;
 use crate::runner::environment::ClusterProbe;
@@ -78,6 +80,53 @@ impl ScenarioRunner {
         let Damage { mut leaderless, transactions, .. } = self.damage(look);
         leaderless.extend(transactions.into_iter().map(|(key, _)| key));
         leaderless
+    }
+
+    /// Returns whether [`ScenarioRunner::damage`] explains each thing that the cluster waits for.
+    pub(crate) fn is_damaged_only(&self, world: &World) -> bool {
+        let view = SimView { runner: self, world };
+        let damage = self.damage(&view);
+        !(damage.leaderless.is_empty() && damage.transactions.is_empty())
+            && self.unexplained_reasons(&damage, &view).is_empty()
+    }
+
+    /// Returns the things that the cluster waits for, and that `damage` does not explain.
+    pub(super) fn unexplained_reasons(&self, damage: &Damage, view: &SimView<'_>) -> Vec<Reason> {
+        let offsets = |group: &str| self.coordinator_partition(GROUP_TOPIC, group);
+        let is_explained = |reason: &Reason| match &reason.on {
+            Pending::Node(_) | Pending::Quorum => false,
+            Pending::Partition(key) => damage.leaderless.contains(key),
+            Pending::Transaction(key, producer) => damage.transactions.contains(&(key.clone(), *producer)),
+            Pending::Group(group) => offsets(group).is_some_and(|key| damage.leaderless.contains(&key)),
+            // A consumer cannot fetch its group's offsets while a transaction on them is open.
+            Pending::Position(key, group) => {
+                let offsets = group.as_deref().and_then(offsets);
+                damage.blocks_reads(key) || offsets.is_some_and(|key| damage.blocks_reads(&key))
+            }
+        };
+        reasons(view, usize::MAX).into_iter().filter(|reason| !is_explained(reason)).collect()
+    }
+
+    /// Explains in the timeline why the run passes although the cluster has not converged.
+    pub(super) fn report_damage(&mut self, world: &World) {
+        for at in self.damaged(&SimView { runner: self, world }) {
+            let state = self.observer.cluster.partitions.get(&at);
+            let reason = match self.observer.cluster.stranded.contains(&at) {
+                true => {
+                    "min.insync.replicas was set while it had no leader, so only an unclean election gives it one"
+                }
+                false if state.is_some_and(waits_for_removed_replicas) => {
+                    "only removed replicas are left in its ELR, so only an unclean election gives it a leader"
+                }
+                false => "something was lost that the configuration does not protect",
+            };
+            let text = format!(
+                "{}-{} does not recover by itself: {reason}",
+                self.scenario.cluster.qualify(&at.0),
+                at.1
+            );
+            self.observer.add_entry(world.now(), "cluster", text, reports::Tone::Bad);
+        }
     }
 
     /// Returns the partition of a coordinator's topic that stores a group or a transactional id, if the topic exists.

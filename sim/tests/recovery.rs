@@ -1,0 +1,95 @@
+//! A cluster that waits for a timer or works off a backlog recovers, and one that has stalled does not.
+
+use reports::{RunReport, Verdict};
+use serde_json::{Value, json};
+use sim::runner::{self, RunOptions};
+
+use crate::outages::load;
+
+fn run(mut changes: Value) -> RunReport {
+    changes["finally"]["restore"] = json!(true);
+    runner::run(&load(changes), &RunOptions::of_seed(1)).unwrap().report
+}
+
+#[track_caller]
+fn assert_recovers_after(seconds: f64, changes: Value) {
+    let report = run(changes);
+    assert_eq!(report.verdict, Verdict::Pass, "{:?}", report.reason);
+    assert!(report.virtual_seconds > seconds, "{}", report.virtual_seconds);
+    assert!(report.timeline.iter().any(|entry| entry.text.starts_with("recovered only after")));
+}
+
+fn billing(processing: &str, mut config: Value) -> Value {
+    config["auto.offset.reset"] = json!("earliest");
+    let consumer =
+        json!({ "topics": ["orders"], "group": "billing", "processing": processing, "config": config });
+    json!({ "billing": { "consumer": consumer } })
+}
+
+/// The group waits for the session of a killed member.
+fn dead_member(session_ms: u64) -> Value {
+    json!({
+        "cluster": { "config": { "group.max.session.timeout.ms": session_ms } },
+        "clients": billing("0s", json!({ "session.timeout.ms": session_ms, "max.poll.interval.ms": session_ms })),
+        "steps": [{ "wait": "5s" }, { "kill": "billing" }, { "start": "billing" }],
+    })
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_timer_may_outlast_the_default_limit_but_not_a_given_one() {
+    let mut scenario = dead_member(3_700_000);
+    assert_recovers_after(3_600.0, scenario.clone());
+
+    scenario["limit"] = json!("2m");
+    assert!(run(scenario).reason.unwrap().contains("exceeded its limit of 2m"));
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_slow_consumer_gets_time_while_it_makes_progress() {
+    let clients = billing("20s", json!({ "max.poll.records": 1 }));
+    assert_recovers_after(1_400.0, json!({ "clients": clients, "steps": [{ "wait": "15s" }] }));
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_broker_gets_the_time_to_check_its_logs() {
+    let scenario = json!({
+        "cluster": { "host": { "recovery": "1KiB/s" } },
+        "clients": { "shop": { "producer": { "size": "40KiB", "count": 15 } } },
+        "steps": [{ "wait": "4s" }, { "kill": "broker-2" }, { "wait": "10s" }],
+    });
+    assert_recovers_after(600.0, scenario);
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_consumer_that_repeats_its_records_forever_does_not_recover() {
+    let clients = billing("2s", json!({ "max.poll.records": 10, "max.poll.interval.ms": 10_000 }));
+    let mut scenario = json!({ "clients": clients, "steps": [{ "wait": "15s" }] });
+    let report = run(scenario.clone());
+    assert_eq!(report.verdict, Verdict::Liveness);
+    assert!(report.reason.unwrap().contains("did not come to rest"));
+
+    scenario["finally"]["within"] = json!("5s");
+    assert!(run(scenario).unsettled.advice.unwrap().contains("would not have recovered"));
+}
+
+#[test]
+fn a_missed_deadline_fails_and_names_the_time_that_is_enough() {
+    let run_within = |seconds: u64| {
+        let mut scenario = dead_member(10_000);
+        scenario["finally"]["within"] = json!(format!("{seconds}s"));
+        run(scenario)
+    };
+    let report = run_within(2);
+    assert_eq!(report.verdict, Verdict::Liveness);
+    assert!(report.virtual_seconds < 8.0, "the run itself ends at its deadline");
+
+    let advice = report.unsettled.advice.unwrap();
+    let (needed, _) = advice.split_once("recovered after ").unwrap().1.split_once('s').unwrap();
+    let needed: u64 = needed.parse().unwrap();
+    assert_eq!(run_within(needed).verdict, Verdict::Pass);
+    assert_eq!(run_within(needed - 2).verdict, Verdict::Liveness);
+}
