@@ -10,6 +10,7 @@ import re
 import shutil
 import signal
 import socket
+import struct
 import subprocess
 import sys
 import tempfile
@@ -69,6 +70,15 @@ class Cluster(abc.ABC):
                 return
             time.sleep(0.02)
         raise TimeoutError(f"{self.name}: not all brokers serve after {START_TIMEOUT_S} s")
+
+    def await_topic(self, topic: str) -> None:
+        """Waits until every broker knows a new topic. Each learns of it by itself, and a client may ask any of them."""
+        end = time.monotonic() + 30
+        for address in self.bootstrap.split(","):
+            while not knows_topic(address, topic):
+                if time.monotonic() > end:
+                    raise TimeoutError(f"the broker at {address} has not learned of the topic {topic}")
+                time.sleep(0.01)
 
     def __enter__(self) -> Self:
         return self
@@ -325,6 +335,24 @@ def check_kafka_home(parser: argparse.ArgumentParser, home: pathlib.Path | None)
     """Exits with a usage error if the directory lacks Apache Kafka's jars."""
     if home and not list(home.glob("libs/kafka_2.13-*.jar")):
         parser.error(f"{home} is not Apache Kafka's directory: it has no libs/kafka_2.13-VERSION.jar")
+
+
+def knows_topic(address: str, topic: str) -> bool:
+    """Asks one broker for all its topics. A client library would choose the broker itself."""
+    host, port = address.rsplit(":", 1)
+    # Metadata in version 1, without a client id and without a list of topics.
+    request = struct.pack(">hhihi", 3, 1, 0, -1, -1)
+    try:
+        connection = socket.create_connection((host, int(port)), timeout=30)
+    except ConnectionRefusedError:
+        # A failed test has left it down. It reads all metadata before it listens again.
+        return True
+
+    with connection, connection.makefile("rb") as responses:
+        connection.sendall(struct.pack(">i", len(request)) + request)
+        (size,) = struct.unpack(">i", responses.read(4))
+        # A topic's entry begins with its error code, and its name.
+        return struct.pack(">hh", 0, len(topic)) + topic.encode() in responses.read(size)
 
 
 def node_name(node: int) -> str:

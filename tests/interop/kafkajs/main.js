@@ -18,9 +18,9 @@ const replies = createInterface({ input: process.stdin })[Symbol.asyncIterator](
 // A timestamp in 2023, in ms. Such messages are only retained with `retention.ms=-1`.
 const OLD = 1_700_000_000_000
 
-/** Asks the parent process to kill or start a broker, and waits for confirmation. */
-async function controlBroker(verb, broker) {
-  console.log(`! ${verb} ${broker}`)
+/** Asks the parent process to kill or start a broker, or to wait until every broker knows a topic. */
+async function askParent(verb, subject) {
+  console.log(`! ${verb} ${subject}`)
   assert.equal((await replies.next()).value, 'done')
 }
 
@@ -36,7 +36,8 @@ async function create(name, numPartitions = 1, config = {}) {
   const topic = `kafkajs-${name}`
   const configEntries = Object.entries(config).map(([name, value]) => ({ name, value }))
   const topics = [{ topic, numPartitions, replicationFactor: 3, configEntries }]
-  assert(await admin.createTopics({ topics }), `${topic} exists already`)
+  assert(await admin.createTopics({ topics, waitForLeaders: false }), `${topic} exists already`)
+  await askParent('await', topic)
   return topic
 }
 
@@ -197,13 +198,13 @@ const tests = {
     for (let number = 0; number < 200; number++) {
       const messages = Array.from({ length: 10 }, (_, at) => ({ value: `${number} ${at}` }))
       const acknowledged = producer.send({ topic, messages })
-      if (number === 100) await controlBroker('kill', leader)
+      if (number === 100) await askParent('kill', leader)
       await acknowledged
       sent.push(...messages.map((message) => message.value))
     }
     await producer.disconnect()
     assert.deepEqual(values(await read(topic, 'killed', sent.length)), sent)
-    await controlBroker('start', leader)
+    await askParent('start', leader)
   },
 }
 

@@ -8,7 +8,7 @@ from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, ConsumerRecord, TopicPa
 from aiokafka.admin import AIOKafkaAdminClient, NewPartitions, NewTopic, RecordsToDelete
 from aiokafka.admin.config_resource import ConfigResource, ConfigResourceType
 from aiokafka.errors import for_code
-from suite import BOOTSTRAP, OLD_TIMESTAMP, control_broker, equal, expect_error, main, test
+from suite import BOOTSTRAP, OLD_TIMESTAMP, await_topic, control_broker, equal, expect_error, main, test
 
 COMMON = {"bootstrap_servers": BOOTSTRAP}
 
@@ -56,6 +56,7 @@ async def create(name: str, partitions: int = 1, **config: str) -> str:
         response = await admin.create_topics([NewTopic(name, partitions, 3, topic_configs=config)])
         if code := response.topic_errors[0][1]:
             raise for_code(code)
+    await_topic(name)
     return name
 
 
@@ -181,9 +182,7 @@ async def records_are_deleted_and_offsets_found_by_time() -> None:
 async def nothing_acknowledged_is_lost_or_duplicated_when_the_leader_is_killed() -> None:
     topic = await create("killed", min_insync_replicas="2")
     async with administrator() as admin:
-        # Metadata reaches the brokers asynchronously.
-        while not (partitions := (await admin.describe_topics([topic]))[0]["partitions"]):
-            await asyncio.sleep(0.01)
+        partitions = (await admin.describe_topics([topic]))[0]["partitions"]
     leader = partitions[0]["leader"]
     async with AIOKafkaProducer(**COMMON, enable_idempotence=True) as producer:
         sent = []

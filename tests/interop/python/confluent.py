@@ -18,7 +18,7 @@ from confluent_kafka.admin import (
     NewTopic,
     OffsetSpec,
 )
-from suite import BOOTSTRAP, OLD_TIMESTAMP, control_broker, equal, expect_error, main, test, until
+from suite import BOOTSTRAP, OLD_TIMESTAMP, await_topic, control_broker, equal, expect_error, main, test, until
 
 COMMON = {"bootstrap.servers": BOOTSTRAP}
 admin = AdminClient(COMMON)
@@ -28,8 +28,7 @@ def create(name: str, partitions: int = 1, **config: str) -> str:
     name = f"confluent-{name}"
     topic = NewTopic(name, partitions, 3, config={key.replace("_", "."): value for key, value in config.items()})
     admin.create_topics([topic])[name].result(30)
-    # Metadata reaches the brokers asynchronously.
-    until(lambda: len(admin.list_topics(name, 10).topics[name].partitions) == partitions)
+    await_topic(name)
     return name
 
 

@@ -8,7 +8,7 @@ from threading import Event, Thread
 from kafka import KafkaConsumer, KafkaProducer, OffsetAndMetadata, TopicPartition
 from kafka.admin import ConfigResource, KafkaAdminClient, OffsetSpec
 from kafka.consumer.fetcher import ConsumerRecord
-from suite import BOOTSTRAP, OLD_TIMESTAMP, control_broker, equal, expect_error, main, test, until
+from suite import BOOTSTRAP, OLD_TIMESTAMP, await_topic, control_broker, equal, expect_error, main, test, until
 
 COMMON = {"bootstrap_servers": BOOTSTRAP.split(",")}
 admin = KafkaAdminClient(**COMMON)
@@ -19,6 +19,7 @@ def create(name: str, partitions: int = 1, **config: str) -> str:
     config = {key.replace("_", "."): value for key, value in config.items()}
     topic = {"num_partitions": partitions, "replication_factor": 3, "configs": config}
     admin.create_topics({name: topic}, wait_for_metadata=True)
+    await_topic(name)
     return name
 
 

@@ -19,7 +19,16 @@ def test(function: Callable[[], None]) -> Callable[[], None]:
 
 def control_broker(verb: str, broker: int) -> None:
     """Asks the parent process to kill or start a broker, and waits for confirmation."""
-    print(f"! {verb} {broker}", flush=True)
+    ask_parent(f"{verb} {broker}")
+
+
+def await_topic(topic: str) -> None:
+    """Waits until every broker knows a new topic."""
+    ask_parent(f"await {topic}")
+
+
+def ask_parent(request: str) -> None:
+    print(f"! {request}", flush=True)
     assert sys.stdin.readline() == "done\n"
 
 

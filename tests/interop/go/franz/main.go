@@ -27,8 +27,7 @@ func create(name string, partitions int32, config map[string]*string) string {
 	name = "franz-" + name
 	created := Must(admin.CreateTopic(ctx, partitions, 3, config, name))
 	Ok(created.Err)
-	// Metadata reaches the brokers asynchronously.
-	Until(func() bool { return len(Must(admin.ListTopics(ctx, name))[name].Partitions) == int(partitions) })
+	AwaitTopic(name)
 	return name
 }
 

@@ -28,8 +28,7 @@ func settings() *sarama.Config {
 func create(name string, partitions int32, config map[string]*string) string {
 	name = "sarama-" + name
 	Ok(admin.CreateTopic(name, &sarama.TopicDetail{NumPartitions: partitions, ReplicationFactor: 3, ConfigEntries: config}, false))
-	// Metadata reaches the brokers asynchronously.
-	Until(func() bool { return len(Must(admin.DescribeTopics([]string{name}))[0].Partitions) == int(partitions) })
+	AwaitTopic(name)
 	return name
 }
 

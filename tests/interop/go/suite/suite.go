@@ -49,7 +49,16 @@ func run(test Test) (failure any) {
 
 // ControlBroker asks the parent process to kill or start a broker, and waits for confirmation.
 func ControlBroker(verb string, broker int32) {
-	fmt.Printf("! %s %d\n", verb, broker)
+	askParent(fmt.Sprintf("%s %d", verb, broker))
+}
+
+// AwaitTopic waits until every broker knows a new topic.
+func AwaitTopic(topic string) {
+	askParent("await " + topic)
+}
+
+func askParent(request string) {
+	fmt.Println("!", request)
 	if reply, _ := replies.ReadString('\n'); reply != "done\n" {
 		panic("unexpected reply from the parent process: " + reply)
 	}
